@@ -21,7 +21,10 @@ use std::time::Duration;
 
 use strandline_config::{BrokerConfig, HTTP_LISTENER};
 use strandline_env::{Clock, Shutdown, Tasks};
-use strandline_hosting::{bucket_survey, disk_watermark, isr, log_moves, restore};
+use strandline_hosting::disks::log_moves;
+use strandline_hosting::replication::isr;
+use strandline_hosting::restore_task;
+use strandline_hosting::tiering::{bucket_survey, disk_watermark};
 use strandline_metadata::Image;
 use strandline_net::BoundListener;
 use strandline_node::stop_signal;
@@ -169,7 +172,7 @@ fn start_tasks(broker: &Arc<Broker>, registry: &MetricsRegistry, shutdown: &Shut
     broker.quotas.start(&broker.tasks, shutdown);
     broker.balancer.start(shutdown);
     isr::start(&broker.host(), shutdown);
-    restore::start(&broker.host(), shutdown);
+    restore_task::start(&broker.host(), shutdown);
     log_moves::start(&broker.host(), shutdown);
 }
 
@@ -334,7 +337,7 @@ pub(crate) async fn close(broker: &Arc<Broker>) {
         // A job on the pool outlives the task that submitted it.
         of.io.stop();
         for partition in of.replicas.led() {
-            partition.resign();
+            partition.stop();
         }
         of.log_dirs.close();
     });

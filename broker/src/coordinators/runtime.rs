@@ -13,7 +13,8 @@ use strandline_coordinator::{
     Producer, RequestId,
 };
 use strandline_env::{Clock, Pool, PoolError, Shutdown, Tasks};
-use strandline_hosting::{CommitError, Partition};
+use strandline_hosting::replication::damage;
+use strandline_hosting::{Appender, CommitError, Partition};
 use strandline_log::{AppendError as LogAppendError, Appended, LogError, VerificationGuard};
 use strandline_records::{Batch, BatchBuilder, Compression};
 use strandline_types::{
@@ -142,7 +143,9 @@ impl<M: Machine> Runtime<M> {
             let loaded = self.context.io.run(move || load(&partition)).await;
             // The other replicas may lack the newest records. Do not serve clients from records
             // that could still be lost.
-            self.partition.wait_until_committed(end).await;
+            Appender::of(&self.partition)
+                .wait_until_committed(end)
+                .await;
             if matches!(loaded, Ok(Ok(_))) {
                 self.await_commit(end).await;
             }
@@ -158,7 +161,7 @@ impl<M: Machine> Runtime<M> {
                 }
                 Ok(Err(e)) => {
                     if e.is_damage() {
-                        self.partition.hand_over_after_damage();
+                        damage::hand_over(&self.partition);
                     }
                     e.to_string()
                 }
@@ -344,13 +347,13 @@ impl<M: Machine> Runtime<M> {
         let appended = match &append.batch {
             AppendBatch::Records(records) => {
                 let batch = self.build(records, None, now_ms)?;
-                self.partition.append(batch, now_ms)
+                Appender::of(&self.partition).append(batch, now_ms)
             }
             AppendBatch::Transactional(producer, records) => {
                 let batch = self.build(records, Some(*producer), now_ms)?;
-                self.partition.append_transactional(batch, guard, now_ms)
+                Appender::of(&self.partition).append_transactional(batch, guard, now_ms)
             }
-            AppendBatch::Marker(end) => self.partition.append_marker(*end, now_ms),
+            AppendBatch::Marker(end) => Appender::of(&self.partition).append_marker(*end, now_ms),
         };
         appended.map_err(append_error)
     }
@@ -394,9 +397,11 @@ impl<M: Machine> Runtime<M> {
         for (token, appended) in remaining.in_flight {
             let runtime = Arc::clone(self);
             match appended {
-                Ok(appended) => self.partition.on_committed(&appended, move |committed| {
-                    runtime.report(token, committed.map_err(commit_error));
-                }),
+                Ok(appended) => {
+                    Appender::of(&self.partition).on_committed(&appended, move |committed| {
+                        runtime.report(token, committed.map_err(commit_error));
+                    })
+                }
                 Err(error) => runtime.report(token, Err(error)),
             }
         }

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use strandline_env::{Background, Task};
-use strandline_hosting::{Captured, CommitHold, ExportError, Host};
+use strandline_hosting::{Captured, CommitHold, ExportError, ExportSource, Host, LedPartition};
 use strandline_recovery::{Catalogue, Packer, Resume};
 use strandline_telemetry::MetricsRegistry;
 use strandline_types::{CONSUMER_OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC, TopicId};
@@ -33,6 +33,7 @@ pub(crate) struct Participant {
     /// The monotonic time of the last cut that this broker took part in, or of its start.
     last_cut_ms: AtomicI64,
     attempt: Mutex<Option<Attempt>>,
+    source: ExportSource,
 }
 
 #[derive(Debug, Default)]
@@ -65,6 +66,7 @@ impl Participant {
             metrics: ExportMetrics::register(registry, &host.config, &host.clock),
             last_cut_ms: AtomicI64::new(host.clock.monotonic_ms()),
             attempt: Mutex::default(),
+            source: ExportSource::new(host),
         })
     }
 
@@ -125,22 +127,26 @@ impl Participant {
     }
 
     fn hold(self: &Arc<Self>, id: u64) -> Result<(), String> {
-        let mut led = self.host.replicas.led();
-        led.retain(|partition| partition.id.topic.as_str() == TRANSACTION_STATE_TOPIC);
+        let led = self.led(|topic| topic == TRANSACTION_STATE_TOPIC);
         self.with(id, |attempt| {
             attempt.holds = Some(led.iter().map(|it| it.hold_commits()).collect());
             let expire = move |this: &Self| drop(this.with(id, |it| it.holds.take()));
             attempt.timers.push(self.after(MAX_HOLD, expire));
-            let captured = led.iter().filter_map(|partition| partition.capture());
+            let captured = led.into_iter().filter_map(Captured::take);
             attempt.add(captured.collect());
         })
     }
 
     fn capture(&self, id: u64, is_wanted: impl Fn(&str) -> bool) -> Result<(), String> {
+        let wanted = self.led(is_wanted).into_iter();
+        let captured = wanted.filter_map(Captured::take).collect();
+        self.with(id, |attempt| attempt.add(captured))
+    }
+
+    fn led(&self, is_wanted: impl Fn(&str) -> bool) -> Vec<LedPartition> {
         let led = self.host.replicas.led();
         let wanted = led.iter().filter(|it| is_wanted(it.id.topic.as_str()));
-        let captured = wanted.filter_map(|it| it.capture()).collect();
-        self.with(id, |attempt| attempt.add(captured))
+        wanted.filter_map(LedPartition::of).collect()
     }
 
     fn release(&self, id: u64) -> Response {
@@ -149,9 +155,14 @@ impl Participant {
         let with_untiered = self.host.config.get().strandline.recovery_untiered_enable;
         let mut reply = Reply::default();
         for ((topic_id, index), it) in captured.iter() {
-            let leadership = messages::leadership(*topic_id, *index, it.leader_epoch);
+            let leadership = messages::leadership(*topic_id, *index, it.partition.epoch());
             let content = it.content(with_untiered) as i64;
-            let numbers = [it.offsets.start, it.offsets.end, it.tiered_end(), content];
+            let numbers = [
+                it.offsets.start,
+                it.offsets.end,
+                it.partition.tiered_end(),
+                content,
+            ];
             reply.leaderships = reply.leaderships.wrapping_add(leadership);
             reply.state = reply.state.wrapping_add(messages::mix(leadership, numbers));
         }
@@ -169,20 +180,20 @@ impl Participant {
         // Kafka Streams soon deletes the records of these topics.
         logs.sort_by_cached_key(|(id, index, _)| {
             let captured = captured.get(&(*id, *index));
-            !captured.is_some_and(|it| it.partition.id.topic.as_str().ends_with("-repartition"))
+            !captured.is_some_and(|it| it.partition.id().topic.as_str().ends_with("-repartition"))
         });
         for (topic_id, index, resume) in logs {
             let Some(it) = captured.get(&(topic_id, index)) else {
                 continue;
             };
-            match it.export(&resume, &mut packer, &self.host).await {
+            match it.export(&resume, &mut packer, &self.source).await {
                 Ok(update) => reply.updates.push((topic_id, index, update)),
                 Err(ExportError::Upload(error)) => return Err(error.to_string()),
                 Err(ExportError::Chain(error)) if error.is_retriable() => {
                     return Err(error.to_string());
                 }
                 Err(error) => {
-                    tracing::debug!(partition = %it.partition.id, %error, "the cut keeps an older state of this partition");
+                    tracing::debug!(partition = %it.partition.id(), %error, "the cut keeps an older state of this partition");
                 }
             }
             tokio::task::coop::consume_budget().await;
@@ -222,9 +233,7 @@ impl Participant {
 
 impl Attempt {
     fn add(&mut self, captured: Vec<Captured>) {
-        let keyed = captured
-            .into_iter()
-            .map(|it| (it.partition.remote.identity(), it));
+        let keyed = captured.into_iter().map(|it| (it.partition.identity(), it));
         Arc::make_mut(&mut self.captured).extend(keyed);
     }
 }

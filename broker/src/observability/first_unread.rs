@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use strandline_hosting::{FirstUnread, Partition};
+use strandline_hosting::{FirstUnread, Partition, reads};
 use strandline_types::Offset;
 use tokio::sync::Semaphore;
 
@@ -38,7 +38,9 @@ pub(crate) async fn look_up(
     let job = move || {
         let _turn = turn;
         let one = |partition: &Option<Arc<Partition>>, offset: &Offset| match partition {
-            Some(partition) if clock.instant() < deadline => partition.first_unread(*offset),
+            Some(partition) if clock.instant() < deadline => {
+                reads::find_first_unread(partition, *offset)
+            }
             _ => FirstUnread::Unknown,
         };
         let all = wanted.iter();

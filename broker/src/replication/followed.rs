@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use parking_lot::{Mutex, MutexGuard};
-use strandline_hosting::{Partition, ReplicaManager};
+use strandline_hosting::{Follower, Partition, ReplicaManager};
 use strandline_types::{BrokerId, LeaderEpoch};
 use tokio::sync::Notify;
 
@@ -58,7 +58,7 @@ impl Followed {
         // A different order would count as a change and reset the fetch session.
         followed.sort_unstable_by_key(Arc::as_ptr);
         for partition in followed {
-            if let Some((leader, epoch)) = partition.leader_to_follow() {
+            if let Some((leader, epoch)) = Follower::of(&partition).leader_to_follow() {
                 led.entry(leader).or_default().push((partition, epoch));
             }
         }

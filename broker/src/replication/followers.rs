@@ -19,8 +19,9 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use futures::future::join_all;
 use strandline_env::Shutdown;
+use strandline_hosting::replication::{damage, isr};
 use strandline_hosting::{
-    Followed, FollowerPosition, Host, LeaderOffsets, Partition, Side, Throttles, isr,
+    Followed, Follower, FollowerPosition, Host, LeaderOffsets, Partition, Side, Throttles,
 };
 use strandline_log::EpochEnd;
 use strandline_telemetry::Throttle;
@@ -64,7 +65,7 @@ pub(crate) fn start(broker: &Arc<Broker>, shutdown: &Shutdown) {
             loop {
                 for (leader, led) in of.followed.leaders() {
                     if known.insert(leader) {
-                        let follower = Follower::new(&of, leader, led);
+                        let follower = Fetcher::new(&of, leader, led);
                         let shutdown = shutdown.clone();
                         of.tasks.spawn("follow a leader", async move {
                             shutdown.run_until(follower.run()).await;
@@ -79,7 +80,7 @@ pub(crate) fn start(broker: &Arc<Broker>, shutdown: &Shutdown) {
 }
 
 /// Fetches from one leader.
-struct Follower {
+struct Fetcher {
     broker: Arc<Broker>,
     host: Host,
     leader: BrokerId,
@@ -101,7 +102,7 @@ enum Outcome {
     Wait(Duration),
 }
 
-impl Follower {
+impl Fetcher {
     fn new(broker: &Arc<Broker>, leader: BrokerId, led: Arc<LeaderPartitions>) -> Self {
         Self {
             broker: Arc::clone(broker),
@@ -157,7 +158,7 @@ impl Follower {
                 Err(error) => {
                     self.session.reset();
                     for partition in self.candidates.all() {
-                        partition.stop_serving_consumers();
+                        Follower::of(partition).stop_serving_consumers();
                     }
                     if !std::mem::replace(&mut is_unreachable, true) {
                         self.broker
@@ -207,7 +208,7 @@ impl Follower {
         partition: &Arc<Partition>,
         now: Instant,
     ) -> Option<FollowerPosition> {
-        let position = partition.follower_position();
+        let position = Follower::of(partition).position();
         if self.pauses.has(partition) {
             return None;
         }
@@ -217,11 +218,13 @@ impl Follower {
         }
         let position = position.filter(|at| at.leader == self.leader)?;
         let pause = if position.needs_copy {
-            if !partition.must_leave_before_copy() {
+            if !damage::must_leave_before_copy(partition) {
                 restart::begin(&self.broker, partition, &position);
             }
             RESTART_BACKOFF
-        } else if partition.should_skip_tiered() && self.pauses.may_try_skip(partition, now) {
+        } else if Follower::of(partition).should_skip_tiered()
+            && self.pauses.may_try_skip(partition, now)
+        {
             // Try to skip the records that are already tiered. If the bucket is unavailable, the
             // follower fetches them from the leader after the pause.
             restart::begin(&self.broker, partition, &position);
@@ -238,7 +241,7 @@ impl Follower {
     }
 
     fn is_throttled(&self, partition: &Partition) -> bool {
-        partition.is_throttled(Side::Follower, self.broker.node_id)
+        Side::Follower.is_throttled(partition, self.broker.node_id)
     }
 
     /// Applies the leader's response and waits until the records are written.
@@ -265,7 +268,7 @@ impl Follower {
         }
         let written = ends
             .iter()
-            .map(|(partition, end)| partition.written_up_to(*end));
+            .map(|(partition, end)| Follower::of(partition).written_up_to(*end));
         let _ = self
             .broker
             .clock
@@ -286,7 +289,7 @@ impl Follower {
                 return Outcome::Wait(RESTART_BACKOFF);
             }
             _ => {
-                partition.stop_serving_consumers();
+                Follower::of(partition).stop_serving_consumers();
                 return Outcome::Wait(REJECTED_BACKOFF);
             }
         }
@@ -299,7 +302,7 @@ impl Follower {
             let cut = self
                 .broker
                 .io
-                .run(move || of.truncate_diverging(&position, end))
+                .run(move || Follower::of(&of).truncate_diverging(&position, end))
                 .await;
             return match cut {
                 Ok(Ok(())) => Outcome::Done,
@@ -325,7 +328,7 @@ impl Follower {
                 .spend(Side::Follower, records.len());
         }
         let now_ms = self.broker.clock.now_ms();
-        match partition.append_fetched(position, records.clone(), &offsets, now_ms) {
+        match Follower::of(partition).append_fetched(position, records.clone(), &offsets, now_ms) {
             Ok(Followed::Appended(end)) => Outcome::Appended(end),
             Ok(Followed::Stale) => Outcome::Done,
             Ok(Followed::MustBeginAt { offset, epoch }) => {

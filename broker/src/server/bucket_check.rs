@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use strandline_bucket::StoreKind;
 use strandline_env::random_uuid;
-use strandline_hosting::vouching;
+use strandline_hosting::disks::vouching;
 use strandline_metadata::Metadata;
 use strandline_recovery::{Catalogue, RecoveryError};
 use strandline_telemetry::Throttle;

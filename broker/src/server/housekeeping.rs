@@ -4,7 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strandline_env::{PoolError, Shutdown, TaskPanic, freed_memory, huge_pages};
-use strandline_hosting::{Applied, tier_scheduler};
+use strandline_hosting::Applied;
+use strandline_hosting::tiering::{local_retention, scheduler};
 use strandline_metadata::Image;
 use strandline_types::{CONSUMER_OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC, TopicName};
 use tokio::sync::watch;
@@ -97,7 +98,7 @@ pub(crate) async fn apply_image(
         }
     }
     if !change.stopped.is_empty() {
-        tier_scheduler::delete_remote(&broker.host(), change.stopped);
+        scheduler::delete_remote(&broker.host(), change.stopped);
     }
     if settings_changed && broker.listeners.are_open() {
         reconfigure(broker).await;
@@ -180,7 +181,7 @@ pub(crate) fn start(broker: &Arc<Broker>, shutdown: &Shutdown) {
         |broker| {
             let now_ms = broker.clock.now_ms();
             for partition in broker.replicas.led_and_followed() {
-                if let Err(e) = partition.apply_local_retention(now_ms)
+                if let Err(e) = local_retention::apply(&partition, now_ms)
                     && !partition.log.is_offline()
                 {
                     tracing::error!(partition = %partition.id, error = %e, "cannot apply local retention: retrying at the next check");
@@ -224,7 +225,7 @@ fn free_full_disks(broker: &Arc<Broker>) {
     let now_ms = broker.clock.now_ms();
     for partition in broker.replicas.led_and_followed() {
         if partition.log.is_disk_full()
-            && let Err(error) = partition.free_space(now_ms)
+            && let Err(error) = local_retention::free_space(&partition, now_ms)
             && !partition.log.is_deleted()
         {
             tracing::warn!(partition = %partition.id, %error, "cannot free space on a full disk");

@@ -6,9 +6,8 @@ use std::time::Duration;
 
 use strandline_config::{BrokerConfig, LiveConfig};
 use strandline_env::{Clock, Pool, PoolOptions, Shutdown, Tasks, open_file_limit, random_uuid};
-use strandline_hosting::{
-    CleanerThreads, Controller, Host, LogDirs, ProducerIds, ReplicaManager, vouching,
-};
+use strandline_hosting::disks::vouching;
+use strandline_hosting::{CleanerThreads, Controller, Host, LogDirs, ProducerIds, ReplicaManager};
 use strandline_metadata::{BrokerRegistration, Listener as RegisteredListener, Metadata};
 use strandline_net::{BoundListener, Network, NetworkMetrics, OpenListeners, Security};
 use strandline_node::features;

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use strandline_bucket::Bucket;
 use strandline_config::BrokerConfig;
 use strandline_env::{Background, Clock, Shutdown};
-use strandline_hosting::{Host, TableScheduler, tier_scheduler};
+use strandline_hosting::tiering::scheduler;
+use strandline_hosting::{Host, TableScheduler};
 use strandline_lake::{Catalog, CatalogLogin, CatalogOptions, Lake, LakeMetrics};
 use strandline_metadata::Metadata;
 use strandline_node::bucket_options;
@@ -77,7 +78,7 @@ pub(super) fn start_tiering(
     let catalog =
         catalog_options(&host.config.get()).map(|it| Catalog::new(it, host.clock.clone()));
     let tables = TableScheduler::new(host, metadata, lake, catalog, shutdown);
-    tier_scheduler::start(host, tables, shutdown);
+    scheduler::start(host, tables, shutdown);
 }
 
 /// Returns `None` if the broker has no Iceberg catalogue.

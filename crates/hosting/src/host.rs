@@ -7,7 +7,7 @@ use strandline_config::LiveConfig;
 use strandline_env::{Clock, Pool, Tasks};
 
 use crate::controller::Controller;
-use crate::log_dirs::LogDirs;
+use crate::disks::log_dirs::LogDirs;
 use crate::replica_manager::ReplicaManager;
 
 /// The broker's partitions and the services that their background tasks share. Cheap to clone.

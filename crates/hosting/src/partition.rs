@@ -1,72 +1,43 @@
-//! A partition on this broker: its log, leadership, waiting requests and tiered data.
+//! A partition on this broker: its log, its settings, and the lock around its role.
 //!
-//! The log handles bytes and offsets. [`Partition`] decides whether appends are allowed, tracks the
-//! committed offset and completes waiting requests. Rules: P-9, P-10, P-80 … P-84, F-6, F-20, F-22.
+//! `crates/partition/src/role.rs` says what each role owns. This file changes the role, advances the
+//! high watermark and notifies the waiters. Rules: P-9, P-10, P-80 … P-84, F-6, F-20, F-22, R-9.
+//!
+//! **Locks** are taken in this order: `role_changes`, `replica`, the log's lock. Nobody waits for
+//! I/O or notifies a waiter while holding `replica`.
 
-pub(crate) mod aborted;
-mod commit;
-mod damage;
+mod append_room;
+pub(crate) mod chain;
+pub(crate) mod client_load;
 mod error;
-pub(crate) mod export;
-pub(crate) mod first_unread;
-mod followed_leader;
-pub(crate) mod following;
-mod leading;
-mod rack_reads;
-pub(crate) mod read;
-pub(crate) mod remote_state;
-pub(crate) mod table;
-mod throttling;
-pub(crate) mod tiering;
-mod transactions;
-mod waiters;
+mod fenced_log;
+pub(crate) mod neighbours;
+pub(crate) mod wait;
 pub(crate) mod watch;
 
-use std::ops::Range;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, AtomicU32, Ordering};
 
 use arc_swap::ArcSwap;
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 use strandline_config::TopicConfig;
 use strandline_env::Clock;
-use strandline_log::{AppendChecks, AppendError, Appended, Log, LogConfig, LogError};
+use strandline_log::{Log, LogConfig, LogError};
 use strandline_metadata::PartitionImage;
-use strandline_records::{Batch, ValidateOptions};
-use strandline_replication::LeaderState;
-use strandline_types::{BrokerList, LeaderEpoch, Offset, TopicPartition};
+use strandline_partition::tiering::Progress;
+use strandline_partition::{Assignment, Ended, Members, Role, StopReason};
+use strandline_replication::LeaderContext;
+use strandline_types::{LeaderEpoch, Offset, TopicId, TopicPartition};
 
-use crate::append_room::AppendRoom;
-use crate::log_settings;
-use crate::neighbours::Neighbours;
-use crate::partition::followed_leader::FollowedLeader;
-use crate::partition::remote_state::RemoteState;
-use crate::partition::waiters::Waiters;
-use crate::partition::watch::Watch;
+use crate::partition::append_room::AppendRoom;
+use crate::partition::chain::Chain;
+use crate::partition::fenced_log::FencedLog;
+use crate::partition::neighbours::Neighbours;
+use crate::partition::wait::Wait;
+use crate::partition::watch::{Watch, Watchers};
 
 pub use error::{CommitError, PartitionError};
 
-/// The replicas of a partition according to the metadata.
-#[derive(Debug, Clone, PartialEq, Eq)]
-struct Replicas {
-    /// The ISR, including the leader.
-    in_sync: BrokerList,
-    eligible: BrokerList,
-    assigned: usize,
-    /// The replication factor. It excludes replicas that a reassignment is adding.
-    factor: usize,
-}
-
-impl Replicas {
-    fn of(image: &PartitionImage) -> Self {
-        Self {
-            in_sync: image.isr.clone(),
-            eligible: image.eligible().into(),
-            assigned: image.replicas.len(),
-            factor: image.replication_factor(),
-        }
-    }
-}
+pub(crate) type Replica = strandline_partition::Replica<Wait, Chain>;
 
 /// A partition that this broker leads or follows.
 #[derive(Debug)]
@@ -75,35 +46,14 @@ pub struct Partition {
     pub id: TopicPartition,
     /// The local log.
     pub log: Arc<Log>,
-    /// The partition's state in the bucket.
-    pub remote: Arc<RemoteState>,
-    leader_epoch: AtomicI32,
-    /// The epoch since which this broker has been leader without interruption.
-    leads_since: AtomicI32,
     config: ArcSwap<TopicConfig>,
-    replicas: ArcSwap<Replicas>,
-    /// Progress of the followers, while this broker leads.
-    leader: Mutex<Option<LeaderState>>,
-    /// The leader epoch in which this broker found damage in its log, or -1. Only set if another
-    /// replica has the affected records.
-    damaged_in: AtomicI32,
-    /// The offset from which the export last read a damaged batch, or -1.
-    export_fails_at: AtomicI64,
-    /// Whether damage prevents this replica from truncating its log to follow the leader.
-    cannot_truncate: AtomicBool,
-    /// The leader that this broker follows. Every follower operation holds this lock.
-    following: Mutex<FollowedLeader>,
-    /// The leader epoch in which a successful fetch showed that this follower's log matches the
-    /// leader's log, or -1.
-    confirmed_in: AtomicI32,
-    /// The high watermark stands still while this is above zero.
-    commit_holds: AtomicU32,
-    /// The stable offsets in the newest cut of the recovery catalogue that this broker knows.
-    in_cut: Mutex<Range<Offset>>,
-    neighbours: Arc<Neighbours>,
-    waiters: Waiters,
-    room: AppendRoom,
-    clock: Clock,
+    replica: Mutex<Replica>,
+    /// Held during a change of role, and while a follower changes its log.
+    role_changes: Mutex<()>,
+    pub(crate) watchers: Watchers,
+    pub(crate) room: AppendRoom,
+    pub(crate) neighbours: Arc<Neighbours>,
+    pub(crate) clock: Clock,
 }
 
 impl Partition {
@@ -113,27 +63,19 @@ impl Partition {
         id: TopicPartition,
         image: &PartitionImage,
         config: Arc<TopicConfig>,
-        remote: RemoteState,
+        chain: Chain,
         (neighbours, clock): (&Arc<Neighbours>, &Clock),
     ) -> Arc<Self> {
+        let (fenced, now_ms) = (&mut FencedLog(&log, neighbours), clock.monotonic_ms());
+        let replica = Replica::new(neighbours.node_id, assignment(image), chain, fenced, now_ms);
         let partition = Arc::new(Self {
             id,
             log,
-            remote: Arc::new(remote),
-            leader_epoch: AtomicI32::new(-1),
-            leads_since: AtomicI32::new(-1),
             config: ArcSwap::new(config),
-            replicas: ArcSwap::from_pointee(Replicas::of(image)),
-            waiters: Waiters::default(),
+            replica: Mutex::new(replica),
+            role_changes: Mutex::default(),
+            watchers: Watchers::default(),
             room: AppendRoom::default(),
-            leader: Mutex::default(),
-            damaged_in: AtomicI32::new(-1),
-            export_fails_at: AtomicI64::new(-1),
-            cannot_truncate: AtomicBool::new(false),
-            following: Mutex::default(),
-            confirmed_in: AtomicI32::new(-1),
-            commit_holds: AtomicU32::new(0),
-            in_cut: Mutex::default(),
             neighbours: Arc::clone(neighbours),
             clock: clock.clone(),
         });
@@ -143,65 +85,147 @@ impl Partition {
                 partition.on_written(written);
             }
         }));
-        if image.leader == Some(neighbours.node_id) {
-            partition.become_leader(image);
-        } else {
-            partition.follow(image);
-        }
+        partition.commit_written();
         partition
     }
 
-    /// Becomes or remains leader for the epoch in `image`.
-    pub(crate) fn become_leader(&self, image: &PartitionImage) {
-        let epoch = image.leader_epoch;
-        // Let follower operations for the previous leader finish first.
-        self.stop_following();
-        let is_new = self.leader_epoch() != epoch;
-        self.replicas.store(Arc::new(Replicas::of(image)));
-        if is_new && let Some(seen) = self.log.latest_epoch().filter(|seen| *seen > epoch) {
-            self.neighbours
-                .missing_epochs
-                .fetch_max(seen.abs_diff(epoch) + 1, Ordering::Relaxed);
+    /// Leads or follows, as the metadata says.
+    pub(crate) fn assign(&self, image: &PartitionImage) {
+        let ended = {
+            let (_changing, log) = (
+                self.keep_role(),
+                &mut FencedLog(&self.log, &self.neighbours),
+            );
+            self.replica()
+                .assign(assignment(image), log, self.clock.monotonic_ms())
+        };
+        if let Some(Ended(waiters)) = ended {
+            Wait::end_all(waiters, Err(CommitError::NotLeader));
         }
-        // Update the log first, so that no append with the old epoch follows an append with the new
-        // epoch.
-        if is_new && let Err(e) = self.log.begin_leadership(epoch) {
-            tracing::error!(partition = %self.id, error = %e, "failed to record the leader epoch");
-        }
-        if self.remote.leadership.epoch().is_none() {
-            self.leads_since.store(epoch, Ordering::Release);
-        }
-        self.leader_epoch.store(epoch, Ordering::Release);
-        self.remote.begin_leadership(epoch);
-        self.lead_followers(image, is_new);
         self.commit_written();
     }
 
-    /// Steps down as leader. Appends and uploads stop, and waiting requests fail with
-    /// NOT_LEADER_OR_FOLLOWER.
-    ///
-    /// The order matters: once the leadership has ended, no new request can start waiting.
-    pub(crate) fn end_leadership(&self) {
-        self.log.end_leadership(self.leader_epoch());
-        *self.leader.lock() = None;
-        self.remote.end_leadership();
-        self.waiters.fail(CommitError::NotLeader);
+    /// Stops leading or following. Waiting requests fail with NOT_LEADER_OR_FOLLOWER.
+    pub fn stop(&self) {
+        self.stop_for(StopReason::Left, CommitError::NotLeader);
+    }
+
+    /// Stops, and then deletes the local log.
+    pub fn delete(&self) -> Result<(), LogError> {
+        // Only the leader tells clients that a partition is gone.
+        match self.term_epoch() {
+            Some(_) => self.stop_for(StopReason::Deleted, CommitError::Deleted),
+            None => self.stop(),
+        }
+        self.log.delete()
+    }
+
+    fn stop_for(&self, reason: StopReason, error: CommitError) {
+        let Ended(waiters) = {
+            let (_changing, log) = (
+                self.keep_role(),
+                &mut FencedLog(&self.log, &self.neighbours),
+            );
+            self.replica().stop(reason, log)
+        };
+        Wait::end_all(waiters, Err(error));
+        self.watchers.wake();
+    }
+
+    /// Delays changes of role. The caller may wait for the disk meanwhile.
+    pub(crate) fn keep_role(&self) -> MutexGuard<'_, ()> {
+        self.role_changes.lock()
+    }
+
+    /// Locks the role and its data. The lock is not reentrant, and most methods here take it.
+    pub(crate) fn replica(&self) -> MutexGuard<'_, Replica> {
+        self.replica.lock()
+    }
+
+    /// Uses the tiering state, unless the term of `epoch` has ended.
+    pub(crate) fn with_progress<T>(
+        &self,
+        epoch: LeaderEpoch,
+        work: impl FnOnce(&mut Progress) -> T,
+    ) -> Option<T> {
+        Some(work(&mut self.replica().term_since(epoch)?.tiering))
+    }
+
+    /// Returns the leader epoch if this broker leads.
+    pub fn term_epoch(&self) -> Option<LeaderEpoch> {
+        Some(self.replica().term()?.epoch())
+    }
+
+    /// Returns the epoch of this broker's current or last term.
+    pub fn leader_epoch(&self) -> LeaderEpoch {
+        self.replica().last_led_epoch()
     }
 
     /// Returns `true` if this broker has been leader without interruption since `epoch`.
-    fn has_led_since(&self, epoch: LeaderEpoch) -> bool {
-        let is_leader = self.remote.leadership.epoch().is_some();
-        is_leader && self.leads_since.load(Ordering::Acquire) <= epoch
+    pub(crate) fn has_led_since(&self, epoch: LeaderEpoch) -> bool {
+        self.replica().term_since(epoch).is_some()
     }
 
-    /// Returns the epoch of this broker's current or last leadership.
-    pub fn leader_epoch(&self) -> LeaderEpoch {
-        self.leader_epoch.load(Ordering::Acquire)
+    /// Checks that this broker is leader with the client's epoch. -1 matches any epoch (F-22).
+    pub fn check_epoch(&self, client_epoch: LeaderEpoch) -> Result<(), PartitionError> {
+        match self.replica().role() {
+            Role::Leader(term) => compare_epochs(client_epoch, term.epoch()),
+            Role::Follower(_) | Role::Stopped(StopReason::Left) => Err(PartitionError::NotLeader),
+            Role::Stopped(StopReason::Deleted) => Err(PartitionError::Unknown),
+        }
+    }
+
+    /// Fails if the log is offline or deleted.
+    pub fn check_online(&self) -> Result<(), PartitionError> {
+        if self.log.is_offline() {
+            return Err(self.unless_deleted(PartitionError::Storage));
+        }
+        Ok(())
+    }
+
+    /// Returns `error`, or `Unknown` if the partition has been deleted.
+    pub fn unless_deleted(&self, error: PartitionError) -> PartitionError {
+        if self.log.is_deleted() {
+            PartitionError::Unknown
+        } else {
+            error
+        }
+    }
+
+    /// Returns the topic id and partition index. Unlike the name, they differ after a topic is
+    /// recreated.
+    pub fn identity(&self) -> (TopicId, i32) {
+        (self.log.topic_id(), self.id.partition)
+    }
+
+    /// Returns the current role's handle for the partition's records in the bucket.
+    pub fn chain(&self) -> Chain {
+        self.replica().chain().clone()
+    }
+
+    /// Returns the replicas according to the metadata.
+    pub fn members(&self) -> Members {
+        self.replica().members().clone()
     }
 
     /// Returns `true` if the partition has more than one replica.
     pub fn is_replicated(&self) -> bool {
-        self.replicas.load().assigned > 1
+        self.replica().members().is_replicated()
+    }
+
+    /// Returns `true` if the ISR is large enough for acks=all. The required size is
+    /// `min.insync.replicas`, capped at the replication factor (P-10).
+    pub fn has_enough_in_sync(&self) -> bool {
+        self.compare_isr_to_minimum().is_ge()
+    }
+
+    /// Compares the size of the ISR with the size that acks=all requires.
+    pub fn compare_isr_to_minimum(&self) -> std::cmp::Ordering {
+        self.replica().members().compare_isr_to(self.min_in_sync())
+    }
+
+    fn min_in_sync(&self) -> usize {
+        usize::try_from(self.config.load().min_insync_replicas).unwrap_or(1)
     }
 
     /// Returns the current topic settings.
@@ -213,111 +237,89 @@ impl Partition {
     pub fn set_config(&self, config: Arc<TopicConfig>, log: LogConfig) {
         self.log.update_config(log);
         if !config.remote_storage_enable {
-            self.remote.forget_reported_end();
+            // A purge may delete the tiered records.
+            self.replica().set_reported_tiered_end(0);
         }
         self.config.store(config);
         // `min.insync.replicas` may have been lowered.
         self.commit_written();
     }
 
-    /// Returns the options for validating produced batches.
-    pub fn validate_options(&self, full_check: bool) -> ValidateOptions {
-        log_settings::validate_options(&self.config.load(), full_check)
-    }
-
-    /// Checks that this broker is leader with the client's epoch. -1 matches any epoch (F-22).
-    pub fn check_epoch(&self, client_epoch: LeaderEpoch) -> Result<(), PartitionError> {
-        let ours = self.leader_epoch();
-        if self.remote.leadership.epoch().is_none() {
-            return Err(PartitionError::NotLeader);
-        }
-        compare_epochs(client_epoch, ours)
-    }
-
-    /// Waits until another batch may be appended. This limits the bytes that are accepted but not
-    /// yet written.
-    pub async fn wait_for_room(&self) {
-        self.room.wait(&self.log).await;
-    }
-
-    /// Appends a validated batch without waiting for the write. See [`Partition::acknowledged`].
-    pub fn append(&self, batch: Batch, now_ms: i64) -> Result<Appended, AppendError> {
-        self.append_checked(batch, self.leader_epoch(), AppendChecks::default(), now_ms)
-    }
-
-    fn append_checked(
-        &self,
-        batch: Batch,
-        epoch: LeaderEpoch,
-        checks: AppendChecks,
-        now_ms: i64,
-    ) -> Result<Appended, AppendError> {
-        let bytes = batch.size_in_bytes();
-        let appended = self.log.append_checked(batch, epoch, checks, now_ms)?;
-        self.neighbours.client_load.record_append(bytes);
-        if self.is_replicated() {
-            // Followers fetch the batch while the leader is still writing it.
-            self.waiters.wake_readers();
-        }
-        Ok(appended)
-    }
-
-    /// Returns `true` if the rejected batch may have overtaken one that went to the previous leader.
-    pub fn may_have_overtaken(&self, error: &AppendError) -> bool {
-        let AppendError::OutOfOrderSequence {
-            producer_id,
-            sequence,
-            expected,
-            ..
-        } = *error
-        else {
-            return false;
-        };
-        let last = self.log.last_offset_of(producer_id);
-        // Sequence numbers wrap after 31 bits.
-        sequence.wrapping_sub(expected) << 1 > 0
-            && self.is_replicated()
-            && last.is_some_and(|last| self.log.epoch_for_offset(last) < Some(self.leader_epoch()))
-    }
-
     /// Wakes `watch` with `token` at the next change that readers can see (F-6).
     pub fn watch(&self, watch: &Arc<Watch>, token: u64) {
-        self.waiters.watch(watch, token);
+        self.watchers.add(watch, token);
     }
 
-    /// Fails all waiting requests because this broker stops serving the partition.
-    pub fn resign(&self) {
-        self.waiters.fail(CommitError::NotLeader);
+    /// On the leader, commits the records that all in-sync replicas have written (P-82). Then
+    /// notifies the waiters.
+    pub fn commit_written(&self) {
+        let replica = self.replica();
+        self.raise_high_watermark(&replica);
+        self.notify_waiters(replica);
     }
 
-    /// Fails all waiting requests and then deletes the local log.
-    pub fn delete(&self) -> Result<(), LogError> {
-        self.waiters.fail(CommitError::Deleted);
-        self.log.delete()
+    /// Returns `true` if the high watermark advanced. Without the lock, it could pass a follower
+    /// that is being proposed for the ISR.
+    pub(crate) fn raise_high_watermark(&self, replica: &Replica) -> bool {
+        let (written, current) = (self.log.written_end_offset(), self.log.high_watermark());
+        let end = self.with_context(|context| replica.high_watermark(written, current, context));
+        end > current && self.log.set_high_watermark(end) > current
     }
 
-    /// Moves the log start up to `offset`; returns the low watermark.
-    pub fn delete_records(&self, offset: Offset) -> Result<Offset, PartitionError> {
-        let high_watermark = self.log.high_watermark();
-        let target = if offset == -1 { high_watermark } else { offset };
-        if target < 0 || target > high_watermark {
-            return Err(PartitionError::OffsetOutOfRange);
+    pub(crate) fn with_context<T>(&self, decide: impl FnOnce(&LeaderContext<'_>) -> T) -> T {
+        decide(&LeaderContext {
+            min_isr: self.min_in_sync(),
+            max_lag_ms: self.neighbours.max_lag_ms(),
+            now_ms: self.clock.monotonic_ms(),
+            may_join: &|id, epoch| self.neighbours.may_join(id, epoch),
+        })
+    }
+
+    /// Releases the lock, completes the waiters that have reached their goal, and wakes the fetches.
+    pub(crate) fn notify_waiters(&self, mut replica: MutexGuard<'_, Replica>) {
+        let (written, committed) = (self.log.written_end_offset(), self.log.high_watermark());
+        let reached = replica
+            .waiters()
+            .map(|it| it.take_reached(written, committed));
+        drop(replica);
+        Wait::end_all(reached.unwrap_or_default(), Ok(()));
+        self.watchers.wake();
+    }
+
+    /// Fails the waiters that `is_wanted` selects, and wakes the fetches.
+    pub(crate) fn fail_waiters(&self, error: CommitError, is_wanted: fn(&Wait) -> bool) {
+        let failed = self.replica().waiters().map(|it| it.take(is_wanted));
+        Wait::end_all(failed.unwrap_or_default(), Err(error));
+        self.watchers.wake();
+    }
+
+    /// Handles the result of a write by the log directory's writer.
+    fn on_written(&self, written: Result<Offset, LogError>) {
+        match written {
+            Ok(_) => self.commit_written(),
+            // The writer retries once there is space, so the records may still be committed. Keep
+            // the callbacks, because the coordinators need the final outcome.
+            Err(LogError::DiskFull(_)) => self.fail_waiters(CommitError::Storage, Wait::is_request),
+            Err(LogError::Deleted(_)) => self.fail_waiters(CommitError::Deleted, |_| true),
+            Err(_) => self.fail_waiters(CommitError::Storage, |_| true),
         }
-        let is_new = target > self.log.stored_start_offset();
-        self.log
-            .delete_records_to(target)
-            // The deletion must survive a crash. Persist the log start even if this call did not
-            // move it: an earlier request may have moved it without persisting it yet.
-            .and_then(|_| self.log.persist_log_start())?;
-        if is_new {
-            self.waiters.wake_readers();
-        }
-        Ok(self.log.log_start_offset())
+        self.room.notify_progress();
+    }
+}
+
+fn assignment(image: &PartitionImage) -> Assignment {
+    Assignment {
+        state: image.state(),
+        leader_epoch: image.leader_epoch,
+        partition_epoch: image.partition_epoch,
     }
 }
 
 /// Checks a client's leader epoch against the current epoch (F-22).
-fn compare_epochs(client_epoch: LeaderEpoch, ours: LeaderEpoch) -> Result<(), PartitionError> {
+pub(crate) fn compare_epochs(
+    client_epoch: LeaderEpoch,
+    ours: LeaderEpoch,
+) -> Result<(), PartitionError> {
     match client_epoch {
         e if e < 0 || e == ours => Ok(()),
         e if e < ours => Err(PartitionError::OldEpoch),

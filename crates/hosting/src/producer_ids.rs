@@ -9,8 +9,8 @@ use strandline_env::Clock;
 use strandline_metadata::{Metadata, ProducerIdBlock, RequestError};
 use strandline_types::BrokerId;
 
+use crate::disks::log_dirs::LogDirs;
 use crate::host::Host;
-use crate::log_dirs::LogDirs;
 
 /// Hands out producer ids from the block allocated to this broker (T-5).
 #[derive(Debug)]

@@ -2,11 +2,13 @@
 
 mod lists;
 mod reports;
+pub mod restore_task;
+pub(crate) mod restored_log;
 mod restoring;
 mod stopping;
 
 use std::collections::{BTreeMap, HashMap, HashSet};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
@@ -20,12 +22,12 @@ use strandline_tiering::{RemotePartitionId, RemoteTier};
 use strandline_types::{BrokerId, LeaderEpoch, TopicId, TopicName, TopicPartition};
 use tokio::sync::Notify;
 
-use crate::log_dirs::LogDirs;
-use crate::log_settings::log_config;
-use crate::neighbours::Neighbours;
-use crate::partition::remote_state::RemoteState;
+use crate::disks::log_dirs::LogDirs;
+use crate::disks::log_settings::log_config;
+use crate::partition::chain::Chain;
+use crate::partition::neighbours::Neighbours;
 use crate::partition::{Partition, PartitionError};
-use crate::throttles::Throttles;
+use crate::replication::throttles::Throttles;
 
 /// Time between log lines about logs that cannot be created, in ms.
 const REPEATED_LINE_INTERVAL_MS: i64 = 10_000;
@@ -75,8 +77,8 @@ pub struct Stopped {
     pub id: TopicPartition,
     /// The partition's last leader epoch.
     pub leader_epoch: LeaderEpoch,
-    /// The partition's state in the bucket.
-    pub remote: Arc<RemoteState>,
+    /// The partition's chain, which may write in that epoch.
+    pub chain: Chain,
 }
 
 /// Partitions that must be compared with the bucket before they accept appends. The bucket can be
@@ -96,8 +98,6 @@ pub struct ReplicaManager {
     config: Arc<LiveConfig>,
     log_dirs: Arc<LogDirs>,
     tier: Option<Arc<RemoteTier>>,
-    /// Path of the bucket, if it is a local directory.
-    store_folder: Option<Arc<Path>>,
     index: ArcSwap<Index>,
     /// Serializes changes of `index`.
     changing: Mutex<()>,
@@ -129,13 +129,11 @@ impl ReplicaManager {
             doubtful_dirs,
             ..Restoring::default()
         };
-        let store = config.get();
-        let store = store.store_url.strip_prefix("file://");
+
         Self {
             neighbours: Arc::new(Neighbours::new(node_id, Arc::clone(&config))),
             throttles: Throttles::new(Arc::clone(&config), clock.clone()),
             node_id,
-            store_folder: store.map(|folder| Path::new(folder).into()),
             config,
             log_dirs,
             tier,
@@ -242,15 +240,13 @@ impl ReplicaManager {
         self.index.load().by_name.values().any(|t| t.has_failed())
     }
 
-    fn remote_state(&self, topic: &TopicImage, index: i32) -> RemoteState {
+    fn chain(&self, topic: &TopicImage, index: i32) -> Chain {
         let id = RemotePartitionId {
             topic_id: topic.id(),
             topic: topic.name().to_string(),
             partition: index,
         };
-        let interval_ms = self.config.get().settings.log_retention_check_interval_ms;
-        let store = self.store_folder.clone();
-        RemoteState::new(self.tier.clone(), store, id, interval_ms)
+        Chain::new(self.tier.clone(), id)
     }
 
     /// Reapplies topic settings after the broker's settings changed. Waits for a concurrent
@@ -303,22 +299,23 @@ impl ReplicaManager {
             let known = led.or_else(|| before?.followed.get(&index));
             if p.leader != Some(self.node_id) {
                 self.stop_restoring(topic.name(), index);
-                if let Some(partition) = led {
-                    partition.end_leadership();
-                    applied.resigned.push(Arc::clone(partition));
-                }
+                applied.resigned.extend(led.cloned());
                 if !p.replicas.contains(&self.node_id) {
+                    if let Some(partition) = known {
+                        partition.stop();
+                    }
                     let was_here = |t: &Arc<HostedTopic>| {
                         t.image
                             .partition(index)
                             .is_some_and(|p| p.replicas.contains(&self.node_id))
                     };
                     if before.is_none_or(was_here) {
-                        self.remove_moved(topic, (index, p), known);
+                        self.remove_moved(topic, index, p);
                     }
                 } else if let Some(partition) = known {
+                    // End the term first, because new settings could let it commit.
+                    partition.assign(p);
                     self.configure(partition, &config);
-                    partition.follow(p);
                     followed.insert(index, Arc::clone(partition));
                 } else {
                     match self.open(topic, index, p, &config) {
@@ -331,15 +328,14 @@ impl ReplicaManager {
             let hosted = match known {
                 Some(partition) if self.may_lack_tiered(Some(&partition.log), p, &config) => {
                     // This broker may have lost and regained leadership between two images.
-                    partition.end_leadership();
-                    partition.stop_following();
+                    partition.stop();
                     applied.to_compare.push(partition.id.clone());
                     Err(PartitionError::NotLeader)
                 }
                 Some(partition) => {
                     self.configure(partition, &config);
                     let is_newer = partition.leader_epoch() != p.leader_epoch;
-                    partition.become_leader(p);
+                    partition.assign(p);
                     if led.is_none() {
                         applied.started.push(Arc::clone(partition));
                     } else if is_newer {
@@ -424,7 +420,7 @@ impl ReplicaManager {
                     PartitionError::Storage
                 })?,
         };
-        let remote = self.remote_state(topic, index);
+        let remote = self.chain(topic, index);
         let partition = Partition::new(
             log,
             id,

@@ -58,7 +58,6 @@ pub use fetch::{FetchPart, FileSlice, LogRead};
 pub use leader_epochs::{EpochEnd, EpochEntry, LeaderEpochs};
 pub use log::{
     Appended, Log, LogSuffix, OnWritten, RetentionOutcome, SegmentStatus, TimestampedOffset,
-    waits_too_long,
 };
 pub use log_dir::{
     FailedLog, LoadedLogs, LogDir, LogDirOptions, LogMove, MoveProgress, RemoteStart, Strays,

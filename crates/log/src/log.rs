@@ -52,7 +52,7 @@ pub(crate) use state::{
 };
 pub use status::{LogSuffix, SegmentStatus};
 pub use time_lookup::TimestampedOffset;
-pub use upkeep::{RetentionOutcome, waits_too_long};
+pub use upkeep::RetentionOutcome;
 
 /// Callback that receives the new written end offset (exclusive), or the error that prevents
 /// writing. An error does not affect the batches below `written_end_offset()`.

@@ -1,24 +1,22 @@
-//! A simulated broker: its log on disk and the in-memory state of its process.
+//! A simulated broker: its disk, and a process with the real role of a replica.
 
+use strandline_partition::{Assignment, Goal, Replica, StopReason, Term};
 use strandline_replication::{
-    EpochPosition, IsrProposal, LeaderContext, LeaderState, LogEnd, ReplicaFetch, may_append,
-    should_skip_tiered, truncation_offset,
+    EpochPosition, IsrProposal, LeaderContext, ReplicaFetch, may_append, should_skip_tiered,
+    truncation_offset,
 };
 use strandline_types::{BrokerId, Offset};
 
+use crate::bucket::Handle;
 use crate::controller::Image;
+use crate::disk::{Disk, len, offset};
 use crate::events::{DiskEvent, Entry};
 
 /// `replica.lag.time.max.ms`.
 const MAX_LAG_MS: i64 = 1000;
 
-pub(crate) fn offset(len: usize) -> Offset {
-    Offset::try_from(len).unwrap()
-}
-
-fn len(offset: Offset) -> usize {
-    usize::try_from(offset).unwrap()
-}
+/// A record that a producer wants acknowledged, and its offset.
+pub(crate) type Produced = (usize, Entry);
 
 /// A follower's fetch request.
 #[derive(Debug, Clone)]
@@ -36,14 +34,7 @@ pub(crate) struct Fetched {
     pub(crate) fetch: Fetch,
     pub(crate) found: Result<Vec<Entry>, EpochPosition>,
     pub(crate) high_watermark: usize,
-}
-
-#[derive(Debug)]
-pub(crate) struct Leadership {
-    pub(crate) epoch: i32,
-    /// The epoch since which this broker has been leader without interruption.
-    since: i32,
-    pub(crate) state: LeaderState,
+    pub(crate) tiered_end: Option<Offset>,
 }
 
 #[derive(Debug)]
@@ -53,14 +44,12 @@ pub(crate) struct Broker {
     /// Whether the disk has lost written records.
     pub(crate) has_doubts: bool,
     pub(crate) epoch: i64,
-    pub(crate) log: Vec<Entry>,
-    pub(crate) disk_events: Vec<DiskEvent>,
-    /// Number of records that reached the page cache. The first `synced` of them are flushed.
-    pub(crate) written: usize,
-    pub(crate) synced: usize,
-    pub(crate) high_watermark: usize,
+    pub(crate) disk: Disk,
     pub(crate) image: Option<Image>,
-    pub(crate) leadership: Option<Leadership>,
+    /// `None` until the process has an image.
+    pub(crate) replica: Option<Replica<Produced, Handle>>,
+    /// The appends whose requests do not wait yet. The role can change in between.
+    appended: Vec<Produced>,
     /// This broker's value of `min.insync.replicas`. A change reaches brokers at different times.
     pub(crate) min_isr: usize,
 }
@@ -72,60 +61,27 @@ impl Broker {
             is_running: true,
             has_doubts: false,
             epoch: 0,
-            log: Vec::new(),
-            disk_events: Vec::new(),
-            written: 0,
-            synced: 0,
-            high_watermark: 0,
+            disk: Disk::default(),
             image: None,
-            leadership: None,
+            replica: None,
+            appended: Vec::new(),
             min_isr,
         }
     }
 
-    pub(crate) fn log_end(&self) -> LogEnd {
-        let written = &self.log[..self.written];
-        LogEnd {
-            epoch: written.last().map_or(-1, |entry| entry.epoch),
-            offset: offset(written.len()),
-        }
-    }
-
-    fn last_epoch(&self) -> i32 {
-        self.log.last().map_or(-1, |entry| entry.epoch)
-    }
-
-    /// Returns where an epoch ends in the log (O-21).
-    fn end_of(&self, epoch: i32) -> EpochPosition {
-        let end = self.log.partition_point(|entry| entry.epoch <= epoch);
-        let found = end.checked_sub(1).map_or(-1, |last| self.log[last].epoch);
-        EpochPosition {
-            epoch: found,
-            end_offset: offset(end),
-        }
+    pub(crate) fn term(&self) -> Option<&Term<Produced>> {
+        self.replica.as_ref()?.term()
     }
 
     /// Stops the process and keeps only the first `left` records. A kill loses unwritten records,
     /// and a power cut can also lose unflushed records.
     pub(crate) fn stop(&mut self, left: usize) {
         self.is_running = false;
-        self.has_doubts |= left < self.written;
-        self.log.truncate(left);
-        self.disk_events
-            .extend([DiskEvent::Crash, DiskEvent::Truncate(left)]);
-        (self.written, self.synced) = (left, self.synced.min(left));
-        self.high_watermark = self.high_watermark.min(left);
-        (self.image, self.leadership) = (None, None);
-    }
-
-    /// Replaces the log with the tiered records.
-    pub(crate) fn restart_after(&mut self, tiered: &[Entry]) {
-        if self.log != tiered {
-            self.disk_events.push(DiskEvent::Recreate(tiered.to_vec()));
-        }
-        self.log = tiered.to_vec();
-        (self.written, self.synced, self.high_watermark) =
-            (tiered.len(), tiered.len(), tiered.len());
+        self.has_doubts |= left < self.disk.written;
+        self.disk.events.push(DiskEvent::Crash);
+        self.disk.truncate(left);
+        (self.image, self.replica, self.disk.append_epoch) = (None, None, None);
+        self.appended.clear();
     }
 
     /// Skips to the end of the tiered records if this broker is a follower that lags far behind.
@@ -134,9 +90,9 @@ impl Broker {
             .fetch()
             .zip(tiered.last())
             .is_some_and(|((_, fetch), last)| may_append(last.epoch, fetch.leader_epoch))
-            && should_skip_tiered(0..offset(self.log.len()), offset(tiered.len()))
+            && should_skip_tiered(0..offset(self.disk.log.len()), offset(tiered.len()))
         {
-            self.restart_after(tiered);
+            self.disk.restart_after(tiered);
         }
     }
 
@@ -149,100 +105,122 @@ impl Broker {
         {
             return;
         }
-        let is_leader = image.partition.leader == Some(self.id);
-        match &mut self.leadership {
-            Some(old) if is_leader && old.epoch == image.leader_epoch => {
-                old.state
-                    .update(image.partition.clone(), image.partition_epoch, now_ms);
+        let assignment = Assignment {
+            state: image.partition.clone(),
+            leader_epoch: image.leader_epoch,
+            partition_epoch: image.partition_epoch,
+        };
+        let (disk, has_moved) = (&mut self.disk, !image.partition.replicas.contains(&self.id));
+        // The producers of an ended term get an error, which promises nothing.
+        match &mut self.replica {
+            Some(replica) if has_moved => drop(replica.stop(StopReason::Left, disk)),
+            Some(replica) => drop(replica.assign(assignment, disk, now_ms)),
+            None if has_moved => {}
+            none => {
+                *none = Some(Replica::new(
+                    self.id,
+                    assignment,
+                    Handle::default(),
+                    disk,
+                    now_ms,
+                ))
             }
-            leadership if is_leader => {
-                let (partition, epoch) = (image.partition.clone(), image.partition_epoch);
-                let log_end = offset(self.log.len());
-                *leadership = Some(Leadership {
-                    epoch: image.leader_epoch,
-                    since: leadership
-                        .as_ref()
-                        .map_or(image.leader_epoch, |old| old.since),
-                    state: LeaderState::new(self.id, partition, epoch, log_end, now_ms),
-                });
-            }
-            leadership => *leadership = None,
         }
-        if !image.partition.replicas.contains(&self.id) {
-            // The replica moved to another broker.
+        if has_moved {
             assert!(
-                self.last_epoch() < image.leader_epoch,
+                disk.last_epoch() < image.leader_epoch,
                 "the removed replica has records of the current epoch, so its log would not be deleted"
             );
-            self.restart_after(&[]);
+            disk.restart_after(&[]);
         }
         self.image = Some(image);
     }
 
-    fn push(&mut self, entry: Entry) {
-        self.log.push(entry);
-        self.disk_events.push(DiskEvent::Append(entry));
-    }
-
-    pub(crate) fn flush(&mut self) {
-        if self.synced < self.written {
-            self.synced = self.written;
-            self.disk_events.push(DiskEvent::Flush(self.high_watermark));
+    /// Appends as a request does that found the partition earlier: only the log can reject it.
+    pub(crate) fn append(&mut self, value: u64) {
+        let epoch = self.replica.as_ref().map(Replica::last_led_epoch);
+        if let Some(epoch) = epoch.filter(|_| epoch == self.disk.append_epoch) {
+            let entry = Entry { epoch, value };
+            self.appended.push((self.disk.log.len(), entry));
+            self.disk.push(entry);
         }
     }
 
-    pub(crate) fn append(&mut self, value: u64) {
-        if let Some(Leadership { epoch, .. }) = self.leadership {
-            self.push(Entry { epoch, value });
+    /// Lets the requests of the earlier appends wait for their commits.
+    pub(crate) fn await_commits(&mut self) {
+        for (at, entry) in self.appended.drain(..) {
+            if let Some(term) = self
+                .replica
+                .as_mut()
+                .and_then(|it| it.term_since(entry.epoch))
+            {
+                term.waiters
+                    .add(Goal::Committed, offset(at + 1), (at, entry));
+            }
+        }
+    }
+
+    /// Returns the records that the broker acknowledges now.
+    pub(crate) fn acknowledge(&mut self) -> Vec<Produced> {
+        let (written, committed) = (offset(self.disk.written), offset(self.disk.high_watermark));
+        let waiters = self.replica.as_mut().and_then(Replica::waiters);
+        waiters.map_or(Vec::new(), |it| it.take_reached(written, committed))
+    }
+
+    /// Applies local retention outside a turn, as the disk watermark does in every role.
+    pub(crate) fn delete_copies(&mut self) {
+        if let Some(replica) = &self.replica {
+            self.disk.delete_below(replica.last_known_tiered_end());
         }
     }
 
     /// On the leader, advances the high watermark. Returns the leader epoch and an ISR proposal, if
     /// a proposal is needed.
     pub(crate) fn lead(&mut self, now_ms: i64) -> Option<(i32, IsrProposal)> {
-        let (leadership, image) = (self.leadership.as_mut()?, self.image.as_ref()?);
+        let (replica, image) = (self.replica.as_mut()?, self.image.as_ref()?);
         let around = LeaderContext {
             min_isr: self.min_isr,
             max_lag_ms: MAX_LAG_MS,
             now_ms,
             may_join: &|id, epoch| image.may_join(id, epoch),
         };
-        let (state, current) = (&mut leadership.state, offset(self.high_watermark));
-        let committed = state.high_watermark(offset(self.written), current, &around);
+        let current = offset(self.disk.high_watermark);
+        let committed = replica.high_watermark(offset(self.disk.written), current, &around);
         assert!(
-            committed == current || state.has_enough_in_sync(self.min_isr),
+            committed == current || replica.members().compare_isr_to(self.min_isr).is_ge(),
             "committed with too few replicas"
         );
-        assert!(committed >= current, "the high watermark decreased");
-        self.high_watermark = len(committed);
-        let proposal = state.propose(offset(self.log.len()), committed, &around)?;
-        Some((leadership.epoch, proposal))
+        self.disk.high_watermark = len(committed);
+        let term = replica.term_mut()?;
+        let proposal = term
+            .isr
+            .propose(offset(self.disk.log.len()), committed, &around)?;
+        Some((term.epoch(), proposal))
     }
 
     /// Returns the leader and the next fetch request, if this broker is a follower that can fetch.
     pub(crate) fn fetch(&self) -> Option<(BrokerId, Fetch)> {
-        let image = self.image.as_ref();
-        let image = image.filter(|image| image.partition.replicas.contains(&self.id))?;
-        let leader = image.partition.leader.filter(|leader| *leader != self.id)?;
+        let (leader, leader_epoch) = self.replica.as_ref()?.followed_leader()?;
         let fetch = Fetch {
             from: self.id,
             broker_epoch: self.epoch,
-            leader_epoch: image.leader_epoch,
-            offset: self.log.len(),
-            last_epoch: self.last_epoch(),
+            leader_epoch,
+            offset: self.disk.log.len(),
+            last_epoch: self.disk.last_epoch(),
         };
         // A follower writes all appended records before it fetches again.
-        (self.written == self.log.len()).then_some((leader, fetch))
+        (self.disk.written == self.disk.log.len()).then_some((leader, fetch))
     }
 
     /// Responds to a follower's fetch with up to `most` records.
     pub(crate) fn serve(&mut self, fetch: Fetch, most: usize, now_ms: i64) -> Option<Fetched> {
-        let leader_end = offset(self.log.len());
-        let end = self.end_of(fetch.last_epoch);
-        let leadership = self.leadership.as_mut()?;
+        let leader_end = offset(self.disk.log.len());
+        let end = self.disk.end_of(fetch.last_epoch);
+        let replica = self.replica.as_mut()?;
         // Also accept fetches with this leader's earlier epochs. In a real broker, a new epoch can
         // begin between the epoch check and the read.
-        if !(leadership.since..=leadership.epoch).contains(&fetch.leader_epoch) {
+        let term = replica.term_since(fetch.leader_epoch)?;
+        if fetch.leader_epoch > term.epoch() {
             return None;
         }
         // F-23
@@ -251,8 +229,8 @@ impl Broker {
         let found = if parts_ways {
             Err(end)
         } else {
-            if fetch.leader_epoch == leadership.epoch {
-                leadership.state.fetched(&ReplicaFetch {
+            if fetch.leader_epoch == term.epoch() {
+                term.isr.fetched(&ReplicaFetch {
                     from: fetch.from,
                     broker_epoch: fetch.broker_epoch,
                     offset: offset(fetch.offset),
@@ -261,13 +239,14 @@ impl Broker {
                     now_ms,
                 });
             }
-            let all = &self.log[fetch.offset..];
+            let all = &self.disk.log[fetch.offset..];
             Ok(all[..all.len().min(most)].to_vec())
         };
         Some(Fetched {
             fetch,
             found,
-            high_watermark: self.high_watermark,
+            high_watermark: self.disk.high_watermark,
+            tiered_end: replica.tiered_end_for_followers(),
         })
     }
 
@@ -293,18 +272,17 @@ impl Broker {
             Ok(entries) => {
                 let is_known = |entry: &Entry| may_append(entry.epoch, now.leader_epoch);
                 for entry in entries.into_iter().take_while(is_known) {
-                    self.push(entry);
+                    self.disk.push(entry);
                 }
-                let known = fetched.high_watermark.min(self.written);
-                self.high_watermark = self.high_watermark.max(known);
+                let known = fetched.high_watermark.min(self.disk.written);
+                self.disk.high_watermark = self.disk.high_watermark.max(known);
+                if let Some((replica, end)) = self.replica.as_mut().zip(fetched.tiered_end) {
+                    replica.set_reported_tiered_end(end);
+                }
             }
             Err(leader) => {
-                let cut = len(truncation_offset(leader, self.end_of(leader.epoch)));
-                self.log.truncate(cut);
-                self.disk_events.push(DiskEvent::Truncate(cut));
-                self.written = self.written.min(cut);
-                self.synced = self.synced.min(cut);
-                self.high_watermark = self.high_watermark.min(cut);
+                let cut = len(truncation_offset(leader, self.disk.end_of(leader.epoch)));
+                self.disk.truncate(cut);
             }
         }
     }

@@ -5,9 +5,11 @@ use std::collections::BTreeMap;
 use strandline_replication::must_confirm_leadership;
 use strandline_types::BrokerId;
 
-use crate::broker::Broker;
+use crate::broker::{Broker, Produced};
+use crate::bucket::Bucket;
 use crate::controller::{Image, index};
 use crate::events::Entry;
+use crate::tiering::RETENTION_BYTES;
 
 #[derive(Debug, Default)]
 pub(crate) struct Checker {
@@ -17,13 +19,16 @@ pub(crate) struct Checker {
     leaders: BTreeMap<i32, BrokerId>,
     /// The first epoch after the last unavoidable data loss. Commits of earlier epochs are ignored.
     first_epoch: i32,
+    longest_log: usize,
+    /// The number of acknowledged records.
+    pub(crate) acknowledged: usize,
 }
 
 impl Checker {
     /// Accepts an unavoidable data loss: every electable replica has lost records. From now on, a
     /// record counts as committed only if the new leader (`at`) still has it.
     pub(crate) fn accept_loss(&mut self, at: &Broker, image: &Image) {
-        let both = self.committed.iter().zip(&at.log[..at.written]);
+        let both = self.committed.iter().zip(&at.disk.log[..at.disk.written]);
         let kept = both.take_while(|(old, new)| old == new).count();
         self.committed.truncate(kept);
         self.first_epoch = image.leader_epoch;
@@ -33,65 +38,88 @@ impl Checker {
     /// reported its log end.
     pub(crate) fn check_longest(leader: &Broker, image: &Image, brokers: &[Broker]) {
         let replicas = image.partition.replicas.iter();
-        let longest = replicas.map(|id| brokers[index(*id)].log_end()).max();
+        let longest = replicas.map(|id| brokers[index(*id)].disk.log_end()).max();
         assert!(
-            leader.has_doubts || Some(leader.log_end()) == longest,
+            leader.has_doubts || Some(leader.disk.log_end()) == longest,
             "broker {} was elected, but the longest log ends at {longest:?}",
             leader.id
         );
     }
 
     /// Checks that only committed records are uploaded, and that no later leader replaces them.
-    pub(crate) fn check_tiered(&self, tiered: &[Entry]) {
+    /// Also checks that no tier deletes too much.
+    pub(crate) fn check_tiered(&self, bucket: &Bucket, brokers: &[Broker]) {
+        let tiered = &bucket.entries;
+        assert!(
+            bucket.log_start <= self.longest_log.saturating_sub(RETENTION_BYTES),
+            "records expired within the retention"
+        );
+        for Broker { id, disk, .. } in brokers {
+            assert!(
+                disk.local_start <= tiered.len(),
+                "broker {id} deleted records that are not in the bucket"
+            );
+        }
         assert!(
             self.committed.starts_with(tiered),
             "the bucket has records that are not committed"
         );
     }
 
+    /// Checks that a record is committed at the offset that its producer is told.
+    pub(crate) fn check_acknowledged(&mut self, (at, entry): Produced) {
+        self.acknowledged += 1;
+        assert!(
+            entry.epoch < self.first_epoch || self.committed.get(at) == Some(&entry),
+            "{entry:?} was acknowledged, but is not committed at offset {at}"
+        );
+    }
+
     /// Checks that each epoch has one leader, and that the broker's commits match earlier commits.
     pub(crate) fn check_broker(&mut self, broker: &Broker) {
-        let Some(leadership) = &broker.leadership else {
+        self.longest_log = self.longest_log.max(broker.disk.log.len());
+        let Some(term) = broker.term() else {
             return;
         };
-        let leader = self.leaders.entry(leadership.epoch).or_insert(broker.id);
+        let leader = self.leaders.entry(term.epoch()).or_insert(broker.id);
         assert_eq!(
-            *leader, broker.id,
+            *leader,
+            broker.id,
             "two leaders with epoch {}",
-            leadership.epoch
+            term.epoch()
         );
-        if leadership.epoch < self.first_epoch {
+        if term.epoch() < self.first_epoch {
             return;
         }
         assert!(
-            broker.high_watermark <= broker.written,
+            broker.disk.high_watermark <= broker.disk.written,
             "the high watermark exceeds the written end offset"
         );
         // A consumer validates its position. A deposed leader cannot get a confirmation, so it
         // returns a retriable error if it asks for one.
         if let Some(read) = self.committed.last()
-            && !must_confirm_leadership(read.epoch, leadership.epoch)
+            && !must_confirm_leadership(read.epoch, term.epoch())
         {
             assert!(
-                read.epoch <= leadership.epoch,
+                read.epoch <= term.epoch(),
                 "broker {} tells a consumer that epoch {} does not exist",
                 broker.id,
                 read.epoch
             );
         }
         let known = self.committed.len();
-        if broker.high_watermark > known {
-            let new = &broker.log[known..broker.high_watermark];
+        if broker.disk.high_watermark > known {
+            let new = &broker.disk.log[known..broker.disk.high_watermark];
             if let Some(last) = known.checked_sub(1) {
                 assert_eq!(
-                    broker.log[last], self.committed[last],
+                    broker.disk.log[last], self.committed[last],
                     "different records were committed at the same offset"
                 );
             }
             self.committed.extend(new);
-        } else if let Some(last) = broker.high_watermark.checked_sub(1) {
+        } else if let Some(last) = broker.disk.high_watermark.checked_sub(1) {
             assert_eq!(
-                broker.log[last], self.committed[last],
+                broker.disk.log[last], self.committed[last],
                 "different records were committed at the same offset"
             );
         }
@@ -110,7 +138,7 @@ impl Checker {
             if broker.has_doubts {
                 continue;
             }
-            let found = broker.log[..broker.written].get(last);
+            let found = broker.disk.log[..broker.disk.written].get(last);
             assert_eq!(
                 found,
                 self.committed.get(last),

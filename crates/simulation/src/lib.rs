@@ -1,5 +1,7 @@
 //! Simulates the controller, leader and followers of one partition under random faults.
 //!
+//! The roles, the replication rules and the tiering decisions are the broker's own code.
+//!
 //! Messages are lost, delayed and duplicated. Processes are paused and killed, machines lose power,
 //! disks are replaced, and requests fail during startup. Each seed produces a deterministic run.
 //!
@@ -16,9 +18,11 @@ mod broker;
 mod bucket;
 mod checker;
 mod controller;
+mod disk;
 mod events;
 mod random;
 mod seeds;
+mod tiering;
 mod world;
 
 pub use events::{DiskEvent, Entry, StartFault};

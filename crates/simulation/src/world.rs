@@ -1,6 +1,7 @@
 //! The simulated cluster: brokers, the controller, and a network that loses, delays and duplicates
 //! messages.
 
+use strandline_partition::{Now, Replica};
 use strandline_replication::IsrProposal;
 use strandline_types::BrokerId;
 
@@ -10,6 +11,7 @@ use crate::checker::Checker;
 use crate::controller::{Controller, Image, index};
 use crate::events::{DiskEvent, Entry, StartFault};
 use crate::random::Random;
+use crate::tiering::Job;
 
 #[derive(Debug, Clone)]
 enum Message {
@@ -29,6 +31,8 @@ pub struct World {
     brokers: Vec<Broker>,
     messages: Vec<Message>,
     bucket: Bucket,
+    /// The tiering turn of each broker.
+    jobs: Vec<Option<Job>>,
     checker: Checker,
     next_value: u64,
     /// Percentage of steps that inject a fault.
@@ -64,6 +68,7 @@ impl World {
                 .collect(),
             messages: Vec::new(),
             bucket: Bucket::default(),
+            jobs: (0..count).map(|_| None).collect(),
             checker: Checker::default(),
             next_value: 0,
             faults: random.below(12),
@@ -73,12 +78,17 @@ impl World {
 
     /// Returns the operations on each replica's log.
     pub fn disk_events(&self) -> impl Iterator<Item = &[DiskEvent]> {
-        self.brokers.iter().map(|broker| &broker.disk_events[..])
+        self.brokers.iter().map(|broker| &broker.disk.events[..])
     }
 
-    /// Returns the number of committed records.
-    pub fn committed(&self) -> usize {
-        self.checker.committed.len()
+    /// Returns how many records were committed, acknowledged, tiered and expired.
+    pub fn counts(&self) -> [usize; 4] {
+        [
+            self.checker.committed.len(),
+            self.checker.acknowledged,
+            self.bucket.entries.len(),
+            self.bucket.log_start,
+        ]
     }
 
     /// Runs one random event and checks the invariants.
@@ -101,7 +111,7 @@ impl World {
             self.act(at);
             self.now_ms += self.random.below(20) as i64;
         }
-        self.checker.check_tiered(&self.bucket.entries);
+        self.checker.check_tiered(&self.bucket, &self.brokers);
         self.checker
             .check_electable(&self.controller.image, &self.brokers);
     }
@@ -124,10 +134,13 @@ impl World {
                 broker.append(self.next_value);
                 self.next_value += 1;
             }
-            3..=5 => broker.written = broker.log.len(),
-            6 => broker.flush(),
+            3..=5 => broker.disk.written = broker.disk.log.len(),
+            6 => broker.disk.flush(),
             7 => self.controller.unfence(id, broker.epoch),
-            8 => self.bucket.upload(broker),
+            8 => {
+                broker.await_commits();
+                broker.delete_copies();
+            }
             _ => broker.skip(&self.bucket.entries),
         }
         if let Some((leader_epoch, proposal)) = self.brokers[at].lead(self.now_ms) {
@@ -135,6 +148,10 @@ impl World {
                 .push(Message::Propose(id, leader_epoch, proposal));
         }
         self.checker.check_broker(&self.brokers[at]);
+        for produced in self.brokers[at].acknowledge() {
+            self.checker.check_acknowledged(produced);
+        }
+        self.tier(at);
         if let Some((leader, fetch)) = self.brokers[at].fetch() {
             self.messages.push(Message::Fetch(leader, fetch));
         }
@@ -147,20 +164,40 @@ impl World {
         } else if self.random.chance(5) {
             self.brokers[at].min_isr = self.controller.min_isr;
         }
-        if let Some(leadership) = &mut self.brokers[at].leadership
+        self.brokers[at]
+            .replica
+            .iter()
+            .for_each(Replica::assert_invariants);
+        if let Some(term) = self.brokers[at]
+            .replica
+            .as_mut()
+            .and_then(Replica::term_mut)
             && self.random.chance(5)
         {
             // Simulate a timeout of the ISR proposal.
-            leadership.state.refused();
+            term.isr.refused();
         }
         self.report(at);
+    }
+
+    /// Starts a broker's tiering turn, or runs its next step. A step may also hang.
+    fn tier(&mut self, at: usize) {
+        let now = Now {
+            wall_ms: self.now_ms,
+            monotonic_ms: self.now_ms,
+        };
+        self.jobs[at] = match self.jobs[at].take() {
+            Some(job) if self.random.chance(20) => Some(job),
+            Some(job) => job.advance(&mut self.brokers[at], &mut self.bucket, now),
+            None => Job::begin(&mut self.brokers[at], now),
+        };
     }
 
     /// Reports the broker's log end to the controller if no replica can lead.
     fn report(&mut self, at: usize) {
         let broker = &self.brokers[at];
         let Some(image) = &broker.image else { return };
-        let (from, end) = ((broker.id, broker.epoch), broker.log_end());
+        let (from, end) = ((broker.id, broker.epoch), broker.disk.log_end());
         if image.partition.awaits_log_ends()
             && self.controller.report(from, image.partition_epoch, end)
         {
@@ -174,11 +211,12 @@ impl World {
     /// Restores a new leader's missing records from the bucket, and accepts the loss of the rest.
     fn continue_after_loss(&mut self, at: usize) {
         let (leader, image) = (&mut self.brokers[at], &self.controller.image);
-        self.bucket.take_over(leader, image.leader_epoch);
+        self.bucket.take_over(&mut leader.disk, image.leader_epoch);
         self.checker.accept_loss(leader, image);
     }
 
     fn start(&mut self, at: usize) {
+        self.jobs[at] = None;
         let broker = &mut self.brokers[at];
         let loses = self.controller.register(broker.id, broker.has_doubts);
         (broker.is_running, broker.has_doubts) = (true, false);
@@ -196,10 +234,10 @@ impl World {
         let broker = &mut self.brokers[at];
         match random.below(12) {
             // Kill the process. The page cache survives.
-            0..=2 if broker.is_running => broker.stop(broker.written),
+            0..=2 if broker.is_running => broker.stop(broker.disk.written),
             3 => {
-                let unsynced = broker.written - broker.synced;
-                broker.stop(broker.synced + random.below(unsynced + 1));
+                let unsynced = broker.disk.written - broker.disk.synced;
+                broker.stop(broker.disk.synced + random.below(unsynced + 1));
             }
             4 => broker.stop(0),
             // The broker shuts down, or its session expires. It may only have been paused.
@@ -247,7 +285,7 @@ impl World {
     }
 
     /// Stops injecting faults and runs until all replicas are in sync and a new record is
-    /// committed.
+    /// committed and tiered.
     fn heal(&mut self) {
         for at in 0..self.brokers.len() {
             if !self.brokers[at].is_running {
@@ -260,7 +298,7 @@ impl World {
                 let id = self.brokers[at].id;
                 self.controller.unfence(id, self.brokers[at].epoch);
                 self.deliver(Message::Image(id, self.controller.image.clone()));
-                self.brokers[at].written = self.brokers[at].log.len();
+                self.brokers[at].disk.written = self.brokers[at].disk.log.len();
                 self.act(at);
             }
             self.now_ms += 100;
@@ -273,7 +311,7 @@ impl World {
             let is_new = |entry: &Entry| entry.value >= before;
             if partition.isr.len() == partition.replicas.len()
                 && partition.reassignment.is_none()
-                && self.checker.committed.iter().any(is_new)
+                && self.bucket.entries.iter().any(is_new)
             {
                 return;
             }

@@ -18,13 +18,16 @@ fn retries(fault: StartFault) -> bool {
 
 #[test]
 fn no_committed_record_is_lost() {
-    let mut committed = 0;
+    let mut totals = [0; 4];
     let histories = for_each_seed(1000, |seed| {
-        committed += World::run(seed, retries).committed() as u64;
+        for (total, count) in totals.iter_mut().zip(World::run(seed, retries).counts()) {
+            *total += count as u64;
+        }
     });
     // The partition must make progress despite the faults.
+    let [committed, acknowledged, tiered, expired] = totals.map(|total| total / histories);
     assert!(
-        committed > 20 * histories,
-        "only {committed} records were committed in {histories} runs"
+        committed > 20 && acknowledged > 10 && tiered > 20 && expired > 5,
+        "too little progress in {histories} runs: {totals:?}"
     );
 }

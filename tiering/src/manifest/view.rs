@@ -65,15 +65,15 @@ impl ManifestView {
         self.manifest.segment_count()
     }
 
-    /// Returns `true` if a segment may be older than `cutoff_ms`. False positives are possible,
-    /// because this does not fetch sealed lists.
-    pub fn may_hold_older_than(&self, cutoff_ms: i64) -> bool {
-        let first = self.manifest.inline.first();
-        self.manifest
-            .sealed
-            .first()
-            .is_some_and(|list| list.min_timestamp.min(list.max_timestamp) <= cutoff_ms)
-            || first.is_some_and(|entry| entry.retention_timestamp() <= cutoff_ms)
+    /// Returns a lower bound for the first segment's timestamp, or `None` if nothing is tiered. It is
+    /// not exact, because this does not fetch sealed lists.
+    pub fn oldest_timestamp(&self) -> Option<i64> {
+        let (list, entry) = (self.manifest.sealed.first(), self.manifest.inline.first());
+        let sealed = list.map(|list| list.min_timestamp.min(list.max_timestamp));
+        sealed
+            .into_iter()
+            .chain(entry.map(|entry| entry.retention_timestamp()))
+            .min()
     }
 
     /// Returns the start offsets of the leader epochs in the tiered range, oldest first (S-13).

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, HashSet};
 
 use bytes::Bytes;
 use strandline_balancer::messages::{self, BALANCER_TAG};
+use strandline_hosting::tiering::lag;
 use strandline_log::LogDir;
 use strandline_net::Slot;
 use strandline_types::TopicPartition;
@@ -100,7 +101,8 @@ async fn handle(
     let led = context.broker.replicas.led();
     // A client that names partitions takes their directory for a disk, as kafka-reassign-partitions does.
     let tiered = led.iter().filter(|_| requested.is_none());
-    let tiered = tiered.filter_map(|p| Some((&p.id, p.tiered_bytes().filter(|bytes| *bytes > 0)?)));
+    let tiered =
+        tiered.filter_map(|p| Some((&p.id, lag::tiered_bytes(p).filter(|bytes| *bytes > 0)?)));
     let tiered = describe(tiered.map(|(id, bytes)| (id, entry(id, bytes))));
     let settings = &context.broker.config.get().strandline;
     if settings.describe_log_dirs_remote_enable && !tiered.is_empty() {

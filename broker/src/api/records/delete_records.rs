@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use strandline_hosting::Partition;
+use strandline_hosting::{Leader, Partition};
 use strandline_types::AclOperation::Delete;
 use strandline_types::{Offset, Resource, is_internal_topic, millis_or_zero};
 use strandline_wire::ErrorCode;
@@ -65,7 +65,7 @@ async fn low_watermark(
 ) -> Result<Offset, ErrorCode> {
     let (partition, log_start) = deletion?;
     let stored = partition.log.stored_start_offset();
-    let deleted = partition.deleted_everywhere(log_start.min(stored));
+    let deleted = Leader::of(&partition).deleted_everywhere(log_start.min(stored));
     let deleted = context.broker.clock.timeout_at(deadline, deleted).await;
     let deleted = deleted.map_err(|_| ErrorCode::RequestTimedOut)?;
     deleted.map_err(error_codes::for_partition)?;
@@ -82,7 +82,7 @@ async fn delete(context: &RequestContext, topic: &str, index: i32, offset: Offse
         return Err(ErrorCode::PolicyViolation);
     }
     let job = move || {
-        partition
+        Leader::of(&partition)
             .delete_records(offset)
             .map(|start| (partition, start))
     };

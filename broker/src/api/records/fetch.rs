@@ -16,7 +16,7 @@ mod resolve;
 
 use std::sync::Arc;
 
-use strandline_hosting::Watch;
+use strandline_hosting::{Leader, Watch};
 use strandline_net::Outcome;
 use strandline_types::AclOperation::ClusterAction;
 use strandline_types::Resource;
@@ -71,8 +71,8 @@ pub(crate) async fn handle(context: &RequestContext, request: FetchRequest) -> O
     if limits.has_rack && limits.selects_replicas {
         for w in &mut wanted {
             let partition = w.partition.as_ref().ok();
-            w.read_replica =
-                partition.and_then(|p| p.read_replica(&request.rack_id, w.fetch.fetch_offset));
+            w.read_replica = partition
+                .and_then(|p| Leader::of(p).read_replica(&request.rack_id, w.fetch.fetch_offset));
         }
     }
     if let Some(meter) = meter {

@@ -4,7 +4,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use strandline_hosting::{OffsetLookup, Partition};
+use strandline_hosting::{Leader, OffsetLookup, Partition, reads};
 use strandline_types::AclOperation::{ClusterAction, Describe};
 use strandline_types::{IsolationLevel, ListOffsetsTimestamp, Resource};
 use strandline_wire::ErrorCode;
@@ -153,14 +153,14 @@ async fn lookup(
             | ListOffsetsTimestamp::At(_)
             | ListOffsetsTimestamp::MaxTimestamp
     );
-    if needs_end && !partition.is_high_watermark_current() {
+    if needs_end && !Leader::of(partition).is_high_watermark_current() {
         // O-4: this leader's high watermark may still be lower than one that clients have seen.
         return Err(match version {
             0..=4 => ErrorCode::LeaderNotAvailable,
             _ => ErrorCode::OffsetNotAvailable,
         });
     }
-    let result = partition.list_offset(&context.broker.io, wanted, isolation);
+    let result = reads::list_offset(partition, &context.broker.io, wanted, isolation);
     let result = context.broker.clock.timeout(timeout, result).await;
     let found = result.map_err(|_| ErrorCode::RequestTimedOut)?;
     found.map_err(|error| error_codes::for_partition(partition.unless_deleted(error)))

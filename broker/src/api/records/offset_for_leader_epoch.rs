@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use strandline_hosting::PartitionError;
+use strandline_hosting::{Leader, PartitionError};
 use strandline_types::AclOperation::{ClusterAction, Describe};
 use strandline_types::Resource;
 use strandline_wire::ErrorCode;
@@ -66,7 +66,9 @@ async fn confirm_if_needed(
         *is_allowed
             && topic.partitions.iter().any(|requested| {
                 let partition = broker.replicas.by_name(&topic.topic, requested.partition);
-                partition.is_ok_and(|partition| partition.may_be_deposed_by(requested.leader_epoch))
+                partition.is_ok_and(|partition| {
+                    Leader::of(&partition).may_be_deposed_by(requested.leader_epoch)
+                })
             })
     });
     let caught_up = broker.controller.has_newest_metadata();
@@ -84,7 +86,7 @@ fn end_offset(
         .replicas
         .by_name(topic, requested.partition)?;
     partition.check_epoch(requested.current_leader_epoch)?;
-    if !is_confirmed && partition.may_be_deposed_by(requested.leader_epoch) {
+    if !is_confirmed && Leader::of(&partition).may_be_deposed_by(requested.leader_epoch) {
         return Err(PartitionError::UnknownEpoch);
     }
     let end = partition.log.end_offset_for_epoch(requested.leader_epoch);

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use bytes::Bytes;
-use strandline_hosting::Partition;
+use strandline_hosting::{Appender, Partition};
 use strandline_log::AppendError;
 use strandline_net::Slot;
 use strandline_records::{
@@ -207,7 +207,7 @@ fn validate(
     records: Bytes,
 ) -> Result<Batch, RejectedBatch> {
     let broker = &context.broker;
-    let options = partition.validate_options(broker.config.full_produce_check());
+    let options = Appender::of(partition).validate_options(broker.config.full_produce_check());
     validate_produce(records, &options, broker.clock.now_ms())
 }
 
@@ -219,7 +219,7 @@ async fn validate_on_pool(
     records: Bytes,
 ) -> (usize, Option<ValidatedBatch>) {
     let broker = &context.broker;
-    let options = partition.validate_options(broker.config.full_produce_check());
+    let options = Appender::of(&partition).validate_options(broker.config.full_produce_check());
     let now_ms = broker.clock.now_ms();
     let (meter, check) = (context.meter.clone(), move || {
         validate_produce(records, &options, now_ms)
@@ -259,7 +259,7 @@ async fn append(
         Ok(batch) => batch,
         Err(rejected) => return failed(PartitionResult::rejected(&rejected)),
     };
-    if partition.is_refusing() {
+    if Appender::of(&partition).is_refusing() {
         let reason =
             "uploads to the object store fail and the broker's disk is above its watermark";
         return failed(PartitionResult {
@@ -268,12 +268,12 @@ async fn append(
         });
     }
     let (size, records) = (batch.size_in_bytes(), batch.header().record_count);
-    partition.wait_for_room().await;
+    Appender::of(&partition).wait_for_room().await;
     let epoch = partition.leader_epoch();
     let appended = if batch.header().attributes.is_transactional() {
-        partition.append_transactional(batch, job.guard, now_ms)
+        Appender::of(&partition).append_transactional(batch, job.guard, now_ms)
     } else {
-        partition.append(batch, now_ms)
+        Appender::of(&partition).append(batch, now_ms)
     };
     match appended {
         Ok(appended) => {
@@ -285,7 +285,7 @@ async fn append(
             }
         }
         // Every client retries after this code and keeps its sequence numbers.
-        Err(e) if attempt == Attempt::First && partition.may_have_overtaken(&e) => {
+        Err(e) if attempt == Attempt::First && Appender::of(&partition).may_have_overtaken(&e) => {
             failed(PartitionResult::error(ErrorCode::NotEnoughReplicas))
         }
         Err(AppendError::OutOfOrderSequence { .. })

@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use strandline_coordinator::Producer;
-use strandline_hosting::Partition;
+use strandline_hosting::{Appender, Partition};
 use strandline_log::VerificationGuard;
 use strandline_transaction_coordinator::{
     AddPartitionsRequest, TransactionError, TransactionVersion,
@@ -102,7 +102,7 @@ impl Admission<'_> {
     fn issue_guards(&self) -> Guards {
         let now_ms = self.broker.clock.now_ms();
         let issue = |target: &WriteTarget| {
-            target.partition.begin_verification(
+            Appender::of(&target.partition).begin_verification(
                 self.producer,
                 target.base_sequence,
                 self.bumps_epoch,
@@ -122,7 +122,9 @@ impl Admission<'_> {
 
     fn are_valid(&self, guards: &Guards) -> bool {
         let is_valid = |(guard, target): (&Option<VerificationGuard>, &WriteTarget)| {
-            guard.is_none_or(|guard| target.partition.holds_guard(self.producer, guard))
+            guard.is_none_or(|guard| {
+                Appender::of(&target.partition).holds_guard(self.producer, guard)
+            })
         };
         guards.iter().zip(self.targets).all(is_valid)
     }

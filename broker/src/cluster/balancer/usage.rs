@@ -2,6 +2,7 @@
 
 use strandline_balancer::messages::{ReplicaUsage, Usage};
 use strandline_hosting::Host;
+use strandline_hosting::tiering::lag;
 
 /// Blocks on the disk.
 pub(super) fn measure(host: &Host) -> Usage {
@@ -10,8 +11,8 @@ pub(super) fn measure(host: &Host) -> Usage {
         topic_id: partition.log.topic_id(),
         partition: partition.id.partition,
         local_bytes: partition.log.size_in_bytes(),
-        copy_bytes: partition.bytes_to_copy(),
-        tiered_bytes: partition.tiered_bytes(),
+        copy_bytes: lag::bytes_to_copy(partition),
+        tiered_bytes: lag::tiered_bytes(partition),
     });
     let replicas: Vec<_> = replicas.collect();
     let percent = host.config.get().strandline.disk_watermark_percent;

@@ -19,7 +19,7 @@ use std::time::Duration;
 
 use strandline_coordinator::{AppendError, TransactionEnd};
 use strandline_env::{Clock, Shutdown};
-use strandline_hosting::{PartitionError, ReplicaManager};
+use strandline_hosting::{Appender, PartitionError, ReplicaManager};
 use strandline_metadata::Metadata;
 use strandline_transaction_coordinator::{Markers, TransactionShard};
 use strandline_types::{
@@ -130,10 +130,10 @@ impl MarkerWriter {
         if !replica.has_enough_in_sync() {
             return Err(MarkerError::Append(AppendError::NotEnoughReplicas));
         }
-        let appended = replica
+        let appended = Appender::of(&replica)
             .append_marker_in(epoch, end, self.clock.now_ms())
             .map_err(|e| MarkerError::Append(append_error(e)))?;
-        let committed = replica.acknowledged(&appended, RequiredAcks::All, timeout);
+        let committed = Appender::of(&replica).acknowledged(&appended, RequiredAcks::All, timeout);
         committed
             .await
             .map_err(|e| MarkerError::Append(commit_error(e)))
@@ -155,10 +155,10 @@ impl MarkerWriter {
         if !replica.has_enough_in_sync() {
             return false;
         }
-        let Ok(appended) = replica.append_marker(end, self.clock.now_ms()) else {
+        let Ok(appended) = Appender::of(&replica).append_marker(end, self.clock.now_ms()) else {
             return false;
         };
-        replica.on_committed(&appended, move |committed| {
+        Appender::of(&replica).on_committed(&appended, move |committed| {
             then(committed.map_err(commit_error));
         });
         true

@@ -4,6 +4,7 @@ use std::cmp::Ordering;
 use std::sync::Arc;
 
 use strandline_hosting::Partition;
+use strandline_hosting::tiering::lag;
 use strandline_telemetry::{Labels, Page};
 
 use crate::broker::Broker;
@@ -72,7 +73,7 @@ fn write_counts(page: &mut Page, led: &[Labelled], followed: usize) {
         "strandline_under_replicated_partitions",
         "underreplicatedpartitions",
         "Partitions that this broker leads and that have replicas out of sync",
-        count(Partition::is_under_replicated),
+        count(|p| p.members().is_under_replicated()),
     );
     write(
         "strandline_under_min_isr_partitions",
@@ -90,7 +91,7 @@ fn write_counts(page: &mut Page, led: &[Labelled], followed: usize) {
         "strandline_reassigning_partitions",
         "reassigningpartitions",
         "Partitions that this broker leads and that a reassignment adds replicas to",
-        count(Partition::is_gaining_replicas),
+        count(|p| p.members().is_gaining_replicas()),
     );
 }
 
@@ -155,7 +156,7 @@ fn write_tier_lag(page: &mut Page, led: &[Labelled], now_ms: i64) {
         let config = partition.config();
         if config.remote_storage_enable {
             let (lag, delay_ms) = (
-                partition.tier_lag(now_ms),
+                lag::tier_lag(partition, now_ms),
                 config.strandline_tier_max_delay_ms,
             );
             let limit_ms = delay_ms.saturating_add(delay_ms.max(UPLOAD_SLACK_MS));

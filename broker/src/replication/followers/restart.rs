@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use strandline_hosting::{FollowerPosition, LeaderOffsets, Partition};
+use strandline_hosting::{Follower, FollowerPosition, LeaderOffsets, Partition};
 use strandline_log::{AppendError, LeaderEpochs, RemoteStart};
 use strandline_types::{BrokerId, LeaderEpoch, Offset};
 use strandline_wire::messages::list_offsets_request::{
@@ -64,7 +64,8 @@ pub(super) fn begin_with(
                 offset: first.offset,
                 ..position
             };
-            let taken = new.append_fetched(&position, first.records, &first.offsets, now_ms);
+            let taken =
+                Follower::of(&new).append_fetched(&position, first.records, &first.offsets, now_ms);
             taken.map(drop)
         };
         let begun: Result<Result<(), AppendError>, _> = of.io.run(begin).await;
@@ -119,7 +120,7 @@ async fn restart(
     let in_bucket = broker.replicas.end_in_bucket(partition).await;
     let in_bucket = in_bucket.map_err(|error| error.to_string())?;
     let start = in_bucket.filter(|start| start.next_offset >= on_leader.next_offset);
-    if start.is_none() && partition.remote.exists() && partition.config().remote_storage_enable {
+    if start.is_none() && partition.chain().exists() && partition.config().remote_storage_enable {
         // Unless all earlier records were deleted (S-20), the new log would hide the tiered ones.
         let earliest = start_on_leader(broker, partition, position.leader, EARLIEST).await?;
         if earliest.next_offset < on_leader.next_offset {

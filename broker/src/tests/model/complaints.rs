@@ -5,7 +5,8 @@ use std::fs;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use strandline_hosting::{LeaderOffsets, Partition};
+use strandline_hosting::tiering::{lag, local_retention, outage};
+use strandline_hosting::{Follower, Leader, LeaderOffsets, Partition, Reader, tiering};
 use strandline_records::{BatchBuilder, Compression};
 use strandline_types::{BrokerId, TimestampType};
 
@@ -50,11 +51,14 @@ async fn k1_size_retention_counts_each_offset_once_after_a_restart() {
     tier_all(&world, TIERED).await;
     write(&world, TIERED, 1).await;
     tier_by_age(&world).await;
-    assert_eq!(world.partition(TIERED).remote.highest_offset(), Some(1));
+    assert_eq!(
+        lag::highest_tiered_offset(&world.partition(TIERED)),
+        Some(1)
+    );
     write(&world, TIERED, 1).await;
     world.restart().await;
     let partition = world.partition(TIERED);
-    partition.apply_local_retention(world.now_ms()).unwrap();
+    local_retention::apply(&partition, world.now_ms()).unwrap();
     tier_once(&world).await;
     assert_eq!(partition.log.log_start_offset(), 0);
     write(&world, TIERED, 1).await;
@@ -68,7 +72,7 @@ async fn k5_k12_tier_lag_is_exact_at_a_segment_boundary_and_shows_its_age() {
     let world = world_of(KEEP_LOCAL).await;
     let size = plain_record().len() as u64;
     let lag = || {
-        let lag = world.partition(TIERED).tier_lag(world.now_ms());
+        let lag = lag::tier_lag(&world.partition(TIERED), world.now_ms());
         (lag.bytes, lag.age_ms)
     };
     for _ in 0..2 {
@@ -91,7 +95,7 @@ async fn k6_local_retention_needs_no_further_upload_or_restart() {
     world
         .set_config(2, TOPICS[TIERED], "local.retention.bytes", 0)
         .await;
-    partition.apply_local_retention(world.now_ms()).unwrap();
+    local_retention::apply(&partition, world.now_ms()).unwrap();
     let offsets = partition.log.offsets();
     assert_eq!((offsets.log_start, offsets.local_log_start), (0, 2));
 }
@@ -114,20 +118,20 @@ async fn follower() -> (World, Arc<Partition>) {
 }
 
 fn report_tiered_end(partition: &Partition, tiered_end: Option<i64>) {
-    let position = partition.follower_position().unwrap();
+    let position = Follower::of(partition).position().unwrap();
     let offsets = LeaderOffsets {
         high_watermark: 3,
         log_start: 0,
         tiered_end,
     };
-    partition
+    Follower::of(partition)
         .append_fetched(&position, Bytes::new(), &offsets, 0)
         .unwrap();
 }
 
 /// Applies local retention, and returns the local log start offset.
 fn delete_copies(world: &World, partition: &Partition) -> i64 {
-    partition.apply_local_retention(world.now_ms()).unwrap();
+    local_retention::apply(partition, world.now_ms()).unwrap();
     partition.log.local_log_start_offset()
 }
 
@@ -151,7 +155,7 @@ async fn k7_follower_deletes_the_segments_that_its_leader_has_tiered() {
 async fn k7_follower_keeps_the_segments_that_a_purge_has_removed_from_the_bucket() {
     for sees_the_settings in [true, false] {
         let (world, partition) = follower().await;
-        let untiered_bytes = || partition.tier_lag(world.now_ms()).bytes;
+        let untiered_bytes = || lag::tier_lag(&partition, world.now_ms()).bytes;
         report_tiered_end(&partition, Some(3));
         assert_eq!(untiered_bytes(), 0);
         if sees_the_settings {
@@ -179,12 +183,12 @@ async fn k7_leader_reports_a_purge_until_it_has_tiered_records_again() {
     write(&world, TIERED, 2).await;
     for _ in 0..2 {
         tier_all(&world, TIERED).await;
-        assert_eq!(partition.remote.end_for_followers(), Some(2));
+        assert_eq!(Leader::of(&partition).end_for_followers(), Some(2));
         set_tiering(&world, false).await;
         tier_once(&world).await;
         set_tiering(&world, true).await;
-        assert!(partition.needs_tiering(world.now_ms()));
-        assert_eq!(partition.remote.end_for_followers(), Some(0));
+        assert!(tiering::is_due(&partition));
+        assert_eq!(Leader::of(&partition).end_for_followers(), Some(0));
     }
 }
 
@@ -193,12 +197,15 @@ async fn x1_only_sealed_untiered_segments_are_a_backlog() {
     let world = world_of(KEEP_LOCAL).await;
     let partition = world.partition(TIERED);
     write(&world, TIERED, 1).await;
-    assert_eq!(partition.backlog_bytes(), 0);
+    assert_eq!(outage::backlog_bytes(&partition), 0);
     partition.log.roll(world.now_ms()).unwrap();
     write(&world, TIERED, 1).await;
-    assert_eq!(partition.backlog_bytes(), plain_record().len() as u64);
+    assert_eq!(
+        outage::backlog_bytes(&partition),
+        plain_record().len() as u64
+    );
     tier_all(&world, TIERED).await;
-    assert_eq!(partition.backlog_bytes(), 0);
+    assert_eq!(outage::backlog_bytes(&partition), 0);
 }
 
 #[tokio::test]
@@ -209,7 +216,7 @@ async fn k16_k17_r11_fetch_reads_as_many_cold_partitions_as_its_budget_allows() 
         tier_all(&world, topic).await;
         // Fill the cache, so that no fetch times out on a busy machine.
         let partition = world.partition(topic);
-        partition
+        Reader::of(&partition)
             .read_remote(0, 1 << 20, i64::MAX, true)
             .await
             .unwrap();
@@ -234,8 +241,7 @@ async fn k17_first_cold_batch_counts_fully_although_it_exceeds_its_limit() {
     let large = builder.build().unwrap().to_bytes();
     assert_eq!(world.produce(9, None, TIERED, large).await.0, 0);
     tier_all(&world, TIERED).await;
-    world
-        .partition(TIERED)
+    Reader::of(&world.partition(TIERED))
         .read_remote(0, 1, i64::MAX, true)
         .await
         .unwrap();
@@ -288,7 +294,7 @@ async fn k5_tier_lag_excludes_the_tiered_part_of_the_active_segment() {
     write(&world, TIERED, 3).await;
     tier_by_age(&world).await;
     write(&world, TIERED, 1).await;
-    let lag = world.partition(TIERED).tier_lag(world.now_ms());
+    let lag = lag::tier_lag(&world.partition(TIERED), world.now_ms());
     assert_eq!(lag.bytes, plain_record().len() as u64);
 }
 
@@ -306,10 +312,6 @@ async fn k1_append_just_before_retention_does_not_count_tiered_records_twice() {
     // The record arrives after the tiering run has looked for the tiered end.
     write(&world, TIERED, 1).await;
     let partition = world.partition(TIERED);
-    let (remote, epoch) = (partition.remote.get().unwrap(), partition.leader_epoch());
-    let setbacks = &mut strandline_hosting::Setbacks::default();
-    let expired =
-        partition.expire_or_wait(&remote, epoch, setbacks, &world.broker().io, world.clock());
-    expired.await.unwrap();
+    tier_once(&world).await;
     assert_eq!(partition.log.log_start_offset(), 0);
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use strandline_group_coordinator::{
     OffsetCommitPartition, OffsetCommitRequest, OffsetCommitTopic, OffsetFetchQuery, Reply, Request,
 };
-use strandline_hosting::{CommitError, PartitionError};
+use strandline_hosting::{Appender, CommitError, Leader, PartitionError, reads};
 use strandline_metadata::Image;
 use strandline_types::{IsolationLevel, ListOffsetsTimestamp, RequiredAcks, TopicName};
 use strandline_wire::StrBytes;
@@ -156,7 +156,8 @@ async fn deletion_fails_pending_requests_with_unknown_topic() {
     let fetch = world.call::<_, m::FetchResponse>(11, &request);
     // Simulate a produce request with acks=all that is waiting for its acknowledgement.
     let never = appended_at(&partition, 0);
-    let commit = partition.acknowledged(&never, RequiredAcks::All, Duration::from_secs(60));
+    let commit =
+        Appender::of(&partition).acknowledged(&never, RequiredAcks::All, Duration::from_secs(60));
     let (fetched, committed, ()) = tokio::join!(fetch, commit, delete(&world));
     let code = fetched.responses[0].partitions[0].error_code;
     assert_eq!(code, UNKNOWN_TOPIC_OR_PARTITION);
@@ -164,9 +165,10 @@ async fn deletion_fails_pending_requests_with_unknown_topic() {
 
     // Requests that looked up the partition just before the deletion also fail.
     let gone = Some(PartitionError::Unknown);
-    assert_eq!(partition.delete_records(0).err(), gone);
+    assert_eq!(Leader::of(&partition).delete_records(0).err(), gone);
     let earliest = ListOffsetsTimestamp::Earliest;
-    let listed = partition.list_offset(
+    let listed = reads::list_offset(
+        &partition,
         &world.broker().io,
         earliest,
         IsolationLevel::ReadUncommitted,

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use strandline_hosting::CommitError;
+use strandline_hosting::{Appender, CommitError};
 use strandline_metadata::Image;
 use strandline_types::{BrokerId, RequiredAcks};
 use strandline_wire::messages as m;
@@ -95,10 +95,12 @@ async fn acks_all_is_rejected_below_min_isr() {
     assert_eq!(high_watermark(&world).await, 1);
 
     let committed = appended_at(&partition, 0);
-    let result = partition.acknowledged(&committed, RequiredAcks::All, Duration::ZERO);
+    let result =
+        Appender::of(&partition).acknowledged(&committed, RequiredAcks::All, Duration::ZERO);
     assert_eq!(result.await, Err(CommitError::NotEnoughReplicas));
     replicate(&world, &image, vec![here, OTHER]).await;
-    let result = partition.acknowledged(&committed, RequiredAcks::All, Duration::ZERO);
+    let result =
+        Appender::of(&partition).acknowledged(&committed, RequiredAcks::All, Duration::ZERO);
     assert_eq!(result.await, Ok(()));
 }
 

@@ -116,6 +116,6 @@ async fn timed_out_commit_still_takes_effect() {
     let commit = commit(&world, 3);
     assert_eq!(advance_until_timeout(&world, commit).await, 15);
     // Losing leadership discards the pending commit.
-    offsets.resign();
+    offsets.stop();
     assert_eq!(fetch(&world, true).await, (0, 2));
 }

@@ -5,9 +5,13 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures::poll;
-use strandline_hosting::{CommitError, LeaderOffsets, Partition, PartitionError};
+use strandline_hosting::tiering::lag;
+use strandline_hosting::{
+    Appender, CommitError, Follower, LeaderOffsets, Partition, PartitionError, tiering,
+};
 use strandline_log::Appended;
 use strandline_metadata::{Image, PartitionChangeRecord, Record};
+use strandline_tiering::TieringError;
 use strandline_types::{BrokerId, CONSUMER_OFFSETS_TOPIC, Offset, RequiredAcks};
 use strandline_wire::ErrorCode;
 use tokio::sync::watch;
@@ -63,14 +67,16 @@ async fn a_partition_is_served_again_when_its_leader_comes_back() {
     let partition = world.partition(TIERED);
     let old_epoch = partition.leader_epoch();
     let never = appended_at(&partition, 7);
-    let waiting = partition.acknowledged(&never, RequiredAcks::All, Duration::from_secs(3600));
+    let waiting =
+        Appender::of(&partition).acknowledged(&never, RequiredAcks::All, Duration::from_secs(3600));
     tokio::pin!(waiting);
     assert!(poll!(&mut waiting).is_pending());
 
     let before = world.broker().metadata.image();
     let away = elect(&world, &before, TOPICS[TIERED], None).await;
     assert_eq!(waiting.await, Err(CommitError::NotLeader));
-    let late = partition.acknowledged(&never, RequiredAcks::All, Duration::from_secs(3600));
+    let late =
+        Appender::of(&partition).acknowledged(&never, RequiredAcks::All, Duration::from_secs(3600));
     assert_eq!(late.await, Err(CommitError::NotLeader));
     let (code, _) = world.produce_once(9, None, TIERED, plain_record()).await;
     assert_eq!(code, NOT_LEADER);
@@ -88,7 +94,8 @@ async fn a_partition_is_served_again_when_its_leader_comes_back() {
     let fetched = world.fetch(TIERED, false, 0, 1 << 20).await;
     assert_eq!((fetched.code, fetched.high_watermark), (0, 5));
     // The old append still fails, because another leader may have overwritten its records.
-    let late = partition.acknowledged(&never, RequiredAcks::All, Duration::from_secs(3600));
+    let late =
+        Appender::of(&partition).acknowledged(&never, RequiredAcks::All, Duration::from_secs(3600));
     assert_eq!(late.await, Err(CommitError::NotLeader));
 }
 
@@ -111,7 +118,8 @@ async fn former_leader_never_reports_a_commit_while_its_log_advances() {
             }
         });
         for results in std::iter::repeat_n(results, 100_000) {
-            partition.on_committed(&appended, move |result| results.send(result).unwrap());
+            Appender::of(&partition)
+                .on_committed(&appended, move |result| results.send(result).unwrap());
         }
         is_done.store(true, Ordering::Relaxed);
     });
@@ -132,17 +140,37 @@ async fn only_the_leader_uploads() {
 
     let before = world.broker().metadata.image();
     let away = elect(&world, &before, TOPICS[TIERED], None).await;
-    let (io, clock) = (&world.broker().io, world.clock());
-    assert!(!matches!(partition.tier(io, clock).await, Ok(true)));
-    let chain = partition.remote.open().await.unwrap();
+    let io = &world.broker().io;
+    assert!(!matches!(
+        tiering::take_one_turn(&partition, io).await,
+        Ok(true)
+    ));
+    let chain = partition.chain().open().await.unwrap();
     assert_eq!(chain.highest_offset(), Some(1));
     // The former leader no longer reports a tiered offset. As a follower, it must get that offset
     // from the new leader before it deletes local segments.
-    assert_eq!(partition.remote.highest_offset(), None);
+    assert_eq!(lag::highest_tiered_offset(&partition), None);
 
     let node = world.broker().node_id;
     elect(&world, &away, TOPICS[TIERED], Some(node)).await;
     assert_eq!(tier_all(&world, TIERED).await, Some(3));
+}
+
+#[tokio::test]
+async fn a_turn_of_an_earlier_term_does_nothing() {
+    let world = world_of(SETUP).await;
+    write(&world, TIERED, 2).await;
+    let (partition, broker) = (world.partition(TIERED), world.broker());
+    let (epoch, chain) = (partition.leader_epoch(), partition.chain());
+    let mut stale = tiering::TierTurn::new(&partition, epoch, chain, &broker.io);
+    let away = elect(&world, &broker.metadata.image(), TOPICS[TIERED], None).await;
+    elect(&world, &away, TOPICS[TIERED], Some(broker.node_id)).await;
+    let result = stale.run().await;
+    assert!(
+        matches!(result, Err(TieringError::LeadershipOver { .. })),
+        "{result:?}"
+    );
+    assert_eq!(tier_all(&world, TIERED).await, Some(1));
 }
 
 // G-53: only the leader of the group's partition serves its offsets.
@@ -179,7 +207,11 @@ async fn epoch_bump_with_the_same_leader_keeps_pending_appends() {
     let partition = world.partition(TIERED);
     let old_epoch = partition.leader_epoch();
     let appended = appended_at(&partition, 2);
-    let waiting = partition.acknowledged(&appended, RequiredAcks::All, Duration::from_secs(60));
+    let waiting = Appender::of(&partition).acknowledged(
+        &appended,
+        RequiredAcks::All,
+        Duration::from_secs(60),
+    );
     tokio::pin!(waiting);
     assert!(poll!(&mut waiting).is_pending());
     world
@@ -191,7 +223,7 @@ async fn epoch_bump_with_the_same_leader_keeps_pending_appends() {
     assert_eq!(partition.leader_epoch(), old_epoch + 2);
     write(&world, TIERED, 3).await;
     assert_eq!(waiting.await, Ok(()));
-    let again = partition.acknowledged(&appended, RequiredAcks::All, Duration::ZERO);
+    let again = Appender::of(&partition).acknowledged(&appended, RequiredAcks::All, Duration::ZERO);
     assert_eq!(again.await, Ok(()));
 }
 
@@ -202,7 +234,7 @@ async fn leader_raises_the_metadata_epoch_above_its_log() {
     let seen = partition.leader_epoch() + 10;
     partition.log.begin_leadership(seen).unwrap();
     host.controller.raise_leader_epochs(1).await.unwrap();
-    strandline_hosting::isr::raise_missing_epochs(&host).await;
+    strandline_hosting::replication::isr::raise_missing_epochs(&host).await;
     assert_eq!(partition.leader_epoch(), seen + 1);
 }
 
@@ -247,14 +279,14 @@ async fn follower_adopts_a_lower_log_start_only_if_the_bucket_has_those_records(
         change.leader = Some(Some(other));
     })
     .await;
-    let position = partition.follower_position().unwrap();
+    let position = Follower::of(&partition).position().unwrap();
     for (tiered_end, expected) in [(None, 3), (Some(2), 3), (Some(3), 0)] {
         let offsets = LeaderOffsets {
             high_watermark: 3,
             log_start: 0,
             tiered_end,
         };
-        partition
+        Follower::of(&partition)
             .append_fetched(&position, bytes::Bytes::new(), &offsets, 0)
             .unwrap();
         assert_eq!(partition.log.log_start_offset(), expected, "{tiered_end:?}");

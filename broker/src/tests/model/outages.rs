@@ -2,7 +2,8 @@
 
 use std::fs;
 
-use strandline_hosting::PartitionError;
+use strandline_hosting::tiering::outage;
+use strandline_hosting::{PartitionError, Reader, tiering};
 use strandline_tiering::TieringError;
 
 use crate::tests::model::plan::{TIERED, TOPICS};
@@ -21,8 +22,8 @@ fn drop_all(world: &World) -> i64 {
     let partition = world.partition(TIERED);
     partition.log.roll(world.now_ms()).unwrap();
     world.wait_until_sealed(TIERED);
-    if let Some(last) = partition.droppable_segments().last() {
-        partition.drop_below(last.next_offset);
+    if let Some(last) = outage::droppable_segments(&partition).last() {
+        outage::drop_below(&partition, last.next_offset);
     }
     partition.log.local_log_start_offset()
 }
@@ -69,7 +70,7 @@ async fn gap_keeps_its_leader_epochs_even_if_the_policy_has_changed() {
     set_policy(&world, "refuse").await;
     tier_once(&world).await;
     let partition = world.partition(TIERED);
-    let view = partition.remote.get().unwrap().view();
+    let view = partition.chain().get().unwrap().view();
     assert_eq!(view.epoch_for_offset(3), Some(partition.leader_epoch()));
     assert!(view.epoch_for_offset(2) < view.epoch_for_offset(3));
 }
@@ -79,10 +80,7 @@ async fn unexplained_gap_needs_an_operator() {
     let mut world = world_after_drop().await;
     set_policy(&world, "refuse").await;
     world.restart().await;
-    let tiered = world
-        .partition(TIERED)
-        .tier(&world.broker().io, world.clock())
-        .await;
+    let tiered = tiering::take_one_turn(&world.partition(TIERED), &world.broker().io).await;
     assert!(matches!(
         tiered,
         Err(TieringError::Unaccounted { from: 2, to: 4, .. })
@@ -99,7 +97,7 @@ async fn lost_manifests_cause_storage_errors_until_they_are_restored() {
             write(&world, TIERED, 2).await;
             tier_all(&world, TIERED).await;
         }
-        let topic_id = world.partition(TIERED).remote.identity().0;
+        let topic_id = world.partition(TIERED).identity().0;
         let folder = world.segment_objects(topic_id)[0].with_file_name("manifest");
         let mut files: Vec<_> = fs::read_dir(folder)
             .unwrap()
@@ -118,7 +116,7 @@ async fn lost_manifests_cause_storage_errors_until_they_are_restored() {
         world
             .set_config(2, TOPICS[TIERED], "retention.bytes", 0)
             .await;
-        let tiered = partition.tier(&world.broker().io, world.clock()).await;
+        let tiered = tiering::take_one_turn(&partition, &world.broker().io).await;
         assert!(
             matches!(tiered, Err(TieringError::Unaccounted { to: 4, .. })),
             "{tiered:?}"
@@ -127,7 +125,9 @@ async fn lost_manifests_cause_storage_errors_until_they_are_restored() {
         world
             .set_config(2, TOPICS[TIERED], "retention.bytes", -1)
             .await;
-        let read = partition.read_remote(first_lost, 1, i64::MAX, true).await;
+        let read = Reader::of(&partition)
+            .read_remote(first_lost, 1, i64::MAX, true)
+            .await;
         assert!(matches!(read, Err(PartitionError::Storage)), "{read:?}");
         lost.iter()
             .for_each(|(file, bytes)| fs::write(file, bytes).unwrap());

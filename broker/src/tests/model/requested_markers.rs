@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use strandline_coordinator::{Producer, TransactionEnd};
+use strandline_hosting::Appender;
 use strandline_records::{BatchBuilder, Compression};
 use strandline_types::{CONSUMER_OFFSETS_TOPIC, TimestampType};
 use strandline_wire::messages as m;
@@ -25,13 +26,13 @@ const PRODUCER: Producer = Producer {
 /// Writes a record of a transaction whose coordinator is elsewhere.
 fn write(world: &World, sequence: i32) {
     let (partition, now_ms) = (world.partition(PLAIN), world.now_ms());
-    let guard = partition.begin_verification(PRODUCER, sequence, false, now_ms);
+    let guard = Appender::of(&partition).begin_verification(PRODUCER, sequence, false, now_ms);
     let batch = BatchBuilder::new(Compression::None, TimestampType::CreateTime, 0);
     let batch = batch.with_producer(PRODUCER.id, PRODUCER.epoch, sequence);
     let mut batch = batch.transactional();
     batch.append(1, Some(b"k"), Some(b"v"), &[]).unwrap();
     let batch = batch.build().unwrap();
-    partition
+    Appender::of(&partition)
         .append_transactional(batch, guard, now_ms)
         .unwrap();
 }
@@ -131,7 +132,11 @@ async fn marker_is_appended_only_in_the_checked_leader_epoch() {
     };
     let partition = world.partition(PLAIN);
     let earlier = partition.leader_epoch() - 1;
-    assert!(partition.append_marker_in(earlier, end, 0).is_err());
+    assert!(
+        Appender::of(&partition)
+            .append_marker_in(earlier, end, 0)
+            .is_err()
+    );
     assert!(is_open(&world));
     let broker = world.broker();
     let offsets = broker.replicas.by_name(CONSUMER_OFFSETS_TOPIC, 0).unwrap();

@@ -9,6 +9,8 @@ use futures::future::join_all;
 use futures::poll;
 use parking_lot::Mutex;
 use strandline_coordinator::{Producer, TransactionEnd};
+use strandline_hosting::tiering::lag;
+use strandline_hosting::{Appender, Leader, tiering};
 use strandline_metadata::FeatureUpdate;
 use strandline_node::features::TRANSACTION_VERSION;
 use strandline_records::{BatchBuilder, Compression};
@@ -61,9 +63,9 @@ pub(super) async fn tier_all(world: &World, topic: usize) -> Option<Offset> {
     let partition = world.partition(topic);
     partition.log.roll(world.now_ms()).unwrap();
     world.wait_until_sealed(topic);
-    let (io, clock) = (&world.broker().io, world.clock());
-    while partition.tier(io, clock).await.unwrap() {}
-    partition.remote.highest_offset()
+    let io = &world.broker().io;
+    while tiering::take_one_turn(&partition, io).await.unwrap() {}
+    lag::highest_tiered_offset(&partition)
 }
 
 /// Builds a transactional single-record batch.
@@ -108,7 +110,9 @@ async fn produce_around_a_late_marker() -> bool {
         raises_epoch: false,
     };
     let now_ms = world.now_ms();
-    partition.append_marker(late, now_ms).unwrap();
+    Appender::of(&partition)
+        .append_marker(late, now_ms)
+        .unwrap();
     let (code, (offset, _)) = produced.await;
     assert_eq!((code, offset), (0, 1));
     true
@@ -364,11 +368,11 @@ async fn delete_records_succeeds_only_after_the_checkpoint_is_written() {
     let obstacle = file.with_extension("tmp");
     std::fs::create_dir(&obstacle).unwrap();
     for attempt in 1..=2 {
-        let deleted = partition.delete_records(1);
+        let deleted = Leader::of(&partition).delete_records(1);
         assert!(deleted.is_err(), "{attempt}: {deleted:?}");
     }
     std::fs::remove_dir(obstacle).unwrap();
-    assert_eq!(partition.delete_records(1), Ok(1));
+    assert_eq!(Leader::of(&partition).delete_records(1), Ok(1));
     let text = std::fs::read_to_string(file).unwrap();
     assert!(text.contains(&format!("{} 0 1\n", TOPICS[PLAIN])), "{text}");
 }

@@ -2,7 +2,8 @@
 
 use std::fs;
 
-use strandline_hosting::tier_scheduler;
+use strandline_hosting::tiering;
+use strandline_hosting::tiering::{lag, outage, scheduler};
 use strandline_tiering::{Leadership, RemotePartitionId, TieringError};
 
 use crate::tests::model::plan::{Setup, TIERED, TOPICS};
@@ -85,7 +86,7 @@ async fn upload_by_age_does_not_roll_the_segment() {
         world.advance(LONG_MS);
         while tier_once(&world).await {}
         let partition = world.partition(TIERED);
-        assert_eq!(partition.remote.highest_offset(), Some(last));
+        assert_eq!(lag::highest_tiered_offset(&partition), Some(last));
         assert_eq!(partition.log.segment_count(), 1);
     }
 }
@@ -106,7 +107,7 @@ async fn r22_idle_topic_deletes_expired_objects() {
     // The first round expires the segment, and the second deletes it. No new records arrive.
     for _ in 0..2 {
         world.advance(LONG_MS);
-        assert!(world.partition(TIERED).needs_tiering(world.now_ms()));
+        assert!(tiering::is_due(&world.partition(TIERED)));
         while tier_once(&world).await {}
     }
     assert_eq!(world.segment_objects(topic_id).len(), 1);
@@ -136,16 +137,16 @@ async fn uploads_stop_only_for_a_writer_of_another_cluster() {
     let fenced_by = async || {
         partition.log.roll(world.now_ms()).unwrap();
         world.wait_until_sealed(TIERED);
-        let (io, clock) = (&world.broker().io, world.clock());
-        match partition.tier(io, clock).await {
+        let io = &world.broker().io;
+        match tiering::take_one_turn(&partition, io).await {
             Err(TieringError::Fenced { by_epoch, .. }) => by_epoch,
             other => panic!("{other:?}"),
         }
     };
 
     take_over(epoch + 5).await;
-    tier_scheduler::on_fenced(&world.broker().host(), &partition, fenced_by().await).await;
-    assert!(!partition.remote.is_contested());
+    scheduler::on_fenced(&world.broker().host(), &partition, fenced_by().await).await;
+    assert!(!outage::is_stuck(&partition));
     assert_eq!(partition.leader_epoch(), epoch + 6);
     assert_eq!(tier_all(&world, TIERED).await, Some(0));
 
@@ -153,8 +154,8 @@ async fn uploads_stop_only_for_a_writer_of_another_cluster() {
     // higher epoch. The other writer must belong to another cluster.
     take_over(epoch + 9).await;
     write(&world, TIERED, 1).await;
-    tier_scheduler::on_fenced(&world.broker().host(), &partition, fenced_by().await).await;
-    assert!(partition.remote.is_contested());
+    scheduler::on_fenced(&world.broker().host(), &partition, fenced_by().await).await;
+    assert!(outage::is_stuck(&partition));
     assert_eq!(partition.leader_epoch(), epoch + 6);
-    assert!(!partition.needs_tiering(world.now_ms()));
+    assert!(!tiering::is_due(&partition));
 }

@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use strandline_hosting::tiering;
 use strandline_tiering::TieringError;
 
 use crate::tests::model::complaints::set_tiering;
@@ -66,7 +67,7 @@ async fn expired_offsets_of_a_lost_log_do_not_delete_its_successor() {
         assert_eq!(write(&world, TIERED, records).await, 0);
         set_tiering(&world, true).await;
         let partition = world.partition(TIERED);
-        let tiered = partition.tier(&world.broker().io, world.clock()).await;
+        let tiered = tiering::take_one_turn(&partition, &world.broker().io).await;
         assert!(
             matches!(tiered, Err(TieringError::NotTheTieredLog { .. })),
             "{tiered:?}"

@@ -8,7 +8,9 @@ use prometheus_client::registry::Registry;
 use strandline_bucket::testing::{Fault, FaultyStore, On};
 use strandline_bucket::{Bucket, BucketOptions};
 use strandline_coordinator::{Producer, TransactionEnd};
-use strandline_hosting::{RemoteState, Setbacks};
+use strandline_hosting::tiering::{TierTurn, lag, local_retention};
+use strandline_hosting::{Appender, Chain, tiering};
+use strandline_partition::ChainHandle;
 use strandline_records::{BatchBuilder, Compression};
 use strandline_tiering::{
     ExpireRequest, Leadership, RemotePartitionId, RemoteTier, RemoteTierOptions, TieringError,
@@ -21,8 +23,10 @@ use crate::tests::model::situations::{SETUP, batch, tier_all, world_of, write};
 use crate::tests::model::world::World;
 
 pub(super) async fn tier_once(world: &World) -> bool {
-    let (io, clock) = (&world.broker().io, world.clock());
-    world.partition(TIERED).tier(io, clock).await.unwrap()
+    let io = &world.broker().io;
+    tiering::take_one_turn(&world.partition(TIERED), io)
+        .await
+        .unwrap()
 }
 
 // L-5: with zero local retention, the log rolls at each retention check, not at each tiering run.
@@ -37,7 +41,7 @@ async fn zero_local_retention_does_not_roll_on_each_upload() {
         assert!(!tier_once(&world).await);
     }
     assert_eq!(partition.log.active_base_offset(), 2);
-    partition.apply_local_retention(world.now_ms()).unwrap();
+    local_retention::apply(&partition, world.now_ms()).unwrap();
     assert_eq!(partition.log.active_base_offset(), 3);
     world.wait_until_sealed(TIERED);
     assert!(tier_once(&world).await);
@@ -53,12 +57,12 @@ async fn backward_clock_jump_does_not_delay_uploads() {
     tier_all(&world, TIERED).await;
     write(&world, TIERED, 1).await;
     let partition = world.partition(TIERED);
-    assert!(!partition.needs_tiering(world.now_ms()));
+    assert!(!tiering::is_due(&partition));
     world.set_wall_ms(world.now_ms() - 10 * 3_600_000);
-    assert!(partition.needs_tiering(world.now_ms()));
+    assert!(tiering::is_due(&partition));
     tier_once(&world).await;
-    assert_eq!(partition.remote.highest_offset(), Some(2));
-    assert!(!partition.needs_tiering(world.now_ms()));
+    assert_eq!(lag::highest_tiered_offset(&partition), Some(2));
+    assert!(!tiering::is_due(&partition));
 }
 
 // S-21: retention deletes whole segments, so a log may stay slightly above its size limit.
@@ -77,11 +81,11 @@ async fn log_at_its_size_limit_needs_no_tiering_until_retention_is_due() {
     }
     tier_once(&world).await;
     assert_eq!(partition.log.log_start_offset(), 2);
-    let view = partition.remote.get().unwrap().view();
+    let view = partition.chain().get().unwrap().view();
     assert!(view.size_in_bytes() > 1 && view.segment_count() == 1);
-    assert!(!partition.needs_tiering(world.now_ms()));
+    assert!(!tiering::is_due(&partition));
     world.advance(10);
-    assert!(partition.needs_tiering(world.now_ms()));
+    assert!(tiering::is_due(&partition));
 }
 
 // S-5, S-21: uploads must continue after a failed expiry, or the local disk would fill up.
@@ -102,44 +106,41 @@ async fn failed_expiry_does_not_block_uploads() {
         topic: TOPICS[TIERED].to_owned(),
         partition: 0,
     };
-    let leadership = Leadership::default();
-    leadership.begin(0);
-    let remote = tier.open_partition(id, leadership).await.unwrap();
     let partition = world.partition(TIERED);
+    let (epoch, chain) = (
+        partition.leader_epoch(),
+        Chain::new(Some(Arc::new(tier)), id),
+    );
+    chain.set_write_epoch(Some(epoch));
+    let remote = chain.open().await.unwrap();
     for at in 0..3 {
         write(&world, TIERED, 1).await;
         let range = partition.log.range_from(at, at + 1).unwrap().unwrap();
         remote
-            .upload(Arc::new(range), at + 1, 0, world.now_ms())
+            .upload(Arc::new(range), at + 1, epoch, world.now_ms())
             .await
             .unwrap();
     }
-    let (io, clock) = (&world.broker().io, world.clock());
-    assert!(partition.expiry_is_due(&remote, world.now_ms()));
+    write(&world, TIERED, 1).await;
+    partition.log.roll(world.now_ms()).unwrap();
+    world.wait_until_sealed(TIERED);
+    let turn = |epoch| TierTurn::new(&partition, epoch, chain.clone(), &world.broker().io);
     store.plan(On::Put, "", [Some(Fault::Denied)]);
-    let setbacks = &mut Setbacks::default();
-    partition
-        .expire_or_wait(&remote, 0, setbacks, io, clock)
-        .await
-        .unwrap();
-    assert_eq!(remote.view().segment_count(), 3);
-    assert!(!partition.expiry_is_due(&remote, world.now_ms()));
+    let mut failed = turn(epoch);
+    assert!(failed.run().await.unwrap());
+    assert_eq!(remote.view().segment_count(), 4);
+    turn(epoch).run().await.unwrap();
+    assert_eq!(remote.view().segment_count(), 4, "the retry must wait");
     world.advance(10);
-    let stale = partition
-        .expire_or_wait(&remote, 7, setbacks, io, clock)
-        .await;
+    let stale = turn(epoch + 7).run().await;
     assert!(stale.is_err(), "the caller must learn of a leader change");
-    world.advance(10);
-    partition
-        .expire_or_wait(&remote, 0, setbacks, io, clock)
-        .await
-        .unwrap();
-    assert!(remote.view().segment_count() < 3);
-    assert_eq!(setbacks.log(&partition), 1);
+    turn(epoch).run().await.unwrap();
+    assert!(remote.view().segment_count() < 4);
+    assert_eq!(failed.log_setbacks(), 1);
 
     // Retention also fails if the topic is deleted during the turn, but that needs no warning.
     partition.delete().unwrap();
-    assert_eq!(setbacks.log(&partition), 0);
+    assert_eq!(failed.log_setbacks(), 0);
 }
 
 // S-21: with LogAppendTime, a batch keeps the client's base timestamp even if the client's clock is
@@ -154,7 +155,7 @@ async fn log_append_time_segment_ignores_future_client_timestamps() {
     let (code, _) = world.produce(9, None, APPEND_TIME, batch).await;
     assert_eq!(code, 0);
     tier_all(&world, APPEND_TIME).await;
-    let view = world.partition(APPEND_TIME).remote.get().unwrap().view();
+    let view = world.partition(APPEND_TIME).chain().get().unwrap().view();
     let segment = &view.manifest().inline[0];
     assert_eq!(segment.max_timestamp, world.now_ms());
     assert_eq!(segment.min_timestamp, world.now_ms());
@@ -170,7 +171,7 @@ async fn chain_is_opened_even_if_the_caller_is_cancelled() {
         topic: TOPICS[TIERED].to_owned(),
         partition: 0,
     };
-    let remote = RemoteState::new(world.broker().replicas.tier().cloned(), None, id, 10);
+    let remote = Chain::new(world.broker().replicas.tier().cloned(), id);
     {
         let opening = remote.open();
         tokio::pin!(opening);
@@ -223,13 +224,8 @@ async fn r18_follower_reads_the_manifest_again_when_an_object_is_new_or_gone() {
     let partition = world.partition(TIERED);
     write(&world, TIERED, 1).await;
     tier_all(&world, TIERED).await;
-    let leader = partition.remote.get().unwrap();
-    let follower = RemoteState::new(
-        world.broker().replicas.tier().cloned(),
-        None,
-        leader.id().clone(),
-        10,
-    );
+    let leader = partition.chain().get().unwrap();
+    let follower = Chain::new(world.broker().replicas.tier().cloned(), leader.id().clone());
     follower.open().await.unwrap();
     let read =
         |offset| follower.read(move |remote| async move { remote.read(offset, 1, true).await });
@@ -275,8 +271,11 @@ async fn cold_read_committed_fetch_ends_at_the_last_stable_offset() {
         coordinator_epoch: 0,
         raises_epoch: false,
     };
-    let marker = partition.append_marker(abort, world.now_ms()).unwrap();
-    let committed = partition.acknowledged(&marker, RequiredAcks::All, Duration::from_secs(60));
+    let marker = Appender::of(&partition)
+        .append_marker(abort, world.now_ms())
+        .unwrap();
+    let committed =
+        Appender::of(&partition).acknowledged(&marker, RequiredAcks::All, Duration::from_secs(60));
     committed.await.unwrap();
     assert!(tier_once(&world).await);
     drop(partition);

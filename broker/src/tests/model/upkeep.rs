@@ -4,6 +4,8 @@ use std::collections::{HashMap, HashSet};
 
 use bytes::Bytes;
 use futures::poll;
+use strandline_hosting::tiering;
+use strandline_hosting::tiering::{lag, local_retention};
 use strandline_log::{CleanerOptions, LogCleaner};
 use strandline_types::Offset;
 
@@ -84,7 +86,7 @@ impl History {
         let now_ms = self.world.now_ms();
         for topic in 0..TOPICS.len() {
             let partition = self.world.partition(topic);
-            partition.apply_local_retention(now_ms).unwrap();
+            local_retention::apply(&partition, now_ms).unwrap();
             self.check_retention(topic);
         }
         // L-30: no segment that exceeds a retention limit may remain.
@@ -150,10 +152,10 @@ impl History {
 
     async fn tier(&mut self, topic: usize) {
         let partition = self.world.partition(topic);
-        let before = partition.remote.highest_offset();
-        let (io, clock) = (&self.world.broker().io, self.world.clock());
-        while partition.tier(io, clock).await.unwrap() {}
-        let after = partition.remote.highest_offset();
+        let before = lag::highest_tiered_offset(&partition);
+        let io = &self.world.broker().io;
+        while tiering::take_one_turn(&partition, io).await.unwrap() {}
+        let after = lag::highest_tiered_offset(&partition);
         // S-1
         assert!(after.is_none_or(|highest| highest < self.model[topic].last_stable()));
         self.coverage.tiered += usize::from(after > before);
@@ -167,9 +169,9 @@ impl History {
     async fn interrupt_tiering(&mut self, topic: usize, after: usize) {
         let partition = self.world.partition(topic);
         let broker = self.world.broker().clone();
-        let clock = self.world.clock().clone();
+        let _clock = self.world.clock().clone();
         {
-            let mut run = Box::pin(partition.tier(&broker.io, &clock));
+            let mut run = Box::pin(tiering::take_one_turn(&partition, &broker.io));
             for _ in 0..after {
                 if poll!(&mut run).is_ready() {
                     break;

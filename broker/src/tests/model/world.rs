@@ -15,7 +15,7 @@ use bytes::{BufMut, Bytes, BytesMut};
 use strandline_config::BrokerConfig;
 use strandline_config::testing::broker_config;
 use strandline_env::{Clock, ManualClock, Shutdown, Tasks};
-use strandline_hosting::{Partition, restore};
+use strandline_hosting::{Partition, restore_task};
 use strandline_net::{ClientConnection, Outcome, Part, Service};
 use strandline_records::BatchHeader;
 use strandline_security::TlsContexts;
@@ -192,7 +192,7 @@ impl World {
     pub(super) async fn restore(&self) {
         let mut backoffs = HashMap::new();
         let deadline = Deadline::begin();
-        while restore::restore_waiting(&self.broker().host(), &mut backoffs)
+        while restore_task::restore_waiting(&self.broker().host(), &mut backoffs)
             .await
             .is_some()
         {

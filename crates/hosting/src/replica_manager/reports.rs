@@ -9,6 +9,8 @@ use strandline_types::{BrokerId, TopicId};
 
 use crate::partition::PartitionError;
 use crate::replica_manager::ReplicaManager;
+use crate::replication::damage;
+use crate::replication::follower::Follower;
 
 impl ReplicaManager {
     /// Returns the log ends of partitions that have no leader because every ISR member may have
@@ -27,7 +29,7 @@ impl ReplicaManager {
                     && image.state().awaits_log_ends()
                     && !partition.log.is_offline()
                 {
-                    ends.push(partition.end(image.partition_epoch));
+                    ends.push(Follower::of(partition).end(image.partition_epoch));
                 }
             }
         }
@@ -87,9 +89,8 @@ impl ReplicaManager {
             let led = topic.partitions.iter();
             let led = led.filter_map(|(index, partition)| Some((index, partition.as_ref().ok()?)));
             for (index, partition) in led.chain(&topic.followed) {
-                has_damage |= partition.is_damaged();
-                let image = topic.image.partition(*index);
-                if image.is_some_and(|image| partition.must_report_failure(image)) {
+                has_damage |= partition.replica().damage.exists();
+                if damage::must_report_failure(partition) {
                     failed.push((topic.image.id(), *index));
                 }
             }

@@ -8,12 +8,12 @@ use strandline_log::{Log, LogError, RemoteStart};
 use strandline_metadata::PartitionImage;
 use strandline_types::{TopicId, TopicName, TopicPartition};
 
-use crate::log_settings::log_config;
+use crate::disks::log_settings::log_config;
 use crate::partition::Partition;
-use crate::partition::following::FollowerPosition;
-use crate::partition::remote_state::RemoteState;
+use crate::partition::chain::Chain;
+use crate::replica_manager::restored_log::{self, RestoreError};
 use crate::replica_manager::{HostedTopic, Index, ReplicaManager};
-use crate::restored_log::{self, RestoreError};
+use crate::replication::follower::{Follower, FollowerPosition};
 
 impl ReplicaManager {
     /// Queues partitions for [`ReplicaManager::restore`].
@@ -56,7 +56,7 @@ impl ReplicaManager {
             self.restoring.lock().waiting.remove(id);
             return Ok(None);
         };
-        let remote = self.remote_state(&topic.image, id.partition);
+        let remote = self.chain(&topic.image, id.partition);
         restored_log::take_over(&remote, &image, self.clock.now_ms()).await?;
         let start = restored_log::remote_start(&remote).await?;
         let (this, id, topic_id) = (Arc::clone(self), id.clone(), topic.image.id());
@@ -81,7 +81,7 @@ impl ReplicaManager {
         let Some(topic) = topic.filter(|_| self.is_tiered(&partition.config())) else {
             return Ok(None);
         };
-        let remote = self.remote_state(&topic.image, partition.id.partition);
+        let remote = self.chain(&topic.image, partition.id.partition);
         restored_log::remote_start(&remote).await
     }
 
@@ -109,7 +109,7 @@ impl ReplicaManager {
             return Ok(None);
         };
         let (from, to) = (old.log.log_end_offset(), start.next_offset);
-        if !old.delete_for_restart(position, start)? {
+        if !Follower::of(old).delete_for_restart(position, start)? {
             return Ok(None);
         }
         tracing::info!(partition = %id, from, to, "recreating the follower's log at a new offset");
@@ -122,7 +122,7 @@ impl ReplicaManager {
             if let Err(error) = log.persist_log_start() {
                 tracing::debug!(partition = %id, %error, "cannot checkpoint the log start offset yet");
             }
-            let remote = self.remote_state(&topic.image, number);
+            let remote = self.chain(&topic.image, number);
             let shared = (&self.neighbours, &self.clock);
             Partition::new(log, id.clone(), image, Arc::clone(&config), remote, shared)
         });
@@ -151,7 +151,7 @@ impl ReplicaManager {
         &self,
         id: &TopicPartition,
         topic_id: TopicId,
-        remote: RemoteState,
+        remote: Chain,
         start: Option<RemoteStart>,
     ) -> Result<Option<Arc<Partition>>, LogError> {
         let _changing = self.changing.lock();

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use strandline_metadata::{Image, PartitionImage, TopicImage};
+use strandline_partition::ChainHandle;
 use strandline_types::TopicPartition;
 
 use crate::partition::{Partition, PartitionError};
@@ -39,15 +40,7 @@ impl ReplicaManager {
     }
 
     /// Removes the local log of a partition that has no replica here. The objects in the bucket stay for the other replicas.
-    pub(super) fn remove_moved(
-        &self,
-        topic: &TopicImage,
-        (index, image): (i32, &PartitionImage),
-        hosted: Option<&Arc<Partition>>,
-    ) {
-        if let Some(partition) = hosted {
-            partition.stop_following();
-        }
+    pub(super) fn remove_moved(&self, topic: &TopicImage, index: i32, image: &PartitionImage) {
         let id = TopicPartition::new(topic.name().clone(), index);
         let log = self.log_dirs.log(&id, topic.id());
         // Removing a replica raises the leader epoch. If the metadata's epoch is not above the
@@ -91,11 +84,11 @@ impl ReplicaManager {
     fn stop_unserved(&self, topic: &TopicImage, index: i32) -> Stopped {
         let id = self.delete_unserved(topic, index);
         let leader_epoch = topic.partition(index).map_or(0, |p| p.leader_epoch);
-        let remote = self.remote_state(topic, index);
-        remote.leadership.begin(leader_epoch);
+        let chain = self.chain(topic, index);
+        chain.set_write_epoch(Some(leader_epoch));
         Stopped {
             leader_epoch,
-            remote: Arc::new(remote),
+            chain,
             id,
         }
     }
@@ -119,14 +112,15 @@ impl ReplicaManager {
 }
 
 fn stop_served(partition: &Partition) -> Stopped {
-    // Only a leader may delete objects in the bucket, so act as leader with the last epoch.
-    partition.remote.leadership.begin(partition.leader_epoch());
+    // The deletion inherits the term's handle, so that it waits for the uploads in progress.
+    let (chain, leader_epoch) = (partition.chain(), partition.leader_epoch());
     if let Err(e) = partition.delete() {
         tracing::error!(partition = %partition.id, error = %e, "failed to delete log");
     }
+    chain.set_write_epoch(Some(leader_epoch));
     Stopped {
         id: partition.id.clone(),
-        leader_epoch: partition.leader_epoch(),
-        remote: Arc::clone(&partition.remote),
+        leader_epoch,
+        chain,
     }
 }

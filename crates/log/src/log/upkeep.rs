@@ -14,16 +14,6 @@ use crate::retention::{self, LogFacts, SegmentFacts};
 use crate::segment::{Segment, SegmentFile};
 use crate::sys;
 
-/// Tolerated skew between the clock readings of two threads.
-const CLOCK_SLACK_MS: i64 = 1000;
-
-/// Returns true if `arrived_ms` is more than `max_delay_ms` ago. Also returns true if it is in the
-/// future: the clock was then set back, and the real age is unknown.
-pub fn waits_too_long(arrived_ms: i64, now_ms: i64, max_delay_ms: i64) -> bool {
-    let age = now_ms.saturating_sub(arrived_ms);
-    age > max_delay_ms || age < -CLOCK_SLACK_MS
-}
-
 /// The result of a local retention pass.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct RetentionOutcome {

@@ -11,7 +11,7 @@ use crate::run::Failure;
 use crate::tidy::finding::Finding;
 
 /// The workspace crates, lowest layer first, each with the workspace crates that it may import.
-const ALLOWED_IMPORTS: [(&str, &[&str]); 28] = [
+const ALLOWED_IMPORTS: [(&str, &[&str]); 29] = [
     ("types", &[]),
     ("env", &[]),
     ("records", &["types"]),
@@ -32,6 +32,7 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 28] = [
         &["types", "env", "records", "bucket", "tiering"],
     ),
     ("replication", &["types"]),
+    ("partition", &["types", "replication"]),
     ("balancer", &["types", "replication"]),
     ("metadata", &["types", "env", "peer", "replication"]),
     (
@@ -57,6 +58,7 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 28] = [
             "log",
             "coordinator",
             "replication",
+            "partition",
             "tiering",
             "lake",
             "recovery",
@@ -143,7 +145,7 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 28] = [
         ],
     ),
     // Only tests import it.
-    ("simulation", &["types", "replication"]),
+    ("simulation", &["types", "replication", "partition"]),
     ("xtask", &[]),
 ];
 /// Third-party crates, each with the only workspace crate that may import it.
@@ -159,7 +161,8 @@ const RESTRICTED: [(&str, &[&str]); 8] = [
     ("tokio-rustls", &["net"]),
 ];
 /// Crates with only synchronous logic. They must not depend on tokio.
-const PURE: [&str; 9] = [
+const PURE: [&str; 10] = [
+    "partition",
     "balancer",
     "replication",
     "types",

@@ -1,5 +1,6 @@
 //! Lists the aborted transactions for a `read_committed` fetch. Rules: F-8, F-31, F-60.
 
+use strandline_hosting::reads;
 use strandline_wire::ErrorCode;
 
 use crate::api::context::RequestContext;
@@ -37,7 +38,7 @@ async fn list_aborted_of(
     };
     let (from, to) = (wanted.fetch.fetch_offset, read.end_offset);
     let io = &context.broker.io;
-    let listed = match partition.aborted_locally(io, from, to).await {
+    let listed = match reads::aborted_locally(partition, io, from, to).await {
         Ok(local) => {
             wait.with_timeout(context, partition, local.complete())
                 .await

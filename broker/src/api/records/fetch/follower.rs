@@ -7,7 +7,7 @@
 
 use std::collections::BTreeSet;
 
-use strandline_hosting::{Side, Throttles};
+use strandline_hosting::{Leader, Side, Throttles};
 use strandline_net::Outcome;
 
 use crate::api::context::RequestContext;
@@ -40,10 +40,12 @@ pub(super) async fn serve(
         let (tokens, reported) = fetch.tokens_and_reported();
         for (at, w) in wanted.iter_mut().enumerate() {
             if let Ok(partition) = &w.partition {
-                w.is_throttled = partition.is_throttled(Side::Leader, follower.broker_id);
+                w.is_throttled = Side::Leader.is_throttled(partition, follower.broker_id);
                 let token = tokens.get(at).copied().unwrap_or(0);
                 partition.watch(&watch, token);
-                if partition.position_of(follower.broker_id) != Some(w.fetch.fetch_offset) {
+                if Leader::of(partition).position_of(follower.broker_id)
+                    != Some(w.fetch.fetch_offset)
+                {
                     unrecorded.insert(token);
                 }
             }
@@ -84,7 +86,12 @@ fn record_positions(follower: &Sender, wanted: &mut [RequestedPartition], limits
         };
         let (offset, log_start) = (w.fetch.fetch_offset, w.fetch.log_start_offset);
         let noted = w.partition.as_ref().ok().map(|partition| {
-            partition.fetched_by(follower.broker_id, follower.broker_epoch, offset, log_start)
+            Leader::of(partition).fetched_by(
+                follower.broker_id,
+                follower.broker_epoch,
+                offset,
+                log_start,
+            )
         });
         if let Some(Err(error)) = noted {
             w.partition = Err(error_codes::for_partition(error));

@@ -5,7 +5,7 @@
 //! Rules: F-4, F-62.
 
 use strandline_env::{Pool, PoolError};
-use strandline_hosting::PartitionError;
+use strandline_hosting::{PartitionError, Reader};
 
 use crate::api::records::fetch::budget::{Allowance, Budget};
 use crate::api::records::fetch::entry::{Entry, Reservation, State};
@@ -67,7 +67,7 @@ fn read_tail(
     };
     let Allowance { max_bytes, min_one } = budget.allowance(request.fetch.max_bytes);
     let offset = request.fetch.fetch_offset;
-    match partition.read_from_memory(offset, max_bytes, visible.upper, min_one)? {
+    match Reader::of(partition).read_from_memory(offset, max_bytes, visible.upper, min_one)? {
         Ok(read) => {
             budget.spend(read.size_in_bytes);
             Some(PartitionRead::local(visible, read))
@@ -112,7 +112,13 @@ fn try_read_partition(
     Ok(match plan(request, limits) {
         Plan::Local(partition, visible) => {
             let Allowance { max_bytes, min_one } = budget.allowance(request.fetch.max_bytes);
-            let read = partition.read_local(offset, max_bytes, visible.upper, min_one, may_hold)?;
+            let read = Reader::of(partition).read_local(
+                offset,
+                max_bytes,
+                visible.upper,
+                min_one,
+                may_hold,
+            )?;
             budget.spend(read.size_in_bytes);
             let state = match read.size_in_bytes {
                 0 => State::NeedsBudget(offset),

@@ -2,6 +2,7 @@
 //!
 //! Rules: F-4, F-6, F-7, F-31, F-60, F-62, F-64, F-66, F-67.
 
+use strandline_hosting::Leader;
 use strandline_net::{FREE_BYTES, Part, Share};
 use strandline_types::IsolationLevel;
 use strandline_wire::ErrorCode;
@@ -222,7 +223,7 @@ impl<'a> Pass<'a> {
                 let stored = partition.log.stored_start_offset();
                 visible.log_start_offset = visible.log_start_offset.min(stored);
             }
-            result.tiered_end = partition.remote.end_for_followers();
+            result.tiered_end = Leader::of(partition).end_for_followers();
         }
     }
 }

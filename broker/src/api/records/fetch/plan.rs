@@ -1,6 +1,6 @@
 //! Decides where a fetch reads a partition, or why it gets no records. Rules: F-25, F-63, R-19.
 
-use strandline_hosting::{Partition, ReadPlan, ReadRequest, Visible};
+use strandline_hosting::{Partition, ReadPlan, ReadRequest, Reader, Visible};
 use strandline_log::EpochEnd;
 use strandline_wire::ErrorCode;
 
@@ -54,7 +54,7 @@ pub(super) fn plan<'a>(wanted: &'a RequestedPartition, limits: &Limits) -> Plan<
         is_follower: limits.is_follower,
         has_rack: limits.has_rack,
     };
-    let (visible, tier) = match partition.plan_read(&request) {
+    let (visible, tier) = match Reader::of(partition).plan_read(&request) {
         Ok(planned) => planned,
         Err(error) => return Plan::NoRecords(Reason::Rejected(error_codes::for_partition(error))),
     };

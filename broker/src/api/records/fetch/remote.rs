@@ -5,7 +5,7 @@
 use std::time::{Duration, Instant};
 
 use strandline_env::Clock;
-use strandline_hosting::{Partition, PartitionError};
+use strandline_hosting::{Partition, PartitionError, Reader};
 use strandline_net::{Part, Share};
 use strandline_tiering::RemoteRead;
 
@@ -129,7 +129,12 @@ async fn read_bucket(
     let Some(memory) = memory.for_response(max_bytes, wait.until).await else {
         return Ok(None);
     };
-    let read = partition.read_remote(reservation.offset, max_bytes, reservation.upper, min_one);
+    let read = Reader::of(partition).read_remote(
+        reservation.offset,
+        max_bytes,
+        reservation.upper,
+        min_one,
+    );
     let result = wait
         .with_timeout(context, partition, read)
         .await

@@ -4,6 +4,7 @@
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
+use strandline_hosting::Appender;
 use strandline_net::{Outcome, Slot};
 use strandline_types::{RequiredAcks, millis_or_zero};
 use strandline_wire::ErrorCode;
@@ -70,7 +71,10 @@ async fn acknowledge(
             continue;
         };
         let left = deadline.saturating_duration_since(broker.clock.instant());
-        if let Err(e) = partition.acknowledged(appended, acks, left).await {
+        if let Err(e) = Appender::of(partition)
+            .acknowledged(appended, acks, left)
+            .await
+        {
             if !partition.log.is_deleted() {
                 broker.metrics.topics.produce_failed(&partition.id.topic);
             }

@@ -74,7 +74,10 @@ impl Leader<'_> {
     fn local(&self, question: &Question) -> Option<Arc<Partition>> {
         let replicas = &self.broker.replicas;
         let partition = replicas.by_id(question.topic.id(), question.partition).ok();
-        partition.filter(|p| p.check_online().is_ok() && p.is_high_watermark_current())
+        partition.filter(|p| {
+            p.check_online().is_ok()
+                && strandline_hosting::Leader::of(p).is_high_watermark_current()
+        })
     }
 
     async fn call(

@@ -1,0 +1,271 @@
+//! Appends a leader's batches and transaction markers, and waits until they are written or committed.
+//!
+//! Rules: P-10, P-70 … P-74, P-80 … P-82, P-84, T-41, T-42.
+
+use std::time::Duration;
+
+use strandline_coordinator::{Producer, TransactionEnd};
+use strandline_log::{AppendChecks, AppendError, Appended, VerificationGuard, VerificationRequest};
+use strandline_partition::Goal;
+use strandline_records::{Batch, EndTransactionMarker, ValidateOptions};
+use strandline_types::{LeaderEpoch, Offset, RequiredAcks};
+use tokio::sync::oneshot;
+
+use crate::disks::log_settings;
+use crate::partition::wait::Wait;
+use crate::partition::{CommitError, Partition};
+
+/// Time between checks that enough replicas are in sync.
+const ISR_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Writes to a partition for producers and coordinators.
+#[derive(Debug, Clone, Copy)]
+pub struct Appender<'p> {
+    partition: &'p Partition,
+}
+
+impl<'p> Appender<'p> {
+    /// Creates an appender. Its appends fail unless this broker leads.
+    pub fn of(partition: &'p Partition) -> Self {
+        Self { partition }
+    }
+
+    /// Returns `true` if producers must wait until the store is back or the disk has space.
+    pub fn is_refusing(self) -> bool {
+        self.partition.replica().is_refusing
+    }
+
+    /// Returns the options for validating produced batches.
+    pub fn validate_options(self, full_check: bool) -> ValidateOptions {
+        log_settings::validate_options(&self.partition.config(), full_check)
+    }
+
+    /// Waits until another batch may be appended. This limits the bytes that are accepted but not
+    /// yet written.
+    pub async fn wait_for_room(self) {
+        self.partition.room.wait(&self.partition.log).await;
+    }
+
+    /// Appends a validated batch without waiting for the write. See [`Appender::acknowledged`].
+    pub fn append(self, batch: Batch, now_ms: i64) -> Result<Appended, AppendError> {
+        self.append_checked(
+            batch,
+            self.partition.leader_epoch(),
+            AppendChecks::default(),
+            now_ms,
+        )
+    }
+
+    /// Appends a transactional batch. The transaction must be open on this partition, or the
+    /// coordinator must have verified it after `guard` was issued.
+    pub fn append_transactional(
+        self,
+        batch: Batch,
+        guard: Option<VerificationGuard>,
+        now_ms: i64,
+    ) -> Result<Appended, AppendError> {
+        let checks = AppendChecks {
+            must_be_verified: true,
+            guard,
+            ..AppendChecks::default()
+        };
+        self.append_checked(batch, self.partition.leader_epoch(), checks, now_ms)
+    }
+
+    /// Appends a commit or abort marker, even if no transaction is open on this partition.
+    pub fn append_marker(self, end: TransactionEnd, now_ms: i64) -> Result<Appended, AppendError> {
+        self.append_marker_in(self.partition.leader_epoch(), end, now_ms)
+    }
+
+    /// Like [`Appender::append_marker`], but fails if the leader epoch is no longer `epoch`.
+    pub fn append_marker_in(
+        self,
+        epoch: LeaderEpoch,
+        end: TransactionEnd,
+        now_ms: i64,
+    ) -> Result<Appended, AppendError> {
+        let marker = EndTransactionMarker {
+            committed: end.committed,
+            coordinator_epoch: end.coordinator_epoch,
+        };
+        let batch = marker.to_batch(end.producer.id, end.producer.epoch, now_ms)?;
+        let checks = AppendChecks {
+            marker_epoch_must_rise: end.raises_epoch,
+            ..AppendChecks::default()
+        };
+        self.append_checked(batch, epoch, checks, now_ms)
+    }
+
+    fn append_checked(
+        self,
+        batch: Batch,
+        epoch: LeaderEpoch,
+        checks: AppendChecks,
+        now_ms: i64,
+    ) -> Result<Appended, AppendError> {
+        let bytes = batch.size_in_bytes();
+        let appended = self
+            .partition
+            .log
+            .append_checked(batch, epoch, checks, now_ms)?;
+        self.partition.neighbours.client_load.record_append(bytes);
+        if self.partition.is_replicated() {
+            // Followers fetch the batch while the leader is still writing it.
+            self.partition.watchers.wake();
+        }
+        Ok(appended)
+    }
+
+    /// Returns `true` if the rejected batch may have overtaken one that went to the previous leader.
+    pub fn may_have_overtaken(self, error: &AppendError) -> bool {
+        let AppendError::OutOfOrderSequence {
+            producer_id,
+            sequence,
+            expected,
+            ..
+        } = *error
+        else {
+            return false;
+        };
+        let last = self.partition.log.last_offset_of(producer_id);
+        // Sequence numbers wrap after 31 bits.
+        sequence.wrapping_sub(expected) << 1 > 0
+            && self.partition.is_replicated()
+            && last.is_some_and(|last| {
+                self.partition.log.epoch_for_offset(last) < Some(self.partition.leader_epoch())
+            })
+    }
+
+    /// Starts verifying a transaction with its coordinator. Returns a guard, which lets the append
+    /// detect that the transaction ended in the meantime. Returns `None` if the transaction is
+    /// already open on this partition.
+    pub fn begin_verification(
+        self,
+        producer: Producer,
+        base_sequence: i32,
+        epoch_rises: bool,
+        now_ms: i64,
+    ) -> Option<VerificationGuard> {
+        let request = VerificationRequest {
+            producer_id: producer.id,
+            producer_epoch: producer.epoch,
+            base_sequence,
+            epoch_rises,
+        };
+        self.partition.log.begin_verification(&request, now_ms)
+    }
+
+    /// Returns `true` if no marker was appended since `guard` was issued.
+    pub fn holds_guard(self, producer: Producer, guard: VerificationGuard) -> bool {
+        self.partition
+            .log
+            .holds_guard(producer.id, producer.epoch, guard)
+    }
+
+    /// Waits up to `timeout` until an append can be acknowledged. Also fails if this broker lost
+    /// leadership since the append, because the next leader may have different records at these
+    /// offsets.
+    pub async fn acknowledged(
+        self,
+        appended: &Appended,
+        acks: RequiredAcks,
+        timeout: Duration,
+    ) -> Result<(), CommitError> {
+        let goal = match acks {
+            RequiredAcks::All => Goal::Committed,
+            RequiredAcks::None | RequiredAcks::Leader => Goal::Written,
+        };
+        self.reached(appended, goal, timeout).await?;
+        if goal == Goal::Committed && !self.partition.has_enough_in_sync() {
+            return Err(CommitError::NotEnoughReplicas);
+        }
+        Ok(())
+    }
+
+    async fn reached(
+        self,
+        appended: &Appended,
+        goal: Goal,
+        timeout: Duration,
+    ) -> Result<(), CommitError> {
+        let end_offset = appended.last_offset + 1;
+        // Check the offset before the leadership. Otherwise the broker could become a follower
+        // between the checks and reach the offset with another leader's records.
+        if self.end_of(goal) >= end_offset && self.partition.has_led_since(appended.leader_epoch) {
+            return Ok(());
+        }
+        let (sender, done) = oneshot::channel();
+        let wait = Wait::Channel(sender);
+        self.add_waiter(goal, end_offset, appended.leader_epoch, wait);
+        let began = self.partition.clock.instant();
+        let result = self.partition.clock.timeout(timeout, done).await;
+        let load = &self.partition.neighbours.client_load;
+        load.record_wait(self.partition.clock.since(began));
+        match result {
+            Ok(Ok(result)) => result,
+            Ok(Err(_)) => Err(CommitError::NotLeader),
+            Err(_) => Err(CommitError::TimedOut),
+        }
+    }
+
+    /// Registers a callback for when an append is committed or has failed permanently. The callback
+    /// runs immediately or on the committing thread, and must not block.
+    pub fn on_committed(
+        self,
+        appended: &Appended,
+        callback: impl FnOnce(Result<(), CommitError>) + Send + 'static,
+    ) {
+        let (end_offset, epoch) = (appended.last_offset + 1, appended.leader_epoch);
+        let wait = Wait::Callback(Box::new(callback));
+        self.add_waiter(Goal::Committed, end_offset, epoch, wait);
+    }
+
+    /// Waits until all records below `end` are committed. Returns early if too few replicas are in
+    /// sync or this broker loses leadership.
+    pub async fn wait_until_committed(self, end: Offset) {
+        while self.partition.log.high_watermark() < end && self.partition.has_enough_in_sync() {
+            let epoch = self.partition.leader_epoch();
+            let (sender, done) = oneshot::channel();
+            self.add_waiter(Goal::Committed, end, epoch, Wait::Channel(sender));
+            if matches!(
+                self.partition.clock.timeout(ISR_CHECK_INTERVAL, done).await,
+                Ok(Ok(Err(_)) | Err(_))
+            ) {
+                return;
+            }
+        }
+    }
+
+    fn end_of(self, goal: Goal) -> Offset {
+        match goal {
+            Goal::Written => self.partition.log.written_end_offset(),
+            Goal::Committed => self.partition.log.high_watermark(),
+        }
+    }
+
+    /// Adds a waiter to the term of `epoch`, so that a later leader's records cannot complete it.
+    fn add_waiter(self, goal: Goal, end: Offset, epoch: LeaderEpoch, wait: Wait) {
+        let mut replica = self.partition.replica();
+        let Some(term) = replica.term_since(epoch) else {
+            drop(replica);
+            return wait.end(Err(self.terminal_error().unwrap_or(CommitError::NotLeader)));
+        };
+        term.waiters.add(goal, end, wait);
+        // The append may have completed or failed just before.
+        self.partition.notify_waiters(replica);
+        if let Some(error) = self.terminal_error() {
+            self.partition.fail_waiters(error, |_| true);
+        }
+    }
+
+    /// Returns an error if this log can never commit again.
+    fn terminal_error(self) -> Option<CommitError> {
+        if self.partition.log.is_deleted() {
+            return Some(CommitError::Deleted);
+        }
+        self.partition
+            .log
+            .is_offline()
+            .then_some(CommitError::Storage)
+    }
+}

@@ -1,0 +1,160 @@
+//! Low-priority threads that compact logs (`log.cleaner.…`, L-40).
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use parking_lot::Mutex;
+use strandline_config::{BrokerSettings, TopicConfig};
+use strandline_env::{Clock, Pool, PoolOptions};
+use strandline_log::{CleanerOptions, Cleaning, Log, LogCleaner};
+use strandline_types::{millis_or_zero, size_or_zero};
+
+use crate::disks::cleaner_metrics::CleanerMetrics;
+use crate::host::Host;
+
+/// Gives compaction a lower priority than client requests.
+const NICENESS: i32 = 10;
+
+fn options(settings: &BrokerSettings, clock: &Clock) -> CleanerOptions {
+    CleanerOptions {
+        threads: threads(settings),
+        dedupe_buffer_bytes: usize::try_from(settings.log_cleaner_dedupe_buffer_size)
+            .unwrap_or(usize::MAX),
+        load_factor: settings.log_cleaner_io_buffer_load_factor,
+        io_buffer_bytes: size_or_zero(settings.log_cleaner_io_buffer_size),
+        max_bytes_per_second: settings.log_cleaner_io_max_bytes_per_second,
+        clock: clock.clone(),
+        ..CleanerOptions::default()
+    }
+}
+
+fn threads(settings: &BrokerSettings) -> usize {
+    size_or_zero(settings.log_cleaner_threads)
+}
+
+/// The cleaner of this broker's logs, and its threads.
+#[derive(Debug)]
+pub struct CleanerThreads {
+    cleaner: LogCleaner,
+    host: Host,
+    metrics: Arc<CleanerMetrics>,
+    /// Indexed by thread number. Only the first `log.cleaner.threads` threads are active.
+    threads: Mutex<Vec<CleanerThread>>,
+}
+
+#[derive(Debug)]
+struct CleanerThread {
+    pool: Pool,
+    is_running: Arc<AtomicBool>,
+}
+
+impl CleanerThreads {
+    /// Creates the cleaner without starting any threads.
+    pub fn new(host: Host, metrics: Arc<CleanerMetrics>) -> Arc<Self> {
+        Arc::new(Self {
+            cleaner: LogCleaner::new(options(&host.config.get().settings, &host.clock)),
+            host,
+            metrics,
+            threads: Mutex::default(),
+        })
+    }
+
+    /// Starts the configured number of threads. Call it again after the settings change. Surplus
+    /// threads stop after their current log. Fails if a thread cannot be spawned.
+    pub fn start(self: &Arc<Self>) -> std::io::Result<()> {
+        let wanted = self.wanted();
+        if wanted == 0 {
+            tracing::warn!("log.cleaner.threads=0: compacted topics grow without limit");
+        }
+        self.cleaner
+            .set_options(options(&self.host.config.get().settings, &self.host.clock));
+        let mut all = self.threads.lock();
+        while all.len() < wanted {
+            let pool = Pool::start(&PoolOptions {
+                name: "log-cleaner",
+                threads: 1,
+                queue: 0,
+                niceness: NICENESS,
+            })?;
+            all.push(CleanerThread {
+                pool,
+                is_running: Arc::default(),
+            });
+        }
+        for (number, thread) in all.iter().enumerate().take(wanted) {
+            if !thread.is_running.swap(true, Ordering::AcqRel) {
+                let (pool, is_running) = (thread.pool.clone(), Arc::clone(&thread.is_running));
+                let work = Arc::clone(self).supervise(pool, number, is_running);
+                self.host.tasks.spawn("clean logs", work);
+            }
+        }
+        Ok(())
+    }
+
+    fn wanted(&self) -> usize {
+        threads(&self.host.config.get().settings)
+    }
+
+    async fn supervise(self: Arc<Self>, pool: Pool, number: usize, is_running: Arc<AtomicBool>) {
+        // After a panic, which the pool logs, this loop restarts the work. Other threads are not
+        // affected.
+        while !self.cleaner.is_stopped() {
+            if number >= self.wanted() {
+                is_running.store(false, Ordering::Release);
+                // Check again, because the thread count may just have been raised. If `start` saw
+                // `is_running` still set, it relies on this task to continue.
+                if number >= self.wanted() || is_running.swap(true, Ordering::AcqRel) {
+                    return;
+                }
+            }
+            let on_pool = Arc::clone(&self);
+            let _ = pool.run(move || on_pool.work(number)).await;
+        }
+    }
+
+    fn work(&self, number: usize) {
+        let clock = &self.host.clock;
+        while !self.cleaner.is_stopped() && number < self.wanted() {
+            let began_ms = clock.monotonic_ms();
+            match self.cleaner.clean_dirtiest(&self.logs(), clock.now_ms()) {
+                Cleaning::Done(report) => {
+                    self.metrics
+                        .cleaned(&report, clock.monotonic_ms() - began_ms);
+                }
+                // Skip the backoff, because another log may be due. The interrupted log causes no
+                // busy loop: it is closed, was modified concurrently, or is waiting for a retry.
+                Cleaning::Interrupted => {}
+                Cleaning::NothingDue => {
+                    let backoff = self.host.config.get().settings.log_cleaner_backoff_ms;
+                    let backoff = millis_or_zero(backoff);
+                    self.cleaner.wait(backoff);
+                }
+            }
+        }
+    }
+
+    /// Returns the compacted logs, including follower logs. Each replica compacts its own log.
+    fn logs(&self) -> Vec<Arc<Log>> {
+        let is_compacted = |config: &TopicConfig| config.cleanup_policy.compact;
+        let led = self.host.replicas.led_matching(is_compacted);
+        let followed = self.host.replicas.followed().into_iter();
+        let followed = followed.filter(|partition| is_compacted(&partition.config()));
+        let all = led.into_iter().chain(followed);
+        all.map(|partition| Arc::clone(&partition.log)).collect()
+    }
+
+    /// Updates the cleaner's gauges.
+    pub fn refresh(&self) {
+        let status = self.cleaner.status(&self.logs(), self.host.clock.now_ms());
+        self.metrics.set_status(&status);
+    }
+
+    /// Stops the threads and blocks until they exit. Call this before closing the logs.
+    pub fn stop(&self) {
+        self.cleaner.stop();
+        let threads = std::mem::take(&mut *self.threads.lock());
+        for thread in threads {
+            thread.pool.stop();
+        }
+    }
+}

@@ -1,0 +1,104 @@
+//! Moves logs between the log directories of this broker, one at a time (AlterReplicaLogDirs).
+//!
+//! **Crash safety**: requests are kept in memory only. After a restart, each log is complete in one
+//! directory, and the operator repeats the request.
+
+use std::sync::Arc;
+
+use strandline_env::Shutdown;
+use strandline_log::{LogError, LogMove};
+use strandline_replication::CopyQuota;
+
+use crate::disks::requested_moves::RequestedMove;
+use crate::host::Host;
+use crate::replication::throttles::Throttles;
+
+/// The most that one step copies. The last step delays the log's writes, so it must be short.
+const STEP_BYTES: i64 = 4 << 20;
+
+#[derive(Debug, thiserror::Error)]
+enum MoveError {
+    #[error(transparent)]
+    Log(#[from] LogError),
+    #[error("the log would take the target's disk above strandline.disk.watermark.percent")]
+    Watermark,
+}
+
+/// Starts the task that moves the logs until shutdown.
+pub fn start(host: &Host, shutdown: &Shutdown) {
+    let (host, shutdown) = (host.clone(), shutdown.clone());
+    host.tasks.clone().spawn("move logs", async move {
+        shutdown.run_until(run(&host)).await;
+    });
+}
+
+async fn run(host: &Host) {
+    let (moves, mut quota) = (host.log_dirs.moves(), CopyQuota::default());
+    loop {
+        let next = moves.next().await;
+        let (partition, from) = (next.log.partition(), next.log.log_dir().display());
+        let to = next.target.path().display();
+        if next.log.log_dir() != next.target.path() {
+            tracing::info!(%partition, %from, %to, "moving a log to another log directory");
+            match move_log(host, &next, &mut quota).await {
+                Ok(true) => tracing::info!(%partition, %to, "the log has moved"),
+                Ok(false) | Err(MoveError::Log(LogError::Deleted(_))) => {
+                    tracing::info!(%partition, "the move of the log was cancelled");
+                }
+                Err(error) => {
+                    tracing::error!(%partition, %from, %to, %error, "cannot move the log: it stays in its directory until you repeat the request");
+                }
+            }
+        }
+        moves.remove(&next);
+    }
+}
+
+/// Returns `false` if the request was replaced or the broker is stopping.
+async fn move_log(
+    host: &Host,
+    request: &RequestedMove,
+    quota: &mut CopyQuota,
+) -> Result<bool, MoveError> {
+    let (log, target) = (Arc::clone(&request.log), Arc::clone(&request.target));
+    let Ok(started) = host.io.run(move || LogMove::start(log, target)).await else {
+        return Ok(false);
+    };
+    let (mut running, mut progress) = (started?, request.progress);
+    while host.log_dirs.moves().report(request, progress) {
+        if progress.is_caught_up {
+            let finished = host.io.run(move || running.finish()).await;
+            return Ok(finished.map_or(Ok(false), |finished| finished.map(|()| true))?);
+        }
+        let config = host.config.get();
+        // Above its watermark, the target would refuse writes or drop the records of other topics.
+        let missing = request
+            .log
+            .size_in_bytes()
+            .saturating_sub(progress.log_bytes);
+        if !request
+            .target
+            .has_room_for(missing, config.strandline.disk_watermark_percent)
+        {
+            return Err(MoveError::Watermark);
+        }
+        let rate = config
+            .settings
+            .replica_alter_log_dirs_io_max_bytes_per_second;
+        if !quota.has_room(rate, host.clock.monotonic_ms()) {
+            host.clock.sleep(Throttles::RETRY).await;
+            continue;
+        }
+        let max_bytes = rate.clamp(1, STEP_BYTES).unsigned_abs();
+        let step = move || (running.step(max_bytes), running);
+        let Ok((stepped, returned)) = host.io.run(step).await else {
+            break;
+        };
+        (running, progress) = (returned, stepped?);
+        quota.spend(usize::try_from(progress.step_bytes).unwrap_or(usize::MAX));
+        if progress.step_bytes == 0 && !progress.is_caught_up {
+            host.clock.sleep(Throttles::RETRY).await;
+        }
+    }
+    Ok(false)
+}

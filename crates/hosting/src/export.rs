@@ -1,0 +1,5 @@
+//! A leader's part in a cut of the recovery catalogue; see `docs/formats/recovery-catalogue.md`.
+
+pub(crate) mod captured;
+pub(crate) mod error;
+pub(crate) mod source;

@@ -1,0 +1,25 @@
+//! The errors of one partition's export.
+
+use strandline_log::LogError;
+use strandline_recovery::RecoveryError;
+use strandline_tiering::TieringError;
+
+pub(super) const DELETED: ExportError =
+    ExportError::Skipped("its records were deleted during the export");
+
+/// Why a partition was not exported.
+#[derive(Debug, thiserror::Error)]
+pub enum ExportError {
+    /// The packer has failed, so the whole export is lost.
+    #[error(transparent)]
+    Upload(#[from] RecoveryError),
+    /// The chain cannot be read.
+    #[error(transparent)]
+    Chain(#[from] TieringError),
+    /// The local log cannot be read.
+    #[error(transparent)]
+    Log(#[from] LogError),
+    /// Any other reason.
+    #[error("{0}")]
+    Skipped(&'static str),
+}

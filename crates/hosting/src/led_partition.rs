@@ -1,0 +1,159 @@
+//! All that the export and the tables may do with a partition. They keep their own state.
+
+use std::ops::Range;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use strandline_config::TopicConfig;
+use strandline_env::Pool;
+use strandline_log::Log;
+use strandline_tiering::{RemotePartition, TieringError};
+use strandline_types::{LeaderEpoch, Offset, TopicId, TopicPartition};
+
+use crate::partition::chain::Chain;
+use crate::partition::{Partition, PartitionError};
+use crate::reads::aborted::{Aborted, aborted_locally};
+use crate::replication::damage;
+use crate::replication::leader::Leader;
+use crate::tiering::{gaps, lag, lineage, snapshot};
+
+/// A partition during one term of this broker.
+#[derive(Debug, Clone)]
+pub struct LedPartition {
+    partition: Arc<Partition>,
+    epoch: LeaderEpoch,
+}
+
+/// While this exists, the partition's high watermark stands still.
+#[derive(Debug)]
+pub struct CommitHold(Arc<Partition>);
+
+/// The space in a bucket. Only a directory on the log's disk can lack space.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum StoreSpace {
+    Enough,
+    AboveWatermark,
+    Full,
+}
+
+impl LedPartition {
+    /// Returns `None` unless this broker leads the partition.
+    pub fn of(partition: &Arc<Partition>) -> Option<Self> {
+        Some(Self {
+            epoch: partition.term_epoch()?,
+            partition: Arc::clone(partition),
+        })
+    }
+
+    /// Returns the topic's name and the partition index.
+    pub fn id(&self) -> &TopicPartition {
+        &self.partition.id
+    }
+
+    /// Returns the topic's id and the partition index.
+    pub fn identity(&self) -> (TopicId, i32) {
+        self.partition.identity()
+    }
+
+    /// Returns the leader epoch in which this handle was created.
+    pub fn epoch(&self) -> LeaderEpoch {
+        self.epoch
+    }
+
+    /// Returns the term's newest epoch, or `None` if the term has ended.
+    pub(crate) fn current_epoch(&self) -> Option<LeaderEpoch> {
+        Some(self.partition.replica().term_since(self.epoch)?.epoch())
+    }
+
+    pub(crate) fn config(&self) -> Arc<TopicConfig> {
+        self.partition.config()
+    }
+
+    /// Returns the log for reading. Once the term has ended, it may have another leader's records.
+    pub(crate) fn log(&self) -> &Arc<Log> {
+        &self.partition.log
+    }
+
+    pub(crate) fn chain(&self) -> Chain {
+        self.partition.chain()
+    }
+
+    pub(crate) fn is_high_watermark_current(&self) -> bool {
+        Leader::of(&self.partition).is_high_watermark_current()
+    }
+
+    /// Returns the aborted transactions of both tiers that overlap stable offsets.
+    pub(crate) async fn aborted(
+        &self,
+        io: &Pool,
+        offsets: Range<Offset>,
+    ) -> Result<Vec<Aborted>, PartitionError> {
+        let local = aborted_locally(&self.partition, io, offsets.start, offsets.end).await?;
+        local.complete().await
+    }
+
+    /// Returns where the tiered records end, as far as this broker knows.
+    pub fn tiered_end(&self) -> Offset {
+        self.partition.replica().last_known_tiered_end()
+    }
+
+    pub(crate) fn untiered_bytes(&self) -> u64 {
+        lag::untiered_bytes(&self.partition)
+    }
+
+    pub(crate) fn store_space(&self) -> StoreSpace {
+        let partition = &self.partition;
+        let is_above = partition
+            .neighbours
+            .is_above_watermark
+            .load(Ordering::Relaxed);
+        if snapshot::is_store_full(partition) {
+            StoreSpace::Full
+        } else if is_above && snapshot::is_store_on_log_disk(partition) {
+            StoreSpace::AboveWatermark
+        } else {
+            StoreSpace::Enough
+        }
+    }
+
+    /// Returns `true` if another cluster writes to the chain.
+    pub(crate) fn is_contested(&self) -> bool {
+        self.partition
+            .with_progress(self.epoch, |it| it.is_contested)
+            == Some(true)
+    }
+
+    /// Fails if the chain does not belong to this log, or has lost manifests that a commit would
+    /// replace.
+    pub(crate) async fn check_chain(&self, remote: &RemotePartition) -> Result<(), TieringError> {
+        lineage::check(&self.partition, remote, self.epoch)?;
+        gaps::find(&self.partition, remote, self.epoch)
+            .await
+            .map(drop)
+    }
+
+    /// Stops the high watermark. Appends and replication continue.
+    pub fn hold_commits(&self) -> CommitHold {
+        self.partition.replica().commit_holds += 1;
+        CommitHold(Arc::clone(&self.partition))
+    }
+
+    /// Tells tiering which stable offsets the newest cut has.
+    pub(crate) fn set_cut(&self, offsets: Range<Offset>) {
+        self.partition
+            .with_progress(self.epoch, |progress| progress.in_cut = offsets);
+    }
+
+    /// Reports a damaged batch. Returns whether another replica takes over, or `None` after the term.
+    pub(crate) fn report_damage(&self) -> Option<bool> {
+        self.current_epoch()
+            .map(|_| damage::hand_over_once(&self.partition))
+    }
+}
+
+impl Drop for CommitHold {
+    fn drop(&mut self) {
+        self.0.replica().commit_holds -= 1;
+        self.0.commit_written();
+    }
+}

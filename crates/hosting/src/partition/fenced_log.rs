@@ -1,0 +1,36 @@
+//! Lets a role fence the appends to its log. Rules: R-9.
+
+use std::sync::atomic::Ordering;
+
+use strandline_log::Log;
+use strandline_partition::ReplicaLog;
+use strandline_types::{LeaderEpoch, Offset};
+
+use crate::partition::neighbours::Neighbours;
+
+pub(super) struct FencedLog<'a>(pub(super) &'a Log, pub(super) &'a Neighbours);
+
+impl ReplicaLog for FencedLog<'_> {
+    fn end_offset(&self) -> Offset {
+        self.0.log_end_offset()
+    }
+
+    fn accept_appends(&mut self, epoch: LeaderEpoch) {
+        let Self(log, neighbours) = self;
+        if let Some(seen) = log.latest_epoch().filter(|seen| *seen > epoch) {
+            let missing = &neighbours.missing_epochs;
+            missing.fetch_max(seen.abs_diff(epoch) + 1, Ordering::Relaxed);
+        }
+        if let Err(error) = log.begin_leadership(epoch) {
+            tracing::error!(partition = %log.partition(), %error, "failed to record the leader epoch");
+        }
+    }
+
+    fn reject_appends(&mut self, epoch: LeaderEpoch) {
+        self.0.end_leadership(epoch);
+    }
+
+    fn forget_empty_epochs(&mut self) {
+        self.0.forget_empty_epochs();
+    }
+}

@@ -1,0 +1,84 @@
+//! State that all partitions of this broker share: a view of the cluster, and signals to the ISR
+//! task.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32};
+
+use arc_swap::ArcSwap;
+use strandline_config::LiveConfig;
+use strandline_metadata::ClusterImage;
+use strandline_types::BrokerId;
+use tokio::sync::Notify;
+
+use crate::partition::client_load::ClientLoad;
+
+/// The brokers of the cluster, as of the last applied metadata, and the signals to the ISR task.
+#[derive(Debug)]
+pub(crate) struct Neighbours {
+    /// This broker.
+    pub(crate) node_id: BrokerId,
+    cluster: ArcSwap<ClusterImage>,
+    pub(crate) config: Arc<LiveConfig>,
+    /// Path of the bucket, if it is a local directory.
+    pub(crate) store_folder: Option<PathBuf>,
+    /// Notified when a local leader may need an ISR change.
+    pub(crate) isr_may_change: Notify,
+    /// Whether a local replica has lost records that other replicas have.
+    pub(crate) has_damage: AtomicBool,
+    /// How much the leader epochs must be raised to exceed the epochs in the local logs, or 0.
+    pub(crate) missing_epochs: AtomicU32,
+    pub(crate) client_load: ClientLoad,
+    /// Whether a disk stays above its watermark without the local copies of tiered segments.
+    pub(crate) is_above_watermark: AtomicBool,
+    /// The monotonic time until which partitions with transactions wait for the next cut.
+    pub(crate) next_cut_by_ms: AtomicI64,
+}
+
+impl Neighbours {
+    pub(crate) fn new(node_id: BrokerId, config: Arc<LiveConfig>) -> Self {
+        Self {
+            node_id,
+            cluster: ArcSwap::default(),
+            store_folder: config
+                .get()
+                .store_url
+                .strip_prefix("file://")
+                .map(Into::into),
+            config,
+            isr_may_change: Notify::new(),
+            has_damage: AtomicBool::new(false),
+            missing_epochs: AtomicU32::new(0),
+            client_load: ClientLoad::default(),
+            is_above_watermark: AtomicBool::new(false),
+            next_cut_by_ms: AtomicI64::new(i64::MIN),
+        }
+    }
+
+    pub(crate) fn set_cluster(&self, cluster: &ClusterImage) {
+        self.cluster.store(Arc::new(cluster.clone()));
+    }
+
+    /// Returns `true` if the broker is alive with this epoch and is not shutting down.
+    pub(crate) fn may_join(&self, id: BrokerId, epoch: i64) -> bool {
+        let cluster = self.cluster.load();
+        let broker = cluster.broker(id);
+        broker.is_some_and(|broker| broker.is_alive() && broker.epoch == epoch)
+    }
+
+    pub(crate) fn is_alive(&self, id: BrokerId) -> bool {
+        self.cluster.load().is_alive(id)
+    }
+
+    /// Returns `true` if the broker is alive and in this rack.
+    pub(crate) fn is_in_rack(&self, id: BrokerId, rack: &str) -> bool {
+        let cluster = self.cluster.load();
+        let broker = cluster.broker(id);
+        broker.is_some_and(|broker| broker.is_alive() && broker.rack.as_deref() == Some(rack))
+    }
+
+    /// Returns `replica.lag.time.max.ms`.
+    pub(crate) fn max_lag_ms(&self) -> i64 {
+        self.config.replica_lag_time_max_ms()
+    }
+}

@@ -1,0 +1,383 @@
+//! Compares a partition's local log with the bucket and replaces a log that lacks tiered records.
+//! The new log starts at the *tiered end*: the offset after the last record in the bucket.
+
+use std::sync::Arc;
+
+use strandline_env::PoolError;
+use strandline_log::{Log, LogConfig, LogError, RemoteStart};
+use strandline_metadata::PartitionImage;
+use strandline_partition::ChainHandle;
+use strandline_tiering::{RemotePartition, TieringError};
+use strandline_types::{LeaderEpoch, Offset, TopicId, TopicPartition};
+
+use crate::disks::log_dirs::LogDirs;
+use crate::partition::chain::Chain;
+use crate::tiering::lineage::{epochs_of, has_tiered_records};
+
+/// An error from restoring a partition. A retry may succeed.
+#[derive(Debug, thiserror::Error)]
+pub enum RestoreError {
+    /// A request to the store failed.
+    #[error(transparent)]
+    Remote(#[from] TieringError),
+    /// The bucket has higher leader epochs than the metadata.
+    #[error(
+        "the metadata is older than the bucket: the leader epoch is {bucket} in the bucket and {ours} in the metadata"
+    )]
+    OlderMetadata {
+        /// The highest epoch in the bucket.
+        bucket: LeaderEpoch,
+        /// The leader epoch in the metadata.
+        ours: LeaderEpoch,
+    },
+    /// The local log cannot be created.
+    #[error("the local log cannot be created: {0}")]
+    Local(#[from] LogError),
+    /// The restore job panicked.
+    #[error(transparent)]
+    Panicked(#[from] PoolError),
+}
+
+/// Fences earlier leaders. A paused broker may still believe that it leads, and could otherwise
+/// upload more records after this broker has compared its log with the bucket.
+pub(crate) async fn take_over(
+    remote: &Chain,
+    image: &PartitionImage,
+    now_ms: i64,
+) -> Result<(), RestoreError> {
+    let (chain, ours) = (remote.open().await?, image.leader_epoch);
+    let bucket = chain.view().manifest().leader_epoch;
+    if !image.had_other_replicas() {
+        // No other broker has led this partition, so there is no leader to fence.
+        return match bucket < ours {
+            true => Ok(()),
+            false => Err(RestoreError::OlderMetadata { bucket, ours }),
+        };
+    }
+    remote.set_write_epoch(Some(ours));
+    let taken = chain.take_over(ours, now_ms).await;
+    remote.set_write_epoch(None);
+    match taken {
+        Err(TieringError::Fenced { by_epoch, .. }) => Err(RestoreError::OlderMetadata {
+            bucket: by_epoch,
+            ours,
+        }),
+        // A tombstone already stops all writers.
+        Err(TieringError::Deleted) => Ok(()),
+        taken => Ok(taken?),
+    }
+}
+
+/// Returns the state needed to start a log at the tiered end, or `None` if nothing was tiered.
+pub(crate) async fn remote_start(remote: &Chain) -> Result<Option<RemoteStart>, RestoreError> {
+    start_after_chain(&*remote.open().await?).await
+}
+
+/// Returns the state needed to start a log after the chain's records, or `None` if it has none.
+pub async fn start_after_chain(
+    remote: &RemotePartition,
+) -> Result<Option<RemoteStart>, RestoreError> {
+    let (view, next_offset, state) = loop {
+        let view = remote.view();
+        // Even if all segments have expired, offsets below the log start must not be reused.
+        let next_offset = view.end_offset().unwrap_or(view.log_start_offset());
+        if next_offset == 0 {
+            return Ok(None);
+        }
+        let state = remote.state_at(next_offset).await;
+        if state.as_ref().is_err_and(TieringError::is_gone) {
+            // The leader may have merged or deleted the object since the manifest was read.
+            remote.refresh().await?;
+            if remote.view().manifest().number != view.manifest().number {
+                continue;
+            }
+        }
+        break (view, next_offset, state);
+    };
+    let snapshot = match state {
+        Ok(snapshot) => snapshot.map(|(bytes, _)| bytes),
+        Err(error) if error.is_gone() || error.is_corruption() => {
+            let (topic, partition) = (&remote.id().topic, remote.id().partition);
+            tracing::error!(
+                %topic, partition, %error,
+                "the state of the producers is lost: batches that idempotent producers retry now may be stored twice"
+            );
+            None
+        }
+        Err(error) => return Err(error.into()),
+    };
+    Ok(Some(RemoteStart {
+        next_offset,
+        log_start_offset: view.log_start_offset(),
+        leader_epochs: epochs_of(&view),
+        producer_snapshot: snapshot.unwrap_or_default(),
+    }))
+}
+
+/// Removes the local log so that a new log can start at the tiered end. If the old log has records
+/// that are not in the bucket, its directory is renamed instead of deleted.
+fn discard_local_log(log: &Log, start: &RemoteStart) -> Result<(), LogError> {
+    let (partition, local, tiered) = (log.partition(), log.log_end_offset(), start.next_offset);
+    let is_in_bucket = |epoch| {
+        let there = start.leader_epochs.end_offset_for(epoch, tiered);
+        there.epoch == epoch && there.end_offset >= local
+    };
+    let newest = log.leader_epochs().latest_before(local);
+    if newest.is_none_or(is_in_bucket) {
+        tracing::warn!(%partition, local, tiered, "the bucket is ahead of the disk: continuing at its end");
+        return log.delete();
+    }
+    let folder = log.set_aside()?;
+    let folder = folder.display();
+    tracing::error!(
+        %partition, local, tiered, %folder,
+        "the local log and the bucket have different records: continuing at the end of the bucket, the local records are set aside"
+    );
+    Ok(())
+}
+
+/// Opens the local log, or recreates it at the tiered end. Blocks on the disk.
+pub(crate) fn open_log(
+    dirs: &LogDirs,
+    id: &TopicPartition,
+    topic_id: TopicId,
+    config: LogConfig,
+    start: Option<RemoteStart>,
+) -> Result<Arc<Log>, LogError> {
+    let dir = dirs.dir_for(id, topic_id)?;
+    match (dirs.log(id, topic_id), start) {
+        (Some(log), Some(mut start))
+            if !has_tiered_records(&log, &start.leader_epochs, start.next_offset) =>
+        {
+            if log.is_log_start_known() {
+                // The bucket may not reflect the latest DeleteRecords yet.
+                let known = log.log_start_offset().min(start.next_offset);
+                start.log_start_offset = start.log_start_offset.max(known);
+            }
+            discard_local_log(&log, &start)?;
+            let log = dir.create_log_at(id.clone(), topic_id, config, &start)?;
+            log.persist_log_start()?;
+            Ok(log)
+        }
+        (Some(log), Some(start)) => {
+            if !log.is_log_start_known() {
+                // S-20: if the bucket ends before the local log starts, the records in between were
+                // deleted while tiering was disabled. The tiered records are then no longer part of
+                // the log.
+                let local_start = log.local_log_start_offset();
+                let is_joined = start.next_offset >= local_start;
+                let log_start = if is_joined {
+                    start.log_start_offset
+                } else {
+                    let tiered = start.next_offset;
+                    tracing::warn!(partition = %id, tiered, local_start, "the tiered records end before the local log starts: only the local records stay readable");
+                    local_start
+                };
+                log.restore_log_start_offset(log_start)?;
+            }
+            if start.next_offset >= log.local_log_start_offset() {
+                // L-23: skip epochs below the log start, which the bucket may still have.
+                let known = start
+                    .leader_epochs
+                    .between(log.log_start_offset(), Offset::MAX);
+                log.restore_leader_epochs(&known)?;
+            }
+            Ok(log)
+        }
+        (Some(log), None) => {
+            // Nothing is tiered, so the local log start is correct.
+            log.restore_log_start_offset(log.log_start_offset())?;
+            Ok(log)
+        }
+        (None, Some(start)) => {
+            let tiered = start.next_offset;
+            tracing::warn!(partition = %id, tiered, "the local copy is gone: continuing at the end of the bucket");
+            dir.create_log_at(id.clone(), topic_id, config, &start)
+        }
+        (None, None) => dir.create_log(id.clone(), topic_id, config),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use strandline_log::{LeaderEpochs, LogDirOptions, TailBudget};
+    use strandline_records::{BatchBuilder, Compression};
+    use strandline_types::{BrokerId, TimestampType, TopicName};
+
+    use super::*;
+
+    fn start(log_start_offset: i64, next_offset: i64) -> RemoteStart {
+        RemoteStart {
+            next_offset,
+            log_start_offset,
+            leader_epochs: LeaderEpochs::default(),
+            producer_snapshot: bytes::Bytes::new(),
+        }
+    }
+
+    /// A log directory with one partition.
+    struct Fixture {
+        folder: tempfile::TempDir,
+        id: TopicPartition,
+        topic_id: TopicId,
+        config: LogConfig,
+    }
+
+    impl Fixture {
+        fn new() -> Self {
+            Self {
+                folder: tempfile::tempdir().unwrap(),
+                id: TopicPartition::new(TopicName::new("t").unwrap(), 0),
+                topic_id: TopicId::random(),
+                config: LogConfig {
+                    remote: true,
+                    ..LogConfig::default()
+                },
+            }
+        }
+
+        fn open(&self) -> LogDirs {
+            let options = LogDirOptions::new("c", BrokerId(1), TailBudget::new(1 << 20));
+            let mut dirs = LogDirs::open(&[self.folder.path().to_path_buf()], &options).unwrap();
+            dirs.load(&|_, _| Some(self.config.clone())).unwrap();
+            dirs
+        }
+
+        /// Creates a local log that starts at offset 1000, with tiered records from offset 40.
+        fn make(&self, dirs: &LogDirs) -> Arc<Log> {
+            let (dir, id) = (
+                dirs.dir_for(&self.id, self.topic_id).unwrap(),
+                self.id.clone(),
+            );
+            dir.create_log_at(id, self.topic_id, self.config.clone(), &start(40, 1000))
+                .unwrap()
+        }
+
+        fn restore(&self, dirs: &LogDirs, start: RemoteStart) -> Arc<Log> {
+            let config = self.config.clone();
+            open_log(dirs, &self.id, self.topic_id, config, Some(start)).unwrap()
+        }
+    }
+
+    // S-20: tiered records before a gap are not part of the log.
+    #[test]
+    fn unknown_log_start_is_taken_from_the_bucket_unless_there_is_a_gap() {
+        for (tiered_end, log_start) in [(1000, 40), (1200, 40), (900, 1000)] {
+            let fixture = Fixture::new();
+            let dirs = fixture.open();
+            fixture.make(&dirs);
+            dirs.close();
+            drop(dirs);
+            std::fs::remove_file(fixture.folder.path().join("log-start-offset-checkpoint"))
+                .unwrap();
+            let dirs = fixture.open();
+            let log = fixture.restore(&dirs, start(40, tiered_end));
+            assert_eq!(log.log_start_offset(), log_start, "tiered to {tiered_end}");
+            assert!(log.is_log_start_known());
+            assert_eq!(log.log_end_offset(), tiered_end.max(1000));
+        }
+    }
+
+    // Deleted records stay deleted even if the bucket does not reflect the deletion yet.
+    #[test]
+    fn a_recreated_log_keeps_its_advanced_log_start() {
+        let fixture = Fixture::new();
+        let dirs = fixture.open();
+        fixture.make(&dirs).delete_records_to(700).unwrap();
+        let log = fixture.restore(&dirs, start(40, 1200));
+        assert_eq!((log.log_start_offset(), log.log_end_offset()), (700, 1200));
+        // Drop without closing, as in a crash.
+        drop((log, dirs));
+        let dirs = fixture.open();
+        let log = fixture.restore(&dirs, start(40, 1200));
+        assert_eq!((log.log_start_offset(), log.log_end_offset()), (700, 1200));
+    }
+
+    /// Appends three records, each in a batch of its own, as the leader with this epoch.
+    fn append(log: &Log, epoch: i32) {
+        for _ in 0..3 {
+            let mut batch = BatchBuilder::new(Compression::None, TimestampType::CreateTime, 0);
+            batch.append(1, None, Some(b"v"), &[]).unwrap();
+            let batch = batch.build().unwrap();
+            log.append_as_leader(batch, epoch, 1).unwrap();
+        }
+    }
+
+    fn tiered(epochs: &[(i32, i64)], next_offset: i64) -> RemoteStart {
+        RemoteStart {
+            leader_epochs: LeaderEpochs::new(epochs.iter().copied()),
+            ..start(40, next_offset)
+        }
+    }
+
+    // Both tiers match, so the log and its un-tiered records are kept.
+    #[test]
+    fn a_log_that_has_the_tiered_records_stays() {
+        let fixture = Fixture::new();
+        let dirs = fixture.open();
+        let log = fixture.make(&dirs);
+        append(&log, 4);
+        append(&log, 5);
+        for (epochs, end) in [
+            (&[(4, 1000)][..], 1002),
+            (&[(4, 1000), (5, 1003)], 1005),
+            (&[(4, 1000), (5, 1003), (6, 1006)], 1006),
+        ] {
+            let log = fixture.restore(&dirs, tiered(epochs, end));
+            assert_eq!(log.log_end_offset(), 1006);
+        }
+    }
+
+    // The log was restored from a backup and then received new records. It can be long enough and
+    // still differ from the bucket.
+    #[test]
+    fn a_diverging_log_is_set_aside_and_recreated_at_the_tiered_end() {
+        for (epochs, end) in [
+            (&[(4, 1000), (5, 1003)][..], 1005),
+            (&[(4, 1000), (5, 1003)], 2000),
+            (&[(3, 900)], 1005),
+        ] {
+            let fixture = Fixture::new();
+            let dirs = fixture.open();
+            let log = fixture.make(&dirs);
+            append(&log, 4);
+            append(&log, 6);
+            let log = fixture.restore(&dirs, tiered(epochs, end));
+            let offsets = log.offsets();
+            assert_eq!((offsets.local_log_start, offsets.log_end), (end, end));
+            let names = std::fs::read_dir(fixture.folder.path()).unwrap();
+            let names = names.map(|entry| entry.unwrap().file_name().into_string().unwrap());
+            assert_eq!(names.filter(|name| name.ends_with("-stray")).count(), 1);
+        }
+    }
+
+    // The log is a restored backup, and all its records are also in the bucket.
+    #[test]
+    fn a_log_that_lacks_the_newest_tiered_records_is_replaced() {
+        let fixture = Fixture::new();
+        let dirs = fixture.open();
+        append(&fixture.make(&dirs), 4);
+        let log = fixture.restore(&dirs, tiered(&[(4, 1000), (5, 1005)], 1010));
+        assert_eq!(log.log_end_offset(), 1010);
+        let names = std::fs::read_dir(fixture.folder.path()).unwrap();
+        let names = names.map(|entry| entry.unwrap().file_name().into_string().unwrap());
+        assert_eq!(names.filter(|name| name.ends_with("-stray")).count(), 0);
+    }
+
+    // L-23, O-22: epochs below the log start are not restored.
+    #[test]
+    fn epochs_are_restored_from_the_log_start() {
+        let fixture = Fixture::new();
+        let dirs = fixture.open();
+        fixture.make(&dirs).delete_records_to(700).unwrap();
+        let epochs = LeaderEpochs::decode("0\n3\n0 40\n2 500\n3 800\n").unwrap();
+        let log = fixture.restore(
+            &dirs,
+            RemoteStart {
+                leader_epochs: epochs,
+                ..start(40, 1000)
+            },
+        );
+        assert_eq!(log.leader_epochs().encode(), "0\n2\n2 700\n3 800\n");
+    }
+}

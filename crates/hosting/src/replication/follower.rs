@@ -1,0 +1,329 @@
+//! The follower's side of replication: appends fetched records and truncates diverging records.
+//! Rules, S-20, F-26.
+//!
+//! **Leader changes**: operations that change the log delay changes of role, and do nothing if the
+//! leader epoch has changed. A late fetch response therefore cannot change a new leader's log.
+
+use bytes::Bytes;
+use strandline_log::{AppendError, EpochEnd, LogError, RemoteStart};
+use strandline_metadata::ReplicaEnd;
+use strandline_partition::Goal;
+use strandline_records::{Batch, BatchHeader, LOG_OVERHEAD_BYTES};
+use strandline_replication::{EpochPosition, may_append, should_skip_tiered, truncation_offset};
+use strandline_types::{BrokerId, LeaderEpoch, Offset};
+use tokio::sync::oneshot;
+
+use crate::partition::wait::Wait;
+use crate::partition::{Partition, Replica};
+use crate::replication::damage;
+
+/// The parameters of a follower's next fetch.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct FollowerPosition {
+    /// The leader.
+    pub leader: BrokerId,
+    /// The leader's epoch.
+    pub leader_epoch: LeaderEpoch,
+    /// The fetch offset. All records below it are written locally.
+    pub offset: Offset,
+    /// Epoch of the last local record, or -1.
+    pub last_epoch: LeaderEpoch,
+    /// First offset that this replica can serve.
+    pub log_start: Offset,
+    /// Whether the local log is damaged. If so, the follower must start a new log instead of
+    /// fetching.
+    pub needs_copy: bool,
+}
+
+/// The offsets that the leader sends with the records.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct LeaderOffsets {
+    /// The leader's high watermark.
+    pub high_watermark: Offset,
+    /// First offset of the partition.
+    pub log_start: Offset,
+    /// Offset after the last tiered record, if the leader sent it.
+    pub tiered_end: Option<Offset>,
+}
+
+/// The result of applying a fetch response on a follower.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Followed {
+    /// The records were appended up to this offset. They may not be written yet.
+    Appended(Offset),
+    /// The response is stale: it is for an earlier leader epoch or a different offset.
+    Stale,
+    /// The local log is empty, and DeleteRecords left its start in the middle of the leader's first
+    /// batch. The log must be recreated at the start of that batch.
+    MustBeginAt {
+        /// First offset of the batch.
+        offset: Offset,
+        /// Leader epoch of the batch.
+        epoch: LeaderEpoch,
+    },
+}
+
+/// Copies the leader's log to a partition.
+#[derive(Debug, Clone, Copy)]
+pub struct Follower<'p> {
+    partition: &'p Partition,
+}
+
+impl<'p> Follower<'p> {
+    /// Creates a view of the partition. It does nothing unless this broker follows.
+    pub fn of(partition: &'p Partition) -> Self {
+        Self { partition }
+    }
+
+    /// Returns the leader to follow and its epoch.
+    pub fn leader_to_follow(self) -> Option<(BrokerId, LeaderEpoch)> {
+        self.partition.replica().followed_leader()
+    }
+
+    fn is_following(self, position: &FollowerPosition) -> bool {
+        self.leader_to_follow() == Some((position.leader, position.leader_epoch))
+    }
+
+    /// Returns `true` if this follower should continue at the end of the tiered records instead of copying them (S-33).
+    pub fn should_skip_tiered(self) -> bool {
+        let (log, tiered_end) = (&self.partition.log, self.partition.replica().tiered_end());
+        let local = log.local_log_start_offset()..log.log_end_offset();
+        tiered_end.is_some_and(|end| should_skip_tiered(local, end))
+            && self.partition.config().remote_storage_enable
+    }
+
+    /// Returns the position to fetch from. Returns `None` if there is no leader to follow or the
+    /// log is not ready.
+    pub fn position(self) -> Option<FollowerPosition> {
+        let (_role, log) = (self.partition.keep_role(), &self.partition.log);
+        let offset = log.written_end_offset();
+        // Some appended records may not be written yet, for example because the disk is full.
+        if log.is_offline() || offset != log.log_end_offset() {
+            return None;
+        }
+        let mut replica = self.partition.replica();
+        let (leader, leader_epoch) = replica.followed_leader()?;
+        let needs_copy = replica.damage.needs_copy(replica.members());
+        let following = replica.following_of((leader, leader_epoch))?;
+        following.has_fetched |= !needs_copy;
+        let (committed, log_start) = (following.committed, self.first_servable_offset(&replica));
+        drop(replica);
+        self.follow_high_watermark(committed);
+        let last_epoch = log.leader_epochs().latest_before(offset).unwrap_or(-1);
+        Some(FollowerPosition {
+            leader,
+            leader_epoch,
+            offset,
+            last_epoch,
+            log_start,
+            needs_copy,
+        })
+    }
+
+    /// Redirects consumers to the leader until this follower's next successful fetch.
+    pub fn stop_serving_consumers(self) {
+        let mut replica = self.partition.replica();
+        let following = replica
+            .followed_leader()
+            .and_then(|it| replica.following_of(it));
+        if following.is_some_and(|it| std::mem::take(&mut it.is_confirmed)) {
+            drop(replica);
+            self.partition.watchers.wake();
+        }
+    }
+
+    /// Returns the log end that this replica reports to the controller. Only written records count.
+    pub(crate) fn end(self, partition_epoch: i32) -> ReplicaEnd {
+        let offset = self.partition.log.written_end_offset();
+        let epoch = self.partition.log.leader_epochs().latest_before(offset);
+        ReplicaEnd {
+            topic_id: self.partition.log.topic_id(),
+            partition: self.partition.id.partition,
+            partition_epoch,
+            epoch: epoch.unwrap_or(-1),
+            offset,
+        }
+    }
+
+    /// Appends the records fetched at `position`. Fails if a batch is damaged or the log rejects
+    /// it.
+    pub fn append_fetched(
+        self,
+        position: &FollowerPosition,
+        mut records: Bytes,
+        offsets: &LeaderOffsets,
+        now_ms: i64,
+    ) -> Result<Followed, AppendError> {
+        let _role = self.partition.keep_role();
+        if !self.is_following(position) || self.partition.log.log_end_offset() != position.offset {
+            return Ok(Followed::Stale);
+        }
+        let is_empty = self.partition.log.local_log_start_offset() == position.offset;
+        if let Ok(first) = BatchHeader::parse(&records)
+            && first.base_offset < position.offset
+            && is_empty
+        {
+            return Ok(Followed::MustBeginAt {
+                offset: first.base_offset,
+                epoch: first.partition_leader_epoch,
+            });
+        }
+        while let Some(size) = batch_size(&records) {
+            let batch = Batch::from_bytes(records.split_to(size))?;
+            if !may_append(batch.header().partition_leader_epoch, position.leader_epoch) {
+                break;
+            }
+            self.partition.log.append_as_follower(batch, now_ms)?;
+        }
+        self.adopt_offsets(position, offsets)?;
+        Ok(Followed::Appended(self.partition.log.log_end_offset()))
+    }
+
+    fn adopt_offsets(
+        self,
+        position: &FollowerPosition,
+        offsets: &LeaderOffsets,
+    ) -> Result<(), LogError> {
+        self.follow_high_watermark(offsets.high_watermark);
+        // L-26: a log start above the leader's would hide tiered records once this replica leads.
+        let hides_tiered = offsets.log_start < self.partition.log.stored_start_offset()
+            && offsets.tiered_end >= Some(self.partition.log.local_log_start_offset().max(1));
+        if hides_tiered || !self.partition.log.is_log_start_known() {
+            self.partition
+                .log
+                .restore_log_start_offset(offsets.log_start)?;
+        }
+        if offsets.log_start > self.partition.log.stored_start_offset() {
+            self.partition.log.set_log_start_offset(offsets.log_start)?;
+        }
+        let mut replica = self.partition.replica();
+        // While tiering is disabled, the leader may be about to purge the records that it reports.
+        if let Some(tiered_end) = offsets.tiered_end
+            && self.partition.config().remote_storage_enable
+        {
+            replica.set_reported_tiered_end(tiered_end);
+        }
+        if let Some(following) = replica.following_of((position.leader, position.leader_epoch)) {
+            (following.committed, following.is_confirmed) = (offsets.high_watermark, true);
+        }
+        Ok(())
+    }
+
+    /// Waits until the log is written up to `end`, the write fails, or the role ends.
+    pub async fn written_up_to(self, end: Offset) {
+        if self.partition.log.written_end_offset() >= end {
+            return;
+        }
+        let (sender, written) = oneshot::channel();
+        {
+            let mut replica = self.partition.replica();
+            let Some(waiters) = replica.waiters() else {
+                return;
+            };
+            waiters.add(Goal::Written, end, Wait::Channel(sender));
+            self.partition.notify_waiters(replica);
+        }
+        // Errors can be ignored, because the next fetch position shows how much was written.
+        let _ = written.await;
+    }
+
+    /// Deletes the log so that a new log can begin at `start`. Blocks on the disk.
+    ///
+    /// Keeps the log and returns `false` if the follower has advanced since `position`, because the
+    /// leader may now rely on its records.
+    pub(crate) fn delete_for_restart(
+        self,
+        position: &FollowerPosition,
+        start: &RemoteStart,
+    ) -> Result<bool, LogError> {
+        let role = self.partition.keep_role();
+        let end = self.partition.log.log_end_offset();
+        let is_safe = match position.needs_copy {
+            true => !self.partition.replica().may_be_elected(),
+            false => end == position.offset || end < start.next_offset,
+        };
+        let is_known = start
+            .leader_epochs
+            .latest()
+            .is_none_or(|epoch| may_append(epoch, position.leader_epoch));
+        if !is_safe || !is_known || !self.is_following(position) {
+            return Ok(false);
+        }
+        self.partition.log.delete()?;
+        drop(role);
+        self.partition.stop();
+        Ok(true)
+    }
+
+    /// Truncates the records that the leader does not have. `leader_end` is the diverging epoch and
+    /// its end offset, as reported by the leader. Blocks on the disk.
+    pub fn truncate_diverging(
+        self,
+        position: &FollowerPosition,
+        leader_end: EpochEnd,
+    ) -> Result<(), LogError> {
+        let _role = self.partition.keep_role();
+        if !self.is_following(position) {
+            return Ok(());
+        }
+        let local = self.partition.log.end_offset_for_epoch(leader_end.epoch);
+        let end_of = |end: EpochEnd| EpochPosition {
+            epoch: end.epoch,
+            end_offset: end.end_offset,
+        };
+        let to = truncation_offset(end_of(leader_end), end_of(local));
+        let committed = self.partition.log.high_watermark();
+        if to < committed {
+            tracing::error!(
+                partition = %self.partition.id, to, committed, leader = %position.leader,
+                "the new leader lacks committed records: they are lost"
+            );
+        }
+        let start = self.partition.log.local_log_start_offset();
+        let before = self.partition.log.log_end_offset();
+        let truncated = self.partition.log.truncate_to(to.max(start));
+        if matches!(truncated, Err(LogError::Corrupt { .. })) {
+            // The damaged records can be copied from the leader.
+            damage::note(self.partition, position.leader_epoch, true);
+        }
+        let after = truncated?;
+        self.partition.log.forget_empty_epochs();
+        tracing::info!(
+            partition = %self.partition.id, from = before, to = after, leader = %position.leader,
+            "removed records that the leader does not have"
+        );
+        Ok(())
+    }
+
+    /// Returns the log start offset that this follower reports to the leader. The leader redirects
+    /// a consumer to this follower only if the consumer reads at or after that offset.
+    fn first_servable_offset(self, replica: &Replica) -> Offset {
+        if replica.damage.exists() {
+            Offset::MAX
+        } else if replica.chain().is_locked() {
+            self.partition.log.local_log_start_offset()
+        } else {
+            self.partition.log.log_start_offset()
+        }
+    }
+
+    /// Adopts the leader's high watermark, capped at the local written end offset.
+    fn follow_high_watermark(self, committed: Offset) {
+        let before = self.partition.log.high_watermark();
+        if self
+            .partition
+            .log
+            .set_high_watermark(committed.min(self.partition.log.written_end_offset()))
+            > before
+        {
+            self.partition.watchers.wake();
+        }
+    }
+}
+
+/// Returns the size of the first batch, or `None` if there is no complete batch (F-4).
+fn batch_size(records: &[u8]) -> Option<usize> {
+    let header = BatchHeader::parse(records).ok()?;
+    let size = usize::try_from(header.batch_length).ok()? + LOG_OVERHEAD_BYTES;
+    (size <= records.len()).then_some(size)
+}

@@ -1,0 +1,190 @@
+//! Background task that expands and shrinks the ISR of the partitions this broker leads. Rules: R-6
+//! to R-8.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use strandline_env::Shutdown;
+use strandline_telemetry::Throttle;
+
+use crate::host::Host;
+use crate::partition::Partition;
+use crate::replication::damage;
+use crate::replication::leader::Leader;
+
+/// Maximum time between checks of the followers.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Minimum time between requests to the controller, so that simultaneous ISR changes are batched.
+const BATCH_DELAY: Duration = Duration::from_millis(5);
+
+/// Number of log end reports between warnings about brokers that have not reported.
+const REPORTS_PER_WARNING: u32 = 20;
+
+/// Time between two checks for partitions without a leader.
+const LEADER_CHECK_INTERVAL: Duration = Duration::from_secs(5);
+/// Time between warnings about partitions without a leader, in ms.
+const NO_LEADER_WARNING_INTERVAL_MS: i64 = 30_000;
+
+/// Starts the task, which runs until shutdown.
+pub fn start(host: &Host, shutdown: &Shutdown) {
+    let (host, shutdown) = (host.clone(), shutdown.clone());
+    let tasks = host.tasks.clone();
+    tasks.spawn("keep replicas in sync", async move {
+        shutdown
+            .run_until(futures::future::join(
+                work(&host),
+                log_absent_leaders(&host),
+            ))
+            .await;
+    });
+}
+
+/// Reports the log end offsets of leaderless partitions to the controller. Once all replicas have
+/// reported, the controller elects the replica with the longest log.
+///
+/// `waits` counts the consecutive calls in which the controller was still waiting for other
+/// brokers.
+async fn report_ends(host: &Host, waits: &mut u32) {
+    let ends = host.replicas.leaderless_log_ends();
+    let partitions = ends.len();
+    if partitions == 0 {
+        *waits = 0;
+        return;
+    }
+    match host.controller.report_log_ends(ends).await {
+        Ok(awaited) if awaited.is_empty() => *waits = 0,
+        Ok(awaited) => {
+            *waits += 1;
+            if waits.is_multiple_of(REPORTS_PER_WARNING) {
+                tracing::warn!(
+                    partitions,
+                    ?awaited,
+                    "all replicas may have lost records: the partitions have no leader until the awaited brokers report their log ends \
+                     (kafka-leader-election --election-type unclean ends the wait)"
+                );
+            }
+        }
+        Err(error) => tracing::debug!(%error, "failed to report log ends to the controller"),
+    }
+}
+
+/// Logs a warning while partitions have no leader. The warning tells the operator what to do.
+async fn log_absent_leaders(host: &Host) {
+    let (lines, mut has_waited) = (Throttle::new(NO_LEADER_WARNING_INTERVAL_MS), false);
+    loop {
+        host.clock.sleep(LEADER_CHECK_INTERVAL).await;
+        let (partitions, awaited) = host.replicas.leaderless_partitions();
+        if has_waited && partitions > 0 && lines.pass(host.clock.monotonic_ms()).is_some() {
+            tracing::warn!(
+                partitions,
+                ?awaited,
+                "partitions have no leader, because only absent brokers have all committed records: start one of them, or accept \
+                 the loss with kafka-leader-election --election-type unclean"
+            );
+        }
+        has_waited = partitions > 0;
+    }
+}
+
+/// Returns `true` if a local replica may be damaged or on a failed disk.
+pub fn may_have_failed(host: &Host) -> bool {
+    let has_damage = &host.replicas.neighbours().has_damage;
+    host.log_dirs.offline_count() > 0
+        || host.replicas.has_broken()
+        || has_damage.load(Ordering::Relaxed)
+}
+
+/// Reports replicas that are damaged or on a failed disk. The controller removes them from the ISR
+/// and elects other leaders.
+pub async fn report_failed(host: &Host) {
+    if !may_have_failed(host) {
+        return;
+    }
+    let failed = host.replicas.failed_replicas();
+    if !failed.is_empty()
+        && let Err(error) = host.controller.give_up_replicas(failed).await
+    {
+        tracing::debug!(%error, "cannot report failed replicas to the controller");
+    }
+}
+
+/// Raises the leader epochs if a log that this broker leads has a newer epoch than the metadata.
+///
+/// This happens when the metadata is restored from a backup. Replication would then stall, because
+/// followers reject records whose epoch is above the current leader epoch.
+pub async fn raise_missing_epochs(host: &Host) {
+    let missing = &host.replicas.neighbours().missing_epochs;
+    let by = missing.swap(0, Ordering::Relaxed);
+    if by == 0 {
+        return;
+    }
+    tracing::warn!(
+        by,
+        "the metadata is older than the logs (a restored backup?): raising the leader epochs"
+    );
+    if host.controller.raise_leader_epochs(by).await.is_err() {
+        missing.fetch_max(by, Ordering::Relaxed);
+    }
+}
+
+/// Checks in the background whether a damaged batch blocks a follower.
+fn check_stuck_follower(host: &Host, partition: &Arc<Partition>) {
+    if let Some(offset) = Leader::of(partition).take_stuck_offset() {
+        let (io, partition) = (host.io.clone(), Arc::clone(partition));
+        host.tasks.spawn("check a batch", async move {
+            // An error means that the broker is stopping.
+            let _ = io
+                .run(move || damage::check_batch(&partition, offset))
+                .await;
+        });
+    }
+}
+
+async fn work(host: &Host) {
+    let neighbours = host.replicas.neighbours();
+    let (mut next_report, mut waits) = (host.clock.after(CHECK_INTERVAL), 0);
+    loop {
+        let changed = neighbours.isr_may_change.notified();
+        let _ = host.clock.timeout(CHECK_INTERVAL, changed).await;
+        // Report at a fixed interval, no matter how often followers wake this loop.
+        if host.clock.instant() >= next_report {
+            report_ends(host, &mut waits).await;
+            report_failed(host).await;
+            raise_missing_epochs(host).await;
+            next_report = host.clock.after(CHECK_INTERVAL);
+        }
+        host.clock.sleep(BATCH_DELAY).await;
+        let mut partitions = Vec::new();
+        let (mut proposals, mut lagging) = (Vec::new(), BTreeSet::new());
+        for partition in host.replicas.led_and_replicated() {
+            check_stuck_follower(host, &partition);
+            if let Some(proposal) = Leader::of(&partition).propose_isr() {
+                lagging.extend(Leader::of(&partition).leaving(&proposal));
+                proposals.push(proposal);
+                partitions.push(Arc::clone(&partition));
+            }
+        }
+        if proposals.is_empty() {
+            continue;
+        }
+        if !lagging.is_empty() {
+            tracing::info!(brokers = ?lagging, "followers lag by more than replica.lag.time.max.ms: asking the controller to remove them from the ISR");
+        }
+        let accepted = match host.controller.alter_partitions(proposals).await {
+            Ok(accepted) => accepted,
+            Err(error) => {
+                tracing::debug!(%error, "ISR change request failed");
+                Vec::new()
+            }
+        };
+        let mut accepted = accepted.into_iter();
+        for partition in partitions {
+            if accepted.next() != Some(true) {
+                Leader::of(&partition).on_isr_rejected();
+            }
+        }
+    }
+}

@@ -1,0 +1,185 @@
+//! The leader's side of replication: tracks follower progress, the ISR and the log start.
+//! Rules, F-25.
+
+use std::time::Duration;
+
+use strandline_metadata::AlterPartition;
+use strandline_replication::{LeaderState, ReplicaFetch, must_confirm_leadership};
+use strandline_types::{BrokerId, LeaderEpoch, Offset};
+
+use crate::partition::{Partition, PartitionError};
+
+/// How often DeleteRecords checks whether the followers have moved their log start.
+const DELETION_CHECK_INTERVAL: Duration = Duration::from_millis(5);
+
+/// A partition's leader, as its followers and the controller see it.
+#[derive(Debug, Clone, Copy)]
+pub struct Leader<'p> {
+    partition: &'p Partition,
+}
+
+impl<'p> Leader<'p> {
+    /// Creates a view of the current term. The term can end between two calls.
+    pub fn of(partition: &'p Partition) -> Self {
+        Self { partition }
+    }
+
+    fn with_isr<T>(self, work: impl FnOnce(&mut LeaderState) -> T) -> Option<T> {
+        Some(work(&mut self.partition.replica().term_mut()?.isr))
+    }
+
+    /// Returns `true` if a client's record of `epoch` suggests that this leader was deposed.
+    pub fn may_be_deposed_by(self, epoch: LeaderEpoch) -> bool {
+        must_confirm_leadership(epoch, self.partition.leader_epoch())
+    }
+
+    /// Records a follower's fetch. The follower has written all records below `offset`, and its log
+    /// does not diverge.
+    ///
+    /// Fails if this broker is not the leader or the follower's broker epoch is stale.
+    pub fn fetched_by(
+        self,
+        from: BrokerId,
+        broker_epoch: i64,
+        offset: Offset,
+        log_start: Offset,
+    ) -> Result<(), PartitionError> {
+        let fetch = ReplicaFetch {
+            from,
+            broker_epoch,
+            offset,
+            log_start,
+            leader_end: self.partition.log.log_end_offset(),
+            now_ms: self.partition.clock.monotonic_ms(),
+        };
+        let mut replica = self.partition.replica();
+        if !replica
+            .term_mut()
+            .is_some_and(|term| term.isr.fetched(&fetch))
+        {
+            return Err(PartitionError::NotLeader);
+        }
+        let is_in_sync = replica.members().in_sync.contains(&from);
+        // Wake waiters only on progress. Needless wake-ups would cost more than the fetch.
+        match self.partition.raise_high_watermark(&replica) {
+            true => self.partition.notify_waiters(replica),
+            false => drop(replica),
+        }
+        if offset >= self.partition.log.high_watermark() && !is_in_sync {
+            self.partition.neighbours.isr_may_change.notify_one();
+        }
+        Ok(())
+    }
+
+    /// Returns the offset of a follower's last fetch. The leader forgets it in a new epoch, and when
+    /// the follower leaves the ISR.
+    pub fn position_of(self, follower: BrokerId) -> Option<Offset> {
+        self.with_isr(|isr| isr.position_of(follower))?
+    }
+
+    /// Returns `true` once the leader has committed all records it had when it was elected. Until
+    /// then, consumers may have seen a higher high watermark from an earlier leader (O-4, R-4).
+    pub fn is_high_watermark_current(self) -> bool {
+        let replica = self.partition.replica();
+        let start = replica.term().map_or(0, |term| term.isr.start_offset());
+        !replica.members().is_replicated() || self.partition.log.high_watermark() >= start
+    }
+
+    /// Returns the follower that a consumer in `rack` should read from, or `None` if it should read
+    /// from this leader.
+    pub fn read_replica(self, rack: &str, offset: Offset) -> Option<BrokerId> {
+        let is_near = |id| self.partition.neighbours.is_in_rack(id, rack);
+        if is_near(self.partition.neighbours.node_id) {
+            return None;
+        }
+        self.with_isr(|isr| isr.read_replica(offset, is_near))?
+    }
+
+    /// Moves the log start up to `offset`; returns the low watermark.
+    pub fn delete_records(self, offset: Offset) -> Result<Offset, PartitionError> {
+        let high_watermark = self.partition.log.high_watermark();
+        let target = if offset == -1 { high_watermark } else { offset };
+        if target < 0 || target > high_watermark {
+            return Err(PartitionError::OffsetOutOfRange);
+        }
+        let is_new = target > self.partition.log.stored_start_offset();
+        self.partition
+            .log
+            .delete_records_to(target)
+            // The deletion must survive a crash. Persist the log start even if this call did not
+            // move it: an earlier request may have moved it without persisting it yet.
+            .and_then(|_| self.partition.log.persist_log_start())?;
+        if is_new {
+            self.partition.watchers.wake();
+        }
+        Ok(self.partition.log.log_start_offset())
+    }
+
+    /// Waits until all in-sync replicas have deleted the records below `offset`. After that, a
+    /// leader change cannot bring the records back.
+    pub async fn deleted_everywhere(self, offset: Offset) -> Result<(), PartitionError> {
+        loop {
+            self.partition.check_online()?;
+            let low = self.with_isr(|isr| isr.low_watermark(offset));
+            if low.ok_or(PartitionError::NotLeader)? >= offset {
+                return Ok(());
+            }
+            self.partition.clock.sleep(DELETION_CHECK_INTERVAL).await;
+        }
+    }
+
+    /// Returns the followers that a proposal removes from the ISR.
+    pub(crate) fn leaving(self, proposal: &AlterPartition) -> Vec<BrokerId> {
+        let leaves = |id: &BrokerId| proposal.members.iter().all(|(member, _)| member != id);
+        self.partition
+            .members()
+            .in_sync
+            .iter()
+            .copied()
+            .filter(leaves)
+            .collect()
+    }
+
+    /// Returns the ISR change to request from the controller, if any.
+    pub(crate) fn propose_isr(self) -> Option<AlterPartition> {
+        let (partition, log) = (self.partition, &self.partition.log);
+        let mut replica = partition.replica();
+        if !replica.members().is_replicated() {
+            return None;
+        }
+        // A follower that is about to join the ISR holds back the high watermark, but only until it
+        // lags too long. No fetch marks that moment, so check here.
+        let has_committed = partition.raise_high_watermark(&replica);
+        let term = replica.term_mut()?;
+        let (log_end, committed) = (log.log_end_offset(), log.high_watermark());
+        let proposal = partition.with_context(|it| term.isr.propose(log_end, committed, it));
+        let leader_epoch = term.epoch();
+        if has_committed {
+            partition.notify_waiters(replica);
+        }
+        proposal.map(|proposal| AlterPartition {
+            topic_id: log.topic_id(),
+            partition: partition.id.partition,
+            leader_epoch,
+            partition_epoch: proposal.partition_epoch,
+            members: proposal.members,
+            commits: proposal.commits,
+        })
+    }
+
+    /// Records that the controller did not accept the last proposal.
+    pub(crate) fn on_isr_rejected(self) {
+        self.with_isr(LeaderState::refused);
+    }
+
+    /// Returns an offset that a follower keeps fetching without progress, if any.
+    pub(crate) fn take_stuck_offset(self) -> Option<Offset> {
+        self.with_isr(LeaderState::take_stuck_offset)?
+    }
+
+    /// Returns the offset after the tiered records, or `None` if this leader does not know it.
+    /// It is 0 if nothing is tiered, so that followers learn of a purge.
+    pub fn end_for_followers(self) -> Option<Offset> {
+        self.partition.replica().tiered_end_for_followers()
+    }
+}

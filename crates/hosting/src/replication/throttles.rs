@@ -1,0 +1,84 @@
+//! The broker's leader-side and follower-side replication throttles. Rules: R-19.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use strandline_config::{LiveConfig, lists_replica};
+use strandline_env::Clock;
+use strandline_replication::CopyQuota;
+use strandline_types::BrokerId;
+
+use crate::partition::Partition;
+
+/// The side of replication that a throttle applies to.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Side {
+    /// `leader.replication.throttled.rate`.
+    Leader,
+    /// `follower.replication.throttled.rate`.
+    Follower,
+}
+
+/// One quota per side, shared by all throttled partitions of the broker.
+#[derive(Debug)]
+pub struct Throttles {
+    leader: Mutex<CopyQuota>,
+    follower: Mutex<CopyQuota>,
+    config: Arc<LiveConfig>,
+    clock: Clock,
+}
+
+impl Side {
+    /// Returns `true` if this side throttles replication to `follower`. In-sync replicas are never
+    /// throttled, because producers wait for them.
+    pub fn is_throttled(self, partition: &Partition, follower: BrokerId) -> bool {
+        if partition.replica().members().in_sync.contains(&follower) {
+            return false;
+        }
+        let config = partition.config();
+        let listed = match self {
+            Self::Leader => &config.leader_replication_throttled_replicas,
+            Self::Follower => &config.follower_replication_throttled_replicas,
+        };
+        lists_replica(listed, partition.id.partition, partition.neighbours.node_id)
+    }
+}
+
+impl Throttles {
+    /// How long a throttled fetch waits before it checks the quota again.
+    pub const RETRY: Duration = Duration::from_millis(50);
+
+    pub(crate) fn new(config: Arc<LiveConfig>, clock: Clock) -> Self {
+        Self {
+            leader: Mutex::default(),
+            follower: Mutex::default(),
+            config,
+            clock,
+        }
+    }
+
+    /// Returns `true` if throttled replicas may copy more records now.
+    pub fn has_room(&self, side: Side) -> bool {
+        let settings = &self.config.get().settings;
+        let rate = match side {
+            Side::Leader => settings.leader_replication_throttled_rate,
+            Side::Follower => settings.follower_replication_throttled_rate,
+        };
+        self.quota(side)
+            .lock()
+            .has_room(rate, self.clock.monotonic_ms())
+    }
+
+    /// Counts bytes that a throttled replica copied.
+    pub fn spend(&self, side: Side, bytes: usize) {
+        self.quota(side).lock().spend(bytes);
+    }
+
+    fn quota(&self, side: Side) -> &Mutex<CopyQuota> {
+        match side {
+            Side::Leader => &self.leader,
+            Side::Follower => &self.follower,
+        }
+    }
+}

@@ -1,0 +1,47 @@
+//! Presents a partition's settings and transactions in the form that a table needs.
+
+use std::ops::Range;
+
+use strandline_config::{HistoryOrder, TableFormat, TableValue, TopicConfig};
+use strandline_env::Pool;
+use strandline_lake::{Aborted, IcebergSettings, LakeError, TableSettings, Transactions};
+use strandline_types::Offset;
+
+use crate::led_partition::LedPartition;
+
+pub(super) fn table_settings(config: &TopicConfig) -> TableSettings {
+    let retention_ms = config.strandline_table_retention_ms;
+    TableSettings {
+        is_converting: config.strandline_table_format != TableFormat::None
+            && config.remote_storage_enable,
+        is_json: config.strandline_table_value == TableValue::Json,
+        is_newest_first: config.strandline_table_history_order == HistoryOrder::Newest,
+        file_bytes: config.strandline_table_file_bytes,
+        merge_delay_ms: config.strandline_table_merge_delay_ms,
+        retention_ms: (retention_ms != -2).then_some(retention_ms),
+    }
+}
+
+/// Returns `None` unless the table is registered in the catalogue.
+pub(super) fn iceberg_settings(config: &TopicConfig) -> Option<IcebergSettings> {
+    let settings = IcebergSettings {
+        format_version: u8::try_from(config.strandline_table_iceberg_format_version).unwrap_or(2),
+        snapshot_retention_ms: config.strandline_table_iceberg_snapshot_retention_ms,
+    };
+    config.strandline_table_iceberg_enable.then_some(settings)
+}
+
+/// The transactions in both tiers of a partition.
+pub(super) struct LoggedTransactions<'a>(pub(super) &'a LedPartition, pub(super) &'a Pool);
+
+impl Transactions for LoggedTransactions<'_> {
+    async fn aborted(&self, offsets: Range<Offset>) -> Result<Vec<Aborted>, LakeError> {
+        let listed = self.0.aborted(self.1, offsets).await;
+        let listed = listed.map_err(|error| LakeError::Transactions(error.to_string()))?;
+        let convert = |found: crate::reads::aborted::Aborted| Aborted {
+            first_offset: found.first_offset,
+            producer_id: found.producer_id,
+        };
+        Ok(listed.into_iter().map(convert).collect())
+    }
+}

@@ -1,0 +1,106 @@
+//! Looks for partitions in the bucket that no broker leads, once per sweep interval.
+//!
+//! The live broker with the lowest id does this for the cluster. It deletes a partition only if the
+//! metadata lists its topic as deleted. It only reports the others, because the metadata may come
+//! from an old backup. Two brokers can safely do this at the same time.
+
+use std::time::Duration;
+
+use strandline_env::Shutdown;
+use strandline_metadata::Metadata;
+use strandline_partition::Periodic;
+use strandline_tiering::{RemoteTier, TieringError};
+
+use crate::host::Host;
+use crate::tiering::snapshot;
+
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Starts the periodic survey if the cold tier is enabled.
+pub fn start(host: &Host, metadata: &Metadata, shutdown: &Shutdown) {
+    let Some(tier) = host.replicas.tier().cloned() else {
+        return;
+    };
+    let (host, metadata, shutdown) = (host.clone(), metadata.clone(), shutdown.clone());
+    host.tasks.clone().spawn("survey the bucket", async move {
+        tokio::select! {
+            () = shutdown.cancelled() => {}
+            () = run(&host, &metadata, &tier) => {}
+        }
+    });
+}
+
+async fn run(host: &Host, metadata: &Metadata, tier: &RemoteTier) {
+    let (mut surveys, clock) = (Periodic::default(), &host.clock);
+    loop {
+        clock.sleep(CHECK_INTERVAL).await;
+        let interval_ms = host.config.sweep_interval_ms();
+        let now = snapshot::now(clock);
+        surveys.start(now.wall_ms);
+        if !surveys.is_due(interval_ms, 0, now) || tier.is_locked() {
+            continue;
+        }
+        let lowest = metadata.image().cluster().alive_ids().into_iter().min();
+        let result = if lowest == Some(host.replicas.neighbours().node_id) {
+            survey(host, metadata, tier).await
+        } else {
+            tier.metrics().unknown_partitions.set(0);
+            Ok(())
+        };
+        if let Err(error) = &result {
+            tracing::warn!(%error, "the sweep of the bucket failed, will try again");
+        }
+        surveys.ended(
+            clock.now_ms(),
+            result.is_err_and(|error| error.is_retriable()),
+        );
+    }
+}
+
+async fn survey(host: &Host, metadata: &Metadata, tier: &RemoteTier) -> Result<(), TieringError> {
+    let found = tier.survey().await?;
+    // The metadata must be newer than the listing, or a new topic would count as unknown.
+    if !host.controller.has_newest_metadata().await {
+        return Ok(());
+    }
+    let image = metadata.image();
+    let (mut unknown, mut result) = (Vec::new(), Ok(()));
+    for stored in found.partitions {
+        let topic = image.topics().by_id(stored.topic_id);
+        if topic.is_none() && image.topics().was_removed(stored.topic_id) {
+            tracing::info!(
+                prefix = stored.keys.prefix(),
+                "deleting the remaining objects of a deleted topic"
+            );
+            let deleted = tier.finish_deletion(&stored, host.clock.now_ms()).await;
+            // The last leader is still writing. It deletes the objects when it learns of the deletion.
+            if !matches!(deleted, Err(TieringError::Fenced { .. })) {
+                result = result.and(deleted);
+            }
+        } else if topic.is_none_or(|topic| topic.partition(stored.partition).is_none()) {
+            unknown.push(stored);
+        }
+    }
+    for table in found.tables {
+        let topics = image.topics();
+        if topics.by_id(table.topic_id).is_none() && topics.was_removed(table.topic_id) {
+            result = result.and(table.delete_own_objects(tier.bucket()).await);
+        }
+    }
+    if !unknown.is_empty() {
+        let bytes: u64 = unknown.iter().map(|stored| stored.bytes).sum();
+        let examples: Vec<_> = unknown
+            .iter()
+            .take(10)
+            .map(|stored| stored.keys.prefix())
+            .collect();
+        tracing::warn!(
+            count = unknown.len(),
+            bytes,
+            ?examples,
+            "the bucket has partitions that the metadata does not know (a restored backup?): they stay until you delete them"
+        );
+    }
+    tier.metrics().unknown_partitions.set(unknown.len() as i64);
+    result
+}

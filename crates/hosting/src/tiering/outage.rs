@@ -1,0 +1,127 @@
+//! Finds and deletes the segments that a partition can spare while its disk is above the watermark.
+//!
+//! **Crash safety**: dropping moves only the local log start. The dropped offsets are those between
+//! the tiered end and the local log start, so the leader finds them after a restart too.
+
+use strandline_config::OutagePolicy;
+use strandline_log::SegmentStatus;
+use strandline_partition::tiering as plan;
+use strandline_types::Offset;
+
+use crate::partition::Partition;
+use crate::tiering::{local_retention, snapshot};
+
+/// A smaller active segment is not rolled to be dropped.
+const MIN_ROLL_BYTES: u64 = 4 << 20;
+
+/// Returns `true` if uploads cannot continue until an operator acts, even if the store works.
+pub fn is_stuck(partition: &Partition) -> bool {
+    let replica = partition.replica();
+    replica
+        .term()
+        .is_some_and(|it| it.tiering.is_contested || it.tiering.has_failed_for_good)
+}
+
+/// Returns the size of the sealed segments that this leader could upload now. Returns 0 with the
+/// policy `drop`, which promises that producers continue.
+pub fn backlog_bytes(partition: &Partition) -> u64 {
+    let (log, from) = (&partition.log, tiered_end(partition));
+    let (settings, untiered) = (snapshot::settings(partition), snapshot::untiered(log, from));
+    if partition.term_epoch().is_none()
+        || has_drop_policy(partition)
+        || !plan::is_segment_due(
+            &settings,
+            &untiered,
+            log.is_disk_full(),
+            partition.clock.now_ms(),
+        )
+    {
+        return 0;
+    }
+    let stable = sealed_below(partition, log.offsets().last_stable);
+    let waiting = stable.iter().filter(|segment| segment.next_offset > from);
+    waiting.map(|segment| segment.bytes).sum()
+}
+
+/// Returns the segments that the outage policy allows this replica to delete.
+pub fn droppable_segments(partition: &Partition) -> Vec<SegmentStatus> {
+    droppable_end(partition).map_or(Vec::new(), |end| sealed_below(partition, end))
+}
+
+/// Deletes un-tiered segments, and returns their size. Blocks on the disk.
+pub fn drop_below(partition: &Partition, end: Offset) -> u64 {
+    let from = partition
+        .log
+        .local_log_start_offset()
+        .max(tiered_end(partition));
+    let mut replica = partition.replica();
+    replica.dropped_end = replica.dropped_end.max(end);
+    drop(replica);
+    let bytes = local_retention::delete_below(partition, end);
+    let to = partition.log.local_log_start_offset();
+    if to > from {
+        tracing::error!(
+            partition = %partition.id, from, to, bytes,
+            "dropped records before their upload, because the object store is down and the disk is above its watermark"
+        );
+    }
+    bytes
+}
+
+/// Returns the sealed local segments that are also in the bucket.
+pub(super) fn tiered_copies(partition: &Partition) -> Vec<SegmentStatus> {
+    sealed_below(partition, tiered_end(partition))
+}
+
+/// Returns `true` if dropping limits the size of the log. A long transaction prevents that.
+pub(super) fn can_drop_enough(partition: &Partition) -> bool {
+    let offsets = partition.log.offsets();
+    let committed = sealed_below(partition, offsets.high_watermark).into_iter();
+    droppable_end(partition).is_some()
+        && committed
+            .filter(|s| s.next_offset > offsets.last_stable)
+            .count()
+            < 2
+}
+
+/// Seals a large active segment, so that the next check can drop it.
+pub(super) fn roll_for_dropping(partition: &Partition) {
+    let active = partition
+        .log
+        .suffix_from(partition.log.active_base_offset());
+    if active.bytes >= MIN_ROLL_BYTES && droppable_end(partition).is_some() {
+        // This fails only if the log is closed.
+        let _ = partition.log.roll(partition.clock.now_ms());
+    }
+}
+
+fn sealed_below(partition: &Partition, end: Offset) -> Vec<SegmentStatus> {
+    let mut segments = partition.log.segment_statuses();
+    segments.pop();
+    segments.retain(|segment| segment.next_offset <= end);
+    segments
+}
+
+fn droppable_end(partition: &Partition) -> Option<Offset> {
+    // Read this offset first, so that the segments have the markers of all earlier records.
+    let last_stable = partition.log.offsets().last_stable;
+    let (tiered_end, segments) = (tiered_end(partition), partition.log.segment_statuses());
+    let aborts_end = segments
+        .iter()
+        .rfind(|it| it.has_aborts)
+        .map(|it| it.next_offset);
+    plan::droppable_end(
+        has_drop_policy(partition),
+        tiered_end,
+        aborts_end,
+        last_stable,
+    )
+}
+
+pub(super) fn has_drop_policy(partition: &Partition) -> bool {
+    partition.config().strandline_tier_outage_policy == OutagePolicy::Drop
+}
+
+fn tiered_end(partition: &Partition) -> Offset {
+    partition.replica().last_known_tiered_end()
+}

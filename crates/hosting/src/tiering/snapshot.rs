@@ -1,0 +1,161 @@
+//! Collects the inputs of a tiering decision. The scheduler does this for all partitions at each
+//! scan, so it must be cheap.
+
+use std::os::unix::fs::MetadataExt;
+use std::path::Path;
+use std::sync::atomic::Ordering;
+
+use strandline_env::Clock;
+use strandline_log::Log;
+use strandline_partition::Now;
+use strandline_partition::tiering::{
+    self as plan, ChainState, LogState, Settings, State, Untiered,
+};
+use strandline_tiering::RemotePartition;
+use strandline_types::{LeaderEpoch, Offset};
+
+use crate::partition::Partition;
+use crate::partition::chain::Chain;
+use crate::tiering::lag;
+
+/// Returns `true` if this broker leads the partition, and a turn has work to do.
+pub fn is_due(partition: &Partition) -> bool {
+    let now = now(&partition.clock);
+    current(partition, now).is_some_and(|state| plan::is_due(&state, now))
+}
+
+/// Returns the state of the current term, if there is one and the broker has a cold tier.
+pub(super) fn current(partition: &Partition, now: Now) -> Option<State> {
+    let (epoch, chain) = (partition.term_epoch()?, partition.chain());
+    chain
+        .exists()
+        .then(|| take(partition, &chain, epoch, now))?
+}
+
+/// Returns `None` if the term of `epoch` has ended. Leaves out [`needs_cuts`] and the turn.
+pub(super) fn take(
+    partition: &Partition,
+    chain: &Chain,
+    epoch: LeaderEpoch,
+    now: Now,
+) -> Option<State> {
+    let (log, shared, remote) = (&partition.log, &partition.neighbours, chain.get());
+    let mut state = State {
+        settings: settings(partition),
+        log: log_state(log),
+        chain: remote.as_ref().map(|it| chain_state(it, now.wall_ms)),
+        next_cut_by_ms: shared.next_cut_by_ms.load(Ordering::Relaxed),
+        is_above_watermark: shared.is_above_watermark.load(Ordering::Relaxed),
+        is_store_full: is_store_full(partition),
+        ..State::default()
+    };
+    let from = state.next_to_upload();
+    if let (Some(remote), Some(chain)) = (remote, &mut state.chain) {
+        state.untiered = untiered(log, from);
+        if state.settings.retention_bytes >= 0 {
+            (chain.bytes, chain.lacking_bytes) =
+                (remote.size_in_bytes(), lag::untiered_bytes(partition));
+        }
+    }
+    partition.with_progress(epoch, |progress| state.observe(progress, now.wall_ms))?;
+    Some(state)
+}
+
+/// Returns [`LogState::needs_cuts`]. This visits all producers, which is too slow for a scan.
+pub(super) fn needs_cuts(partition: &Partition) -> bool {
+    // Kafka Streams deletes the records of these topics as soon as it has committed their offsets.
+    partition.id.topic.as_str().ends_with("-repartition") || partition.log.has_transactions()
+}
+
+pub(super) fn settings(partition: &Partition) -> Settings {
+    let (topic, broker) = (partition.config(), partition.neighbours.config.get());
+    let (topic_id, index) = partition.identity();
+    let has_class = topic.strandline_tier_storage_class != "none";
+    Settings {
+        remote_storage_enable: topic.remote_storage_enable,
+        remote_log_copy_disable: topic.remote_log_copy_disable,
+        remote_log_delete_on_disable: topic.remote_log_delete_on_disable,
+        is_deleting: topic.cleanup_policy.delete,
+        retention_ms: topic.retention_ms,
+        retention_bytes: topic.retention_bytes,
+        local_retention_ms: topic.local_retention_ms,
+        local_retention_bytes: topic.local_retention_bytes,
+        remote_copy_lag_ms: topic.remote_copy_lag_ms,
+        remote_copy_lag_bytes: topic.remote_copy_lag_bytes,
+        max_delay_ms: topic.strandline_tier_max_delay_ms,
+        storage_class_after_ms: has_class.then_some(topic.strandline_tier_storage_class_after_ms),
+        retention_check_interval_ms: broker.settings.log_retention_check_interval_ms,
+        sweep_interval_ms: broker.strandline.tier_sweep_interval_ms,
+        // The large odd factor spreads a topic's partitions over the interval.
+        phase_ms: topic_id.0.as_fields().0 ^ index.cast_unsigned().wrapping_mul(0x9e37_79b9),
+    }
+}
+
+pub(super) fn log_state(log: &Log) -> LogState {
+    let offsets = log.offsets();
+    LogState {
+        log_start: offsets.log_start,
+        local_log_start: offsets.local_log_start,
+        last_stable: offsets.last_stable,
+        high_watermark: offsets.high_watermark,
+        log_end: offsets.log_end,
+        is_disk_full: log.is_disk_full(),
+        needs_cuts: false,
+    }
+}
+
+/// Describes the cached manifest, without the sizes.
+pub(super) fn chain_state(remote: &RemotePartition, now_ms: i64) -> ChainState {
+    let view = remote.view();
+    let has_pending_deletes = !view.manifest().pending_deletes.is_empty();
+    ChainState {
+        log_start: view.log_start_offset(),
+        end: view.end_offset(),
+        oldest_timestamp: view.oldest_timestamp(),
+        has_pending_deletes,
+        has_due_deletes: has_pending_deletes && remote.has_due_deletes(now_ms),
+        was_taken_over: remote.was_taken_over(),
+        ..ChainState::default()
+    }
+}
+
+pub(super) fn untiered(log: &Log, from: Offset) -> Untiered {
+    let is_sealed = log.active_base_offset() > from;
+    let waiting = log.suffix_from(from);
+    Untiered {
+        is_sealed,
+        first_append_ms: waiting.first_append_ms,
+        largest_timestamp: waiting.first_largest_timestamp,
+        newer_bytes: waiting.bytes - waiting.first_bytes,
+    }
+}
+
+pub(crate) fn now(clock: &Clock) -> Now {
+    Now {
+        wall_ms: clock.now_ms(),
+        monotonic_ms: clock.monotonic_ms(),
+    }
+}
+
+/// Returns `true` if the topic's records are uploaded before they are deleted locally.
+pub(crate) fn is_uploading(partition: &Partition) -> bool {
+    let config = partition.config();
+    partition.chain().exists() && config.remote_storage_enable && !config.remote_log_copy_disable
+}
+
+/// Returns `true` if the bucket is a directory on the log's disk and that disk is full.
+/// Deletions then take priority over uploads.
+pub(crate) fn is_store_full(partition: &Partition) -> bool {
+    partition.log.is_disk_full() && is_store_on_log_disk(partition)
+}
+
+/// Returns `true` if the bucket is a directory on the log's disk.
+pub(crate) fn is_store_on_log_disk(partition: &Partition) -> bool {
+    let store = partition.neighbours.store_folder.as_deref();
+    store.is_some_and(|store| is_same_disk(store, partition.log.log_dir()))
+}
+
+fn is_same_disk(one: &Path, other: &Path) -> bool {
+    let device = |path: &Path| path.metadata().map(|found| found.dev()).ok();
+    device(one).is_some_and(|found| device(other) == Some(found))
+}

@@ -1,0 +1,268 @@
+//! Runs the steps that `next_step` chooses for one partition. Rules: S-1, S-5, S-20 … S-23.
+//!
+//! **Consistency**: a turn belongs to the term in which it began. After that term, it cannot write
+//! to the bucket or record progress, and it gets no further step.
+//!
+//! **Cancellation** is safe, because each change to the bucket commits atomically.
+
+use std::sync::Arc;
+
+use strandline_env::Pool;
+use strandline_partition::tiering::{self as plan, Expiry, Position, Progress, Step, Turn};
+use strandline_tiering::{ExpireRequest, MergeLimits, RemotePartition, TieringError};
+use strandline_types::{LeaderEpoch, Offset};
+
+use crate::partition::Partition;
+use crate::partition::chain::Chain;
+use crate::tiering::setbacks::Setbacks;
+use crate::tiering::upload::{Uploader, on_disk};
+use crate::tiering::{gaps, lineage, local_retention, snapshot};
+
+/// With the default upload delay, a quiet partition keeps one object per day.
+const MERGE_SEGMENTS: usize = 24;
+
+type Done = Result<(), TieringError>;
+
+/// Runs one turn without the scheduler. Returns `true` if there may be more to upload.
+pub async fn take_one_turn(partition: &Arc<Partition>, io: &Pool) -> Result<bool, TieringError> {
+    let mut turn = TierTurn::new(partition, partition.leader_epoch(), partition.chain(), io);
+    let tiered = turn.run().await;
+    turn.log_setbacks();
+    tiered
+}
+
+/// One turn of a leader's tiering work.
+#[derive(Debug)]
+pub struct TierTurn<'a> {
+    partition: &'a Arc<Partition>,
+    epoch: LeaderEpoch,
+    chain: Chain,
+    io: &'a Pool,
+    pub(super) turn: Turn,
+    pub(super) setbacks: Setbacks,
+    /// The chain that the turn has worked on, even if it is no longer cached.
+    pub(super) used: Option<Arc<RemotePartition>>,
+}
+
+impl<'a> TierTurn<'a> {
+    /// Prepares a turn that writes to `chain` in `epoch`. Read the epoch first: a handle from a later
+    /// term is then never used.
+    pub fn new(
+        partition: &'a Arc<Partition>,
+        epoch: LeaderEpoch,
+        chain: Chain,
+        io: &'a Pool,
+    ) -> Self {
+        Self {
+            partition,
+            epoch,
+            chain,
+            io,
+            turn: Turn::default(),
+            setbacks: Setbacks::default(),
+            used: None,
+        }
+    }
+
+    /// Runs the steps. Returns `true` if there may be more to upload. Fails if the term ends.
+    pub async fn run(&mut self) -> Result<bool, TieringError> {
+        while let Some(step) = self.next_step()? {
+            tracing::trace!(partition = %self.partition.id, ?step, "tiering step");
+            self.execute(step).await?;
+        }
+        Ok(self.turn.has_uploaded)
+    }
+
+    /// Logs the failures that did not end the turn. Returns the number of log lines.
+    pub fn log_setbacks(&self) -> usize {
+        self.setbacks.log(self.partition)
+    }
+
+    fn next_step(&mut self) -> Result<Option<Step>, TieringError> {
+        let (epoch, now) = (self.epoch, snapshot::now(&self.partition.clock));
+        let state = snapshot::take(self.partition, &self.chain, epoch, now);
+        let mut state = state.ok_or(TieringError::LeadershipOver { epoch })?;
+        // Look for transactions after reading the offsets, so that none below them is missed.
+        (state.turn, state.log.needs_cuts) = (self.turn, snapshot::needs_cuts(self.partition));
+        Ok(plan::next_step(&state, now).map(|(step, turn)| {
+            self.turn = turn;
+            step
+        }))
+    }
+
+    async fn execute(&mut self, step: Step) -> Done {
+        let (partition, epoch, io) = (self.partition, self.epoch, self.io);
+        if step == Step::Purge {
+            // Hide the tiered records first, even if the store is down.
+            let log = Arc::clone(&partition.log);
+            on_disk(io, move || {
+                log.set_log_start_offset(log.local_log_start_offset())
+            })
+            .await?;
+        }
+        let remote = &self.chain.open().await?;
+        self.used = Some(Arc::clone(remote));
+        let now_ms = partition.clock.now_ms();
+        match step {
+            Step::Open | Step::Postpone(_) => Ok(()),
+            Step::Purge => self.purge(remote, now_ms).await,
+            Step::Verify => self.verify(remote),
+            Step::Locate(offset) => self.locate(offset).await,
+            Step::AdoptLogStart(start) => self.save_log_start(start).await,
+            Step::FindMissing => gaps::find(partition, remote, epoch).await.map(drop),
+            Step::TakeOver => self.after_expiry(remote, remote.take_over(epoch, now_ms).await),
+            Step::Expire(limits) => {
+                let expired = self.expire(remote, limits, now_ms).await;
+                self.after_expiry(remote, expired)
+            }
+            Step::RecordGap => gaps::record_dropped(partition, remote, epoch).await,
+            Step::Upload(plan) => {
+                let uploader = Uploader {
+                    partition,
+                    remote,
+                    epoch,
+                    io,
+                    now_ms,
+                };
+                self.turn.has_uploaded = uploader.run(plan).await?;
+                Ok(())
+            }
+            Step::Merge => self.merge(remote, now_ms).await,
+            Step::Sweep => self.sweep(remote, now_ms).await,
+            Step::ChangeClass => self.change_class(remote, now_ms).await,
+            Step::DeleteLocal(end) => self.delete_local(remote, end, now_ms).await,
+        }
+    }
+
+    fn record(&self, change: impl FnOnce(&mut Progress)) {
+        self.partition.with_progress(self.epoch, change);
+    }
+
+    async fn purge(&self, remote: &RemotePartition, now_ms: i64) -> Done {
+        match remote.clear(self.epoch, now_ms).await {
+            Ok(()) | Err(TieringError::Deleted) => {}
+            Err(error) => return Err(error),
+        }
+        self.chain.forget();
+        self.record(|progress| progress.is_purged = true);
+        Ok(())
+    }
+
+    fn verify(&self, remote: &RemotePartition) -> Done {
+        self.record(|progress| progress.is_purged = false);
+        if remote.view().manifest().deleted {
+            // Read the chain again next time, in case an operator removes the tombstone.
+            self.chain.forget();
+            return Err(TieringError::Deleted);
+        }
+        lineage::check(self.partition, remote, self.epoch)
+    }
+
+    async fn locate(&self, offset: Offset) -> Done {
+        let log = Arc::clone(&self.partition.log);
+        let found = on_disk(self.io, move || log.position_of(offset)).await?;
+        let position = found.map(|at| Position {
+            offset,
+            segment_base: at.segment_base,
+            bytes: at.position,
+        });
+        self.record(|progress| progress.tiered_to = position);
+        Ok(())
+    }
+
+    /// Persists the log start at once. Otherwise it could point to deleted records after a crash.
+    async fn save_log_start(&self, start: Offset) -> Done {
+        let log = Arc::clone(&self.partition.log);
+        let save = move || {
+            log.set_log_start_offset(start)?;
+            log.persist_log_start()
+        };
+        on_disk(self.io, save).await
+    }
+
+    async fn expire(&self, remote: &RemotePartition, limits: Expiry, now_ms: i64) -> Done {
+        let request = ExpireRequest {
+            log_start_offset: limits.log_start,
+            retention_ms: limits.retention_ms,
+            retention_bytes: limits.retention_bytes,
+            local_unuploaded_bytes: limits.untiered_bytes,
+            without_grace: limits.without_grace,
+        };
+        let expired = remote.expire(request, self.epoch, now_ms).await?;
+        let (segments, log_start_offset) = (expired.segments, expired.log_start_offset);
+        let interval_ms = snapshot::settings(self.partition).retention_check_interval_ms;
+        self.record(|it| it.expired(expired.has_more && segments > 0, interval_ms, now_ms));
+        if segments > 0 {
+            tracing::debug!(partition = %self.partition.id, segments, log_start_offset, "tiered segments expired");
+        }
+        if log_start_offset <= self.partition.log.log_start_offset() {
+            return Ok(());
+        }
+        self.save_log_start(log_start_offset).await
+    }
+
+    /// A failure of retention only schedules a retry, unless the next upload depends on it.
+    fn after_expiry(&mut self, remote: &RemotePartition, result: Done) -> Done {
+        let (log, now_ms) = (
+            snapshot::log_state(&self.partition.log),
+            self.partition.clock.now_ms(),
+        );
+        if result.is_ok() || plan::must_expire_first(&log, &snapshot::chain_state(remote, now_ms)) {
+            return result;
+        }
+        self.setbacks.tolerate("retention in the bucket", result)?;
+        self.turn.has_expiry_failed = true;
+        let interval_ms = snapshot::settings(self.partition).retention_check_interval_ms;
+        self.record(|progress| progress.expiry_failed(interval_ms, now_ms));
+        Ok(())
+    }
+
+    /// Merges small segments, up to the size of a local segment.
+    async fn merge(&mut self, remote: &RemotePartition, now_ms: i64) -> Done {
+        let config = self.partition.config();
+        let limits = MergeLimits {
+            segments: MERGE_SEGMENTS,
+            bytes: u64::try_from(config.segment_bytes).unwrap_or(0),
+            span_ms: MergeLimits::span_ms(config.segment_ms, config.retention_ms),
+        };
+        let merged = remote.merge(limits, self.epoch, now_ms).await;
+        self.setbacks.tolerate("merging small segments", merged)
+    }
+
+    async fn sweep(&mut self, remote: &RemotePartition, now_ms: i64) -> Done {
+        let swept = remote.sweep(self.epoch, now_ms).await;
+        let must_retry = swept.as_ref().is_err_and(TieringError::is_retriable);
+        self.record(|it| it.sweeps.ended(self.partition.clock.now_ms(), must_retry));
+        self.setbacks.tolerate("the sweep", swept)
+    }
+
+    async fn change_class(&mut self, remote: &RemotePartition, now_ms: i64) -> Done {
+        let config = self.partition.config();
+        let (class, after_ms) = (
+            &config.strandline_tier_storage_class,
+            config.strandline_tier_storage_class_after_ms,
+        );
+        // The setting may have changed since the decision.
+        if class == "none" {
+            return Ok(());
+        }
+        let has_more = remote
+            .move_to_class(class, after_ms, self.epoch, now_ms)
+            .await;
+        if !matches!(has_more, Ok(true)) {
+            let must_retry = has_more.as_ref().is_err_and(TieringError::is_retriable);
+            self.record(|progress| progress.class_changes.ended(now_ms, must_retry));
+        }
+        self.setbacks
+            .tolerate("changing the storage class", has_more.map(drop))
+    }
+
+    async fn delete_local(&self, remote: &RemotePartition, end: Offset, now_ms: i64) -> Done {
+        remote.preload_lists();
+        // The earlier steps may have loaded another writer's manifests.
+        lineage::check(self.partition, remote, self.epoch)?;
+        let partition = Arc::clone(self.partition);
+        let delete = move || local_retention::apply_to_sealed(&partition, end, now_ms);
+        on_disk(self.io, delete).await
+    }
+}

@@ -1,0 +1,100 @@
+//! Uploads one range of a partition's log, and handles damaged batches in it. Rules: S-1.
+
+use std::io;
+use std::sync::Arc;
+
+use strandline_env::Pool;
+use strandline_log::{Damage, LogError, LogRange};
+use strandline_partition::tiering::Upload;
+use strandline_tiering::{RemotePartition, TieringError};
+use strandline_types::{LeaderEpoch, Offset};
+
+use crate::partition::Partition;
+use crate::replication::damage;
+use crate::tiering::gaps;
+
+/// What an upload needs.
+pub(super) struct Uploader<'a> {
+    pub(super) partition: &'a Partition,
+    pub(super) remote: &'a RemotePartition,
+    pub(super) epoch: LeaderEpoch,
+    pub(super) io: &'a Pool,
+    pub(super) now_ms: i64,
+}
+
+impl Uploader<'_> {
+    /// Returns `false` if the log has no range that the plan accepts.
+    pub(super) async fn run(&self, plan: Upload) -> Result<bool, TieringError> {
+        let end = self.remote.view().end_offset();
+        let range = self.range(plan.from, plan.limit).await?;
+        let Some(range) = range.filter(|it| plan.accepts(it.base_offset, it.ends_segment)) else {
+            return Ok(false);
+        };
+        let ends_segment = range.ends_segment;
+        match self.upload(range.clone(), plan.limit).await {
+            Err(damaged @ TieringError::DamagedSource { .. }) => {
+                if damage::hand_over_once(self.partition) {
+                    return Err(damaged);
+                }
+                self.upload_around_damage(range).await?;
+            }
+            // An earlier upload of this range may have succeeded although it returned an error. If
+            // the reloaded manifest has not advanced, the overlap is a permanent error.
+            Err(overlap @ TieringError::Overlap { .. }) => {
+                self.remote.refresh().await?;
+                if self.remote.view().end_offset() <= end {
+                    return Err(overlap);
+                }
+            }
+            uploaded => uploaded?,
+        }
+        self.partition
+            .with_progress(self.epoch, |it| it.uploaded(ends_segment));
+        Ok(true)
+    }
+
+    async fn range(&self, from: Offset, limit: Offset) -> Result<Option<LogRange>, TieringError> {
+        let log = Arc::clone(&self.partition.log);
+        on_disk(self.io, move || log.range_from(from, limit)).await
+    }
+
+    async fn upload(&self, range: LogRange, limit: Offset) -> Result<(), TieringError> {
+        let (base_offset, bytes) = (range.base_offset, range.slice.len);
+        self.remote
+            .upload(Arc::new(range), limit, self.epoch, self.now_ms)
+            .await?;
+        tracing::debug!(partition = %self.partition.id, base_offset, bytes, "range tiered");
+        Ok(())
+    }
+
+    /// Handles a damaged batch that no other replica can provide. Uploads the records before the
+    /// batch and marks the damaged offsets as a gap, so later batches can still be tiered.
+    async fn upload_around_damage(&self, range: LogRange) -> Result<(), TieringError> {
+        let base = range.base_offset;
+        let found = on_disk(self.io, move || range.find_damage()).await?;
+        let Some(Damage { from, to, reason }) = found else {
+            // The upload saw damage, but this second read did not. Let the next upload try again.
+            return Err(TieringError::Cancelled);
+        };
+        if from > base
+            && let Some(intact) = self.range(base, from).await?
+        {
+            self.upload(intact, from).await?;
+        }
+        let lost = to - from;
+        tracing::error!(
+            partition = %self.partition.id, from, to, lost, reason,
+            "records are damaged on the disk and cannot be tiered: uploads skip them and leave a gap"
+        );
+        gaps::record(self.partition, self.remote, from..to, self.epoch).await
+    }
+}
+
+/// Runs blocking disk work on the I/O pool.
+pub(super) async fn on_disk<T: Send + 'static>(
+    io: &Pool,
+    work: impl FnOnce() -> Result<T, LogError> + Send + 'static,
+) -> Result<T, TieringError> {
+    let done = io.run(work).await.map_err(|_| TieringError::Cancelled)?;
+    done.map_err(|error| TieringError::Source(io::Error::other(error)))
+}

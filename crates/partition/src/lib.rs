@@ -1,0 +1,22 @@
+//! The state of a partition on one broker, and its decisions, without I/O or a clock.
+//!
+//! - `role.rs` says who leads, and what ends when that changes ([`Replica`]).
+//! - `tiering/plan.rs` says why a range is uploaded or deleted now ([`tiering::next_step`]).
+//!
+//! `crates/hosting` runs this code with real logs and buckets, and `crates/simulation` with
+//! simulated ones.
+
+mod damage;
+mod members;
+mod periodic;
+mod role;
+mod storage;
+pub mod tiering;
+mod waiters;
+
+pub use damage::Damage;
+pub use members::{Assignment, Members};
+pub use periodic::{Now, Periodic};
+pub use role::{Ended, Following, Replica, Role, StopReason, Term};
+pub use storage::{ChainHandle, ReplicaLog};
+pub use waiters::{Goal, Waiters};

@@ -1,0 +1,272 @@
+//! Tests of the tiering decisions.
+
+use super::*;
+use crate::tiering::progress::Position;
+
+const NOW: Now = Now {
+    wall_ms: 1_000_000,
+    monotonic_ms: 1_000,
+};
+
+/// Offsets 0 to 9 are tiered, and 10 to 29 have just arrived in the active segment.
+fn idle() -> State {
+    let mut state = State {
+        settings: Settings {
+            remote_storage_enable: true,
+            is_deleting: true,
+            retention_ms: -1,
+            retention_bytes: -1,
+            max_delay_ms: 5_000,
+            retention_check_interval_ms: 60_000,
+            ..Settings::default()
+        },
+        log: LogState {
+            last_stable: 20,
+            high_watermark: 25,
+            log_end: 30,
+            ..LogState::default()
+        },
+        chain: Some(ChainState {
+            end: Some(10),
+            oldest_timestamp: Some(0),
+            bytes: 100,
+            lacking_bytes: 200,
+            ..ChainState::default()
+        }),
+        next_cut_by_ms: 2_000,
+        ..State::default()
+    };
+    state.progress.observe(Some(NOW.wall_ms), NOW.wall_ms);
+    state.progress.tiered_to = Some(Position {
+        offset: 10,
+        segment_base: 10,
+        bytes: 0,
+    });
+    state
+}
+
+fn sealed() -> State {
+    let mut state = idle();
+    state.untiered.is_sealed = true;
+    state
+}
+
+fn chain(state: &mut State) -> &mut ChainState {
+    state.chain.as_mut().unwrap()
+}
+
+/// Returns the steps of a turn in which no step changes anything.
+fn steps(state: &State, now: Now) -> Vec<Step> {
+    let (mut state, mut steps) = (state.clone(), Vec::new());
+    while let Some((step, turn)) = next_step(&state, now) {
+        state.turn = turn;
+        steps.push(step);
+    }
+    steps
+}
+
+/// Returns the steps that make the turn due.
+fn work_at(state: &State, now: Now) -> Vec<Step> {
+    let mut steps = steps(state, now);
+    steps.retain(|step| !matches!(step, Step::Verify | Step::DeleteLocal(_)));
+    assert_eq!(is_due(state, now), !steps.is_empty());
+    let mut other = state.clone();
+    other.log.needs_cuts ^= true;
+    assert_eq!(is_due(&other, now), !steps.is_empty());
+    steps
+}
+
+fn work(state: &State) -> Vec<Step> {
+    work_at(state, NOW)
+}
+
+fn after(ms: i64) -> Now {
+    Now {
+        wall_ms: NOW.wall_ms + ms,
+        ..NOW
+    }
+}
+
+fn upload_to(limit: Offset, is_late: bool) -> Step {
+    Step::Upload(Upload {
+        from: 10,
+        limit,
+        is_late,
+    })
+}
+
+// S-1
+#[test]
+fn stable_records_are_uploaded_when_sealed_or_late() {
+    assert_eq!(work(&sealed()), [upload_to(20, false)]);
+    for (waited_ms, is_late) in [
+        (5_000, false),
+        (5_001, true),
+        (-1_000, false),
+        (-1_001, true),
+    ] {
+        let expected = is_late.then_some(upload_to(20, true));
+        assert_eq!(work_at(&idle(), after(waited_ms)), expected.as_slice());
+    }
+}
+
+#[test]
+fn a_postponed_upload_names_its_obstacle() {
+    let check = |change: fn(&mut State), obstacle| {
+        let mut state = sealed();
+        change(&mut state);
+        assert_eq!(work(&state), [Step::Postpone(obstacle)]);
+    };
+    check(|it| it.is_store_full = true, Obstacle::StoreFull);
+    check(|it| it.turn.is_over_rate = true, Obstacle::RateLimit);
+    check(|it| it.log.last_stable = 10, Obstacle::NotStable);
+    check(|it| it.log.high_watermark = 10, Obstacle::NotStable);
+    check(|it| it.log.needs_cuts = true, Obstacle::NextCut);
+}
+
+#[test]
+fn transactions_wait_for_a_cut_while_cuts_succeed_and_the_disk_has_space() {
+    let mut state = sealed();
+    (state.log.needs_cuts, state.progress.in_cut) = (true, 0..15);
+    assert_eq!(work(&state), [upload_to(15, false)]);
+    let changes: [fn(&mut State); 3] = [
+        |it| it.next_cut_by_ms = NOW.monotonic_ms,
+        |it| it.is_above_watermark = true,
+        |it| it.log.is_disk_full = true,
+    ];
+    for change in changes {
+        let mut state = state.clone();
+        change(&mut state);
+        assert_eq!(work(&state), [upload_to(20, false)]);
+    }
+    state.log.log_start = 5;
+    let steps = work(&state);
+    assert!(matches!(
+        steps[0],
+        Step::Expire(Expiry { log_start: 0, .. })
+    ));
+    assert_eq!(steps[1..], [Step::Postpone(Obstacle::NextCut)]);
+}
+
+#[test]
+fn either_copy_lag_ends_the_delay() {
+    let waits = |age: (i64, i64, i64), size: (i64, i64, u64)| {
+        let State {
+            mut settings,
+            mut untiered,
+            ..
+        } = sealed();
+        (settings.remote_copy_lag_ms, settings.local_retention_ms, _) = age;
+        (
+            settings.remote_copy_lag_bytes,
+            settings.local_retention_bytes,
+            untiered.newer_bytes,
+        ) = size;
+        assert!(is_segment_due(&settings, &untiered, true, age.2));
+        !is_segment_due(&settings, &untiered, false, age.2)
+    };
+    let unlimited = (-1, -1, 0);
+    assert!(waits((10, -1, 9), unlimited) && !waits((10, -1, 10), unlimited));
+    assert!(waits((-1, 10, 9), (5, -1, 4)) && !waits((-1, 10, 9), (5, -1, 5)));
+    assert!(!waits((10, 3, 3), unlimited) && !waits((10, -1, 0), (0, -1, 0)));
+    assert!(!waits((-1, -1, 0), unlimited));
+}
+
+// S-21
+#[test]
+fn retention_runs_only_beyond_a_limit() {
+    for (ms, bytes, expires) in [
+        (1_000_001, 300, false),
+        (1_000_000, -1, true),
+        (-1, 299, true),
+    ] {
+        let mut state = idle();
+        (state.settings.retention_ms, state.settings.retention_bytes) = (ms, bytes);
+        assert_eq!(matches!(work(&state)[..], [Step::Expire(_)]), expires);
+        state.settings.is_deleting = false;
+        assert_eq!(work(&state), []);
+    }
+}
+
+// S-5
+#[test]
+fn failed_retention_pauses_unless_the_next_upload_needs_it() {
+    let mut state = sealed();
+    state.log.log_start = 5;
+    state.progress.expiry_failed(60_000, NOW.wall_ms);
+    assert_eq!(work(&state), [upload_to(20, false)]);
+    assert!(matches!(work_at(&state, after(30_000))[0], Step::Expire(_)));
+    state.log.log_start = 11;
+    assert!(matches!(work(&state)[0], Step::Expire(_)));
+}
+
+#[test]
+fn retention_needs_a_successful_take_over() {
+    let mut state = idle();
+    (
+        state.settings.retention_bytes,
+        chain(&mut state).was_taken_over,
+    ) = (1, true);
+    assert!(matches!(
+        work(&state)[..],
+        [Step::TakeOver, Step::Expire(_)]
+    ));
+    state.turn.has_expiry_failed = true;
+    assert_eq!(work(&state), [Step::TakeOver]);
+}
+
+#[test]
+fn missing_offsets_are_examined_before_any_commit() {
+    let mut state = idle();
+    (state.log.local_log_start, chain(&mut state).has_due_deletes) = (12, true);
+    assert!(matches!(
+        work(&state)[..],
+        [Step::FindMissing, Step::Expire(_), Step::RecordGap]
+    ));
+}
+
+// S-20
+#[test]
+fn local_copies_go_only_if_the_chain_has_this_log() {
+    assert_eq!(steps(&idle(), NOW), [Step::Verify, Step::DeleteLocal(10)]);
+    let (mut taken, mut other) = (idle(), idle());
+    (
+        chain(&mut taken).was_taken_over,
+        other.progress.is_other_log,
+    ) = (true, true);
+    for state in [taken, other] {
+        assert_eq!(steps(&state, NOW), [Step::Verify, Step::DeleteLocal(0)]);
+    }
+}
+
+#[test]
+fn disabled_tiering_purges_only_on_request_and_once() {
+    let mut state = sealed();
+    state.settings.remote_storage_enable = false;
+    assert_eq!(steps(&state, NOW), []);
+    state.settings.remote_log_delete_on_disable = true;
+    assert_eq!(work(&state), [Step::Purge]);
+    state.progress.is_purged = true;
+    assert_eq!(work(&state), []);
+}
+
+#[test]
+fn an_empty_or_contested_partition_leaves_the_store_alone() {
+    let mut state = State {
+        chain: None,
+        ..sealed()
+    };
+    assert_eq!(work(&state), [Step::Open]);
+    state.log = LogState::default();
+    assert_eq!(work(&state), []);
+    let mut state = sealed();
+    state.progress.is_contested = true;
+    assert_eq!(steps(&state, NOW), []);
+}
+
+#[test]
+fn an_untiered_abort_marker_prevents_dropping() {
+    assert_eq!(droppable_end(true, 10, Some(10), 20), Some(20));
+    assert_eq!(droppable_end(true, 10, Some(11), 20), None);
+    assert_eq!(droppable_end(false, 10, None, 20), None);
+}

@@ -1,0 +1,106 @@
+//! What a leader remembers about its tiering work. Each term starts with the defaults.
+
+use std::ops::Range;
+
+use strandline_types::Offset;
+
+use crate::periodic::Periodic;
+
+/// Maximum delay before failed retention in the bucket is retried.
+const MAX_EXPIRY_WAIT_MS: i64 = 30_000;
+
+/// The state of one term's tiering work.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Progress {
+    /// Where the tiered records end in the local log.
+    pub tiered_to: Option<Position>,
+    /// The stable offsets in the newest cut of the recovery catalogue.
+    pub in_cut: Range<Offset>,
+    /// The schedule of sweeps.
+    pub sweeps: Periodic,
+    /// The schedule of changes of the storage class.
+    pub class_changes: Periodic,
+    /// Offset after the records that lost manifests referenced, or 0.
+    pub unaccounted_end: Offset,
+    /// Whether this leader has deleted the tiered data, and has not tiered anything since.
+    pub is_purged: bool,
+    /// Whether the local log lacks the tiered records. If so, local segments must be neither
+    /// deleted nor uploaded.
+    pub is_other_log: bool,
+    /// Whether another cluster writes to the chain.
+    pub is_contested: bool,
+    /// Whether the last turn failed with an error that a retry does not repair.
+    pub has_failed_for_good: bool,
+    pub(crate) next_expiry_ms: i64,
+    pub(crate) has_expiry_failed: bool,
+    waiting: Waiting,
+}
+
+/// The position of an offset in the log's files.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Position {
+    /// The offset.
+    pub offset: Offset,
+    /// First offset of its segment.
+    pub segment_base: Offset,
+    /// Size of the segment's earlier records.
+    pub bytes: u64,
+}
+
+/// Since when the oldest un-tiered record waits for its upload.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+enum Waiting {
+    #[default]
+    Unknown,
+    NoRecord,
+    Since(i64),
+}
+
+impl Progress {
+    /// Notes whether records wait for their upload. `first_append_ms` is the time of the first
+    /// append to the oldest one's segment, which is the best estimate at the start of a term.
+    pub fn observe(&mut self, first_append_ms: Option<i64>, now_ms: i64) {
+        self.waiting = match (first_append_ms, self.waiting) {
+            (None, _) => Waiting::NoRecord,
+            (Some(at), Waiting::Unknown) => Waiting::Since(at),
+            (Some(_), Waiting::NoRecord) => Waiting::Since(now_ms),
+            (Some(_), since) => since,
+        };
+    }
+
+    /// Returns when the oldest un-tiered record started to wait, as of the last observation.
+    pub fn waiting_since_ms(&self) -> Option<i64> {
+        match self.waiting {
+            Waiting::Since(at) => Some(at),
+            Waiting::Unknown | Waiting::NoRecord => None,
+        }
+    }
+
+    /// Records an upload. If it ended at a segment boundary, the next wait counts from the first
+    /// append to the next segment. Otherwise the upload covered all available records, so the wait
+    /// counts from when the broker sees the next one.
+    pub fn uploaded(&mut self, ends_segment: bool) {
+        self.waiting = if ends_segment {
+            Waiting::Unknown
+        } else {
+            Waiting::NoRecord
+        };
+    }
+
+    /// Records that retention has run in the bucket.
+    pub fn expired(&mut self, has_more: bool, interval_ms: i64, now_ms: i64) {
+        self.has_expiry_failed = false;
+        self.next_expiry_ms = now_ms.saturating_add(if has_more { 0 } else { interval_ms });
+    }
+
+    /// Records that retention has failed in the bucket.
+    pub fn expiry_failed(&mut self, interval_ms: i64, now_ms: i64) {
+        self.has_expiry_failed = true;
+        self.next_expiry_ms = now_ms.saturating_add(interval_ms.min(MAX_EXPIRY_WAIT_MS));
+    }
+
+    /// Returns the chain's end, or 0 if the chain has another log's records.
+    pub fn own_end(&self, chain_end: Offset) -> Offset {
+        if self.is_other_log { 0 } else { chain_end }
+    }
+}

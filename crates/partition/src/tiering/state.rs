@@ -1,0 +1,138 @@
+//! The inputs of a tiering decision: a snapshot of the settings, the log and the cached manifest.
+
+use strandline_types::Offset;
+
+use crate::tiering::progress::Progress;
+use crate::tiering::step::Turn;
+
+/// Everything that the next step depends on, apart from the time.
+#[derive(Debug, Clone, Default)]
+pub struct State {
+    /// The settings of the topic and the broker.
+    pub settings: Settings,
+    /// The local log.
+    pub log: LogState,
+    /// The cached manifest, if there is one.
+    pub chain: Option<ChainState>,
+    /// The records after [`State::next_to_upload`]. Only used with a manifest.
+    pub untiered: Untiered,
+    /// The term's progress.
+    pub progress: Progress,
+    /// The current turn's progress.
+    pub turn: Turn,
+    /// The monotonic time until which the next cut of the recovery catalogue is expected.
+    pub next_cut_by_ms: i64,
+    /// Whether a disk stays above its watermark without the local copies of tiered segments.
+    pub is_above_watermark: bool,
+    /// Whether the bucket is a directory on the log's disk, and that disk is full.
+    pub is_store_full: bool,
+}
+
+/// The settings that tiering depends on. A limit of -1 means none.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Settings {
+    /// `remote.storage.enable`.
+    pub remote_storage_enable: bool,
+    /// `remote.log.copy.disable`.
+    pub remote_log_copy_disable: bool,
+    /// `remote.log.delete.on.disable`.
+    pub remote_log_delete_on_disable: bool,
+    /// Whether `cleanup.policy` includes `delete`.
+    pub is_deleting: bool,
+    /// `retention.ms`.
+    pub retention_ms: i64,
+    /// `retention.bytes`.
+    pub retention_bytes: i64,
+    /// `local.retention.ms`.
+    pub local_retention_ms: i64,
+    /// `local.retention.bytes`.
+    pub local_retention_bytes: i64,
+    /// `remote.copy.lag.ms`. -1 stands for the local retention.
+    pub remote_copy_lag_ms: i64,
+    /// `remote.copy.lag.bytes`. -1 stands for the local retention.
+    pub remote_copy_lag_bytes: i64,
+    /// `strandline.tier.max.delay.ms`.
+    pub max_delay_ms: i64,
+    /// `strandline.tier.storage.class.after.ms`, if the topic has a storage class.
+    pub storage_class_after_ms: Option<i64>,
+    /// `log.retention.check.interval.ms`.
+    pub retention_check_interval_ms: i64,
+    /// The time between sweeps.
+    pub sweep_interval_ms: i64,
+    /// Shifts this partition's periodic work against that of the others.
+    pub phase_ms: u32,
+}
+
+/// The state of the local log.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct LogState {
+    /// First offset across both tiers.
+    pub log_start: Offset,
+    /// First offset on the local disk.
+    pub local_log_start: Offset,
+    /// No transaction is open below this offset.
+    pub last_stable: Offset,
+    /// All records below this offset are committed.
+    pub high_watermark: Offset,
+    /// Offset of the next record.
+    pub log_end: Offset,
+    /// Whether the log's disk is full.
+    pub is_disk_full: bool,
+    /// Whether a rebuild needs this log as of the same moment as others. It never affects whether
+    /// a turn is due.
+    pub needs_cuts: bool,
+}
+
+/// The local records that wait for their upload.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Untiered {
+    /// Whether their first segment is sealed.
+    pub is_sealed: bool,
+    /// When that segment got its first record. `None` if no record waits.
+    pub first_append_ms: Option<i64>,
+    /// The timestamp from which retention measures the age of that segment.
+    pub largest_timestamp: i64,
+    /// Size of the later segments.
+    pub newer_bytes: u64,
+}
+
+/// The state of the manifest chain.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct ChainState {
+    /// The log start offset in the manifest.
+    pub log_start: Offset,
+    /// Offset after the last segment, if there is one.
+    pub end: Option<Offset>,
+    /// The first segment is not older than this timestamp.
+    pub oldest_timestamp: Option<i64>,
+    /// Size of the tiered records. Only used with `retention.bytes`.
+    pub bytes: u64,
+    /// Size of the local records that the chain lacks. Only used with `retention.bytes`.
+    pub lacking_bytes: u64,
+    /// Whether expired objects wait for their deletion.
+    pub has_pending_deletes: bool,
+    /// Whether the grace period of such an object is over.
+    pub has_due_deletes: bool,
+    /// Whether another writer has continued the chain after this process.
+    pub was_taken_over: bool,
+}
+
+impl State {
+    /// Returns the first offset that is neither tiered nor deleted.
+    pub fn next_to_upload(&self) -> Offset {
+        let end = self.chain.and_then(|chain| chain.end);
+        end.unwrap_or(0).max(self.log.log_start)
+    }
+
+    /// Starts the timers of the term's `progress` that this snapshot calls for, and copies it.
+    pub fn observe(&mut self, progress: &mut Progress, now_ms: i64) {
+        if self.chain.is_some() && self.settings.remote_storage_enable {
+            progress.observe(self.untiered.first_append_ms, now_ms);
+            progress.sweeps.start(now_ms);
+            if self.settings.storage_class_after_ms.is_some() {
+                progress.class_changes.start(now_ms);
+            }
+        }
+        self.progress = progress.clone();
+    }
+}
