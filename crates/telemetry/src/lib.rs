@@ -6,6 +6,7 @@
 
 mod latencies;
 mod loggers;
+mod moved_targets;
 mod page;
 mod registry;
 mod throttle;

@@ -8,6 +8,7 @@ use tracing_subscriber::util::{SubscriberInitExt as _, TryInitError};
 use tracing_subscriber::{Layer, fmt, registry, reload};
 
 use crate::loggers;
+use crate::moved_targets::with_current_paths;
 
 /// Default log levels for noisy dependencies. The user's filter can override them by name.
 ///
@@ -63,7 +64,7 @@ pub fn init_tracing(format: LineFormat, filter: &str) -> Result<(), InitError> {
     registry().with(lines.with_filter(filter)).try_init()?;
     let install = move |directives: &str| {
         // This fails only if the subscriber is gone, and then nothing is logged anyway.
-        let _ = handle.reload(EnvFilter::new(directives));
+        let _ = handle.reload(EnvFilter::new(with_current_paths(directives)));
     };
     loggers::register(initial, Box::new(install));
     Ok(())
@@ -75,9 +76,11 @@ fn directives(filter: &str) -> String {
 }
 
 fn build_filter(filter: &str) -> Result<EnvFilter, InitError> {
-    EnvFilter::try_new(directives(filter)).map_err(|source| InitError::Filter {
-        filter: filter.to_owned(),
-        source,
+    EnvFilter::try_new(with_current_paths(&directives(filter))).map_err(|source| {
+        InitError::Filter {
+            filter: filter.to_owned(),
+            source,
+        }
     })
 }
 
