@@ -10,7 +10,7 @@ use strandline_hosting::{
     Appender, CommitError, Follower, LeaderOffsets, Partition, PartitionError, tiering,
 };
 use strandline_log::Appended;
-use strandline_metadata::{Image, PartitionChangeRecord, Record};
+use strandline_metadata::{Image, PartitionChangeRecord, Record, RemoveTopicRecord};
 use strandline_tiering::TieringError;
 use strandline_types::{BrokerId, CONSUMER_OFFSETS_TOPIC, Offset, RequiredAcks};
 use strandline_wire::ErrorCode;
@@ -171,6 +171,37 @@ async fn a_turn_of_an_earlier_term_does_nothing() {
         "{result:?}"
     );
     assert_eq!(tier_all(&world, TIERED).await, Some(1));
+}
+
+// S-24
+#[tokio::test]
+async fn replica_that_never_led_deletes_the_objects_of_a_leaderless_partition() {
+    let mut world = world_of(SETUP).await;
+    write(&world, TIERED, 2).await;
+    tier_all(&world, TIERED).await;
+    let (topic_id, _) = world.partition(TIERED).identity();
+    // Without its log, the replica does not lead after the restart.
+    let folder = format!("log/{}-0", TOPICS[TIERED]);
+    world
+        .restart_with(|data| std::fs::remove_dir_all(data.join(folder)).unwrap())
+        .await;
+    let away = elect(
+        &world,
+        &world.broker().metadata.image(),
+        TOPICS[TIERED],
+        None,
+    )
+    .await;
+    assert!(!world.segment_objects(topic_id).is_empty());
+
+    let gone = away.after(&[Record::RemoveTopic(RemoveTopicRecord { topic_id })]);
+    for stopped in world.broker().replicas.apply(&gone.unwrap()).stopped {
+        let deleted = stopped
+            .chain
+            .delete_all(stopped.leader_epoch, world.clock());
+        deleted.await.unwrap();
+    }
+    assert!(world.segment_objects(topic_id).is_empty());
 }
 
 // G-53: only the leader of the group's partition serves its offsets.

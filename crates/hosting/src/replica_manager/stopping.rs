@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use strandline_metadata::{Image, PartitionImage, TopicImage};
 use strandline_partition::ChainHandle;
-use strandline_types::TopicPartition;
+use strandline_types::{LeaderEpoch, TopicPartition};
 
 use crate::partition::{Partition, PartitionError};
 use crate::replica_manager::{Applied, HostedTopic, Index, ReplicaManager, Stopped};
@@ -62,14 +62,14 @@ impl ReplicaManager {
     fn remove(&self, topic: &HostedTopic) -> Vec<Stopped> {
         let partitions = topic.partitions.iter();
         let stop = |(index, hosted): (&i32, &Result<Arc<Partition>, PartitionError>)| match hosted {
-            Ok(partition) => stop_served(partition),
+            Ok(partition) => stop_served(partition, partition.leader_epoch()),
             Err(_) => self.stop_unserved(&topic.image, *index),
         };
         let mut stopped: Vec<_> = partitions.map(stop).collect();
         for (index, partition) in &topic.followed {
-            let is_led = topic.image.partition(*index);
-            if is_led.is_some_and(|image| image.leader.is_none()) {
-                stopped.push(stop_served(partition));
+            let image = topic.image.partition(*index);
+            if let Some(image) = image.filter(|image| image.leader.is_none()) {
+                stopped.push(stop_served(partition, image.leader_epoch));
             } else if let Err(e) = partition.delete() {
                 // Only the local log is deleted here. The leader deletes the objects in the bucket.
                 tracing::error!(partition = %partition.id, error = %e, "failed to delete log");
@@ -111,9 +111,9 @@ impl ReplicaManager {
     }
 }
 
-fn stop_served(partition: &Partition) -> Stopped {
+fn stop_served(partition: &Partition, leader_epoch: LeaderEpoch) -> Stopped {
     // The deletion inherits the term's handle, so that it waits for the uploads in progress.
-    let (chain, leader_epoch) = (partition.chain(), partition.leader_epoch());
+    let chain = partition.chain();
     if let Err(e) = partition.delete() {
         tracing::error!(partition = %partition.id, error = %e, "failed to delete log");
     }
