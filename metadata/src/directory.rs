@@ -79,6 +79,11 @@ impl Directory {
         Ok(directory)
     }
 
+    /// Returns `true` if `dir` is known to belong to no cluster. Creates no files.
+    pub(crate) fn is_unformatted(dir: &Path) -> bool {
+        matches!(dir.join(PROPERTIES).try_exists(), Ok(false))
+    }
+
     /// Returns the id of the cluster that the directory belongs to.
     pub(crate) fn cluster_id(&self) -> Option<&str> {
         self.cluster_id.get().map(String::as_str)

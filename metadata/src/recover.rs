@@ -19,15 +19,32 @@ use crate::raft::{self, Recovered};
 /// # Errors
 /// Fails if the directory is in use, cannot be read, has no cluster id, or belongs to another node.
 pub async fn recover(dir: &Path, node_id: BrokerId) -> Result<Recovered, OpenError> {
-    let directory = Directory::open(dir, node_id, None)?;
-    let Some(cluster_id) = directory.cluster_id().map(str::to_owned) else {
-        return Err(OpenError::Raft(format!(
+    let no_cluster = || {
+        OpenError::Raft(format!(
             "{} belongs to no cluster: there is nothing to recover",
             dir.display()
-        )));
+        ))
     };
+    // Opening creates files, and the operator's next step may be a rebuild, which needs an empty directory.
+    if Directory::is_unformatted(dir) {
+        return Err(no_cluster());
+    }
+    let directory = Directory::open(dir, node_id, None)?;
+    let cluster_id = directory.cluster_id().ok_or_else(no_cluster)?.to_owned();
     let raft_id = directory.raft_id().next();
     let recovered = raft::recover(dir, &cluster_id, raft_id.id).await?;
     directory.set_raft_id(raft_id)?;
     Ok(recovered)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn an_empty_directory_stays_empty() {
+        let dir = tempfile::tempdir().unwrap();
+        assert!(recover(dir.path(), BrokerId(1)).await.is_err());
+        assert_eq!(dir.path().read_dir().unwrap().count(), 0);
+    }
 }
