@@ -10,7 +10,7 @@ use strandline_types::BrokerId;
 use crate::admin::{self, AdminError};
 use crate::arguments::{Command, CopyBucketArgs, FormatArgs, MetadataCommand, RebuildArgs};
 use crate::exit::{EXIT_FAILURE, Output, finish, format_error, print_error, usage_error};
-use crate::settings::{ServerArgs, load};
+use crate::settings::{ServerArgs, load, load_with_bucket};
 use crate::{copy_bucket, format, inspect, rebuild};
 
 /// Runs a command. The exit code is 2 for an invalid setting and 1 for a failure.
@@ -99,9 +99,7 @@ fn recover_metadata(args: &ServerArgs) -> ExitCode {
 
 fn copy_bucket(args: &CopyBucketArgs) -> ExitCode {
     let with_url = |url: &String| {
-        let mut args = args.settings.clone();
-        args.set.push(format!("strandline.store.url={url}"));
-        load(&args).map(|loaded| loaded.config.store_url)
+        load_with_bucket(&args.settings, Some(url)).map(|loaded| loaded.config.store_url)
     };
     let loaded = load(&args.settings)
         .and_then(|loaded| Ok((loaded.config, with_url(&args.from)?, with_url(&args.to)?)));
@@ -123,14 +121,11 @@ fn copy_bucket(args: &CopyBucketArgs) -> ExitCode {
 
 /// Runs a command that uses a bucket. `url` overrides the bucket in the settings.
 fn with_bucket<E: std::error::Error>(
-    mut settings: ServerArgs,
+    settings: ServerArgs,
     url: Option<String>,
     command: impl FnOnce(&BrokerConfig) -> Result<Output, E>,
 ) -> ExitCode {
-    settings
-        .set
-        .extend(url.map(|url| format!("strandline.store.url={url}")));
-    let config = match load(&settings) {
+    let config = match load_with_bucket(&settings, url.as_deref()) {
         Ok(loaded) => loaded.config,
         Err(lines) => return usage_error(&lines),
     };

@@ -4,7 +4,9 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 
 use clap::Args;
-use strandline_config::{BrokerConfig, ConfigErrors, Loaded, Machine, Sources};
+use strandline_config::{BrokerConfig, ConfigError, Loaded, Machine, Sources};
+
+const STORE_URL: &str = "strandline.store.url";
 
 /// The arguments that give a node's settings.
 #[derive(Debug, Clone, Args)]
@@ -20,6 +22,16 @@ pub struct ServerArgs {
 /// Loads the settings from the file, the environment and the flags. On failure, returns one message
 /// per error.
 pub fn load(args: &ServerArgs) -> Result<Loaded, Vec<String>> {
+    load_with_bucket(args, None)
+}
+
+/// Like [`load`], but a `url` from the command's own arguments replaces the bucket.
+pub(crate) fn load_with_bucket(
+    args: &ServerArgs,
+    url: Option<&str>,
+) -> Result<Loaded, Vec<String>> {
+    let mut flags = args.set.clone();
+    flags.extend(url.map(|url| format!("{STORE_URL}={url}")));
     let file = match &args.config {
         None => None,
         Some(path) => {
@@ -32,7 +44,7 @@ pub fn load(args: &ServerArgs) -> Result<Loaded, Vec<String>> {
     let sources = Sources {
         file,
         environment,
-        flags: args.set.clone(),
+        flags,
         read_file: Some(|path| std::fs::read_to_string(path)),
     };
     let machine = Machine {
@@ -41,8 +53,18 @@ pub fn load(args: &ServerArgs) -> Result<Loaded, Vec<String>> {
         host_name: strandline_env::host_name(),
         current_dir: std::env::current_dir().unwrap_or_else(|_| PathBuf::from("/")),
     };
-    BrokerConfig::load(&sources, &machine)
-        .map_err(|errors: ConfigErrors| errors.iter().map(ToString::to_string).collect())
+    let describe = |error: &ConfigError| match error {
+        ConfigError::InvalidValue {
+            name,
+            value,
+            allowed,
+            ..
+        } if name == STORE_URL && url.is_some() => {
+            format!("the bucket URL '{value}' is not allowed: must be {allowed}")
+        }
+        other => other.to_string(),
+    };
+    BrokerConfig::load(&sources, &machine).map_err(|errors| errors.iter().map(describe).collect())
 }
 
 /// Collects the environment variables. Invalid UTF-8 is an error in `STRANDLINE_` variables. Other
@@ -74,6 +96,21 @@ mod tests {
     use std::os::unix::ffi::OsStringExt as _;
 
     use super::*;
+
+    #[test]
+    fn a_bad_url_argument_is_not_blamed_on_a_flag() {
+        let args = ServerArgs {
+            config: None,
+            set: Vec::new(),
+        };
+        let errors = load_with_bucket(&args, Some("nope")).unwrap_err();
+        assert!(
+            errors
+                .iter()
+                .any(|it| it.starts_with("the bucket URL 'nope'")),
+            "{errors:?}"
+        );
+    }
 
     #[test]
     fn non_utf8_setting_in_the_environment_is_rejected() {
