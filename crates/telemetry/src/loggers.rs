@@ -80,9 +80,11 @@ pub fn set_logger_levels<'a>(
     let mut state = STATE.lock();
     let (known, mut changed) = (state.levels(), state.changed.clone());
     for (name, level) in changes {
-        let is_path = |next: char| next.is_ascii_alphanumeric() || matches!(next, '_' | ':');
+        let is_path = |next: char| next.is_ascii_alphanumeric() || matches!(next, '_' | ':' | '.');
         let shown = || name.chars().take(MAX_NAME_BYTES).collect();
-        let top = name.split("::").next().unwrap_or_default();
+        // `kafka-configs` rejects colons in names, so dots separate modules too.
+        let path = name.replace('.', "::");
+        let top = path.split("::").next().unwrap_or_default();
         if !known.contains_key(top) || !name.chars().all(is_path) || name.len() > MAX_NAME_BYTES {
             return Err(LoggerError::UnknownLogger(shown()));
         }
@@ -99,25 +101,25 @@ pub fn set_logger_levels<'a>(
     if !validate_only {
         state.changed = changed;
         if let Some(install) = &state.install {
-            install(&state.directives());
+            install(&state.directives("::"));
         }
     }
     Ok(())
 }
 
 impl State {
-    /// The last directive for a target wins.
-    fn directives(&self) -> String {
+    /// The last directive for a target wins. `dot` replaces the dots in the changed names.
+    fn directives(&self, dot: &str) -> String {
         let changed = self.changed.iter().map(|(name, level)| match &**name {
             ROOT_LOGGER => format!(",{level}"),
-            _ => format!(",{name}={level}"),
+            _ => format!(",{}={level}", name.replace('.', dot)),
         });
         self.initial.clone() + &changed.collect::<String>()
     }
 
     fn levels(&self) -> BTreeMap<String, &'static str> {
         let mut levels = BTreeMap::from([(ROOT_LOGGER.to_owned(), "FATAL")]);
-        for directive in self.directives().split(',').map(str::trim) {
+        for directive in self.directives(".").split(',').map(str::trim) {
             let (name, level) = directive
                 .split_once('=')
                 .unwrap_or((ROOT_LOGGER, directive));
@@ -130,5 +132,19 @@ impl State {
             levels.entry(format!("strandline_{name}")).or_insert(root);
         }
         levels
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn dots_separate_modules_too() {
+        let name = "strandline_hosting.tiering";
+        set_logger_levels([(name, Some("TRACE"))].into_iter(), false).unwrap();
+        assert_eq!(logger_levels()[name], "TRACE");
+        let installed = STATE.lock().directives("::");
+        assert!(installed.ends_with(",strandline_hosting::tiering=trace"));
     }
 }
