@@ -3,7 +3,7 @@
 //! `crates/partition/src/role.rs` says what each role owns. This file changes the role, advances the
 //! high watermark and notifies the waiters. Rules: P-9, P-10, P-80 … P-84, F-6, F-20, F-22, R-9.
 //!
-//! **Locks** are taken in this order: `role_changes`, `replica`, the log's lock. Nobody waits for
+//! **Locks** are taken in this order: `role_changes`, `replica`, the log's lock. No code waits for
 //! I/O or notifies a waiter while holding `replica`.
 
 mod append_room;
@@ -132,7 +132,7 @@ impl Partition {
         self.watchers.wake();
     }
 
-    /// Delays changes of role. The caller may wait for the disk meanwhile.
+    /// Delays changes of role. The caller may wait for the disk in the meantime.
     pub(crate) fn keep_role(&self) -> MutexGuard<'_, ()> {
         self.role_changes.lock()
     }

@@ -1,6 +1,6 @@
 //! The state of a partition on one broker, and its decisions, without I/O or a clock.
 //!
-//! - `role.rs` says who leads, and what ends when that changes ([`Replica`]).
+//! - `role.rs` says which broker leads, and what ends when that changes ([`Replica`]).
 //! - `tiering/plan.rs` says why a range is uploaded or deleted now ([`tiering::next_step`]).
 //!
 //! `crates/hosting` runs this code with real logs and buckets, and `crates/simulation` with

@@ -1,4 +1,4 @@
-//! Says who leads a partition, and what ends when that changes. Rules: P-81, P-82, R-4, R-9, F-26.
+//! Says which broker leads a partition, and what ends when that changes. Rules: P-81, P-82, R-4, R-9, F-26.
 //!
 //! A [`Replica`] has exactly one [`Role`], and each role owns its data. Only [`Replica::assign`] and
 //! [`Replica::stop`] change the role.

@@ -66,7 +66,7 @@ impl Checker {
         );
     }
 
-    /// Checks that a record is committed at the offset that its producer is told.
+    /// Checks that a record is committed at the offset that its producer receives.
     pub(crate) fn check_acknowledged(&mut self, (at, entry): Produced) {
         self.acknowledged += 1;
         assert!(
