@@ -185,13 +185,12 @@ async fn replica_that_never_led_deletes_the_objects_of_a_leaderless_partition() 
     world
         .restart_with(|data| std::fs::remove_dir_all(data.join(folder)).unwrap())
         .await;
-    let away = elect(
-        &world,
-        &world.broker().metadata.image(),
-        TOPICS[TIERED],
-        None,
-    )
-    .await;
+    // This waits until the broker has applied the real metadata, which would undo the election.
+    let broker = world.broker();
+    broker.controller.raise_leader_epochs(1).await.unwrap();
+    let away = elect(&world, &broker.metadata.image(), TOPICS[TIERED], None).await;
+    let replica = broker.replicas.follower(TOPICS[TIERED], topic_id, 0);
+    assert_eq!(replica.unwrap().leader_epoch(), -1);
     assert!(!world.segment_objects(topic_id).is_empty());
 
     let gone = away.after(&[Record::RemoveTopic(RemoveTopicRecord { topic_id })]);
