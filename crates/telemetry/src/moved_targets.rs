@@ -121,7 +121,7 @@ mod tests {
             let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join(folder);
             for (_, new) in *moved {
                 assert!(
-                    folder.join(new.replace("::", "/") + ".rs").exists(),
+                    folder.join(new.replace("::", "/") + ".rs").is_file(),
                     "{new}"
                 );
             }
