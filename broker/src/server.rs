@@ -54,6 +54,7 @@ const MOVE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Runs a broker until it receives a stop signal or fails.
 pub(crate) fn run(config: BrokerConfig) -> Result<(), ServerError> {
+    strandline_node::check_directories(&config)?;
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .thread_name("strandline")

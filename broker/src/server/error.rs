@@ -7,6 +7,7 @@ use strandline_env::TaskPanic;
 use strandline_hosting::LogDirsError;
 use strandline_log::LogError;
 use strandline_metadata::{OpenError, RequestError};
+use strandline_node::ForeignDirectory;
 use strandline_security::{SaslError, TlsError};
 use strandline_tiering::TieringError;
 use strandline_types::BrokerId;
@@ -14,6 +15,8 @@ use strandline_types::BrokerId;
 /// Why a broker did not start, or stopped.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ServerError {
+    #[error(transparent)]
+    Foreign(#[from] ForeignDirectory),
     #[error("cannot start the runtime")]
     Runtime(#[source] std::io::Error),
     #[error("cannot listen on {address}")]

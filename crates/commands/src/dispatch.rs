@@ -18,8 +18,8 @@ pub fn run(command: Command) -> ExitCode {
     match command {
         Command::CopyBucket(args) => copy_bucket(&args),
         Command::Rebuild(RebuildArgs { options, settings }) => {
-            with_bucket(settings, Some(options.from.clone()), |config| {
-                rebuild::run(config.clone(), &options)
+            with_directories(&settings, Some(&options.from), |config| {
+                finish(rebuild::run(config, &options))
             })
         }
         Command::Verify(args) => with_bucket(args.settings, Some(args.bucket), |config| {
@@ -31,8 +31,12 @@ pub fn run(command: Command) -> ExitCode {
         Command::Drain(options) => finish_admin(admin::drain(&options)),
         Command::Undrain(options) => finish_admin(admin::undrain(&options)),
         Command::Balance(options) => finish_admin(admin::balance(&options)),
-        Command::Format(args) => format_metadata(&args),
-        Command::Metadata(MetadataCommand::Recover(args)) => recover_metadata(&args),
+        Command::Format(args) => with_directories(&args.settings, None, |config| {
+            format_metadata(&config, &args)
+        }),
+        Command::Metadata(MetadataCommand::Recover(args)) => {
+            with_directories(&args, None, |config| recover_metadata(&config))
+        }
         Command::Settings => {
             let text = strandline_config::reference_markdown();
             let done = std::io::stdout().write_all(text.as_bytes());
@@ -41,11 +45,23 @@ pub fn run(command: Command) -> ExitCode {
     }
 }
 
-fn format_metadata(args: &FormatArgs) -> ExitCode {
-    let config = match load(&args.settings) {
+/// Runs a command that writes to the node's directories. `url` overrides the bucket in the settings.
+fn with_directories(
+    settings: &ServerArgs,
+    url: Option<&str>,
+    command: impl FnOnce(BrokerConfig) -> ExitCode,
+) -> ExitCode {
+    let config = match load_with_bucket(settings, url) {
         Ok(loaded) => loaded.config,
         Err(lines) => return usage_error(&lines),
     };
+    match strandline_node::check_directories(&config) {
+        Ok(()) => command(config),
+        Err(error) => finish(Err(error)),
+    }
+}
+
+fn format_metadata(config: &BrokerConfig, args: &FormatArgs) -> ExitCode {
     let parsed = args
         .add_scram
         .iter()
@@ -64,11 +80,7 @@ fn format_metadata(args: &FormatArgs) -> ExitCode {
     }
 }
 
-fn recover_metadata(args: &ServerArgs) -> ExitCode {
-    let config = match load(args) {
-        Ok(loaded) => loaded.config,
-        Err(lines) => return usage_error(&lines),
-    };
+fn recover_metadata(config: &BrokerConfig) -> ExitCode {
     let node_id = BrokerId(config.settings.node_id);
     let runtime = match tokio::runtime::Builder::new_current_thread().build() {
         Ok(runtime) => runtime,

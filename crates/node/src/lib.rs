@@ -5,9 +5,11 @@
 mod dynamic;
 pub mod exported_image;
 pub mod features;
+mod foreign_directories;
 mod signal;
 mod store;
 
 pub use dynamic::dynamic_configs;
+pub use foreign_directories::{ForeignDirectory, check_directories};
 pub use signal::stop_signal;
 pub use store::bucket_options;
