@@ -209,28 +209,40 @@ fn sequences_wrap_and_duplicates_older_than_five_batches_are_rejected() {
     let send = |broker: &Broker, pid, sequence| {
         produce(broker, 9, "t", idempotent_batch(pid, sequence, 3))
     };
+    // An empty log would reject the first attempt.
+    assert_eq!(send(&broker, (pid.0 + 1, 0), 0), (0, 0));
     // The first batch has the sequence numbers i32::MAX - 1, i32::MAX and 0.
     let first = i32::MAX - 1;
-    assert_eq!(send(&broker, pid, first), (0, 0), "P-55");
-    assert_eq!(send(&broker, pid, first), (0, 0), "P-50");
+    assert_eq!(send(&broker, pid, first), (0, 3), "P-55");
+    assert_eq!(send(&broker, pid, first), (0, 3), "P-50");
     assert_eq!(send(&broker, pid, 0).0, 45);
     assert_eq!(send(&broker, pid, first + 1).0, 45);
     for (n, sequence) in [1, 4, 7, 10].into_iter().enumerate() {
-        assert_eq!(send(&broker, pid, sequence), (0, 3 * (n as i64 + 1)));
+        assert_eq!(send(&broker, pid, sequence), (0, 3 * (n as i64 + 2)));
     }
-    assert_eq!(send(&broker, pid, first), (0, 0), "the fifth from the end");
-    assert_eq!(send(&broker, pid, 13), (0, 15));
+    assert_eq!(send(&broker, pid, first), (0, 3), "the fifth from the end");
+    assert_eq!(send(&broker, pid, 13), (0, 18));
     assert_eq!(send(&broker, pid, first).0, 45, "P-54");
-    assert_eq!(send(&broker, pid, 1), (0, 3));
+    assert_eq!(send(&broker, pid, 1), (0, 6));
     let broker = broker.kill_and_restart(&SETTINGS);
-    assert_eq!(send(&broker, pid, 13), (0, 15), "P-60");
+    assert_eq!(send(&broker, pid, 13), (0, 18), "P-60");
     assert_eq!(send(&broker, pid, 19).0, 45, "P-53");
-    assert_eq!(send(&broker, pid, 16), (0, 18));
+    assert_eq!(send(&broker, pid, 16), (0, 21));
     // P-51, P-52
     let next = (pid.0, pid.1 + 1);
     assert_eq!(send(&broker, next, 19).0, 45);
-    assert_eq!(send(&broker, next, 0), (0, 21));
+    assert_eq!(send(&broker, next, 0), (0, 24));
     assert_eq!(send(&broker, pid, 19).0, 47);
+}
+
+// P-55: each request has its own connection.
+#[test]
+fn second_batch_cannot_overtake_the_first_on_a_new_partition() {
+    let broker = Broker::start(&SETTINGS);
+    let send = |sequence| produce(&broker, 9, "t", idempotent_batch((7, 0), sequence, 3));
+    assert_eq!(send(0).0, 3);
+    create_topic(&broker, 5, "t", 1);
+    assert_eq!([send(3), send(0), send(3)], [(19, -1), (0, 0), (0, 3)]);
 }
 
 // P-53, P-55

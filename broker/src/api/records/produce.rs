@@ -267,6 +267,10 @@ async fn append(
             ..PartitionResult::error(ErrorCode::KafkaStorageError)
         });
     }
+    if attempt == Attempt::First && may_overtake_first_batch(&partition, &batch, context.version())
+    {
+        return failed(PartitionResult::error(ErrorCode::NotEnoughReplicas));
+    }
     let (size, records) = (batch.size_in_bytes(), batch.header().record_count);
     Appender::of(&partition).wait_for_room().await;
     let epoch = partition.leader_epoch();
@@ -299,5 +303,16 @@ async fn append(
             message: Some(e.to_string()),
             ..PartitionResult::error(transaction::code(context.version(), &e))
         }),
+    }
+}
+
+/// Returns `true` if a batch with a sequence above 0 would be the partition's very first (P-55).
+fn may_overtake_first_batch(partition: &Partition, batch: &Batch, version: i16) -> bool {
+    partition.log.log_end_offset() == 0 && {
+        let header = batch.header();
+        // With transaction version 2, the log rejects the batch anyway.
+        let is_checked = header.attributes.is_transactional()
+            && version >= transaction::MIN_SECOND_GENERATION_VERSION;
+        header.has_producer_id() && header.base_sequence > 0 && !is_checked
     }
 }

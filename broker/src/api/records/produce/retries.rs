@@ -9,7 +9,8 @@
 //!   reports the first batch as delivered, although it was never stored.
 //!
 //! After a leader change, a batch can also reach the new leader before the retry of its predecessor.
-//! It gets a retriable error too.
+//! It gets a retriable error too. So does a sequence above 0 on a partition that has never held a
+//! record. A sequence error would be fatal there for a producer whose topic was recreated.
 //!
 //! Each batch fails at most once for these reasons. Its retry gets the usual checks.
 

@@ -19,7 +19,7 @@ use crate::error_codes;
 /// The first version with TRANSACTION_ABORTABLE. From the next version on, the broker adds
 /// partitions for the client.
 const MIN_ABORTABLE_VERSION: i16 = 11;
-const MIN_SECOND_GENERATION_VERSION: i16 = 12;
+pub(super) const MIN_SECOND_GENERATION_VERSION: i16 = 12;
 
 /// A transaction that some batches of a request belong to.
 #[derive(Debug, Clone)]
