@@ -23,8 +23,8 @@ use strandline_config::{BrokerConfig, HTTP_LISTENER};
 use strandline_env::{Clock, Shutdown, Tasks};
 use strandline_hosting::disks::log_moves;
 use strandline_hosting::replication::isr;
-use strandline_hosting::restore_task;
 use strandline_hosting::tiering::{bucket_survey, disk_watermark};
+use strandline_hosting::{history, restore_task};
 use strandline_metadata::Image;
 use strandline_net::BoundListener;
 use strandline_node::stop_signal;
@@ -164,6 +164,7 @@ async fn become_ready<T>(broker: &Broker, node: &Node, health: &Health) -> T {
 
 fn start_tasks(broker: &Arc<Broker>, registry: &MetricsRegistry, shutdown: &Shutdown) {
     broker.host().expect_cut();
+    history::start(&broker.host(), &broker.metadata, shutdown);
     tier::start_tiering(&broker.host(), &broker.metadata, registry, shutdown);
     bucket_survey::start(&broker.host(), &broker.metadata, shutdown);
     disk_watermark::start(&broker.host(), shutdown);

@@ -19,10 +19,11 @@ pub(crate) mod reassignments;
 pub(crate) mod scram;
 pub(crate) mod throttles;
 pub(crate) mod topics;
+pub(crate) mod undo;
 
 use crate::error::RequestError;
 use crate::image::{ConfigMap, ConfigsImage};
-use crate::record::{ConfigResource, Record};
+use crate::record::{ConfigResource, Record, UndoWindow};
 
 /// Maximum number of records that one user request may produce (D-11).
 pub const MAX_RECORDS_PER_USER_OP: usize = 10_000;
@@ -61,4 +62,9 @@ pub trait ConfigValidator: Send + Sync + std::fmt::Debug {
 
     /// Returns the replica rules for topics that do not override them.
     fn replica_rules(&self) -> ReplicaRules;
+
+    /// Returns the undo window of a change that is made now, or `None` if changes are final.
+    fn undo_window(&self) -> Option<UndoWindow> {
+        None
+    }
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use crate::error::ReplayError;
 use crate::image::{Change, Image, TopicImage};
-use crate::record::{ConfigResource, Record};
+use crate::record::{ConfigResource, Record, UndoKey};
 
 /// An image that records are being applied to.
 #[derive(Debug)]
@@ -33,6 +33,16 @@ impl Delta {
             Record::BrokerRegistrationChange(record) => image.cluster.change(record)?,
             Record::BrokerDrain(record) => image.cluster.drain(record)?,
             Record::Balance(record) => image.balance_request = record.request,
+            Record::BrokerRetention(record) => image.cluster.set_retention(record)?,
+            Record::KeptTopic(record) => image.undo.keep(record),
+            Record::RetentionHold(record) => image.undo.set_hold(*record),
+            Record::HideRecords(record) => image.undo.hide(record),
+            Record::EndUndo(key) => {
+                if let UndoKey::Topic(id) = key {
+                    image.topics.forget_removal(*id);
+                }
+                image.undo.end(*key);
+            }
             Record::BrokerLeaderships(record) => image.topics.begin_leaderships(record),
             Record::Topic(record) => image.topics.create(record)?,
             Record::Partition(record) => image.topics.add_partition(record)?,

@@ -2,6 +2,7 @@
 
 mod properties;
 mod raft_id;
+pub(crate) mod unused;
 
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io;

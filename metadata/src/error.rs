@@ -147,6 +147,9 @@ pub enum OpenError {
     /// Another process has the directory open.
     #[error("metadata directory {} is in use by another process", .0.display())]
     Locked(PathBuf),
+    /// The [`FormationGate`](crate::FormationGate) has ended the start.
+    #[error("no new cluster was formed")]
+    NotFormed,
     /// The directory belongs to another cluster.
     #[error(
         "metadata directory {} belongs to cluster {found}, not to cluster {expected}",

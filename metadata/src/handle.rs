@@ -1,5 +1,6 @@
 //! The `Metadata` handle, through which the broker reads the image and sends controller requests.
 
+mod history;
 mod membership;
 
 use std::collections::BTreeSet;
@@ -90,6 +91,7 @@ impl Metadata {
             validator: options.validator,
             request_timeout: options.request_timeout,
             clock: options.clock,
+            gate: options.gate,
         };
         let member = match cluster {
             None => Member::Voter(open_alone(&start).await?),

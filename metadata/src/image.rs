@@ -10,13 +10,15 @@ mod features;
 mod partition;
 mod producer_ids;
 mod quotas;
+pub(crate) mod retention;
 mod scram;
 mod sorted_map;
 mod topics;
+mod undo;
 
 use std::sync::Arc;
 
-use strandline_types::BrokerId;
+use strandline_types::{BrokerId, Retention};
 
 use crate::record::{BalanceRecord, BucketRecord, GenerationRecord, Record};
 
@@ -31,6 +33,7 @@ pub use quotas::{AppliedQuota, QuotaValues, QuotasImage};
 pub use scram::ScramImage;
 pub(crate) use sorted_map::Change;
 pub use topics::{TopicImage, TopicsImage};
+pub use undo::{RetentionHold, UndoImage};
 
 /// The dynamic broker setting whose value `*` cordons the broker (KIP-1066).
 pub(crate) const CORDONED: &str = "cordoned.log.dirs";
@@ -52,6 +55,7 @@ pub struct Image {
     pub(crate) producer_ids: ProducerIdsImage,
     pub(crate) features: FeaturesImage,
     pub(crate) scram: ScramImage,
+    pub(crate) undo: UndoImage,
 }
 
 impl Image {
@@ -72,6 +76,7 @@ impl Image {
             producer_ids: ProducerIdsImage::default(),
             features: FeaturesImage::default(),
             scram: ScramImage::default(),
+            undo: UndoImage::default(),
         }
     }
 
@@ -152,6 +157,22 @@ impl Image {
         &self.scram
     }
 
+    /// Returns what can be undone.
+    pub fn undo(&self) -> &UndoImage {
+        &self.undo
+    }
+
+    /// Returns the default retention of each broker that has registered its own.
+    pub fn default_retentions(&self) -> impl Iterator<Item = (BrokerId, Retention)> {
+        retention::defaults(&self.cluster, &self.configs)
+    }
+
+    /// Returns the longest of those, which applies on all brokers (H-2).
+    pub fn default_retention(&self) -> Option<Retention> {
+        let all = self.default_retentions().map(|(_, retention)| retention);
+        all.reduce(Retention::longest)
+    }
+
     /// Calls `each` with the records that rebuild this image, in replay order. These records form
     /// the body of a snapshot.
     pub(crate) fn for_each_record(&self, mut each: impl FnMut(Record)) {
@@ -174,5 +195,6 @@ impl Image {
         self.configs.records(&mut each);
         self.quotas.records(&mut each);
         self.scram.records(&mut each);
+        self.undo.records(&mut each);
     }
 }

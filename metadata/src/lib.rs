@@ -44,8 +44,10 @@ pub use controller::reassignments::{NewReplicas, Reassign};
 pub use controller::topics::{
     CreateTopics, CreatedTopic, DeletedTopic, NewPartitions, NewTopic, TopicRef,
 };
+pub use controller::undo::Undo;
 pub use controller::{ConfigValidator, MAX_RECORDS_PER_USER_OP, ReplicaRules};
 pub use delta::ImageChanges;
+pub use directory::unused::{clear_unused, has_no_metadata};
 pub use error::{OpenError, ReplayError, RequestError};
 pub use format::format;
 pub use handle::Metadata;
@@ -54,8 +56,9 @@ pub use image::{
     PartitionImage, ProducerIdsImage, ScramImage, TopicImage, TopicsImage,
 };
 pub use image::{AppliedQuota, QuotaValues, QuotasImage};
+pub use image::{RetentionHold, UndoImage};
 pub use invariants::check as check_invariants;
-pub use options::{ClusterOptions, MetadataOptions};
+pub use options::{ClusterOptions, FormationGate, MetadataOptions, Permit};
 pub use raft::{QuorumState, QuorumVoter, Recovered};
 pub use rebuild::{
     REBUILD_MARKER, create_from_image, decode_records, encode_records, has_unfinished_rebuild,
@@ -69,8 +72,12 @@ pub use record::{
     ProducerIdsRecord, Record, RegisterBrokerRecord, RemoveTopicRecord, SupportedFeature,
     TopicRecord, UnregisterBrokerRecord, UserScramCredentialRecord,
 };
+pub use record::{
+    BrokerRetentionRecord, HISTORY_LEVEL, HideRecordsRecord, KeptTopicRecord, RetentionHoldRecord,
+    UndoKey, UndoWindow,
+};
 pub use record::{ClientQuotaRecord, EntityType, QuotaEntity, QuotaKey, QuotaValue};
-pub use recover::recover;
+pub use recover::{recover, stored_cluster_id};
 pub use strandline_peer::{ClusterSecret, PeerEncryption, PeerStream, Secured};
 pub use strandline_replication::Reassignment;
 pub use strandline_types::BrokerList;

@@ -10,6 +10,7 @@ use tokio::sync::watch;
 use crate::error::RequestError;
 use crate::image::Image;
 use crate::observer::Observer;
+use crate::peers::Peers;
 use crate::quorum::Quorum;
 use crate::raft::{Leadership, QuorumState};
 use crate::requests::{AnyReply, AnyRequest, Request};
@@ -68,6 +69,14 @@ impl Member {
         match self {
             Self::Voter(quorum) => Box::pin(quorum.submit_until_decided(request)),
             Self::Observer(observer) => Box::pin(observer.submit_until_decided(request)),
+        }
+    }
+
+    /// Returns the connections to the voters.
+    pub(crate) fn peers(&self) -> &Peers {
+        match self {
+            Self::Voter(quorum) => &quorum.peers,
+            Self::Observer(observer) => &observer.peers,
         }
     }
 

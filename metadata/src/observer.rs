@@ -43,7 +43,7 @@ const ENTRIES_PER_SNAPSHOT: i64 = 5000;
 /// The metadata of a broker that does not vote.
 #[derive(Debug)]
 pub(crate) struct Observer {
-    peers: Peers,
+    pub(crate) peers: Peers,
     voters: Vec<VoterAddress>,
     published: Published,
     /// The newest leader that any voter has reported.

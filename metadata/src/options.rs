@@ -4,12 +4,31 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use strandline_env::{Clock, Shutdown, Tasks};
 use strandline_peer::{ClusterSecret, PeerEncryption};
 use strandline_types::{BrokerId, VoterAddress};
 use tokio::net::TcpListener;
 
 use crate::controller::ConfigValidator;
+
+/// Decides whether voters with empty directories may form a new cluster.
+pub trait FormationGate: Send + Sync + std::fmt::Debug {
+    /// Called repeatedly on one voter, and may wait a little. `stranded` is the last log entry of a
+    /// minority of voters that still has metadata. No cluster forms in that case.
+    fn check(&self, stranded: Option<u64>) -> BoxFuture<'_, Permit>;
+}
+
+/// The decision of a [`FormationGate`].
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Permit {
+    /// The voter continues as it would without a gate.
+    Continue,
+    /// The voter logs this reason, and asks again.
+    Wait(String),
+    /// Opening the metadata fails.
+    Abort,
+}
 
 /// Options for opening a node's metadata.
 #[derive(Debug, Clone)]
@@ -31,6 +50,8 @@ pub struct MetadataOptions {
     pub snapshot_entries: u64,
     /// The clock for request timeouts and snapshot retries. Raft's own timers do not use it.
     pub clock: Clock,
+    /// Guards the formation of a cluster of voters.
+    pub gate: Option<Arc<dyn FormationGate>>,
 }
 
 impl MetadataOptions {
@@ -46,6 +67,7 @@ impl MetadataOptions {
             request_timeout: Duration::from_secs(30),
             snapshot_entries: 5000,
             clock: Clock::system(),
+            gate: None,
         }
     }
 }

@@ -8,7 +8,7 @@
 //! times out. Later requests cannot overtake that request (D-15).
 
 mod brokers;
-mod calls;
+pub(crate) mod calls;
 mod duplicate_ids;
 mod formation;
 mod joiner;
@@ -62,7 +62,7 @@ const DESCRIBE_TIMEOUT: Duration = Duration::from_secs(2);
 #[derive(Debug)]
 pub(crate) struct Quorum {
     pub(crate) node: RaftNode,
-    peers: Peers,
+    pub(crate) peers: Peers,
     validator: Arc<dyn ConfigValidator>,
     /// Serializes requests. It is held from the decision until the commit.
     deciding: Arc<Mutex<()>>,

@@ -5,6 +5,8 @@
 //! `record/encoding.rs` and `docs/formats/metadata-log.md`.
 
 mod encoding;
+mod history;
+mod kinds;
 mod levels;
 mod quota;
 mod scram;
@@ -17,6 +19,10 @@ use uuid::Uuid;
 use strandline_types::BrokerList;
 
 pub(crate) use encoding::{decode_records, encode_record, encode_records};
+pub use history::{
+    BrokerRetentionRecord, HideRecordsRecord, KeptTopicRecord, RetentionHoldRecord, UndoKey,
+    UndoWindow,
+};
 pub use quota::{ClientQuotaRecord, EntityType, QuotaEntity, QuotaKey, QuotaValue};
 pub use scram::UserScramCredentialRecord;
 
@@ -25,7 +31,10 @@ pub use scram::UserScramCredentialRecord;
 pub const METADATA_VERSION: &str = "strandline.metadata.version";
 
 /// The highest level of [`METADATA_VERSION`] that this release can read.
-pub const LATEST_METADATA_VERSION: i16 = 1;
+pub const LATEST_METADATA_VERSION: i16 = 2;
+
+/// The level of [`METADATA_VERSION`] from which the cluster agrees on its retention, and can undo.
+pub const HISTORY_LEVEL: i16 = 2;
 
 /// An advertised listener of a broker.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -397,4 +406,14 @@ pub enum Record {
     BrokerDrain(BrokerDrainRecord),
     /// Starts or ends a requested run of the balancer.
     Balance(BalanceRecord),
+    /// Registers a broker's default retention.
+    BrokerRetention(BrokerRetentionRecord),
+    /// Keeps a deleted topic.
+    KeptTopic(Box<KeptTopicRecord>),
+    /// Keeps the records that a lowered retention removes.
+    RetentionHold(RetentionHoldRecord),
+    /// Hides such records.
+    HideRecords(HideRecordsRecord),
+    /// Removes a kept topic or a retention hold.
+    EndUndo(UndoKey),
 }

@@ -20,11 +20,13 @@ use crate::controller::reassignments::{self, Reassign};
 use crate::controller::topics::{
     self, CreateTopics, CreatedTopic, DeletedTopic, NewPartitions, PerTopic, TopicRef,
 };
+use crate::controller::undo::{self, Undo};
 use crate::controller::{ConfigValidator, Decision, drains, scram, throttles};
 use crate::error::RequestError;
 use crate::image::Image;
 use crate::record::{
-    BucketRecord, FeatureLevelRecord, Listener, METADATA_VERSION, Record, UserScramCredentialRecord,
+    BrokerRetentionRecord, BucketRecord, FeatureLevelRecord, Listener, METADATA_VERSION, Record,
+    UserScramCredentialRecord,
 };
 
 /// A request to the controller.
@@ -92,7 +94,8 @@ macro_rules! requests {
                         decision.map(|(records, reply)| (records, AnyReply::$name(reply)))
                     })*
                 };
-                features::gate(image, throttles::lift(image, decision))
+                let decision = undo::keep(image, validator, throttles::lift(image, decision));
+                features::gate(image, decision)
             }
 
             /// Decodes the leader's response to this request.
@@ -203,6 +206,9 @@ requests! {
         };
     AlterScram(AlterScram) -> Vec<Result<(), RequestError>>, false,
         |request, image, _validator| scram::alter(image, &request.changes);
+    SetRetention(BrokerRetentionRecord) -> (), true,
+        |request, image, _validator| cluster::set_retention(image, request);
+    Undo(Undo) -> (), false, |request, image, _validator| undo::decide(image, request);
     UpdateFeatures(UpdateFeatures) -> (), true,
         |request, image, _validator| {
             features::update(image, &request.updates, request.validate_only)

@@ -179,6 +179,7 @@ impl Cluster {
             fenced: false,
             last_epoch: -1,
             vouches_for: Vec::new(),
+            retention: None,
         };
         metadata.register_broker(broker).await
     }

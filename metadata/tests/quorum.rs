@@ -79,6 +79,7 @@ fn broker() -> BrokerRegistration {
         fenced: false,
         last_epoch: -1,
         vouches_for: Vec::new(),
+        retention: None,
     }
 }
 

@@ -12,6 +12,8 @@
 
 use bytes::Bytes;
 
+use strandline_types::BrokerId;
+
 use crate::error::TieringError;
 use crate::tier::RemoteTier;
 
@@ -43,6 +45,11 @@ impl RemoteTier {
             Err(error) if error.is_not_found() => Ok(None),
             Err(error) => Err(error.into()),
         }
+    }
+
+    /// Returns the key of the record of a broker's last run.
+    pub fn last_run_key_of(&self, broker: BrokerId) -> String {
+        crate::key::last_run(self.cluster_id(), broker)
     }
 
     /// Records a run. Call this before the run writes anything else to the bucket, and again after

@@ -43,6 +43,7 @@ pub use key::names::SegmentName;
 pub use key::{PartitionKeys, RECOVERY_PREFIX};
 pub use last_run::LastRun;
 pub use leadership::Leadership;
+pub use manifest::removal::Removal;
 pub use manifest::{
     Encoding, Manifest, ManifestView, PendingDelete, SealedPointer, SegmentEntry, Superseded,
 };

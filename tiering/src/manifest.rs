@@ -6,6 +6,7 @@
 pub(crate) mod chain;
 mod codec;
 mod entry;
+pub(crate) mod removal;
 mod sealed;
 mod view;
 

@@ -109,6 +109,15 @@ impl RemoteTier {
             topic: found.topic_id.to_string(),
             partition: found.partition,
         };
+        self.delete_unled(id, now_ms).await
+    }
+
+    /// Deletes a partition that has no leader, because its topic is deleted.
+    pub async fn delete_unled(
+        &self,
+        id: RemotePartitionId,
+        now_ms: i64,
+    ) -> Result<(), TieringError> {
         let leadership = Leadership::default();
         let partition = self
             .open_for_deletion(id, leadership.clone(), now_ms)

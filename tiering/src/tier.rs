@@ -310,7 +310,8 @@ impl RemoteTier {
         &self.shared.fetcher.metrics
     }
 
-    pub(crate) fn cluster_id(&self) -> &str {
+    /// The id of the cluster whose objects this tier holds.
+    pub fn cluster_id(&self) -> &str {
         &self.shared.cluster_id
     }
 

@@ -62,4 +62,7 @@ pub enum Violation {
     /// Leader epochs or their offsets are out of order (T-8).
     #[error("T-8: leader epochs are out of order at epoch {0}")]
     Epochs(i32),
+    /// H-1.
+    #[error("the records below offset {0} would be removed without a reason")]
+    RemovedWithoutReason(i64),
 }

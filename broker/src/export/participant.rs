@@ -132,14 +132,18 @@ impl Participant {
             attempt.holds = Some(led.iter().map(|it| it.hold_commits()).collect());
             let expire = move |this: &Self| drop(this.with(id, |it| it.holds.take()));
             attempt.timers.push(self.after(MAX_HOLD, expire));
-            let captured = led.into_iter().filter_map(Captured::take);
+            let captured = led
+                .into_iter()
+                .filter_map(|it| Captured::take(it, &self.source));
             attempt.add(captured.collect());
         })
     }
 
     fn capture(&self, id: u64, is_wanted: impl Fn(&str) -> bool) -> Result<(), String> {
         let wanted = self.led(is_wanted).into_iter();
-        let captured = wanted.filter_map(Captured::take).collect();
+        let captured = wanted
+            .filter_map(|it| Captured::take(it, &self.source))
+            .collect();
         self.with(id, |attempt| attempt.add(captured))
     }
 
@@ -217,7 +221,10 @@ impl Participant {
             return;
         };
         for (key, captured) in attempt.captured.iter() {
-            captured.note_cut(attempt.exported.as_ref().is_none_or(|it| it.contains(key)));
+            captured.note_cut(
+                attempt.exported.as_ref().is_none_or(|it| it.contains(key)),
+                &self.source,
+            );
         }
         self.host.expect_cut();
         self.last_cut_ms

@@ -201,6 +201,7 @@ async fn beat(brokers: &Brokers, catalogue: &Catalogue, newest: Option<&Newest>)
         timeout_ms: 2 * interval(&config).as_millis() as i64 + failover_ms + 2000,
         cut: newest.map_or(0, |it| it.cut.number),
         confirmed_ms: newest.map_or(0, |it| it.confirmed_ms),
+        writer: None,
     };
     if let Err(error) = catalogue.beat(heartbeat).await {
         tracing::debug!(%error, "cannot write the heartbeat of the recovery catalogue");

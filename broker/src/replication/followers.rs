@@ -23,11 +23,11 @@ use strandline_hosting::replication::{damage, isr};
 use strandline_hosting::{
     Followed, Follower, FollowerPosition, Host, LeaderOffsets, Partition, Side, Throttles,
 };
-use strandline_log::EpochEnd;
+use strandline_log::{EpochEnd, LogError};
 use strandline_telemetry::Throttle;
 use strandline_types::{BrokerId, millis_or_zero};
 use strandline_wire::messages::fetch_response::{FetchResponse, PartitionData};
-use strandline_wire::{ErrorCode, TIERED_END_TAG};
+use strandline_wire::{ErrorCode, REMOVED_END_TAG, TIERED_END_TAG};
 
 use crate::broker::Broker;
 use crate::cluster::peers::{Peers, SENDER_TAG};
@@ -298,22 +298,15 @@ impl Fetcher {
                 epoch: data.diverging_epoch.epoch,
                 end_offset: data.diverging_epoch.end_offset,
             };
-            let (of, position) = (Arc::clone(partition), *position);
-            let cut = self
-                .broker
-                .io
-                .run(move || Follower::of(&of).truncate_diverging(&position, end))
-                .await;
-            return match cut {
-                Ok(Ok(())) => Outcome::Done,
-                Ok(Err(error)) => self.failed(partition, &error),
-                Err(error) => self.failed(partition, &error),
-            };
+            let position = *position;
+            let truncate = move |it: Follower<'_>| it.truncate_diverging(&position, end);
+            return self.on_disk(partition, truncate).await;
         }
         let offsets = LeaderOffsets {
             high_watermark: data.high_watermark,
             log_start: data.log_start_offset,
-            tiered_end: tiered_end(&data),
+            tiered_end: tagged_offset(&data, TIERED_END_TAG),
+            removed_end: tagged_offset(&data, REMOVED_END_TAG).unwrap_or(0),
         };
         let records = data.records.unwrap_or_default();
         self.broker
@@ -341,6 +334,33 @@ impl Fetcher {
                 restart::begin_with(&self.broker, partition, position, first);
                 Outcome::Wait(RESTART_BACKOFF)
             }
+            Ok(Followed::MustCopyAgain) => {
+                let position = FollowerPosition {
+                    is_outdated: true,
+                    ..*position
+                };
+                restart::begin(&self.broker, partition, &position);
+                Outcome::Wait(RESTART_BACKOFF)
+            }
+            Ok(Followed::MustPrepare) => {
+                let position = *position;
+                self.on_disk(partition, move |it| it.prepare(&position, &offsets))
+                    .await
+            }
+            Err(error) => self.failed(partition, &error),
+        }
+    }
+
+    /// Runs a step that blocks on the disk.
+    async fn on_disk(
+        &self,
+        partition: &Arc<Partition>,
+        step: impl FnOnce(Follower<'_>) -> Result<(), LogError> + Send + 'static,
+    ) -> Outcome {
+        let of = Arc::clone(partition);
+        match self.broker.io.run(move || step(Follower::of(&of))).await {
+            Ok(Ok(())) => Outcome::Done,
+            Ok(Err(error)) => self.failed(partition, &error),
             Err(error) => self.failed(partition, &error),
         }
     }
@@ -357,7 +377,7 @@ impl Fetcher {
     }
 }
 
-fn tiered_end(data: &PartitionData) -> Option<i64> {
-    let value: &Bytes = data.unknown_tagged_fields.get(&TIERED_END_TAG)?;
+fn tagged_offset(data: &PartitionData, tag: i32) -> Option<i64> {
+    let value: &Bytes = data.unknown_tagged_fields.get(&tag)?;
     Some(i64::from_be_bytes(value.as_ref().try_into().ok()?))
 }

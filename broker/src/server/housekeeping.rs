@@ -38,6 +38,7 @@ pub(crate) fn follow(broker: &Arc<Broker>, applied: watch::Sender<i64>, shutdown
                 tokio::select! {
                     () = shutdown.cancelled() => return,
                     changed = images.changed() => if changed.is_err() { return },
+                    () = broker.replicas.restored() => {}
                     () = broker.clock.sleep(LOG_RETRY) => if !broker.replicas.has_failed() { continue },
                 }
                 images.mark_unchanged();
@@ -63,6 +64,7 @@ pub(crate) async fn apply_image(
         // The leaderships in this image belong to the other process. This one is about to stop.
         return;
     }
+    broker.replicas.expect(&image);
     let settings_changed = configs::follow(&broker.config, &image, broker.node_id);
     broker.quotas.follow(&image, broker.config.get());
     let (replicas, offset) = (Arc::clone(&broker.replicas), image.offset());
@@ -79,7 +81,7 @@ pub(crate) async fn apply_image(
         }
         replicas.apply(&image)
     };
-    let change = match broker.io.run(apply).await {
+    let mut change = match broker.io.run(apply).await {
         Ok(change) => change,
         Err(PoolError::Stopped(_)) => return,
         Err(PoolError::Panicked { message, .. }) => {
@@ -90,6 +92,11 @@ pub(crate) async fn apply_image(
         }
     };
     move_coordinators(broker, &followed, &change);
+    // The records of a topic in its undo window stay in the bucket.
+    change.stopped.retain(|it| {
+        followed.topics().by_id(it.topic_id).is_none()
+            && followed.undo().topic(it.topic_id).is_none()
+    });
     broker.groups.on_applied(followed);
     broker.followed.update(&broker.replicas);
     if !change.deleted.is_empty() {

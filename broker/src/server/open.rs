@@ -6,10 +6,12 @@ use std::time::Duration;
 
 use strandline_config::{BrokerConfig, LiveConfig};
 use strandline_env::{Clock, Pool, PoolOptions, Shutdown, Tasks, open_file_limit, random_uuid};
+use strandline_hosting::disks::doubts::{Doubts, PreviousRun};
 use strandline_hosting::disks::vouching;
 use strandline_hosting::{CleanerThreads, Controller, Host, LogDirs, ProducerIds, ReplicaManager};
 use strandline_metadata::{BrokerRegistration, Listener as RegisteredListener, Metadata};
 use strandline_net::{BoundListener, Network, NetworkMetrics, OpenListeners, Security};
+use strandline_node::exported_image::own_retention;
 use strandline_node::features;
 use strandline_security::TlsContexts;
 use strandline_telemetry::{MetricsRegistry, Throttle};
@@ -92,9 +94,16 @@ pub(crate) async fn open(
     health.set(Phase::Starting("registering and opening the partitions"));
     let run = begin_run(&metadata, &config, sockets.clients, &log_dirs, bucket).await?;
     let (settings, dirs) = (Arc::clone(&live), Arc::clone(&log_dirs));
-    let (doubtful, time) = (run.doubtful_dirs.clone(), clock.clone());
-    let replicas = ReplicaManager::new(node_id, settings, dirs, tier, broken, doubtful, time);
     let (controller, applied_sender) = controller(&metadata, node_id, &run, &clock);
+    let replicas = ReplicaManager::new(
+        node_id,
+        settings,
+        dirs,
+        tier,
+        broken,
+        run.doubts,
+        clock.clone(),
+    );
     let host = Host {
         replicas: Arc::new(replicas),
         log_dirs,
@@ -164,6 +173,7 @@ struct Run {
     token: Uuid,
     /// The log directories that may lack records.
     doubtful_dirs: Vec<PathBuf>,
+    doubts: Doubts,
     has_checked_bucket: bool,
 }
 
@@ -198,6 +208,17 @@ async fn begin_run(
     let last_epoch = registered.max(bucket_epoch);
     let has_ended = in_bucket.is_some_and(|run| run.has_ended && last_epoch == bucket_epoch);
     let seen_epoch = log_dirs.last_broker_epoch().max(bucket_epoch.unwrap_or(-1));
+    let previous = PreviousRun {
+        epoch: last_epoch,
+        has_ended,
+    };
+    let has_instance_disks = config.strandline.instance_disks_enable;
+    let doubts = Doubts::assess(
+        log_dirs,
+        (&metadata.image(), node_id),
+        previous,
+        has_instance_disks,
+    );
     let token = random_uuid();
     let registration = BrokerRegistration {
         broker_id: node_id,
@@ -209,6 +230,7 @@ async fn begin_run(
         fenced: false,
         last_epoch: seen_epoch,
         vouches_for: vouching::vouched(log_dirs, last_epoch, has_ended),
+        retention: Some(own_retention(config)),
     };
     let broker_epoch = metadata.register_broker(registration).await?;
     vouching::raise_epochs_above_logs(metadata, log_dirs, node_id, broker_epoch).await?;
@@ -233,6 +255,7 @@ async fn begin_run(
         broker_epoch,
         token,
         doubtful_dirs,
+        doubts,
         has_checked_bucket: bucket.is_some(),
     })
 }

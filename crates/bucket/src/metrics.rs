@@ -7,6 +7,7 @@ use parking_lot::RwLock;
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
+use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::{Registry, Unit};
 
@@ -67,6 +68,7 @@ pub struct BucketMetrics {
     requests: Family<RequestLabels, Counter>,
     bytes: Family<OpLabel, Counter>,
     durations: HistogramFamily,
+    pub(crate) harmful_rules: Gauge,
     observer: Arc<RwLock<Option<Arc<dyn RequestObserver>>>>,
 }
 
@@ -82,6 +84,7 @@ impl BucketMetrics {
         let metrics = Self {
             requests: Family::default(),
             observer: Arc::default(),
+            harmful_rules: Gauge::default(),
             bytes: Family::default(),
             durations: Family::new_with_constructor(duration_histogram as fn() -> Histogram),
         };
@@ -94,6 +97,11 @@ impl BucketMetrics {
             "strandline_store_bytes",
             "Bytes sent to (put) and received from (get) the object store",
             metrics.bytes.clone(),
+        );
+        registry.register(
+            "strandline_store_harmful_lifecycle_rules",
+            "Lifecycle rules of the bucket that delete or archive the cluster's current objects",
+            metrics.harmful_rules.clone(),
         );
         registry.register_with_unit(
             "strandline_store_request_duration",

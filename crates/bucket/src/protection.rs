@@ -1,4 +1,5 @@
-//! Detects bucket settings that keep deleted objects: versioning, soft delete and object lock.
+//! Detects bucket settings that keep deleted objects (versioning, soft delete and object lock), and
+//! lifecycle rules that delete or archive current objects.
 //!
 //! Versioning and soft delete only cost money, because a deleted object is absent from reads,
 //! listings and put-if-absent. A lock prevents retention from removing records, so the probe
@@ -19,9 +20,19 @@ use crate::rest::Signer;
 pub(crate) use settings::{OldVersions, Protection};
 
 impl Bucket {
-    /// Fails if the bucket locks new objects. Logs the other settings once. Writes nothing.
-    pub(crate) async fn check_protection(&self) -> Result<(), BucketError> {
-        self.accept(self.protection().await?)
+    /// Fails if the bucket locks new objects. Warns of harmful lifecycle rules at each call, and logs
+    /// the other settings once. Writes nothing.
+    pub async fn check_protection(&self) -> Result<(), BucketError> {
+        let protection = self.protection().await?;
+        let rules = &protection.harmful_rules;
+        self.metrics().harmful_rules.set(rules.len() as i64);
+        if !rules.is_empty() {
+            tracing::warn!(
+                url = %self.url, ?rules,
+                "lifecycle rules of the bucket will make records unreadable: remove them, and use retention.ms and strandline.tier.storage.class instead"
+            );
+        }
+        self.accept(protection)
     }
 
     /// Like [`Bucket::check_protection`], for settings that only the new object `key` reveals.

@@ -94,7 +94,7 @@ pub struct BrokerConfig {
     /// URL of the bucket. A `file://` URL has an absolute path.
     pub store_url: String,
     /// Host name for advertised listeners that have no host.
-    host_name: String,
+    pub host_name: String,
     pub(crate) layers: Arc<Layers>,
 }
 
@@ -173,9 +173,9 @@ impl BrokerConfig {
         layers.dynamic = DynamicConfigs {
             cluster: usable(self, &dynamic.cluster, &mut errors),
             broker: usable(self, &dynamic.broker, &mut errors),
-            has_three_brokers: dynamic.has_three_brokers,
+            ..*dynamic
         };
-        derive_replication(&mut layers);
+        derive_from_cluster(&mut layers);
         let (settings, strandline, consumer_groups, read_errors) = read(&layers);
         errors.0.extend(read_errors.0);
         let mut next = Self {
@@ -338,15 +338,21 @@ fn read(
     (settings, strandline, consumer_groups, reader.errors)
 }
 
-/// Computes the defaults that depend on the size of the cluster.
-fn derive_replication(layers: &mut Layers) {
+/// Computes the defaults that depend on the size and the age of the cluster.
+fn derive_from_cluster(layers: &mut Layers) {
     let voters = layers.static_text("controller.quorum.voters");
     let voters = voters.split(',').filter(|voter| !voter.trim().is_empty());
     let is_large = voters.count() > 2 || layers.dynamic.has_three_brokers;
     let if_large = |large: &str| if is_large { large } else { "1" }.to_owned();
+    let undo_window_ms = if layers.dynamic.has_undo_default {
+        "86400000"
+    } else {
+        "0"
+    };
     layers.derived.extend([
         ("default.replication.factor", if_large("3")),
         ("min.insync.replicas", if_large("2")),
+        ("strandline.undo.window.ms", undo_window_ms.to_owned()),
     ]);
 }
 
@@ -374,7 +380,7 @@ fn derive(layers: &mut Layers, machine: &Machine<'_>) {
             format!("file://{}", bucket.to_string_lossy()),
         ),
     ]);
-    derive_replication(layers);
+    derive_from_cluster(layers);
     let is_local = layers
         .static_text("strandline.store.url")
         .starts_with("file:");

@@ -8,6 +8,8 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use strandline_types::Retention;
+
 use crate::broker::known::{KafkaStatus, kafka_status};
 use crate::broker::names::{broker_setting, known_names, setting_of, unknown_broker_name};
 use crate::broker::no_effect::NO_EFFECT;
@@ -54,6 +56,10 @@ pub struct DynamicConfigs {
     pub broker: BTreeMap<String, String>,
     /// Whether at least three brokers are registered. This changes the replication defaults.
     pub has_three_brokers: bool,
+    /// The longest default retention of all brokers, if they have registered theirs (H-2).
+    pub longest_retention: Option<Retention>,
+    /// Whether the cluster was created with an undo window. This changes that setting's default.
+    pub has_undo_default: bool,
 }
 
 impl fmt::Debug for DynamicConfigs {

@@ -164,6 +164,8 @@ mod tests {
         let live = LiveConfig::new(broker_config([""; 0]).unwrap());
         let stored = |partitions: &str| DynamicConfigs {
             has_three_brokers: false,
+            longest_retention: None,
+            has_undo_default: false,
             cluster: BTreeMap::new(),
             broker: BTreeMap::from([
                 ("max.connections".to_owned(), "9".to_owned()),

@@ -85,6 +85,10 @@ settings! {
     tier_sweep_interval_ms: i64 = long("strandline.tier.sweep.interval.ms", "86400000").at_least(0).dynamic();
     "How long an expired, merged or swept object stays in the bucket, in ms. Reads in progress can finish during this time."
     tier_delete_delay_ms: i64 = long("strandline.tier.delete.delay.ms", "600000").at_least(0);
+    "How long the bucket keeps the records of a deleted topic, or those that a lowered retention removes, in ms. `strandline undelete` restores them. 0 turns this off. The controller's value applies."
+    undo_window_ms: i64 = derived("strandline.undo.window.ms", Long, "86400000, or 0 in a cluster that release 0.3.3 or an earlier one has created").at_least(0).dynamic();
+    "Whether the disks lose their data when a machine stops. The cluster then restores or rebuilds itself from the bucket if all its copies on disks are gone. Leave it off for volumes that can be absent for a while."
+    instance_disks_enable: bool = boolean("strandline.instance.disks.enable", "false");
     "Time between two exports of the recovery catalogue, in ms. 0 stops the export. See `docs/operations/rebuild.md`."
     recovery_interval_ms: u64 = long("strandline.recovery.interval.ms", "30000").between(0, 86_400_000).dynamic();
     "Whether the recovery catalogue also holds the un-tiered records of tiered topics. These records are then uploaded twice. Without them, a rebuild loses up to `strandline.tier.max.delay.ms` of records, and transactions can lose a part."

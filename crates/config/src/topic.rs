@@ -47,6 +47,7 @@ settings! {
     /// The resolved, typed settings of a topic. Field names use `_` in place of `.`.
     ///
     /// Three fields hold the effective value instead of the configured value.
+    /// `remote_log_delete_on_disable` is false unless the topic's own settings end its tiering.
     /// `remote_storage_enable` is false if the topic cannot be tiered. `local_retention_ms` and
     /// `local_retention_bytes` are the actual limits on disk: they are never -2 and never exceed
     /// the total retention. -1 means no limit.

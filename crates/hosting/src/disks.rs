@@ -1,6 +1,7 @@
 //! The broker's log directories, and the background work on their logs: moves and compaction.
 
 pub(crate) mod cleaner_metrics;
+pub mod doubts;
 pub(crate) mod log_cleaner;
 pub(crate) mod log_dirs;
 pub mod log_moves;

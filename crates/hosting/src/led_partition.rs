@@ -69,6 +69,10 @@ impl LedPartition {
         self.partition.config()
     }
 
+    pub(crate) fn has_ended_tiering(&self) -> bool {
+        self.partition.has_ended_tiering()
+    }
+
     /// Returns the log for reading. Once the term has ended, it may have another leader's records.
     pub(crate) fn log(&self) -> &Arc<Log> {
         &self.partition.log

@@ -6,6 +6,7 @@
 //! - Requests use an [`Appender`] and [`reads`].
 //! - [`replication`] copies records between brokers, and [`tiering`] moves them to the bucket.
 //! - The export ([`Captured`]) and the tables ([`TableScheduler`]) see only a [`LedPartition`].
+//! - [`restore_task`] fills lost logs from the bucket, and [`history`] runs the undo window.
 //! - [`disks`] places, moves and compacts the logs.
 //!
 //! Callers map this crate's errors to Kafka error codes.
@@ -18,6 +19,7 @@ mod appender;
 mod controller;
 pub mod disks;
 mod export;
+pub mod history;
 mod host;
 mod led_partition;
 mod partition;
@@ -25,6 +27,8 @@ mod producer_ids;
 pub mod reads;
 mod replica_manager;
 pub mod replication;
+mod restore;
+mod second_clock;
 mod tables;
 pub mod tiering;
 
@@ -48,9 +52,12 @@ pub use reads::aborted::{Aborted, LocalAborts};
 pub use reads::first_unread::FirstUnread;
 pub use reads::lookup::OffsetLookup;
 pub use reads::reader::{ReadPlan, ReadRequest, Reader, Visible};
-pub use replica_manager::restored_log::{RestoreError, start_after_chain};
-pub use replica_manager::{Applied, ReplicaManager, Stopped, restore_task};
+pub use replica_manager::{Applied, ReplicaManager, Stopped};
 pub use replication::follower::{Followed, Follower, FollowerPosition, LeaderOffsets};
 pub use replication::leader::Leader;
 pub use replication::throttles::{Side, Throttles};
+pub use restore::chain_log::{remote_start, start_after_chain};
+pub use restore::error::RestoreError;
+pub use restore::task as restore_task;
+pub use restore::waiting::Obstacle;
 pub use tables::TableScheduler;

@@ -3,7 +3,7 @@
 //! `crates/partition/src/role.rs` says what each role owns. This file changes the role, advances the
 //! high watermark and notifies the waiters. Rules: P-9, P-10, P-80 … P-84, F-6, F-20, F-22, R-9.
 //!
-//! **Locks** are taken in this order: `role_changes`, `replica`, the log's lock. No code waits for
+//! **Locks** are taken in this order: `role_changes`, `setting_changes`, `replica`, the log's lock. No code waits for
 //! I/O or notifies a waiter while holding `replica`.
 
 mod append_room;
@@ -12,10 +12,12 @@ pub(crate) mod client_load;
 mod error;
 mod fenced_log;
 pub(crate) mod neighbours;
+pub(crate) mod settings;
 pub(crate) mod wait;
 pub(crate) mod watch;
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use arc_swap::ArcSwap;
 use parking_lot::{Mutex, MutexGuard};
@@ -32,6 +34,7 @@ use crate::partition::append_room::AppendRoom;
 use crate::partition::chain::Chain;
 use crate::partition::fenced_log::FencedLog;
 use crate::partition::neighbours::Neighbours;
+use crate::partition::settings::TopicSettings;
 use crate::partition::wait::Wait;
 use crate::partition::watch::{Watch, Watchers};
 
@@ -47,6 +50,10 @@ pub struct Partition {
     /// The local log.
     pub log: Arc<Log>,
     config: ArcSwap<TopicConfig>,
+    settings: ArcSwap<TopicSettings>,
+    setting_changes: Mutex<()>,
+    /// Whether the leader may lack committed records, according to the metadata.
+    pub(crate) is_after_unclean_election: AtomicBool,
     replica: Mutex<Replica>,
     /// Held during a change of role, and while a follower changes its log.
     role_changes: Mutex<()>,
@@ -62,7 +69,7 @@ impl Partition {
         log: Arc<Log>,
         id: TopicPartition,
         image: &PartitionImage,
-        config: Arc<TopicConfig>,
+        settings: Arc<TopicSettings>,
         chain: Chain,
         (neighbours, clock): (&Arc<Neighbours>, &Clock),
     ) -> Arc<Self> {
@@ -71,7 +78,10 @@ impl Partition {
         let partition = Arc::new(Self {
             id,
             log,
-            config: ArcSwap::new(config),
+            config: ArcSwap::new(Arc::clone(&settings.topic)),
+            settings: ArcSwap::new(Arc::clone(&settings)),
+            setting_changes: Mutex::default(),
+            is_after_unclean_election: AtomicBool::new(image.unclean_epoch().is_some()),
             replica: Mutex::new(replica),
             role_changes: Mutex::default(),
             watchers: Watchers::default(),
@@ -85,12 +95,15 @@ impl Partition {
                 partition.on_written(written);
             }
         }));
-        partition.commit_written();
+        partition.configure(Some(settings));
         partition
     }
 
     /// Leads or follows, as the metadata says.
     pub(crate) fn assign(&self, image: &PartitionImage) {
+        let is_unclean = image.unclean_epoch().is_some();
+        self.is_after_unclean_election
+            .store(is_unclean, Ordering::Relaxed);
         let ended = {
             let (_changing, log) = (
                 self.keep_role(),
@@ -102,6 +115,7 @@ impl Partition {
         if let Some(Ended(waiters)) = ended {
             Wait::end_all(waiters, Err(CommitError::NotLeader));
         }
+        self.note_end_of_tiering();
         self.commit_written();
     }
 
@@ -233,7 +247,49 @@ impl Partition {
         self.config.load_full()
     }
 
-    /// Applies new settings.
+    pub(crate) fn settings(&self) -> Arc<TopicSettings> {
+        self.settings.load_full()
+    }
+
+    /// Applies the topic's new settings. Without any, it chooses again among the current ones, which
+    /// is needed after the log's start has moved.
+    pub(crate) fn configure(&self, new: Option<Arc<TopicSettings>>) {
+        let _changing = self.setting_changes.lock();
+        let mut is_due = new.is_some();
+        let settings = new.unwrap_or_else(|| self.settings());
+        if let Some((offset, true)) = settings.hidden(self.id.partition) {
+            // This fails only if the log is closed.
+            let _ = self.log.set_log_start_offset(offset);
+        }
+        self.settings.store(Arc::clone(&settings));
+        // Local retention may delete a segment until it has the new settings.
+        loop {
+            let config = settings.effective(self.log.depends_on_bucket(), self.is_replicated());
+            if !std::mem::take(&mut is_due) && Arc::ptr_eq(config, &self.config()) {
+                break;
+            }
+            self.set_config(Arc::clone(config), settings.log(config, &self.id));
+        }
+        if !settings.ends_tiering
+            && let Some(term) = self.replica().term_mut()
+        {
+            term.tiering.may_purge = false;
+        }
+        self.note_end_of_tiering();
+    }
+
+    /// Returns `true` if the topic's own settings turn tiering off.
+    pub(crate) fn has_ended_tiering(&self) -> bool {
+        self.settings.load().ends_tiering
+    }
+
+    fn note_end_of_tiering(&self) {
+        if self.has_ended_tiering() {
+            self.neighbours.tiering_may_end.notify_one();
+        }
+    }
+
+    /// Replaces the settings that apply to this partition.
     pub fn set_config(&self, config: Arc<TopicConfig>, log: LogConfig) {
         self.log.update_config(log);
         if !config.remote_storage_enable {

@@ -2,32 +2,33 @@
 
 mod lists;
 mod reports;
-pub mod restore_task;
-pub(crate) mod restored_log;
 mod restoring;
 mod stopping;
 
+pub(crate) use restoring::Queued;
+
 use std::collections::{BTreeMap, HashMap, HashSet};
-use std::path::PathBuf;
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
-use strandline_config::{LiveConfig, TopicConfig, TopicKind};
+use strandline_config::LiveConfig;
 use strandline_env::Clock;
 use strandline_log::Log;
-use strandline_metadata::{Image, PartitionImage, TopicImage};
+use strandline_metadata::{Image, PartitionImage, RetentionHold, TopicImage, UndoImage};
 use strandline_telemetry::Throttle;
 use strandline_tiering::{RemotePartitionId, RemoteTier};
 use strandline_types::{BrokerId, LeaderEpoch, TopicId, TopicName, TopicPartition};
 use tokio::sync::Notify;
 
+use crate::disks::doubts::Doubts;
 use crate::disks::log_dirs::LogDirs;
-use crate::disks::log_settings::log_config;
 use crate::partition::chain::Chain;
 use crate::partition::neighbours::Neighbours;
+use crate::partition::settings::TopicSettings;
 use crate::partition::{Partition, PartitionError};
 use crate::replication::throttles::Throttles;
+use crate::restore::waiting::Obstacles;
 
 /// Time between log lines about logs that cannot be created, in ms.
 const REPEATED_LINE_INTERVAL_MS: i64 = 10_000;
@@ -37,6 +38,7 @@ const REPEATED_LINE_INTERVAL_MS: i64 = 10_000;
 struct HostedTopic {
     image: Arc<TopicImage>,
     overrides: Arc<BTreeMap<String, String>>,
+    hold: Option<Arc<RetentionHold>>,
     /// Partitions that this broker leads, by index. `Err` if the partition cannot be served.
     partitions: HashMap<i32, Result<Arc<Partition>, PartitionError>>,
     /// Partitions that have another leader or no leader.
@@ -75,6 +77,8 @@ pub struct Applied {
 pub struct Stopped {
     /// Topic and partition index.
     pub id: TopicPartition,
+    /// The topic's id.
+    pub topic_id: TopicId,
     /// The partition's last leader epoch.
     pub leader_epoch: LeaderEpoch,
     /// The partition's chain, which may write in that epoch.
@@ -87,8 +91,9 @@ pub struct Stopped {
 struct Restoring {
     /// Whether this is the first metadata image since startup. Its partitions are not new.
     is_first_time: bool,
-    doubtful_dirs: Vec<PathBuf>,
     waiting: HashSet<TopicPartition>,
+    /// The partitions that have started since the last image. The next one reports them.
+    started: Vec<Arc<Partition>>,
 }
 
 /// All partitions of this broker.
@@ -104,6 +109,10 @@ pub struct ReplicaManager {
     /// Partitions whose local log may be incomplete.
     restoring: Mutex<Restoring>,
     restore_queued: Notify,
+    restored: Notify,
+    pub(crate) obstacles: Obstacles,
+    /// What can be undone, at least as new as the broker's settings.
+    undo: ArcSwap<UndoImage>,
     /// Partitions whose logs could not be opened. Requests for them fail.
     broken: Mutex<HashSet<TopicPartition>>,
     neighbours: Arc<Neighbours>,
@@ -114,24 +123,22 @@ pub struct ReplicaManager {
 
 impl ReplicaManager {
     /// Creates an empty manager. `broken` lists the partitions whose logs cannot be opened.
-    /// `doubtful_dirs` lists the log directories that may lack records.
     pub fn new(
         node_id: BrokerId,
         config: Arc<LiveConfig>,
         log_dirs: Arc<LogDirs>,
         tier: Option<Arc<RemoteTier>>,
         broken: HashSet<TopicPartition>,
-        doubtful_dirs: Vec<PathBuf>,
+        doubts: Doubts,
         clock: Clock,
     ) -> Self {
         let restoring = Restoring {
             is_first_time: true,
-            doubtful_dirs,
             ..Restoring::default()
         };
 
         Self {
-            neighbours: Arc::new(Neighbours::new(node_id, Arc::clone(&config))),
+            neighbours: Arc::new(Neighbours::new(node_id, Arc::clone(&config), doubts)),
             throttles: Throttles::new(Arc::clone(&config), clock.clone()),
             node_id,
             config,
@@ -141,6 +148,9 @@ impl ReplicaManager {
             changing: Mutex::new(()),
             restoring: Mutex::new(restoring),
             restore_queued: Notify::new(),
+            restored: Notify::new(),
+            obstacles: Obstacles::default(),
+            undo: ArcSwap::default(),
             broken: Mutex::new(broken),
             create_errors: Throttle::new(REPEATED_LINE_INTERVAL_MS),
             clock,
@@ -210,21 +220,29 @@ impl ReplicaManager {
                 .by_name
                 .get(topic.name())
                 .filter(|t| t.image.id() == topic.id());
+            let hold = image.undo().hold(topic.id()).cloned();
             let hosted = match before {
                 Some(t)
                     if Arc::ptr_eq(&t.image, topic)
                         && t.overrides == overrides
+                        && t.hold.as_ref().map(Arc::as_ptr) == hold.as_ref().map(Arc::as_ptr)
                         && !t.has_failed() =>
                 {
                     Arc::clone(t)
                 }
-                before => self.host(topic, overrides, before, &mut applied),
+                before => self.host(topic, (overrides, hold), before, &mut applied),
             };
             next.names.insert(topic.id(), topic.name().clone());
             next.by_name.insert(topic.name().clone(), hosted);
         }
         self.index.store(Arc::new(next));
-        self.restoring.lock().is_first_time = false;
+        let restored = {
+            let mut restoring = self.restoring.lock();
+            restoring.is_first_time = false;
+            std::mem::take(&mut restoring.started)
+        };
+        let is_led = |partition: &Arc<Partition>| partition.term_epoch().is_some();
+        applied.started.extend(restored.into_iter().filter(is_led));
         // Do this last, because the restore task reads the new index.
         self.queue_restores(std::mem::take(&mut applied.to_compare));
         applied
@@ -249,49 +267,41 @@ impl ReplicaManager {
         Chain::new(self.tier.clone(), id)
     }
 
+    /// Learns of new undo windows. Call this before the broker's settings follow `image`, so that no
+    /// partition applies a lowered default without its window.
+    pub fn expect(&self, image: &Image) {
+        self.undo.store(Arc::new(image.undo().clone()));
+    }
+
     /// Reapplies topic settings after the broker's settings changed. Waits for a concurrent
     /// [`ReplicaManager::apply`], which may start partitions with the old settings.
     pub fn refresh_configs(&self) {
         let _changing = self.changing.lock();
         let topics = self.index.load();
         for topic in topics.by_name.values() {
-            let config = self.topic_config(topic.image.name(), &topic.overrides);
+            let settings = self.settings_of(topic);
             let led = topic.partitions.values().filter_map(|p| p.as_ref().ok());
             for partition in led.chain(topic.followed.values()) {
-                self.configure(partition, &config);
+                partition.configure(Some(Arc::clone(&settings)));
             }
         }
     }
 
-    fn topic_config(
-        &self,
-        name: &TopicName,
-        overrides: &BTreeMap<String, String>,
-    ) -> Arc<TopicConfig> {
-        let broker = self.config.get();
-        let kind = TopicKind::of(name);
-        let (config, errors) = TopicConfig::resolve_stored(overrides, &broker, kind);
-        for error in errors.iter() {
-            tracing::warn!(topic = %name, %error, "ignoring an invalid stored topic setting");
-        }
-        Arc::new(config)
-    }
-
-    fn configure(&self, partition: &Partition, config: &Arc<TopicConfig>) {
-        let mut log = log_config(config, self.config.producer_id_expiration_ms());
-        // Keep internal topics small: coordinators read them in full at each start.
-        log.rolls_early = partition.id.topic.is_internal();
-        partition.set_config(Arc::clone(config), log);
+    fn settings_of(&self, topic: &HostedTopic) -> Arc<TopicSettings> {
+        // An ended hold applies until the topic also has the settings of that image.
+        let newest = self.undo.load().hold(topic.image.id()).cloned();
+        let hold = newest.or_else(|| topic.hold.clone());
+        TopicSettings::resolve(topic.image.name(), &topic.overrides, &self.config, hold)
     }
 
     fn host(
         &self,
         topic: &Arc<TopicImage>,
-        overrides: Arc<BTreeMap<String, String>>,
+        (overrides, hold): (Arc<BTreeMap<String, String>>, Option<Arc<RetentionHold>>),
         before: Option<&Arc<HostedTopic>>,
         applied: &mut Applied,
     ) -> Arc<HostedTopic> {
-        let config = self.topic_config(topic.name(), &overrides);
+        let config = TopicSettings::resolve(topic.name(), &overrides, &self.config, hold.clone());
         let (mut partitions, mut followed) = (HashMap::new(), HashMap::new());
         let mut unopened = HashSet::new();
         for (p, index) in topic.partitions().iter().zip(0..) {
@@ -315,7 +325,7 @@ impl ReplicaManager {
                 } else if let Some(partition) = known {
                     // End the term first, because new settings could let it commit.
                     partition.assign(p);
-                    self.configure(partition, &config);
+                    partition.configure(Some(Arc::clone(&config)));
                     followed.insert(index, Arc::clone(partition));
                 } else {
                     match self.open(topic, index, p, &config) {
@@ -326,14 +336,14 @@ impl ReplicaManager {
                 continue;
             }
             let hosted = match known {
-                Some(partition) if self.may_lack_tiered(Some(&partition.log), p, &config) => {
+                Some(partition) if self.must_compare(partition, led.is_some(), p, &config) => {
                     // This broker may have lost and regained leadership between two images.
                     partition.stop();
                     applied.to_compare.push(partition.id.clone());
                     Err(PartitionError::NotLeader)
                 }
                 Some(partition) => {
-                    self.configure(partition, &config);
+                    partition.configure(Some(Arc::clone(&config)));
                     let is_newer = partition.leader_epoch() != p.leader_epoch;
                     partition.assign(p);
                     if led.is_none() {
@@ -350,6 +360,7 @@ impl ReplicaManager {
         Arc::new(HostedTopic {
             image: Arc::clone(topic),
             overrides,
+            hold,
             partitions,
             followed,
             unopened,
@@ -362,12 +373,12 @@ impl ReplicaManager {
         topic: &Arc<TopicImage>,
         index: i32,
         image: &PartitionImage,
-        config: &Arc<TopicConfig>,
+        config: &Arc<TopicSettings>,
         applied: &mut Applied,
     ) -> Result<Arc<Partition>, PartitionError> {
         let id = TopicPartition::new(topic.name().clone(), index);
         let local = self.local_log(&id, topic.id())?;
-        if self.needs_restore(&id, local.as_deref(), image, config) {
+        if self.needs_restore((&id, topic.id()), local.as_deref(), image, config) {
             applied.to_compare.push(id);
             // Clients retry until the comparison with the bucket is done (F-21).
             return Err(PartitionError::NotLeader);
@@ -401,11 +412,11 @@ impl ReplicaManager {
         topic: &Arc<TopicImage>,
         index: i32,
         image: &PartitionImage,
-        config: &Arc<TopicConfig>,
+        config: &Arc<TopicSettings>,
     ) -> Result<Arc<Partition>, PartitionError> {
         let id = TopicPartition::new(topic.name().clone(), index);
         let local = self.local_log(&id, topic.id())?;
-        let log_config = log_config(config, self.config.producer_id_expiration_ms());
+        let log_config = config.log(&config.topic, &id);
         let log = match local {
             Some(log) => log,
             None => self
@@ -421,16 +432,15 @@ impl ReplicaManager {
                 })?,
         };
         let remote = self.chain(topic, index);
-        let partition = Partition::new(
+        let shared = (&self.neighbours, &self.clock);
+        Ok(Partition::new(
             log,
             id,
             image,
             Arc::clone(config),
             remote,
-            (&self.neighbours, &self.clock),
-        );
-        self.configure(&partition, config);
-        Ok(partition)
+            shared,
+        ))
     }
 
     /// Returns `true` if a log that is missing at startup may be in an offline directory. If the

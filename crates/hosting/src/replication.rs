@@ -4,4 +4,5 @@ pub mod damage;
 pub(crate) mod follower;
 pub mod isr;
 pub(crate) mod leader;
+mod set_aside;
 pub(crate) mod throttles;

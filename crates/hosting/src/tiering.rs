@@ -7,6 +7,7 @@ pub mod bucket_survey;
 pub mod disk_watermark;
 pub(crate) mod gaps;
 pub mod lag;
+pub mod leaving;
 pub(crate) mod lineage;
 pub mod local_retention;
 pub mod outage;

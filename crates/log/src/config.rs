@@ -52,6 +52,8 @@ pub struct LogConfig {
     pub flush_ms: i64,
     /// Idle time after which a producer expires (P-59).
     pub producer_id_expiration_ms: i64,
+    /// A tiered log serves no records below this offset, although the bucket still has them.
+    pub hidden_below: i64,
 }
 
 impl Default for LogConfig {
@@ -80,6 +82,7 @@ impl Default for LogConfig {
             flush_messages: i64::MAX,
             flush_ms: i64::MAX,
             producer_id_expiration_ms: 86_400_000,
+            hidden_below: 0,
         }
     }
 }

@@ -42,6 +42,7 @@ mod tail;
 #[cfg(test)]
 mod tests;
 mod time_index;
+mod tombstones;
 mod transaction_index;
 mod verification;
 mod vouching;
@@ -67,5 +68,6 @@ pub use offsets::LogOffsets;
 pub use producer_state::{BatchMetadata, OpenTransactions, ProducerEntry};
 pub use reserve::DiskReserve;
 pub use tail::TailBudget;
+pub use tombstones::Tombstones;
 pub use transaction_index::{AbortedTransaction, decode_transaction_index};
 pub use verification::{AppendChecks, VerificationGuard, VerificationRequest};

@@ -1,6 +1,7 @@
 //! The `Log` type for one partition, with accessors for its offsets, settings and leader epochs.
 
 mod append;
+mod aside;
 mod cleaning;
 mod file_names;
 mod first_unread;
@@ -37,6 +38,7 @@ use crate::offsets::{LogOffsets, Offsets};
 use crate::producer_state::ProducerEntry;
 use crate::segment::{SegmentFile, SegmentId};
 use crate::tail::Tail;
+use crate::tombstones::Tombstones;
 
 pub use append::Appended;
 pub(crate) use append::jitter;
@@ -92,6 +94,7 @@ pub struct Log {
     /// The recovery point checkpoint does not list this log yet.
     is_unlisted: AtomicBool,
     hidden_start: HiddenStart,
+    tombstones: Tombstones,
     names: Latest<DirEntries>,
     me: Weak<Log>,
 }
@@ -102,6 +105,7 @@ impl Log {
         let mut offsets = parts.offsets;
         offsets.last_stable = producers.last_stable_offset(offsets.high_watermark);
         let writer_base = parts.segments.active().base_offset;
+        let tombstones = Tombstones::load(&parts.folder, parts.cleaned_to);
         let state = LogState {
             config: parts.config,
             segments: parts.segments,
@@ -144,6 +148,7 @@ impl Log {
             is_log_start_known: AtomicBool::new(parts.is_log_start_known),
             is_unlisted: AtomicBool::new(true),
             hidden_start: HiddenStart::new(parts.hidden_start),
+            tombstones,
             me: me.clone(),
         })
     }
@@ -260,11 +265,8 @@ impl Log {
         let flush_ms = config.flush_ms;
         {
             let mut state = self.state.lock();
-            if config.remote
-                && let Some(start) = self.hidden_start.get()
-            {
-                self.offsets.lower_log_start(start);
-                self.hidden_start.set(None);
+            if config.remote {
+                self.start_tiered_at(self.stored_start_offset(), &config);
             }
             state.config = config;
             self.dir.note_change(); // the settings decide whether the log start is checkpointed
@@ -272,6 +274,26 @@ impl Log {
         if self.recovery_point() < self.written_end_offset() {
             self.schedule_flush(flush_ms); // there may be no further append to trigger it
         }
+    }
+
+    /// Sets the start of a tiered log, which must not be above the current one. The caller holds the lock.
+    fn start_tiered_at(&self, stored: Offset, config: &LogConfig) {
+        let served = stored.max(config.hidden_below.min(self.log_end_offset()));
+        // Lock-free readers must never see a stored start above `stored`.
+        self.hidden_start.set(Some(stored));
+        if served <= self.log_start_offset() {
+            self.offsets.lower_log_start(served);
+        } else {
+            let local = served.max(self.local_log_start_offset());
+            self.offsets.advance_local_log_start(local);
+            self.offsets.advance_log_start(served);
+        }
+        self.hidden_start.set((stored < served).then_some(stored));
+    }
+
+    /// Returns what compaction has removed, and what it must keep for followers.
+    pub fn tombstones(&self) -> &Tombstones {
+        &self.tombstones
     }
 
     /// Returns the size of all local segments, including unwritten batches.

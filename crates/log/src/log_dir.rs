@@ -212,6 +212,17 @@ impl LogDir {
         vouching::begin_run(self.path(), broker_epoch, vouches)
     }
 
+    /// Returns the text of [`LogDir::set_standing`], if there is one. Blocks.
+    pub fn standing(&self) -> Option<String> {
+        vouching::standing(self.path())
+    }
+
+    /// Durably stores what the broker must still check before it trusts these logs. Blocks.
+    pub fn set_standing(&self, text: &str) -> Result<(), LogError> {
+        self.shared.check_running()?;
+        vouching::set_standing(self.path(), text)
+    }
+
     /// Returns the first unallocated producer id according to this directory. `known` is the value
     /// in the metadata.
     pub fn next_producer_id(&self, known: i64) -> i64 {

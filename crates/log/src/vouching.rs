@@ -16,6 +16,7 @@ use crate::error::LogError;
 use crate::{meta_properties, sys};
 
 const LAST_RUN: &str = "last-run";
+const STANDING: &str = "standing";
 const NEXT_PRODUCER_ID: &str = "next-producer-id";
 
 /// The contents of the `last-run` file.
@@ -61,6 +62,14 @@ pub(crate) fn begin_run(dir: &Path, broker_epoch: i64, vouches: bool) -> Result<
 /// failed.
 pub(crate) fn revoke(dir: &Path) -> Result<(), LogError> {
     sys::remove_if_exists(&dir.join(LAST_RUN))
+}
+
+pub(crate) fn standing(dir: &Path) -> Option<String> {
+    fs::read_to_string(dir.join(STANDING)).ok()
+}
+
+pub(crate) fn set_standing(dir: &Path, text: &str) -> Result<(), LogError> {
+    sys::replace_file(&dir.join(STANDING), text.as_bytes(), true)
 }
 
 /// Returns a fingerprint of the directory that changes when it is copied.

@@ -6,6 +6,8 @@ use strandline_config::DynamicConfigs;
 use strandline_metadata::{ConfigMap, Image};
 use strandline_types::BrokerId;
 
+use crate::features::DEFAULTS_VERSION;
+
 /// Returns the dynamic settings that `image` holds for a broker.
 pub fn dynamic_configs(image: &Image, id: BrokerId) -> DynamicConfigs {
     let map = |m: Option<&Arc<ConfigMap>>| m.map(|m| (**m).clone()).unwrap_or_default();
@@ -13,5 +15,7 @@ pub fn dynamic_configs(image: &Image, id: BrokerId) -> DynamicConfigs {
         cluster: map(image.configs().default_broker()),
         broker: map(image.configs().broker(id)),
         has_three_brokers: image.cluster().brokers().count() >= 3,
+        longest_retention: image.default_retention(),
+        has_undo_default: image.features().level(DEFAULTS_VERSION) >= 1,
     }
 }

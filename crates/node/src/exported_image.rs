@@ -1,11 +1,13 @@
 //! The metadata object of the recovery catalogue: which records it has, and their encryption.
 
-use strandline_config::{BrokerConfig, Overrides, TopicConfig, TopicKind, may_be_secret};
+use strandline_config::{
+    BrokerConfig, DynamicConfigs, Overrides, TopicConfig, TopicKind, may_be_secret,
+};
 use strandline_metadata::{
     ConfigResourceType, DecodeError, Image, Record, decode_records, encode_records,
 };
-use strandline_recovery::Retention;
 use strandline_security::{seal, unseal};
+use strandline_types::Retention;
 
 const PLAIN: u8 = 0;
 const SEALED: u8 = 1;
@@ -32,6 +34,7 @@ pub fn encode(image: &Image, is_encrypted: bool) -> Vec<u8> {
         Record::RegisterBroker(_)
         | Record::BrokerRegistrationChange(_)
         | Record::BrokerDrain(_)
+        | Record::BrokerRetention(_)
         | Record::Balance(_) => false,
         Record::Config(it) if it.resource.kind == ConfigResourceType::Broker => {
             it.value
@@ -75,6 +78,11 @@ pub fn default_retention(config: &BrokerConfig) -> Retention {
         ms: topic.retention_ms,
         bytes: topic.retention_bytes,
     }
+}
+
+/// Returns the default retention in the node's own settings, without the dynamic ones.
+pub fn own_retention(config: &BrokerConfig) -> Retention {
+    default_retention(&config.with_dynamic(&DynamicConfigs::default()).0)
 }
 
 #[cfg(test)]

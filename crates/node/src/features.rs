@@ -11,6 +11,9 @@ pub const TRANSACTION_VERSION: &str = "transaction.version";
 /// Level 1 enables consumer groups (KIP-848), whose records older brokers ignore.
 const GROUP_VERSION: &str = "group.version";
 
+/// Says which defaults the cluster was created with. Level 1 has an undo window.
+pub const DEFAULTS_VERSION: &str = "strandline.defaults.version";
+
 /// Fails with an explanation for the client if consumer groups are disabled.
 pub fn require_consumer_groups(image: &Image, config: &BrokerConfig) -> Result<(), &'static str> {
     if !config.consumer_groups.are_allowed() {
@@ -36,9 +39,14 @@ pub struct Supported {
 }
 
 /// All supported features, sorted by name.
-pub const SUPPORTED: [Supported; 3] = [
+pub const SUPPORTED: [Supported; 4] = [
     Supported {
         name: GROUP_VERSION,
+        min: 0,
+        max: 1,
+    },
+    Supported {
+        name: DEFAULTS_VERSION,
         min: 0,
         max: 1,
     },

@@ -6,6 +6,8 @@ mod dynamic;
 pub mod exported_image;
 pub mod features;
 mod foreign_directories;
+pub mod history_messages;
+pub mod place;
 mod signal;
 mod store;
 

@@ -13,7 +13,7 @@
 //! Slow work remembers the epoch in which it started, and returns through [`Replica::term_since`]
 //! or [`Replica::following_of`]. It therefore cannot change a later role.
 
-use strandline_replication::{LeaderContext, LeaderState};
+use strandline_replication::{CleanedCopy, LeaderContext, LeaderState};
 use strandline_types::{BrokerId, LeaderEpoch, Offset};
 
 use crate::damage::Damage;
@@ -93,6 +93,8 @@ pub struct Replica<W, C> {
     pub commit_holds: u32,
     /// The damage in the local log.
     pub damage: Damage,
+    /// The copy of a compacted log that is in progress.
+    pub copying: Option<CleanedCopy>,
     /// Offset after the records that this process has dropped before their upload.
     pub dropped_end: Offset,
     /// Whether producers must wait until the store is back or the disk has space.
@@ -116,6 +118,7 @@ impl<W, C: ChainHandle> Replica<W, C> {
             earlier_tiered_end: 0,
             commit_holds: 0,
             damage: Damage::default(),
+            copying: None,
             dropped_end: 0,
             is_refusing: false,
         };

@@ -10,10 +10,11 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use strandline_bucket::{Bucket, ObjectInfo, PutNew};
+use strandline_records::{Batch, BatchHeader};
 use strandline_tiering::{PartitionKeys, RECOVERY_PREFIX};
 use strandline_types::{TopicId, TopicName};
 
-use crate::cut::{Cut, ObjectId, StoredObject};
+use crate::cut::{Cut, ObjectId, Piece, StoredObject};
 use crate::error::RecoveryError;
 
 pub(crate) const PARALLEL_REQUESTS: usize = 32;
@@ -55,10 +56,13 @@ impl Catalogue {
 
     /// Reads a cut.
     pub async fn read(&self, number: u64) -> Result<Cut, RecoveryError> {
-        let key = self.cut_key(number);
-        self.get_checked(&key, |bytes| match Cut::decode(&key, &bytes)? {
+        self.read_at(&self.cut_key(number), number).await
+    }
+
+    pub(crate) async fn read_at(&self, key: &str, number: u64) -> Result<Cut, RecoveryError> {
+        self.get_checked(key, |bytes| match Cut::decode(key, &bytes)? {
             cut if cut.number == number => Ok(cut),
-            _ => Err(damaged(&key, "its number does not match its key")),
+            _ => Err(damaged(key, "its number does not match its key")),
         })
         .await
     }
@@ -106,12 +110,35 @@ impl Catalogue {
         .await
     }
 
+    /// Reads one piece without the rest of its object, and verifies its batches.
+    pub async fn get_piece(&self, piece: &Piece) -> Result<Vec<Batch>, RecoveryError> {
+        let key = self.object_key(piece.object);
+        let get = || async {
+            let range = piece.position..piece.position + piece.bytes;
+            match self.bucket.get_range(&key, range).await {
+                Ok(read) => batches_of(piece, read.bytes)
+                    .ok_or_else(|| damaged(&key, "a piece has the wrong batches")),
+                Err(error) if error.is_not_found() => {
+                    Err(RecoveryError::Missing { key: key.clone() })
+                }
+                Err(error) => Err(error.into()),
+            }
+        };
+        match get().await {
+            Err(RecoveryError::Damaged { .. }) => get().await,
+            read => read,
+        }
+    }
+
     /// Writes the index of each topic that is new in `cut`, or has more partitions than in `previous`.
     pub async fn index_topics(&self, previous: &Cut, cut: &Cut) -> Result<(), RecoveryError> {
         let mut changed = Vec::new();
         for (id, topic) in &cut.topics {
-            let known = previous.topics.get(id).map(|it| it.partitions.len());
-            if known != Some(topic.partitions.len()) {
+            let known = previous
+                .topics
+                .get(id)
+                .map(|it| (&it.name, it.partitions.len()));
+            if known != Some((&topic.name, topic.partitions.len())) {
                 changed.push((
                     self.index_key(&topic.name, *id),
                     *id,
@@ -196,6 +223,24 @@ impl Catalogue {
         }
         check(get().await?)
     }
+}
+
+/// Returns `None` unless `bytes` are the piece's batches, with ascending offsets and epochs.
+fn batches_of(piece: &Piece, mut bytes: Bytes) -> Option<Vec<Batch>> {
+    let is_whole = bytes.len() as u64 == piece.bytes;
+    let (mut batches, mut next, mut epoch) = (Vec::new(), piece.base_offset, i32::MIN);
+    while !bytes.is_empty() {
+        let header = BatchHeader::parse(&bytes).ok()?;
+        let size = header.size_in_bytes().min(bytes.len());
+        let batch = Batch::from_bytes(bytes.split_to(size)).ok()?;
+        batch.verify_crc().ok()?;
+        if header.base_offset < next || header.partition_leader_epoch < epoch {
+            return None;
+        }
+        (next, epoch) = (header.next_offset(), header.partition_leader_epoch);
+        batches.push(batch);
+    }
+    (is_whole && next == piece.next_offset).then_some(batches)
 }
 
 fn damaged(key: &str, why: &str) -> RecoveryError {

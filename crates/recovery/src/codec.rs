@@ -4,12 +4,10 @@ use std::collections::HashMap;
 
 use bytes::{BufMut, Bytes};
 use strandline_records::{put_varlong, read_varlong};
-use strandline_types::{Offset, TopicId, TopicName};
+use strandline_types::{Offset, Retention, TopicId, TopicName};
 use uuid::Uuid;
 
-use crate::cut::{
-    Content, Cut, ExportedLog, ExportedTopic, ObjectId, Piece, Retention, StoredObject,
-};
+use crate::cut::{Content, Cut, ExportedLog, ExportedTopic, ObjectId, Piece, StoredObject};
 use crate::error::RecoveryError;
 
 const MAGIC: &[u8; 8] = b"SLRECCUT";

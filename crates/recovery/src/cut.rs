@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 use serde::{Deserialize, Serialize};
-use strandline_types::{LeaderEpoch, Offset, TopicId, TopicName};
+use strandline_types::{LeaderEpoch, Offset, Retention, TopicId, TopicName};
 use uuid::Uuid;
 
 /// The name of an object. Names are never reused.
@@ -26,7 +26,7 @@ pub struct StoredObject {
     pub bytes: u64,
     /// CRC-32C of its content.
     pub crc: u32,
-    /// When it was written, in ms since the Unix epoch.
+    /// When it was written, in ms since the Unix epoch. 0 marks it for erasure.
     pub created_ms: i64,
 }
 
@@ -116,23 +116,6 @@ pub struct ExportedTopic {
     pub partitions: Vec<ExportedLog>,
 }
 
-/// The retention of topics that do not set their own. -1 means no limit.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Retention {
-    /// `retention.ms`.
-    pub ms: i64,
-    /// `retention.bytes`.
-    pub bytes: i64,
-}
-
-impl Retention {
-    /// Returns `true` if this retention can delete records that `other` keeps.
-    pub fn is_shorter_than(self, other: Self) -> bool {
-        let is_lower = |own: i64, other: i64| own >= 0 && (other < 0 || own < other);
-        is_lower(self.ms, other.ms) || is_lower(self.bytes, other.bytes)
-    }
-}
-
 /// The state of the whole cluster at one moment.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Cut {
@@ -183,6 +166,20 @@ impl Cut {
     pub fn drop_unused_objects(&mut self) {
         let used = self.used_bytes();
         self.objects.retain(|id, _| used.contains_key(id));
+    }
+
+    /// Makes the next repacking replace these objects, because their unused bytes must be erased.
+    pub fn mark_for_erasure(&mut self, objects: &HashSet<ObjectId>) {
+        let marked = self
+            .objects
+            .values_mut()
+            .filter(|it| objects.contains(&it.id));
+        marked.for_each(|object| object.created_ms = 0);
+    }
+
+    /// Returns `true` if a marked object has not been replaced yet.
+    pub fn awaits_erasure(&self) -> bool {
+        self.objects.values().any(|object| object.created_ms == 0)
     }
 
     /// Removes all pieces of the partitions that use a lost object, so that their leaders export

@@ -1,4 +1,4 @@
-//! The heartbeat, which shows a rebuild that the cluster is still alive.
+//! The heartbeat, which shows other processes that the cluster is still alive.
 
 use bytes::Bytes;
 
@@ -16,12 +16,36 @@ pub struct Heartbeat {
     pub cut: u64,
     /// Nothing had changed between that cut and this time, in ms since the Unix epoch.
     pub confirmed_ms: i64,
+    /// `None` if an earlier release wrote the heartbeat.
+    pub writer: Option<Writer>,
+}
+
+/// The run of a broker that wrote a heartbeat.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Writer {
+    /// Its `node.id`.
+    pub broker_id: i32,
+    /// Its broker epoch.
+    pub broker_epoch: i64,
+    /// The generation of its quorum.
+    pub generation: u64,
+    /// A hash of its host, its address and its directory.
+    pub place: u32,
 }
 
 impl Catalogue {
     /// Replaces the heartbeat.
     pub async fn beat(&self, beat: Heartbeat) -> Result<(), RecoveryError> {
-        let text = format!("{} {} {}", beat.timeout_ms, beat.cut, beat.confirmed_ms);
+        let writer = beat.writer.map_or_else(String::new, |it| {
+            format!(
+                " {} {} {} {}",
+                it.broker_id, it.broker_epoch, it.generation, it.place
+            )
+        });
+        let text = format!(
+            "{} {} {}{writer}",
+            beat.timeout_ms, beat.cut, beat.confirmed_ms
+        );
         Ok(self.bucket.put(&self.key(NAME), Bytes::from(text)).await?)
     }
 
@@ -51,5 +75,15 @@ fn parse(bytes: &[u8]) -> Option<Heartbeat> {
         timeout_ms: numbers.next()?.parse().ok()?,
         cut: numbers.next()?.parse().ok()?,
         confirmed_ms: numbers.next()?.parse().ok()?,
+        writer: parse_writer(numbers),
+    })
+}
+
+fn parse_writer<'a>(mut numbers: impl Iterator<Item = &'a str>) -> Option<Writer> {
+    Some(Writer {
+        broker_id: numbers.next()?.parse().ok()?,
+        broker_epoch: numbers.next()?.parse().ok()?,
+        generation: numbers.next()?.parse().ok()?,
+        place: numbers.next()?.parse().ok()?,
     })
 }

@@ -14,8 +14,10 @@ mod codec;
 mod cut;
 mod error;
 mod heartbeat;
+mod kept;
 mod layout;
 mod packer;
+mod pulse;
 mod repack;
 mod sweep;
 #[cfg(test)]
@@ -25,11 +27,13 @@ mod update;
 mod verify;
 
 pub use catalogue::Catalogue;
-pub use cut::{Content, Cut, ExportedLog, ExportedTopic, ObjectId, Piece, Retention, StoredObject};
+pub use cut::{Content, Cut, ExportedLog, ExportedTopic, ObjectId, Piece, StoredObject};
 pub use error::RecoveryError;
-pub use heartbeat::Heartbeat;
+pub use heartbeat::{Heartbeat, Writer};
+pub use kept::KeptCuts;
 pub use layout::{ChainRange, Layout};
 pub use packer::Packer;
+pub use pulse::{Life, Pulse};
 pub use traces::{BrokerRun, Traces};
 pub use update::{Resume, Update};
 pub use verify::verify_catalogues;

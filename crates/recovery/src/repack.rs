@@ -72,7 +72,8 @@ fn select(cut: &Cut) -> Vec<StoredObject> {
     for object in cut.objects.values() {
         let used = used.get(&object.id).copied().unwrap_or(0);
         let age_ms = cut.taken_ms.saturating_sub(object.created_ms);
-        if used < object.bytes / 2 && age_ms > SPARSE_AFTER_MS
+        if object.created_ms == 0
+            || used < object.bytes / 2 && age_ms > SPARSE_AFTER_MS
             || used < object.bytes && age_ms > UNUSED_FOR_MS
         {
             chosen.push(*object);
@@ -88,5 +89,10 @@ fn select(cut: &Cut) -> Vec<StoredObject> {
         bytes += object.bytes;
         has_room
     };
-    similar.flatten().chain(chosen).take_while(fits).collect()
+    chosen.sort_by_key(|object| object.created_ms);
+    chosen
+        .into_iter()
+        .chain(similar.flatten())
+        .take_while(fits)
+        .collect()
 }

@@ -1,4 +1,4 @@
-//! Deletes old cuts, and the objects that no remaining cut can name.
+//! Deletes old cuts, and the objects that no remaining or kept cut can name.
 //!
 //! **Consistency**: a cut names only objects of its predecessor, and objects with its own number.
 //! So an object with a number up to n that cut n does not name is unused in all later cuts. This
@@ -11,6 +11,7 @@ use strandline_bucket::StoreKind;
 use crate::catalogue::Catalogue;
 use crate::cut::{Cut, ObjectId};
 use crate::error::RecoveryError;
+use crate::kept::KeptCuts;
 
 impl Catalogue {
     /// Deletes the cuts that were replaced before `before_ms`, except for the predecessor of
@@ -40,7 +41,14 @@ impl Catalogue {
         self.bucket.delete_many(&older).await?;
         // A rebuild that skips a damaged cut continues from an older one.
         let named = oldest_kept.all_objects().chain(newest.all_objects());
-        let named: HashSet<_> = named.map(|object| object.id).collect();
+        let mut named: HashSet<_> = named.map(|object| object.id).collect();
+        for number in KeptCuts(self).numbers().await? {
+            match KeptCuts(self).read(number).await {
+                Ok(kept) => named.extend(kept.all_objects().map(|object| object.id)),
+                Err(error) if error.is_loss() => {}
+                Err(error) => return Err(error),
+            }
+        }
         let unused = listed.into_iter();
         let unused = unused.filter(|id| id.cut <= oldest_kept.number && !named.contains(id));
         let unused: Vec<_> = unused.map(|id| self.object_key(id)).collect();

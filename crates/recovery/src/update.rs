@@ -33,6 +33,12 @@ pub struct Update {
     pub is_continued: bool,
     /// The state, with only the new pieces.
     pub log: ExportedLog,
+    /// Whether the log has lost records of the old pieces, or has others at their offsets (H-4).
+    #[serde(default)]
+    pub goes_back: bool,
+    /// Whether replaced pieces must leave the bucket soon, because of `max.compaction.lag.ms`.
+    #[serde(default)]
+    pub must_erase: bool,
 }
 
 impl ExportedLog {
@@ -48,6 +54,12 @@ impl ExportedLog {
             bytes: self.bytes(),
             since_ms: self.stale_since_ms.unwrap_or(cut_ms),
         }
+    }
+
+    /// Returns `true` if `update` drops records for none of the reasons of H-1.
+    pub fn is_better_than(&self, update: &Update) -> bool {
+        let end = self.pieces.last().map_or(0, |piece| piece.next_offset);
+        update.goes_back || update.log.end_offset < end
     }
 
     /// Returns the state after `update`, without the pieces that are tiered or deleted by now.

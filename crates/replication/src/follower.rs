@@ -1,8 +1,8 @@
-//! Decides which records a follower truncates, skips or accepts. Rules: R-10, S-33.
+//! Decides which records a follower truncates, skips or accepts. Rules: H-7, R-10, S-33.
 
 use std::ops::Range;
 
-use strandline_types::{LeaderEpoch, Offset};
+use strandline_types::{BrokerId, LeaderEpoch, Offset};
 
 /// Where an epoch ends in a log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -47,12 +47,77 @@ pub fn may_append(epoch: LeaderEpoch, followed_epoch: LeaderEpoch) -> bool {
     epoch <= followed_epoch
 }
 
+/// A leader's compacted log that lacks tombstones or markers, as a follower sees it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct CleanedCopy {
+    /// The leader.
+    pub leader: BrokerId,
+    /// The offset after the last tombstone or marker that the leader has removed.
+    pub removed_end: Offset,
+    /// When the leader responded.
+    pub at_ms: i64,
+}
+
+/// How a follower of a compacted log handles a response.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Resumption {
+    /// Append the records.
+    Append,
+    /// The log is empty. It may begin a copy, which inherits the leader's removals.
+    BeginCopy,
+    /// The log may hold records that a missed tombstone or marker has cancelled.
+    StartAgain,
+}
+
+/// Decides whether a follower with the offsets `local` may append (H-7). `earlier` is the last
+/// response of a copy in progress.
+///
+/// A copy began after the leader's removals, so it has none of the cancelled records. The leader
+/// removes nothing more for as long as the follower fetches within `max_lag_ms`.
+pub fn resume_compacted(
+    local: Range<Offset>,
+    now: CleanedCopy,
+    earlier: Option<CleanedCopy>,
+    max_lag_ms: i64,
+) -> Resumption {
+    let is_same_copy = earlier.is_some_and(|it| {
+        it.leader == now.leader
+            && it.removed_end >= now.removed_end
+            && now.at_ms - it.at_ms <= max_lag_ms
+    });
+    if local.end >= now.removed_end || is_same_copy {
+        Resumption::Append
+    } else if local.is_empty() {
+        Resumption::BeginCopy
+    } else {
+        Resumption::StartAgain
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     fn at(epoch: LeaderEpoch, end_offset: Offset) -> EpochPosition {
         EpochPosition { epoch, end_offset }
+    }
+
+    // H-7
+    #[test]
+    fn a_follower_below_a_removed_tombstone_copies_again() {
+        let seen = |leader, removed_end, at_ms| CleanedCopy {
+            leader: BrokerId(leader),
+            removed_end,
+            at_ms,
+        };
+        let step = |local, earlier| resume_compacted(local, seen(1, 50, 100), earlier, 30);
+        assert_eq!(step(0..50, None), Resumption::Append);
+        assert_eq!(step(0..49, None), Resumption::StartAgain);
+        assert_eq!(step(7..7, None), Resumption::BeginCopy);
+        assert_eq!(step(0..20, Some(seen(1, 50, 90))), Resumption::Append);
+        for other in [seen(2, 50, 90), seen(1, 49, 90), seen(1, 50, 60)] {
+            assert_eq!(step(0..20, Some(other)), Resumption::StartAgain);
+        }
     }
 
     //

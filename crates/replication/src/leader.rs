@@ -239,6 +239,15 @@ impl LeaderState {
         Some(stuck.written_end)
     }
 
+    /// Returns the lowest offset from which a follower has fetched since `since_ms`.
+    pub fn lowest_position(&self, since_ms: i64) -> Option<Offset> {
+        let active = self
+            .followers
+            .iter()
+            .filter(|f| f.last_fetch_ms >= since_ms);
+        active.map(|f| f.written_end).filter(|end| *end >= 0).min()
+    }
+
     /// Returns the lowest log start offset in the ISR. `log_start` is the leader's own.
     pub fn low_watermark(&self, log_start: Offset) -> Offset {
         let starts = self.in_sync().map(|follower| follower.log_start);

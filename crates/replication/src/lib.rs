@@ -20,7 +20,10 @@ mod leader;
 mod partition;
 mod quota;
 
-pub use follower::{EpochPosition, may_append, should_skip_tiered, truncation_offset};
+pub use follower::{
+    CleanedCopy, EpochPosition, Resumption, may_append, resume_compacted, should_skip_tiered,
+    truncation_offset,
+};
 pub use leader::{IsrProposal, LeaderContext, LeaderState, ReplicaFetch, must_confirm_leadership};
 pub use partition::{AlterError, CancelError, LogEnd, PartitionState, Reassignment};
 pub use quota::CopyQuota;

@@ -4,6 +4,7 @@
 //! serves them on a [`Page`], with the metrics that a scrape computes. Logging uses `tracing`
 //! events.
 
+pub mod data_log;
 mod latencies;
 mod loggers;
 mod moved_targets;

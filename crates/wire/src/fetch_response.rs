@@ -73,6 +73,9 @@ pub struct FetchPartitionHead {
     pub preferred_read_replica: i32,
     /// Offset after the last tiered record. Only sent to Strandline followers.
     pub tiered_end: Option<i64>,
+    /// Offset after the last tombstone or marker that compaction has removed. Only sent to
+    /// Strandline followers that fetch below it.
+    pub removed_end: Option<i64>,
     /// Bytes of records that the caller will put into the gap.
     pub records_bytes: usize,
 }
@@ -114,6 +117,8 @@ pub struct SplicedFrame {
 
 /// Tag of [`FetchPartitionHead::tiered_end`]. It is far above the tags that Kafka assigns.
 pub const TIERED_END_TAG: i32 = 21_334;
+/// Tag of [`FetchPartitionHead::removed_end`].
+pub const REMOVED_END_TAG: i32 = 21_337;
 
 struct Writer {
     out: BytesMut,
@@ -183,7 +188,8 @@ impl Writer {
         }
         let count = u32::from(p.diverging_epoch.is_some())
             + u32::from(p.current_leader.is_some())
-            + u32::from(p.tiered_end.is_some());
+            + u32::from(p.tiered_end.is_some())
+            + u32::from(p.removed_end.is_some());
         self.varint(count);
         if let Some(diverging) = p.diverging_epoch {
             let mut bytes = [0; 13];
@@ -199,6 +205,9 @@ impl Writer {
         }
         if let Some(end) = p.tiered_end {
             self.tagged(TIERED_END_TAG.cast_unsigned(), &end.to_be_bytes());
+        }
+        if let Some(end) = p.removed_end {
+            self.tagged(REMOVED_END_TAG.cast_unsigned(), &end.to_be_bytes());
         }
     }
 
@@ -318,6 +327,7 @@ mod tests {
             },
             preferred_read_replica: -1,
             tiered_end: None,
+            removed_end: None,
             records_bytes: records.len(),
         };
         let topic = |name: &str, id: u128, range: std::ops::Range<usize>| FetchTopicHead {

@@ -24,7 +24,8 @@ pub use error::{BodyFault, WireError};
 pub use error_code::ErrorCode;
 pub use fetch_response::{
     AbortedTransaction, EpochEndOffset, FetchPartitionHead, FetchResponseHead, FetchTopicHead,
-    LeaderIdAndEpoch, NodeEndpoint, SplicedFrame, TIERED_END_TAG, encode_fetch_response,
+    LeaderIdAndEpoch, NodeEndpoint, REMOVED_END_TAG, SplicedFrame, TIERED_END_TAG,
+    encode_fetch_response,
 };
 pub use frame::{FrameLimit, frame_length};
 pub use header::{RequestHeader, parse_header};

@@ -4,7 +4,7 @@
 use std::collections::HashSet;
 
 use serde::{Deserialize, Serialize};
-use strandline_types::{BrokerId, TopicId};
+use strandline_types::{BrokerId, Retention, TopicId};
 use uuid::Uuid;
 
 use crate::controller::broker_epoch::check_epoch;
@@ -13,8 +13,9 @@ use crate::controller::{ConfigValidator, Decision};
 use crate::error::RequestError;
 use crate::image::{BrokerImage, Image};
 use crate::record::{
-    BrokerLeadershipsRecord, BrokerRegistrationChangeRecord, BucketRecord, Listener, Record,
-    RegisterBrokerRecord, SupportedFeature, UnregisterBrokerRecord,
+    BrokerLeadershipsRecord, BrokerRegistrationChangeRecord, BrokerRetentionRecord, BucketRecord,
+    HISTORY_LEVEL, Listener, METADATA_VERSION, Record, RegisterBrokerRecord, SupportedFeature,
+    UnregisterBrokerRecord,
 };
 
 /// A request to register a broker.
@@ -43,6 +44,9 @@ pub struct BrokerRegistration {
     /// power loss, a disk replacement or a restore from backup.
     #[serde(default)]
     pub vouches_for: Vec<(TopicId, Vec<i32>)>,
+    /// The default retention in the broker's own settings (H-2).
+    #[serde(default)]
+    pub retention: Option<Retention>,
 }
 
 /// Registers a broker and returns its epoch.
@@ -82,6 +86,11 @@ pub(crate) fn register(
         return Ok((records, broker_epoch));
     }
     let broker_id = request.broker_id;
+    records.extend(
+        request
+            .retention
+            .and_then(|it| retention_record(image, broker_id, it)),
+    );
     let vouched = request.vouches_for.iter();
     let vouched = vouched.flat_map(|(topic, indexes)| indexes.iter().map(|index| (*topic, *index)));
     let vouched: HashSet<_> = vouched.collect();
@@ -98,6 +107,27 @@ pub(crate) fn register(
         }));
     }
     Ok((records, broker_epoch))
+}
+
+/// Registers the default retention of a broker that started before the feature level allowed it.
+pub(crate) fn set_retention(image: &Image, request: &BrokerRetentionRecord) -> Decision<()> {
+    let id = request.broker_id;
+    let is_registered = image.cluster().broker(id).is_some();
+    let record = retention_record(image, id, request.retention).filter(|_| is_registered);
+    Ok((record.into_iter().collect(), ()))
+}
+
+fn retention_record(image: &Image, broker_id: BrokerId, retention: Retention) -> Option<Record> {
+    let known = image
+        .cluster()
+        .broker(broker_id)
+        .and_then(|it| it.retention);
+    let is_allowed = image.features().level(METADATA_VERSION) >= HISTORY_LEVEL;
+    let record = BrokerRetentionRecord {
+        broker_id,
+        retention,
+    };
+    (is_allowed && known != Some(retention)).then_some(Record::BrokerRetention(record))
 }
 
 pub(crate) fn draft(image: &Image, records: &[Record]) -> Result<Image, RequestError> {

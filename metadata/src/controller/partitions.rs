@@ -128,6 +128,9 @@ pub struct ReplicaEnd {
     pub epoch: i32,
     /// The offset after the last record.
     pub offset: i64,
+    /// Whether the log is empty because its disk is gone. That disk may still return (H-3).
+    #[serde(default)]
+    pub is_emptied: bool,
 }
 
 /// An ISR change proposed by a partition leader.
@@ -233,6 +236,7 @@ pub(crate) fn elect_longest(
         Some((topic, topic.partition(index)?))
     };
     let mut known: BTreeMap<(TopicId, i32), BTreeMap<BrokerId, LogEnd>> = BTreeMap::new();
+    let mut with_disk = BTreeSet::new();
     for (from, epoch, report) in ends {
         let broker = image.cluster().broker(*from);
         let partition = find(report.topic_id, report.partition);
@@ -247,6 +251,9 @@ pub(crate) fn elect_longest(
                 .entry((report.topic_id, report.partition))
                 .or_default();
             ends.insert(*from, end);
+            if !report.is_emptied {
+                with_disk.insert((report.topic_id, report.partition));
+            }
         }
     }
     let (mut records, mut awaited) = (Vec::new(), BTreeSet::new());
@@ -272,6 +279,10 @@ pub(crate) fn elect_longest(
             }
             continue;
         };
+        if !with_disk.contains(&(topic_id, index)) {
+            // H-3: only an operator can tell an emptied disk from one that is not mounted.
+            continue;
+        }
         if ends.values().any(|end| end.offset > 0) {
             tracing::warn!(
                 topic = %topic.name(), partition = index, leader = ?next.leader,

@@ -14,8 +14,10 @@ use strandline_types::{BrokerId, TopicId, TopicName};
 use crate::error::RequestError;
 use crate::image::{ConfigMap, Image, TopicImage};
 
-pub(super) use assignment::{check_not_cordoned, check_record_limit, check_replicas};
-pub(crate) use create::create_topics;
+pub(super) use assignment::{
+    auto_replicas, check_not_cordoned, check_record_limit, check_replicas,
+};
+pub(crate) use create::{create_topics, new_name};
 pub(crate) use delete::delete_topics;
 pub(crate) use grow::create_partitions;
 

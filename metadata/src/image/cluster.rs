@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use strandline_types::BrokerId;
+use strandline_types::{BrokerId, Retention};
 use uuid::Uuid;
 
 use crate::error::ReplayError;
 use crate::record::{
-    BrokerDrainRecord, BrokerRegistrationChangeRecord, Listener, Record, RegisterBrokerRecord,
-    SupportedFeature, UnregisterBrokerRecord,
+    BrokerDrainRecord, BrokerRegistrationChangeRecord, BrokerRetentionRecord, Listener, Record,
+    RegisterBrokerRecord, SupportedFeature, UnregisterBrokerRecord,
 };
 
 /// A registered broker.
@@ -33,6 +33,8 @@ pub struct BrokerImage {
     pub in_controlled_shutdown: bool,
     /// Whether the broker's replicas must move to other brokers. A new registration keeps this.
     pub is_draining: bool,
+    /// The default retention in the broker's own settings. A new registration keeps this.
+    pub retention: Option<Retention>,
     /// The `directory.id` of each log directory.
     pub log_dirs: Vec<Uuid>,
     /// The feature levels that the broker supports.
@@ -113,6 +115,7 @@ impl ClusterImage {
             fenced: record.fenced,
             in_controlled_shutdown: false,
             is_draining: self.is_draining(record.broker_id),
+            retention: self.broker(record.broker_id).and_then(|it| it.retention),
             log_dirs: record.log_dirs.clone(),
             features: record.features.clone(),
         };
@@ -159,6 +162,20 @@ impl ClusterImage {
         Ok(())
     }
 
+    pub(crate) fn set_retention(
+        &mut self,
+        record: &BrokerRetentionRecord,
+    ) -> Result<(), ReplayError> {
+        let broker = Arc::make_mut(&mut self.brokers)
+            .get_mut(&record.broker_id)
+            .ok_or(ReplayError::UnknownBroker {
+                record: "BrokerRetentionRecord",
+                broker_id: record.broker_id.0,
+            })?;
+        Arc::make_mut(broker).retention = Some(record.retention);
+        Ok(())
+    }
+
     pub(crate) fn records(&self, each: &mut impl FnMut(Record)) {
         for broker in self.brokers.values() {
             each(Record::RegisterBroker(RegisterBrokerRecord {
@@ -171,6 +188,12 @@ impl ClusterImage {
                 log_dirs: broker.log_dirs.clone(),
                 features: broker.features.clone(),
             }));
+            if let Some(retention) = broker.retention {
+                each(Record::BrokerRetention(BrokerRetentionRecord {
+                    broker_id: broker.id,
+                    retention,
+                }));
+            }
             if broker.is_draining {
                 each(Record::BrokerDrain(BrokerDrainRecord {
                     broker_id: broker.id,

@@ -228,6 +228,13 @@ impl TopicsImage {
         Ok(name)
     }
 
+    /// Forgets the deletion of a topic that exists again.
+    pub(crate) fn forget_removal(&mut self, id: TopicId) {
+        if self.by_id(id).is_some() {
+            Arc::make_mut(&mut self.removed).retain(|removed| *removed != id);
+        }
+    }
+
     pub(crate) fn records(&self, each: &mut impl FnMut(Record)) {
         // Store each deleted id as the creation and removal of a placeholder topic, because every
         // Strandline version can replay those records. Emit them before the real topics, so that

@@ -111,6 +111,23 @@ pub(crate) fn next_step(
     }
 }
 
+/// Returns the last log entry of the voters that have metadata, if they are too few for a quorum and
+/// `own` is the first of the empty voters. All voters must have responded.
+pub(crate) fn stranded_entry(
+    own: &Status,
+    statuses: &[(VoterAddress, Option<Status>)],
+) -> Option<u64> {
+    let all: Option<Vec<_>> = statuses.iter().map(|(_, it)| it.as_ref()).collect();
+    let (members, empty): (Vec<_>, Vec<_>) = all?.into_iter().partition(|it| it.has_quorum);
+    let is_stranded = members.len() <= empty.len() && members.iter().all(|it| it.leader.is_none());
+    let entries: Option<Vec<_>> = members.iter().map(|it| it.last_entry).collect();
+    let is_first = empty.iter().all(|it| it.node_id > own.node_id);
+    entries?
+        .into_iter()
+        .max()
+        .filter(|_| is_stranded && is_first)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -128,6 +145,8 @@ mod tests {
             generation: 0,
             offset: -1,
             has_quorum: false,
+            last_entry: None,
+            now_ms: None,
             voters: voters().iter().map(ToString::to_string).collect(),
             leader: None,
         }
@@ -181,6 +200,23 @@ mod tests {
             addresses: vec!["host3:9093".to_owned(), "host2:9093".to_owned()],
         };
         assert_eq!(step(1, vec![member]), joined);
+    }
+
+    #[test]
+    fn only_the_first_empty_voter_sees_a_stranded_minority() {
+        let member = |id| Status {
+            has_quorum: true,
+            last_entry: Some(7),
+            ..empty(id)
+        };
+        let entry = |own, others: [Option<Status>; 2]| {
+            let statuses: Vec<_> = voters().into_iter().zip(others).collect();
+            stranded_entry(&empty(own), &statuses)
+        };
+        assert_eq!(entry(2, [Some(member(1)), Some(empty(3))]), Some(7));
+        assert_eq!(entry(3, [Some(member(1)), Some(empty(2))]), None);
+        assert_eq!(entry(2, [Some(member(1)), Some(member(3))]), None);
+        assert_eq!(entry(2, [Some(member(1)), None]), None);
     }
 
     #[test]

@@ -11,10 +11,11 @@ use strandline_types::VoterAddress;
 
 use crate::directory::new_id;
 use crate::error::OpenError;
+use crate::options::Permit;
 use crate::peers::Peers;
 use crate::quorum::Quorum;
 use crate::quorum::calls::{call_voter, fetch_status};
-use crate::quorum::formation::{Step, next_step};
+use crate::quorum::formation::{Step, next_step, stranded_entry};
 use crate::quorum::messages::{Call, Joined, Status};
 use crate::quorum::options::StartOptions;
 use crate::quorum::returning::{OwnLog, RejoinStep, rejoin_step};
@@ -132,7 +133,23 @@ impl Joiner<'_> {
         own: &Status,
         statuses: &[(VoterAddress, Option<Status>)],
     ) -> Result<Next, OpenError> {
-        match next_step(own, &self.voters, statuses) {
+        let step = next_step(own, &self.voters, statuses);
+        let stranded = stranded_entry(own, statuses);
+        if let Some(gate) = &self.options.gate
+            && (matches!(step, Step::Form { .. }) || stranded.is_some())
+        {
+            match gate.check(stranded).await {
+                Permit::Continue => {}
+                Permit::Wait(why) => return Ok(Next::Retry(why)),
+                Permit::Abort => {
+                    if let Some(quorum) = quorum {
+                        quorum.node.shutdown().await;
+                    }
+                    return Err(OpenError::NotFormed);
+                }
+            }
+        }
+        match step {
             Step::Join {
                 cluster_id,
                 addresses,

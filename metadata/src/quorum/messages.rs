@@ -60,6 +60,12 @@ pub(crate) struct Status {
     pub(crate) voters: Vec<String>,
     /// The `host:port` of the leader's controller listener, if known.
     pub(crate) leader: Option<String>,
+    /// The index of the last entry in the voter's log.
+    #[serde(default)]
+    pub(crate) last_entry: Option<u64>,
+    /// The voter's time, in ms since the Unix epoch.
+    #[serde(default)]
+    pub(crate) now_ms: Option<i64>,
 }
 
 /// The response to [`Call::Join`].

@@ -8,6 +8,7 @@ use strandline_env::Clock;
 use crate::controller::ConfigValidator;
 use crate::directory::Directory;
 use crate::error::OpenError;
+use crate::options::FormationGate;
 use crate::peers::Peers;
 use crate::quorum::Quorum;
 use crate::raft::{RaftNode, RaftNodeOptions};
@@ -20,6 +21,7 @@ pub(crate) struct StartOptions {
     pub(crate) validator: Arc<dyn ConfigValidator>,
     pub(crate) request_timeout: Duration,
     pub(crate) clock: Clock,
+    pub(crate) gate: Option<Arc<dyn FormationGate>>,
 }
 
 impl StartOptions {

@@ -110,6 +110,8 @@ mod tests {
             generation: 0,
             offset: 100,
             has_quorum: true,
+            last_entry: None,
+            now_ms: None,
             voters: Vec::new(),
             leader: None,
         };

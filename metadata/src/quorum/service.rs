@@ -88,6 +88,8 @@ impl ControllerService {
             cluster_id: self.0.directory.cluster_id().map(str::to_owned),
             generation: quorum.as_ref().map_or(0, |q| q.node.image().generation()),
             offset: quorum.as_ref().map_or(-1, |q| q.node.image().offset()),
+            last_entry: quorum.as_ref().and_then(|q| q.node.last_entry()),
+            now_ms: Some(self.0.peers.clock.now_ms()),
             has_quorum: quorum.is_some_and(|q| !q.node.voters().is_empty()),
             voters: self.0.voters.iter().map(ToString::to_string).collect(),
             leader,

@@ -6,6 +6,7 @@
 //! make this node's image differ from the rest of the cluster.
 
 mod acl;
+mod history;
 mod partition;
 mod quota;
 mod scram;
@@ -13,186 +14,18 @@ mod scram;
 use strandline_types::{BrokerId, SecurityProtocol, TopicId, TopicName};
 
 use crate::codec::{DecodeError, Reader, Writer};
+use crate::record::kinds::{
+    ACL, BALANCE, BROKER_CHANGE, BROKER_DRAIN, BROKER_LEADERSHIPS, BROKER_RETENTION, BUCKET,
+    CLIENT_QUOTA, CONFIG, END_UNDO, FEATURE_LEVEL, GENERATION, HIDE_RECORDS, KEPT_TOPIC, KINDS,
+    Kind, PARTITION, PARTITION_CHANGE, PRODUCER_IDS, REGISTER_BROKER, REMOVE_ACL, REMOVE_TOPIC,
+    RETENTION_HOLD, TOPIC, UNREGISTER_BROKER, USER_SCRAM_CREDENTIAL, kind_of,
+};
 use crate::record::{
     BalanceRecord, BrokerDrainRecord, BrokerLeadershipsRecord, BrokerRegistrationChangeRecord,
     BucketRecord, ConfigRecord, ConfigResource, ConfigResourceType, FeatureLevelRecord,
     GenerationRecord, Listener, ProducerIdsRecord, Record, RegisterBrokerRecord, RemoveTopicRecord,
     SupportedFeature, TopicRecord, UnregisterBrokerRecord,
 };
-
-/// The id, newest version and name of a record type.
-pub(super) struct Kind {
-    id: u64,
-    newest: u64,
-    /// The lowest level of `strandline.metadata.version` at which the record may be written.
-    pub(super) level: i16,
-    pub(super) name: &'static str,
-}
-
-const REGISTER_BROKER: Kind = Kind {
-    id: 0,
-    newest: 0,
-    level: 0,
-    name: "RegisterBrokerRecord",
-};
-const UNREGISTER_BROKER: Kind = Kind {
-    id: 1,
-    newest: 0,
-    level: 0,
-    name: "UnregisterBrokerRecord",
-};
-const TOPIC: Kind = Kind {
-    id: 2,
-    newest: 0,
-    level: 0,
-    name: "TopicRecord",
-};
-const PARTITION: Kind = Kind {
-    id: 3,
-    newest: 3,
-    level: 0,
-    name: "PartitionRecord",
-};
-const CONFIG: Kind = Kind {
-    id: 4,
-    newest: 0,
-    level: 0,
-    name: "ConfigRecord",
-};
-const PARTITION_CHANGE: Kind = Kind {
-    id: 5,
-    newest: 3,
-    level: 0,
-    name: "PartitionChangeRecord",
-};
-const REMOVE_TOPIC: Kind = Kind {
-    id: 9,
-    newest: 0,
-    level: 0,
-    name: "RemoveTopicRecord",
-};
-const USER_SCRAM_CREDENTIAL: Kind = Kind {
-    id: 11,
-    newest: 0,
-    level: 1,
-    name: "UserScramCredentialRecord",
-};
-const FEATURE_LEVEL: Kind = Kind {
-    id: 12,
-    newest: 0,
-    level: 0,
-    name: "FeatureLevelRecord",
-};
-const CLIENT_QUOTA: Kind = Kind {
-    id: 14,
-    newest: 0,
-    level: 1,
-    name: "ClientQuotaRecord",
-};
-const PRODUCER_IDS: Kind = Kind {
-    id: 15,
-    newest: 0,
-    level: 0,
-    name: "ProducerIdsRecord",
-};
-const BROKER_CHANGE: Kind = Kind {
-    id: 17,
-    newest: 0,
-    level: 0,
-    name: "BrokerRegistrationChangeRecord",
-};
-const ACL: Kind = Kind {
-    id: 18,
-    newest: 0,
-    level: 1,
-    name: "AccessControlEntryRecord",
-};
-const REMOVE_ACL: Kind = Kind {
-    id: 19,
-    newest: 0,
-    level: 1,
-    name: "RemoveAccessControlEntryRecord",
-};
-const BROKER_LEADERSHIPS: Kind = Kind {
-    id: 1000,
-    newest: 0,
-    level: 0,
-    name: "BrokerLeadershipsRecord",
-};
-
-const GENERATION: Kind = Kind {
-    id: 1001,
-    newest: 0,
-    level: 0,
-    name: "GenerationRecord",
-};
-
-const BUCKET: Kind = Kind {
-    id: 1002,
-    newest: 0,
-    level: 0,
-    name: "BucketRecord",
-};
-
-const BROKER_DRAIN: Kind = Kind {
-    id: 1003,
-    newest: 0,
-    level: 1,
-    name: "BrokerDrainRecord",
-};
-
-const BALANCE: Kind = Kind {
-    id: 1004,
-    newest: 0,
-    level: 1,
-    name: "BalanceRecord",
-};
-
-const KINDS: [Kind; 19] = [
-    REGISTER_BROKER,
-    UNREGISTER_BROKER,
-    TOPIC,
-    PARTITION,
-    CONFIG,
-    PARTITION_CHANGE,
-    REMOVE_TOPIC,
-    USER_SCRAM_CREDENTIAL,
-    FEATURE_LEVEL,
-    CLIENT_QUOTA,
-    PRODUCER_IDS,
-    BROKER_CHANGE,
-    ACL,
-    REMOVE_ACL,
-    BROKER_LEADERSHIPS,
-    GENERATION,
-    BUCKET,
-    BROKER_DRAIN,
-    BALANCE,
-];
-
-pub(super) fn kind_of(record: &Record) -> Kind {
-    match record {
-        Record::RegisterBroker(_) => REGISTER_BROKER,
-        Record::UnregisterBroker(_) => UNREGISTER_BROKER,
-        Record::BrokerRegistrationChange(_) => BROKER_CHANGE,
-        Record::BrokerLeaderships(_) => BROKER_LEADERSHIPS,
-        Record::Topic(_) => TOPIC,
-        Record::Partition(_) => PARTITION,
-        Record::PartitionChange(_) => PARTITION_CHANGE,
-        Record::RemoveTopic(_) => REMOVE_TOPIC,
-        Record::Config(_) => CONFIG,
-        Record::FeatureLevel(_) => FEATURE_LEVEL,
-        Record::ClientQuota(_) => CLIENT_QUOTA,
-        Record::ProducerIds(_) => PRODUCER_IDS,
-        Record::AccessControlEntry(_) => ACL,
-        Record::RemoveAccessControlEntry(_) => REMOVE_ACL,
-        Record::Generation(_) => GENERATION,
-        Record::Bucket(_) => BUCKET,
-        Record::UserScramCredential(_) => USER_SCRAM_CREDENTIAL,
-        Record::BrokerDrain(_) => BROKER_DRAIN,
-        Record::Balance(_) => BALANCE,
-    }
-}
 
 /// Returns the oldest version that can represent the record, so that older nodes can read it where
 /// possible.
@@ -295,6 +128,11 @@ fn encode_fields(record: &Record, out: &mut Writer) {
             out.bool(it.is_draining);
         }
         Record::Balance(it) => out.varint(it.request.unwrap_or(-1)),
+        Record::BrokerRetention(it) => history::encode_default(it, out),
+        Record::KeptTopic(it) => history::encode_topic(it, out),
+        Record::RetentionHold(it) => history::encode_hold(it, out),
+        Record::HideRecords(it) => history::encode_hide(it, out),
+        Record::EndUndo(key) => history::encode_key(*key, out),
         Record::Generation(it) => out.uvarint(it.generation),
         Record::Bucket(it) => {
             out.uuid(it.id);
@@ -357,6 +195,11 @@ fn decode_fields(kind: &Kind, version: u64, from: &mut Reader<'_>) -> Result<Rec
             broker_epoch: from.varint()?,
             next_producer_id: from.varint()?,
         }),
+        id if id == BROKER_RETENTION.id => Record::BrokerRetention(history::decode_default(from)?),
+        id if id == KEPT_TOPIC.id => Record::KeptTopic(history::decode_topic(from)?.into()),
+        id if id == RETENTION_HOLD.id => Record::RetentionHold(history::decode_hold(from)?),
+        id if id == HIDE_RECORDS.id => Record::HideRecords(history::decode_hide(from)?),
+        id if id == END_UNDO.id => Record::EndUndo(history::decode_key(from)?),
         id if id == USER_SCRAM_CREDENTIAL.id => Record::UserScramCredential(scram::decode(from)?),
         id if id == BROKER_DRAIN.id => Record::BrokerDrain(BrokerDrainRecord {
             broker_id: BrokerId(from.i32()?),

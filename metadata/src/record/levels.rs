@@ -1,7 +1,7 @@
 //! The name of each record, and the feature level that a cluster needs to write it.
 
 use crate::record::Record;
-use crate::record::encoding::kind_of;
+use crate::record::kinds::kind_of;
 
 impl Record {
     /// Returns the name of the record type. Types that exist in Kafka have Kafka's name.

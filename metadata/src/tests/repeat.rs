@@ -105,6 +105,7 @@ impl World {
                     fenced: false,
                     last_epoch: -1,
                     vouches_for: Vec::new(),
+                    retention: None,
                 };
                 self.commit(register(&self.image, &request, &Validator));
             }

@@ -26,11 +26,13 @@ use strandline_types::{LeaderEpoch, TopicId};
 use tokio::sync::Mutex;
 use uuid::Uuid;
 
+use super::removal::{self, Removal};
 use super::{Manifest, Superseded};
 use crate::error::TieringError;
 use crate::invariants;
 use crate::key::PartitionKeys;
 use crate::leadership::Leadership;
+use crate::violation::Violation;
 
 /// Identifies the chain's partition and the writer.
 #[derive(Debug, Clone)]
@@ -60,6 +62,8 @@ pub(crate) struct ChainOptions {
 pub(crate) enum Verdict {
     /// Write the edited manifest.
     Write,
+    /// Write the edited manifest, which may lack the oldest records for this reason.
+    Remove(Removal),
     /// Nothing changed, write nothing.
     Keep,
 }
@@ -201,9 +205,14 @@ impl Chain {
                 return Err(TieringError::Deleted);
             }
             let mut next = Manifest::clone(&head.manifest);
-            if edit(&mut next)? == Verdict::Keep {
-                return Ok(Arc::clone(&head.manifest));
-            }
+            let removal = match (edit(&mut next)?, removal::removed(&head.manifest, &next)) {
+                (Verdict::Keep, _) => return Ok(Arc::clone(&head.manifest)),
+                (Verdict::Write, Some(offsets)) => {
+                    return Err(Violation::RemovedWithoutReason(offsets.end).into());
+                }
+                (Verdict::Write, None) => None,
+                (Verdict::Remove(reason), offsets) => Some(reason).zip(offsets),
+            };
             self.seal_old_segments(&mut next).await?;
             self.prune(&mut next, now_ms).await;
             next.number = head.manifest.number + 1;
@@ -220,6 +229,9 @@ impl Chain {
             invariants::check(&next)?;
             invariants::check_successor(&head.manifest, &next)?;
             if self.write(&mut head, Arc::new(next)).await? {
+                if let Some((reason, offsets)) = removal {
+                    reason.log(&self.identity.topic, self.identity.partition, offsets);
+                }
                 return Ok(Arc::clone(&head.manifest));
             }
         }

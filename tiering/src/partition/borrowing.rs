@@ -10,6 +10,7 @@ use super::RemotePartition;
 use super::merge::may_be_merged;
 use crate::error::TieringError;
 use crate::manifest::chain::Verdict;
+use crate::manifest::removal::Removal;
 
 impl RemotePartition {
     /// Replaces this partition's segments with those of `original`, which is the same partition in
@@ -47,7 +48,8 @@ impl RemotePartition {
             manifest.inline = first.to_vec();
             manifest.epochs.clone_from(&source.epochs);
             manifest.log_start_offset = source.log_start_offset;
-            Ok(Verdict::Write)
+            // The original may have expired records since an interrupted call.
+            Ok(Verdict::Remove(Removal::Retention))
         })
         .await?;
         for list in lists {

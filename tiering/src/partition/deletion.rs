@@ -15,6 +15,7 @@ use super::sweep::Orphans;
 use crate::error::TieringError;
 use crate::manifest::Manifest;
 use crate::manifest::chain::Verdict;
+use crate::manifest::removal::Removal;
 use crate::table::TABLE_TAG;
 
 impl RemotePartition {
@@ -29,7 +30,7 @@ impl RemotePartition {
                 // The empty field shows that the topic had a table.
                 manifest.tagged.set(TABLE_TAG, Bytes::new());
             }
-            Ok(Verdict::Write)
+            Ok(Verdict::Remove(Removal::TopicDeleted))
         });
         if let Err(error) = committed.await {
             // Another broker may have written the tombstone.
@@ -70,7 +71,7 @@ impl RemotePartition {
                 return Ok(Verdict::Keep);
             }
             drop_segments(manifest);
-            Ok(Verdict::Write)
+            Ok(Verdict::Remove(Removal::TieringEnded))
         })
         .await?;
         loop {

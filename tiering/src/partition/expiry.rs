@@ -5,12 +5,13 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
-use strandline_types::LeaderEpoch;
+use strandline_types::{LeaderEpoch, Offset};
 
 use super::RemotePartition;
 use crate::error::TieringError;
 use crate::expire::{ExpirePlan, ExpireRequest, Expired};
 use crate::manifest::chain::Verdict;
+use crate::manifest::removal::Removal;
 use crate::manifest::{Manifest, ManifestView, PendingDelete, SealedPointer};
 
 /// Number of objects per delete call. Progress is tracked per batch.
@@ -21,6 +22,30 @@ impl RemotePartition {
     /// objects after the grace period. Call this periodically even if retention is unlimited.
     pub async fn expire(
         &self,
+        request: ExpireRequest,
+        epoch: LeaderEpoch,
+        now_ms: i64,
+    ) -> Result<Expired, TieringError> {
+        self.expire_for(Removal::DeleteRecords, request, epoch, now_ms)
+            .await
+    }
+
+    /// Returns the log start offset that [`RemotePartition::expire`] would reach. Changes nothing.
+    pub async fn start_after_expiry(
+        &self,
+        request: &ExpireRequest,
+        now_ms: i64,
+    ) -> Result<Offset, TieringError> {
+        let planned = self
+            .plan_expiry(&self.view(), request, u64::MAX, now_ms)
+            .await;
+        Ok(planned?.0.log_start_offset)
+    }
+
+    /// Like [`RemotePartition::expire`]. `start_reason` says why the request's log start has moved.
+    pub async fn expire_for(
+        &self,
+        start_reason: Removal,
         mut request: ExpireRequest,
         epoch: LeaderEpoch,
         now_ms: i64,
@@ -40,14 +65,19 @@ impl RemotePartition {
                 // A late commit has tiered some of these bytes, and they must not count twice.
                 request.local_unuploaded_bytes = 0;
             }
-            let planned = self.plan_expiry(&view, &request, &deleted, now_ms).await;
+            let limit = self.expiry_limit(view.manifest(), &request, &deleted);
+            let planned = self.plan_expiry(&view, &request, limit, now_ms).await;
             if planned.as_ref().is_err_and(TieringError::is_gone) {
                 // A deposed leader may have expired the sealed list.
                 self.refresh().await?;
             }
             let (plan, front) = planned?;
+            let reason = match plan.log_start_offset > request.log_start_offset {
+                true => Removal::Retention,
+                false => start_reason,
+            };
             let Some(committed) = self
-                .commit_expiry(&view, &plan, &front, &deleted, (epoch, now_ms))
+                .commit_expiry(&view, (&plan, reason), &front, &deleted, (epoch, now_ms))
                 .await?
             else {
                 continue;
@@ -69,7 +99,7 @@ impl RemotePartition {
     async fn commit_expiry(
         &self,
         view: &ManifestView,
-        plan: &ExpirePlan,
+        (plan, reason): (&ExpirePlan, Removal),
         front: &ExpiredEntries,
         deleted: &HashSet<String>,
         (epoch, now_ms): (LeaderEpoch, i64),
@@ -98,7 +128,7 @@ impl RemotePartition {
                 let changed =
                     plan.segments > 0 || deletes_changed || manifest.log_start_offset != start;
                 Ok(if changed {
-                    Verdict::Write
+                    Verdict::Remove(reason)
                 } else {
                     Verdict::Keep
                 })
@@ -111,7 +141,7 @@ impl RemotePartition {
         &self,
         view: &ManifestView,
         request: &ExpireRequest,
-        deleted: &HashSet<String>,
+        max_segments: u64,
         now_ms: i64,
     ) -> Result<(ExpirePlan, ExpiredEntries), TieringError> {
         let manifest = view.manifest();
@@ -119,7 +149,7 @@ impl RemotePartition {
             request,
             manifest.log_start_offset,
             manifest.log_bytes(),
-            self.expiry_limit(manifest, request, deleted),
+            max_segments,
             now_ms,
         );
         let mut front = ExpiredEntries::default();

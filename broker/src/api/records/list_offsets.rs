@@ -59,9 +59,30 @@ pub(crate) async fn handle(
     });
     let mut topics = futures::future::join_all(topics).await;
     if is_from_broker {
+        use_stored_starts(context, &request, &mut topics);
         add_first_unread(context, &request, &mut topics).await;
     }
     ListOffsetsResponse::default().with_topics(topics)
+}
+
+/// Gives a follower the start below which it may drop records. Clients can see a higher one.
+fn use_stored_starts(
+    context: &RequestContext,
+    request: &ListOffsetsRequest,
+    topics: &mut [ListOffsetsTopicResponse],
+) {
+    for (topic, out) in request.topics.iter().zip(topics) {
+        for (p, out) in topic.partitions.iter().zip(&mut out.partitions) {
+            if ListOffsetsTimestamp::from_wire(p.timestamp) == Some(ListOffsetsTimestamp::Earliest)
+                && let Ok(led) = context
+                    .broker
+                    .replicas
+                    .by_name(&topic.name, p.partition_index)
+            {
+                out.offset = out.offset.min(led.log.stored_start_offset());
+            }
+        }
+    }
 }
 
 /// Adds the timestamps at the offsets that a group coordinator has listed.

@@ -1,12 +1,12 @@
 //! Restarts a follower's log, which means replacing it with an empty one. This is needed if the log
-//! is damaged or the next records are no longer on the leader's disk. The new log starts at the end
-//! of the tiered records or at the leader's local log start. Rules: R-11, S-31, S-33.
+//! is damaged or outdated, or the next records are no longer on the leader's disk. The new log starts at the end
+//! of the tiered records or at the leader's local log start. Rules: H-7, R-11, S-31, S-33.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use strandline_hosting::{Follower, FollowerPosition, LeaderOffsets, Partition};
+use strandline_hosting::{Follower, FollowerPosition, LeaderOffsets, Partition, remote_start};
 use strandline_log::{AppendError, LeaderEpochs, RemoteStart};
 use strandline_types::{BrokerId, LeaderEpoch, Offset};
 use strandline_wire::messages::list_offsets_request::{
@@ -117,18 +117,29 @@ async fn restart(
     // Query the leader first, so that the bucket lookup sees all records that moved from the
     // leader's disk to the bucket.
     let on_leader = start_on_leader(broker, partition, position.leader, EARLIEST_LOCAL).await?;
-    let in_bucket = broker.replicas.end_in_bucket(partition).await;
-    let in_bucket = in_bucket.map_err(|error| error.to_string())?;
-    let start = in_bucket.filter(|start| start.next_offset >= on_leader.next_offset);
-    if start.is_none() && partition.chain().exists() && partition.config().remote_storage_enable {
+    let earliest = start_on_leader(broker, partition, position.leader, EARLIEST).await?;
+    let (stored, local) = (earliest.next_offset, on_leader.next_offset);
+    let chain = broker.replicas.fresh_chain(partition);
+    let chain =
+        chain.filter(|it| it.exists() && Follower::of(partition).needs_chain((stored, local)));
+    let in_bucket = match &chain {
+        Some(chain) => remote_start(chain)
+            .await
+            .map_err(|error| error.to_string())?,
+        None => None,
+    };
+    let start = in_bucket.filter(|start| start.next_offset >= local);
+    if start.is_none() && chain.is_some() && stored < local {
         // Unless all earlier records were deleted (S-20), the new log would hide the tiered ones.
-        let earliest = start_on_leader(broker, partition, position.leader, EARLIEST).await?;
-        if earliest.next_offset < on_leader.next_offset {
-            return Err("the leader has not recorded its dropped records in the bucket".to_owned());
-        }
+        return Err("the leader has not recorded its dropped records in the bucket".to_owned());
     }
-    let start = start.unwrap_or(on_leader);
+    // H-1: a broker without a cold tier must not raise the partition's start either.
+    let start = start.unwrap_or(RemoteStart {
+        log_start_offset: stored.min(local),
+        ..on_leader
+    });
     if !position.needs_copy
+        && !position.is_outdated
         && start.next_offset <= position.offset
         && start.next_offset >= partition.log.local_log_start_offset()
     {

@@ -30,6 +30,7 @@ pub(super) async fn read(bucket: &Bucket, rest: &Rest) -> Result<Protection, Buc
             .find_map(|(name, lock)| is_true(name).then_some(lock)),
         old_versions: None,
         soft_delete_days: if policy.enabled { policy.days } else { 0 },
+        ..Protection::default()
     })
 }
 
@@ -46,7 +47,7 @@ pub(super) async fn read_from_object(
     Ok(Protection {
         lock: has("x-ms-immutability-policy-until-date").then_some("a default immutability policy"),
         old_versions: has("x-ms-version-id").then_some(OldVersions::Unknown),
-        soft_delete_days: 0,
+        ..Protection::default()
     })
 }
 

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::settings::{OldVersions, Protection};
+use super::settings::{OldVersions, Protection, overlaps};
 use crate::bucket::Bucket;
 use crate::error::BucketError;
 use crate::protection::request::read_setting;
@@ -31,6 +31,11 @@ pub(super) async fn read(bucket: &Bucket, rest: &Rest) -> Result<Protection, Buc
             OldVersions::Remain
         });
     }
+    let rules = items(&settings["lifecycle"]["rule"]).zip(1..);
+    let harmful = rules.filter(|(rule, _)| deletes_current(rule, &bucket.path_prefix("")));
+    protection.harmful_rules = harmful
+        .map(|(_, at)| format!("rule {at} deletes objects"))
+        .collect();
     let seconds = number(&settings["softDeletePolicy"]["retentionDurationSeconds"]);
     protection.soft_delete_days = seconds.div_ceil(SECONDS_PER_DAY);
     Ok(protection)
@@ -47,6 +52,32 @@ fn expires_old_versions(rule: &Value, prefix: &str) -> bool {
                 .filter_map(Value::as_str)
                 .any(|p| prefix.starts_with(p)),
             _ => false,
+        })
+}
+
+/// Returns `true` if the rule can delete a live object under `prefix`. No storage class of GCS is
+/// harmful, because all of them can be read at once.
+fn deletes_current(rule: &Value, prefix: &str) -> bool {
+    let mut conditions = rule["condition"].as_object().into_iter().flatten();
+    rule["action"]["type"] == "Delete"
+        && conditions.all(|(name, value)| {
+            let mut texts = items(value).filter_map(Value::as_str);
+            match name.as_str() {
+                "isLive" => *value == true,
+                "numNewerVersions" => number(value) == 0,
+                // These match only noncurrent versions, or objects with a custom time.
+                "daysSinceNoncurrentTime" | "noncurrentTimeBefore" => false,
+                "daysSinceCustomTime" | "customTimeBefore" => false,
+                "matchesPrefix" => texts.any(|it| overlaps(it, prefix)),
+                "matchesSuffix" => texts.any(|it| {
+                    // Only the files of tables have an extension. Most other keys end in an id.
+                    [".parquet", ".avro", ".json"]
+                        .iter()
+                        .any(|ours| ours.ends_with(it))
+                        || it.bytes().all(|byte| byte.is_ascii_hexdigit())
+                }),
+                _ => true,
+            }
         })
 }
 

@@ -1,4 +1,4 @@
-//! The settings that keep deleted objects.
+//! The settings that keep deleted objects, or remove current ones.
 
 /// How a bucket protects objects from deletion.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -9,6 +9,8 @@ pub(crate) struct Protection {
     pub(crate) old_versions: Option<OldVersions>,
     /// 0 without soft delete.
     pub(crate) soft_delete_days: u64,
+    /// Describes each lifecycle rule that deletes or archives current objects under our prefix.
+    pub(crate) harmful_rules: Vec<String>,
 }
 
 /// The effect of the lifecycle rules on noncurrent versions.
@@ -17,4 +19,22 @@ pub(crate) enum OldVersions {
     Expire,
     Remain,
     Unknown,
+}
+
+/// Returns `true` if a rule for `rule_prefix` can match a key under `prefix`.
+pub(super) fn overlaps(rule_prefix: &str, prefix: &str) -> bool {
+    // Our keys begin with four hex digits or with one of these folders.
+    let may_be_ours = |rest: &str| {
+        let (first, is_whole) = rest
+            .split_once('/')
+            .map_or((rest, false), |it| (it.0, true));
+        let is_hex = first
+            .bytes()
+            .all(|it| matches!(it, b'0'..=b'9' | b'a'..=b'f'));
+        let matches = |name: &str| name == first || !is_whole && name.starts_with(first);
+        is_hex && (first.len() == 4 || !is_whole && first.len() < 4)
+            || matches("recovery")
+            || matches("tables")
+    };
+    prefix.starts_with(rule_prefix) || rule_prefix.strip_prefix(prefix).is_some_and(may_be_ours)
 }

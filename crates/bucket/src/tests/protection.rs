@@ -124,3 +124,66 @@ async fn azure_soft_delete_is_detected() {
     server.on("=service", [reply(200, settings)]);
     assert_eq!(bucket.protection().await.unwrap().soft_delete_days, 3);
 }
+
+#[tokio::test]
+async fn s3_rules_that_delete_or_archive_our_objects_are_counted() {
+    let expire = "<Expiration><Days>30</Days></Expiration>";
+    let to = |class| {
+        format!("<Transition><Days>1</Days><StorageClass>{class}</StorageClass></Transition>")
+    };
+    let prefix = |text| format!("<Filter><And><Prefix>{text}</Prefix></And></Filter>{expire}");
+    let markers =
+        "<Expiration><ExpiredObjectDeleteMarker>true</ExpiredObjectDeleteMarker></Expiration>";
+    let (server, bucket) = store("s3").await;
+    for (status, rule, count) in [
+        ("Enabled", expire.to_owned(), 1),
+        (
+            "Enabled",
+            "<Expiration><Date>2030-01-01</Date></Expiration>".to_owned(),
+            1,
+        ),
+        ("Enabled", to("STANDARD_IA") + &to("DEEP_ARCHIVE"), 1),
+        ("Enabled", prefix("p/recovery/"), 1),
+        ("Enabled", prefix("p/0a"), 1),
+        ("Disabled", expire.to_owned(), 0),
+        ("Enabled", to("GLACIER_IR"), 0),
+        ("Enabled", prefix("other/"), 0),
+        ("Enabled", prefix("p/logs/"), 0),
+        ("Enabled", markers.to_owned(), 0),
+        (
+            "Enabled",
+            format!("<Filter><Tag><Key>k</Key></Tag></Filter>{expire}"),
+            0,
+        ),
+    ] {
+        let body = format!("<C><Rule><ID>r</ID><Status>{status}</Status>{rule}</Rule></C>");
+        server.on("?lifecycle", [reply(200, &body)]);
+        bucket.check_protection().await.unwrap();
+        assert_eq!(bucket.metrics().harmful_rules.get(), count, "{body}");
+    }
+}
+
+#[tokio::test]
+async fn gcs_rules_that_delete_live_objects_are_counted() {
+    let (server, bucket) = store("gs").await;
+    for (action, condition, count) in [
+        ("Delete", json!({"age": 30}), 1),
+        (
+            "Delete",
+            json!({"age": 30, "isLive": true, "matchesPrefix": ["p"]}),
+            1,
+        ),
+        ("Delete", json!({"age": 30, "isLive": false}), 0),
+        ("Delete", json!({"daysSinceNoncurrentTime": 7}), 0),
+        ("Delete", json!({"numNewerVersions": 1}), 0),
+        ("Delete", json!({"age": 30, "matchesPrefix": ["other/"]}), 0),
+        ("Delete", json!({"age": 30, "matchesSuffix": [".tmp"]}), 0),
+        ("SetStorageClass", json!({"age": 30}), 0),
+    ] {
+        let body =
+            json!({"lifecycle": {"rule": [{"action": {"type": action}, "condition": condition}]}});
+        server.on("/storage/v1/b/", [reply(200, &body.to_string())]);
+        bucket.check_protection().await.unwrap();
+        assert_eq!(bucket.metrics().harmful_rules.get(), count, "{body}");
+    }
+}

@@ -36,7 +36,24 @@ pub(crate) fn inherited(setting: &Setting, layers: &Layers) -> Option<Given> {
             origin: Origin::Table,
         })
     };
-    set.or_else(computed)
+    let own = set.or_else(computed);
+    longest_retention(setting, own.as_ref(), layers).or(own)
+}
+
+/// Returns another broker's default retention if it is longer than this broker's (H-2).
+fn longest_retention(setting: &Setting, own: Option<&Given>, layers: &Layers) -> Option<Given> {
+    let longest = layers.dynamic.longest_retention?;
+    let other = match setting.name {
+        "retention.ms" => longest.ms,
+        "retention.bytes" => longest.bytes,
+        _ => return None,
+    };
+    let own = own.map(|it| it.text.as_str()).or(setting.default_text())?;
+    let own: i64 = own.trim().parse().ok()?;
+    (own >= 0 && (other < 0 || other > own)).then(|| Given {
+        text: other.to_string(),
+        origin: Origin::Table,
+    })
 }
 
 /// Converts minutes or hours to ms. Leaves -1 (no limit) unchanged.

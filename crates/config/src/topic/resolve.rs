@@ -2,6 +2,8 @@
 //!
 //! Rules: D-4, D-33, D-42, D-43, D-44.
 
+use strandline_types::Retention;
+
 use crate::broker::BrokerConfig;
 use crate::def::Setting;
 use crate::error::{ConfigError, ConfigErrors};
@@ -47,6 +49,8 @@ impl TopicConfig {
             .0
             .extend(check_topic(&config, overrides, broker, kind));
         config.make_effective(broker, kind);
+        // H-1: a broker's setting never deletes tiered records.
+        config.remote_log_delete_on_disable &= Self::ends_tiering(overrides);
         (config, errors)
     }
 
@@ -61,9 +65,40 @@ impl TopicConfig {
         let (config, mut errors) = Self::resolve_stored(overrides, broker, kind);
         if let Some(previous) = previous {
             let (before, _) = Self::resolve_stored(previous, broker, kind);
-            errors.0.extend(check_transition(&before, &config));
+            let is_confirmed = Self::confirms_deletion(overrides);
+            errors
+                .0
+                .extend(check_transition(&before, &config, is_confirmed));
         }
         errors.into_result(config)
+    }
+
+    /// Returns `true` if the topic's own settings turn its tiering off.
+    pub fn ends_tiering(overrides: &Overrides) -> bool {
+        let policies = overrides.get("cleanup.policy").map_or("", String::as_str);
+        has(overrides, "remote.storage.enable", "false")
+            || policies.split(',').any(|it| it.trim() == "compact")
+    }
+
+    /// Returns `true` if the topic's own settings turn its tiering on.
+    pub fn asks_for_tiering(overrides: &Overrides) -> bool {
+        has(overrides, "remote.storage.enable", "true")
+    }
+
+    /// Returns `true` if the end of the topic's tiering may delete records.
+    pub fn confirms_deletion(overrides: &Overrides) -> bool {
+        has(overrides, "remote.log.delete.on.disable", "true")
+    }
+
+    /// Returns the limits that delete the topic's records.
+    pub fn retention(&self) -> Retention {
+        match self.cleanup_policy.delete {
+            true => Retention {
+                ms: self.retention_ms,
+                bytes: self.retention_bytes,
+            },
+            false => Retention::UNLIMITED,
+        }
     }
 
     /// Replaces configured values with effective values.
@@ -82,6 +117,11 @@ impl TopicConfig {
         self.local_retention_ms = local(self.local_retention_ms, self.retention_ms);
         self.local_retention_bytes = local(self.local_retention_bytes, self.retention_bytes);
     }
+}
+
+fn has(overrides: &Overrides, name: &str, value: &str) -> bool {
+    let own = overrides.get(name);
+    own.is_some_and(|it| it.trim().eq_ignore_ascii_case(value))
 }
 
 fn unknown_names(overrides: &Overrides) -> impl Iterator<Item = ConfigError> {

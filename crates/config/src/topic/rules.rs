@@ -158,9 +158,13 @@ fn is_overridden(name: &'static str, overrides: &Overrides, broker: &BrokerConfi
 
 /// Rejects disabling tiering unless the user agrees to delete the tiered data (KIP-950). Both
 /// arguments hold effective values.
-pub(crate) fn check_transition(before: &TopicConfig, after: &TopicConfig) -> Option<ConfigError> {
+pub(crate) fn check_transition(
+    before: &TopicConfig,
+    after: &TopicConfig,
+    is_confirmed: bool,
+) -> Option<ConfigError> {
     let leaves = before.remote_storage_enable && !after.remote_storage_enable;
-    (leaves && !after.remote_log_delete_on_disable).then(|| {
+    (leaves && !is_confirmed).then(|| {
         conflict(
             &[("remote.storage.enable", &false), ("remote.log.delete.on.disable", &false)],
             "disabling tiering deletes the topic's data in the bucket: set \

@@ -320,6 +320,8 @@ fn a_broker_is_described_with_sources() {
     let config = broker("log.retention.hours=5\nmax.connections=10");
     let dynamic = DynamicConfigs {
         has_three_brokers: false,
+        longest_retention: None,
+        has_undo_default: false,
         cluster: map(&[("max.connections", "20"), ("message.max.bytes", "5")]),
         broker: map(&[("max.connections", "30"), ("num.partitions", "4")]),
     };

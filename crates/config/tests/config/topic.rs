@@ -66,6 +66,8 @@ fn a_topic_inherits_unset_values_from_the_broker() {
     );
     let dynamic = DynamicConfigs {
         has_three_brokers: false,
+        longest_retention: None,
+        has_undo_default: false,
         cluster: map(&[("log.retention.ms", "4"), ("log.segment.bytes", "2000000")]),
         broker: map(&[("log.retention.ms", "5")]),
     };

@@ -9,6 +9,7 @@ use strandline_types::size_or_zero;
 pub fn log_config(topic: &TopicConfig, producer_id_expiration_ms: i64) -> LogConfig {
     let unsigned = |n: i32| u32::try_from(n).unwrap_or(0);
     LogConfig {
+        hidden_below: 0,
         segment_bytes: u64::from(unsigned(topic.segment_bytes)),
         segment_ms: topic.segment_ms,
         segment_jitter_ms: topic.segment_jitter_ms,

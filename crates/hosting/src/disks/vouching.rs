@@ -37,7 +37,7 @@ pub fn vouched(
     vouched.into_iter().collect()
 }
 
-fn vouches(dir: &LogDir, last_epoch: Option<i64>, has_ended: bool) -> bool {
+pub(super) fn vouches(dir: &LogDir, last_epoch: Option<i64>, has_ended: bool) -> bool {
     // If the last run shut down cleanly but the directory does not show that, the directory is a
     // snapshot taken during that run.
     let knows_end = !has_ended || dir.was_closed_cleanly();

@@ -10,6 +10,7 @@ use strandline_recovery::{Content, ExportedLog, Packer, Resume, Update};
 use strandline_tiering::TieringError;
 use strandline_types::Offset;
 
+use crate::export::erasures;
 use crate::export::error::{DELETED, ExportError};
 use crate::export::source::ExportSource;
 use crate::led_partition::{LedPartition, StoreSpace};
@@ -28,12 +29,14 @@ pub struct Captured {
     pub offsets: Range<Offset>,
     /// The cut has decided all transactions below this offset.
     last_stable: Offset,
+    /// Set if compaction may have erased values that the catalogue still has: the log's `cleanings`.
+    pub erasure: Option<u32>,
     _compaction_limit: Option<Arc<Offset>>,
 }
 
 impl Captured {
     /// Returns `None` if the leader does not know its high watermark yet.
-    pub fn take(partition: LedPartition) -> Option<Self> {
+    pub fn take(partition: LedPartition, source: &ExportSource) -> Option<Self> {
         let log = partition.log();
         let limit = partition
             .config()
@@ -42,8 +45,11 @@ impl Captured {
             .then(|| log.limit_compaction());
         let is_current = partition.is_high_watermark_current();
         // Both are read before the high watermark, so that they cannot be newer than it.
-        let (start, last_stable) = (log.log_start_offset(), log.last_stable_offset());
+        let (start, last_stable) = (log.stored_start_offset(), log.last_stable_offset());
         is_current.then_some(Self {
+            erasure: source
+                .erasures
+                .due(&partition, source.host.clock.monotonic_ms()),
             offsets: start..log.high_watermark().max(start),
             last_stable: last_stable.max(start),
             _compaction_limit: limit,
@@ -70,7 +76,12 @@ impl Captured {
 
     /// Records that a cut with this partition was committed. A partition that the cut lacks gains
     /// nothing by waiting for cuts.
-    pub fn note_cut(&self, is_exported: bool) {
+    pub fn note_cut(&self, is_exported: bool, source: &ExportSource) {
+        if let Some(cleanings) = self.erasure.filter(|_| is_exported) {
+            source
+                .erasures
+                .done(&self.partition, cleanings, &source.host);
+        }
         self.partition.set_cut(match is_exported {
             // A rebuild aborts the open transactions, so a table must not get their records yet.
             true => self.offsets.start..self.last_stable,
@@ -129,7 +140,21 @@ impl Captured {
         if self.partition.current_epoch().is_none() {
             return Err(ExportError::Skipped("the leader has changed"));
         }
-        Ok(Update { is_continued, log })
+        Ok(Update {
+            is_continued,
+            goes_back: self.goes_back(resume),
+            must_erase: content == Content::Compacted && erasures::has_deadline(&self.partition),
+            log,
+        })
+    }
+
+    /// Returns `true` if the log has lost records that the catalogue has (H-4).
+    fn goes_back(&self, resume: &Resume) -> bool {
+        let exported = &resume.offsets;
+        let is_other =
+            || self.partition.log().epoch_for_offset(exported.end - 1) > Some(resume.last_epoch);
+        exported.end > self.offsets.start.max(exported.start)
+            && (exported.end > self.offsets.end || is_other())
     }
 
     async fn add_pieces(
@@ -154,7 +179,7 @@ impl Captured {
                 let tiered_end = self.partition.tiered_end();
                 if tiered_end >= offsets.start {
                     log.tiered_end = tiered_end;
-                } else if self.partition.log().log_start_offset() > at {
+                } else if self.partition.log().stored_start_offset() > at {
                     return Err(DELETED);
                 }
             }
@@ -190,6 +215,12 @@ impl Captured {
         let is_same_log = exported.end <= next.end_offset
             && log.epoch_for_offset(exported.end.saturating_sub(1)) == Some(resume.last_epoch);
         let has_start = exported.start <= needed.max(log.local_log_start_offset());
+        if matches!(next.content, Content::Nothing | Content::OnlyTiered) {
+            // H-1: unless the topic says so, records that have reached the bucket stay there.
+            return is_same_log
+                && resume.content != Content::Compacted
+                && !self.partition.has_ended_tiering();
+        }
         if exported.is_empty() || next.content != resume.content || !is_same_log || !has_start {
             return false;
         }
@@ -200,7 +231,9 @@ impl Captured {
         let retention_ms = self.partition.config().delete_retention_ms;
         let may_lack_tombstone = exported.end < log.active_base_offset()
             && now_ms.saturating_sub(resume.since_ms) >= retention_ms;
-        !may_lack_tombstone && resume.bytes <= 2 * log.size_in_bytes() + SLACK_BYTES
+        !may_lack_tombstone
+            && self.erasure.is_none()
+            && resume.bytes <= 2 * log.size_in_bytes() + SLACK_BYTES
     }
 
     fn check_room(&self, content: Content, is_late: bool) -> Result<(), ExportError> {

@@ -11,6 +11,7 @@ use strandline_log::{Log, LogError};
 use strandline_recovery::RecoveryError;
 use strandline_types::{LeaderEpoch, Offset, TopicId};
 
+use crate::export::erasures::Erasures;
 use crate::export::error::{DELETED, ExportError};
 use crate::host::Host;
 use crate::led_partition::LedPartition;
@@ -23,6 +24,7 @@ const STEP_BYTES: usize = 256 << 10;
 #[derive(Debug)]
 pub struct ExportSource {
     pub(super) host: Host,
+    pub(super) erasures: Erasures,
     /// The offsets from which the last read of a damaged batch started.
     damaged: Mutex<HashMap<(TopicId, i32), Offset>>,
 }
@@ -32,6 +34,7 @@ impl ExportSource {
     pub fn new(host: &Host) -> Self {
         Self {
             host: host.clone(),
+            erasures: Erasures::default(),
             damaged: Mutex::default(),
         }
     }

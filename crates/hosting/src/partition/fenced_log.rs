@@ -21,6 +21,7 @@ impl ReplicaLog for FencedLog<'_> {
             let missing = &neighbours.missing_epochs;
             missing.fetch_max(seen.abs_diff(epoch) + 1, Ordering::Relaxed);
         }
+        log.tombstones().limit_to(log.log_end_offset());
         if let Err(error) = log.begin_leadership(epoch) {
             tracing::error!(partition = %log.partition(), %error, "failed to record the leader epoch");
         }
@@ -28,6 +29,7 @@ impl ReplicaLog for FencedLog<'_> {
 
     fn reject_appends(&mut self, epoch: LeaderEpoch) {
         self.0.end_leadership(epoch);
+        self.0.tombstones().keep_from(Offset::MAX);
     }
 
     fn forget_empty_epochs(&mut self) {

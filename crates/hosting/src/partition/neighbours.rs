@@ -11,7 +11,9 @@ use strandline_metadata::ClusterImage;
 use strandline_types::BrokerId;
 use tokio::sync::Notify;
 
+use crate::disks::doubts::Doubts;
 use crate::partition::client_load::ClientLoad;
+use crate::second_clock::SecondClock;
 
 /// The brokers of the cluster, as of the last applied metadata, and the signals to the ISR task.
 #[derive(Debug)]
@@ -33,10 +35,16 @@ pub(crate) struct Neighbours {
     pub(crate) is_above_watermark: AtomicBool,
     /// The monotonic time until which partitions with transactions wait for the next cut.
     pub(crate) next_cut_by_ms: AtomicI64,
+    /// Notified when a partition of a topic without tiering gets a new role or new settings.
+    pub(crate) tiering_may_end: Notify,
+    pub(crate) second_clock: SecondClock,
+    pub(crate) doubts: Doubts,
+    /// Whether records were set aside since the strays were last counted.
+    pub(crate) has_new_strays: AtomicBool,
 }
 
 impl Neighbours {
-    pub(crate) fn new(node_id: BrokerId, config: Arc<LiveConfig>) -> Self {
+    pub(crate) fn new(node_id: BrokerId, config: Arc<LiveConfig>, doubts: Doubts) -> Self {
         Self {
             node_id,
             cluster: ArcSwap::default(),
@@ -52,6 +60,10 @@ impl Neighbours {
             client_load: ClientLoad::default(),
             is_above_watermark: AtomicBool::new(false),
             next_cut_by_ms: AtomicI64::new(i64::MIN),
+            tiering_may_end: Notify::new(),
+            second_clock: SecondClock::default(),
+            doubts,
+            has_new_strays: AtomicBool::new(false),
         }
     }
 

@@ -5,12 +5,13 @@ use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 
 use strandline_metadata::ReplicaEnd;
-use strandline_types::{BrokerId, TopicId};
+use strandline_types::{BrokerId, TopicId, TopicPartition};
 
 use crate::partition::PartitionError;
 use crate::replica_manager::ReplicaManager;
 use crate::replication::damage;
 use crate::replication::follower::Follower;
+use crate::restore::waiting::Obstacle;
 
 impl ReplicaManager {
     /// Returns the log ends of partitions that have no leader because every ISR member may have
@@ -34,6 +35,47 @@ impl ReplicaManager {
             }
         }
         ends
+    }
+
+    /// Returns the partitions that are offline because logs were lost, each with what it waits for.
+    pub fn waiting_for_restore(&self) -> Vec<(TopicPartition, Obstacle)> {
+        let queued = self.to_restore().into_iter();
+        let mut waiting: Vec<_> = queued
+            .map(|id| (id.clone(), self.obstacles.of(&id)))
+            .collect();
+        if !self.neighbours.doubts.exist() {
+            return waiting;
+        }
+        let topics = self.index.load();
+        for end in self.leaderless_log_ends() {
+            let topic = topics
+                .names
+                .get(&end.topic_id)
+                .and_then(|it| topics.by_name.get(it));
+            let Some((topic, image)) =
+                topic.and_then(|it| Some((it, it.image.partition(end.partition)?)))
+            else {
+                continue;
+            };
+            let absent = image
+                .replicas
+                .iter()
+                .filter(|id| !self.neighbours.is_alive(**id));
+            let absent: Vec<_> = absent.map(ToString::to_string).collect();
+            let obstacle = match (end.is_emptied, absent.is_empty()) {
+                (true, _) => Obstacle::Consent,
+                (false, true) => Obstacle::Other("waiting for the election of a leader".to_owned()),
+                (false, false) => Obstacle::Other(format!(
+                    "waiting for the brokers {}, which may have its records",
+                    absent.join(", ")
+                )),
+            };
+            waiting.push((
+                TopicPartition::new(topic.image.name().clone(), end.partition),
+                obstacle,
+            ));
+        }
+        waiting
     }
 
     /// Returns `true` if this broker follows the partition, but cannot open or create its log.

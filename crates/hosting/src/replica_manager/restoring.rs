@@ -2,21 +2,28 @@
 
 use std::sync::Arc;
 
-use strandline_config::{OutagePolicy, TopicConfig};
-use strandline_env::{Pool, PoolError};
 use strandline_log::{Log, LogError, RemoteStart};
 use strandline_metadata::PartitionImage;
-use strandline_types::{TopicId, TopicName, TopicPartition};
+use strandline_types::{LeaderEpoch, TopicId, TopicName, TopicPartition};
 
-use crate::disks::log_settings::log_config;
 use crate::partition::Partition;
 use crate::partition::chain::Chain;
-use crate::replica_manager::restored_log::{self, RestoreError};
+use crate::partition::settings::TopicSettings;
 use crate::replica_manager::{HostedTopic, Index, ReplicaManager};
 use crate::replication::follower::{Follower, FollowerPosition};
 
+/// A partition that this broker leads once its log is compared with the bucket.
+#[derive(Debug, Clone)]
+pub(crate) struct Queued {
+    pub(crate) id: TopicPartition,
+    pub(crate) topic_id: TopicId,
+    pub(crate) image: PartitionImage,
+    pub(crate) settings: Arc<TopicSettings>,
+    pub(crate) chain: Chain,
+}
+
 impl ReplicaManager {
-    /// Queues partitions for [`ReplicaManager::restore`].
+    /// Queues partitions for the restore task.
     pub(super) fn queue_restores(&self, partitions: Vec<TopicPartition>) {
         if !partitions.is_empty() {
             self.restoring.lock().waiting.extend(partitions);
@@ -38,51 +45,67 @@ impl ReplicaManager {
         self.restore_queued.notified().await;
     }
 
-    /// Returns the partitions queued for [`ReplicaManager::restore`].
+    /// Lets the waiting partitions continue from the bucket, although a disk may still return (H-3).
+    /// Blocks on the disk.
+    pub fn consent_to_restore(&self, accepts_loss: bool) {
+        self.neighbours.doubts.consent(&self.log_dirs, accepts_loss);
+        self.obstacles.clear();
+        self.restore_queued.notify_one();
+    }
+
+    /// Waits until a restored partition needs [`ReplicaManager::apply`] to report its start.
+    pub async fn restored(&self) {
+        self.restored.notified().await;
+    }
+
+    /// Returns the partitions queued for the restore task.
     pub fn to_restore(&self) -> Vec<TopicPartition> {
         self.restoring.lock().waiting.iter().cloned().collect()
     }
 
-    /// Reads a partition's state from the bucket and starts the partition.
-    ///
-    /// If the bucket or the disk fails, the partition stays queued. Starting it anyway could assign
-    /// offsets that tiered records already have.
-    pub async fn restore(
-        self: &Arc<Self>,
-        id: &TopicPartition,
-        io: &Pool,
-    ) -> Result<Option<Arc<Partition>>, RestoreError> {
+    /// Returns a queued partition. Removes it from the queue if this broker no longer leads it.
+    pub(crate) fn queued(&self, id: &TopicPartition) -> Option<Queued> {
         let Some((topic, image)) = self.hosted(id) else {
             self.restoring.lock().waiting.remove(id);
-            return Ok(None);
+            return None;
         };
-        let remote = self.chain(&topic.image, id.partition);
-        restored_log::take_over(&remote, &image, self.clock.now_ms()).await?;
-        let start = restored_log::remote_start(&remote).await?;
-        let (this, id, topic_id) = (Arc::clone(self), id.clone(), topic.image.id());
-        let started = io
-            .run(move || this.start_restored(&id, topic_id, remote, start))
-            .await;
-        match started {
-            Ok(started) => Ok(started?),
-            // The broker is stopping.
-            Err(PoolError::Stopped(_)) => Ok(None),
-            Err(panicked) => Err(panicked.into()),
-        }
+        Some(Queued {
+            id: id.clone(),
+            topic_id: topic.image.id(),
+            image,
+            settings: self.settings_of(&topic),
+            chain: self.chain(&topic.image, id.partition),
+        })
     }
 
-    /// Returns where a follower partition's tiered records end, or `None` if it has none.
-    pub async fn end_in_bucket(
+    /// Changes a queued partition's log. Returns `None` if its leader epoch is over. Blocks.
+    pub(crate) fn while_queued<T>(&self, queued: &Queued, work: impl FnOnce() -> T) -> Option<T> {
+        let _changing = self.changing.lock();
+        self.still_queued(&queued.id, queued.topic_id, queued.image.leader_epoch)?;
+        Some(work())
+    }
+
+    fn still_queued(
         &self,
-        partition: &Partition,
-    ) -> Result<Option<RemoteStart>, RestoreError> {
-        let topic = self.index.load().by_name.get(&partition.id.topic).cloned();
-        let topic = topic.filter(|topic| topic.image.id() == partition.log.topic_id());
-        let Some(topic) = topic.filter(|_| self.is_tiered(&partition.config())) else {
-            return Ok(None);
-        };
-        let remote = self.chain(&topic.image, partition.id.partition);
-        restored_log::remote_start(&remote).await
+        id: &TopicPartition,
+        topic_id: TopicId,
+        epoch: LeaderEpoch,
+    ) -> Option<(Arc<HostedTopic>, PartitionImage)> {
+        let is_waiting = self.restoring.lock().waiting.contains(id);
+        let hosted = self.hosted(id).filter(|_| is_waiting);
+        hosted.filter(|(topic, image)| topic.image.id() == topic_id && image.leader_epoch == epoch)
+    }
+
+    /// Returns a follower's chain without the state that it has cached.
+    pub fn fresh_chain(&self, partition: &Partition) -> Option<Chain> {
+        let topic = self
+            .index
+            .load()
+            .by_name
+            .get(&partition.id.topic)
+            .cloned()?;
+        let is_same = topic.image.id() == partition.log.topic_id();
+        is_same.then(|| self.chain(&topic.image, partition.id.partition))
     }
 
     /// Recreates a follower's log at another offset. Returns `None` if the partition was replaced
@@ -113,10 +136,10 @@ impl ReplicaManager {
             return Ok(None);
         }
         tracing::info!(partition = %id, from, to, "recreating the follower's log at a new offset");
-        let (config, topic_id) = (old.config(), old.log.topic_id());
-        let settings = log_config(&config, self.config.producer_id_expiration_ms());
+        let (settings, topic_id) = (self.settings_of(topic), old.log.topic_id());
+        let config = settings.log(&settings.topic, id);
         let dir = self.log_dirs.dir_for(id, topic_id);
-        let log = dir.and_then(|dir| dir.create_log_at(id.clone(), topic_id, settings, start));
+        let log = dir.and_then(|dir| dir.create_log_at(id.clone(), topic_id, config, start));
         let new = log.map(|log| {
             // Without this checkpoint, the replica needs the bucket before it can lead after a crash.
             if let Err(error) = log.persist_log_start() {
@@ -124,11 +147,10 @@ impl ReplicaManager {
             }
             let remote = self.chain(&topic.image, number);
             let shared = (&self.neighbours, &self.clock);
-            Partition::new(log, id.clone(), image, Arc::clone(&config), remote, shared)
+            Partition::new(log, id.clone(), image, settings, remote, shared)
         });
         let mut next = HostedTopic::clone(topic);
         if let Ok(new) = &new {
-            self.configure(new, &config);
             next.followed.insert(number, Arc::clone(new));
         } else {
             // The disk may be full. A later `apply` creates an empty log.
@@ -147,94 +169,107 @@ impl ReplicaManager {
         (image.leader == Some(self.node_id)).then_some((topic, image))
     }
 
-    fn start_restored(
-        &self,
-        id: &TopicPartition,
-        topic_id: TopicId,
-        remote: Chain,
-        start: Option<RemoteStart>,
-    ) -> Result<Option<Arc<Partition>>, LogError> {
+    /// Starts a queued partition with its compared log, unless its leader epoch is over. Blocks.
+    pub(crate) fn start_restored(&self, queued: Queued, log: Arc<Log>) -> Option<Arc<Partition>> {
         let _changing = self.changing.lock();
-        // If the topic was recreated in the meantime, `start` describes the old topic.
-        let hosted = self.hosted(id);
-        let Some((topic, image)) = hosted.filter(|(topic, _)| topic.image.id() == topic_id) else {
-            return Ok(None);
-        };
-        // This broker may have lost and regained leadership in the meantime.
-        if !self.restoring.lock().waiting.contains(id) {
-            return Ok(None);
-        }
-        let config = self.topic_config(&id.topic, &topic.overrides);
-        // If the topic drops records, the tiered ones are part of the log even if a gap follows.
-        if config.strandline_tier_outage_policy == OutagePolicy::Drop
-            && let (Some(log), Some(start)) = (self.log_dirs.log(id, topic_id), &start)
-            && !log.is_log_start_known()
-        {
-            log.restore_log_start_offset(start.log_start_offset)?;
-        }
-        let log = restored_log::open_log(
-            &self.log_dirs,
+        let Queued {
             id,
-            topic.image.id(),
-            log_config(&config, self.config.producer_id_expiration_ms()),
-            start,
-        )?;
-        let partition = Partition::new(
-            log,
-            id.clone(),
-            &image,
-            Arc::clone(&config),
-            remote,
-            (&self.neighbours, &self.clock),
-        );
-        // An existing log still has the settings it was loaded with.
-        self.configure(&partition, &config);
-        self.restoring.lock().waiting.remove(id);
+            topic_id,
+            chain,
+            ..
+        } = queued;
+        let (topic, image) = self.still_queued(&id, topic_id, queued.image.leader_epoch)?;
+        let (settings, shared) = (self.settings_of(&topic), (&self.neighbours, &self.clock));
+        let partition = Partition::new(log, id.clone(), &image, settings, chain, shared);
+        self.neighbours.doubts.remove(partition.identity());
+        {
+            let mut restoring = self.restoring.lock();
+            restoring.waiting.remove(&id);
+            if id.topic.is_internal() {
+                restoring.started.push(Arc::clone(&partition));
+                self.restored.notify_one();
+            }
+        }
         let mut index = Index::clone(&self.index.load());
         let mut next = HostedTopic::clone(&topic);
         next.partitions
             .insert(id.partition, Ok(Arc::clone(&partition)));
         index.by_name.insert(id.topic.clone(), Arc::new(next));
         self.index.store(Arc::new(index));
-        Ok(Some(partition))
+        Some(partition)
     }
 
-    /// Returns `true` if the bucket may have records that the log of a starting leader lacks.
+    /// Returns `true` if the bucket may have records that the log of a starting leader lacks (H-3).
     pub(super) fn needs_restore(
         &self,
-        id: &TopicPartition,
+        (id, topic_id): (&TopicPartition, TopicId),
         local: Option<&Log>,
         image: &PartitionImage,
-        config: &TopicConfig,
+        settings: &TopicSettings,
     ) -> bool {
-        let restoring = self.restoring.lock();
-        // The log is incomplete if it is missing or may have lost unflushed records.
-        let is_complete = local.is_some_and(|log| {
-            restoring
-                .doubtful_dirs
-                .iter()
-                .all(|dir| dir != log.log_dir())
-        });
-        let is_doubtful = restoring.is_first_time && !is_complete;
-        is_doubtful && self.is_tiered(config)
-            || self.may_lack_tiered(local, image, config)
-            || restoring.waiting.contains(id)
+        let (doubts, key) = (&self.neighbours.doubts, (topic_id, id.partition));
+        // An undeleted topic has no logs, and starts with an unclean epoch.
+        let is_doubtful =
+            doubts.is_unsettled(key) || local.is_none() && image.unclean_epoch().is_some();
+        is_doubtful && self.may_be_in_bucket(local, settings)
+            || local.is_none() && doubts.may_be_unmounted(key)
+            || self.may_lack_tiered(local, image, settings)
+            || self.restoring.lock().waiting.contains(id)
+    }
+
+    /// Like [`Self::needs_restore`], for a partition that is open already.
+    pub(super) fn must_compare(
+        &self,
+        partition: &Partition,
+        is_led: bool,
+        image: &PartitionImage,
+        settings: &TopicSettings,
+    ) -> bool {
+        let (doubts, key) = (&self.neighbours.doubts, partition.identity());
+        let has_no_proof = image.unclean_epoch().is_some() && doubts.is_unsettled(key);
+        let is_doubtful = !is_led && (has_no_proof || doubts.distrusts_isr(key));
+        is_doubtful && self.may_be_in_bucket(Some(&partition.log), settings)
+            || self.may_lack_tiered(Some(&partition.log), image, settings)
+    }
+
+    fn may_be_in_bucket(&self, local: Option<&Log>, settings: &TopicSettings) -> bool {
+        let is_exported = self.config.get().strandline.recovery_interval_ms > 0;
+        let topic = &settings.topic;
+        self.tier.is_some()
+            && (topic.remote_storage_enable
+                || topic.cleanup_policy.compact && is_exported
+                || local.is_none_or(|log| log.log_end_offset() == 0 || log.depends_on_bucket()))
     }
 
     /// Returns `true` if the bucket may have records that the log does not know about. This happens
     /// if the log has lost its log start offset, or if it ends before an unclean election.
-    pub(super) fn may_lack_tiered(
+    fn may_lack_tiered(
         &self,
         local: Option<&Log>,
         image: &PartitionImage,
-        config: &TopicConfig,
+        settings: &TopicSettings,
     ) -> bool {
         let lacks_start = local.is_some_and(|log| !log.is_log_start_known());
         let lacks_end = local.and_then(Log::latest_epoch) < image.unclean_epoch();
-        (lacks_start || lacks_end) && self.is_tiered(config)
+        let is_tiered =
+            settings.topic.remote_storage_enable || local.is_some_and(Log::depends_on_bucket);
+        (lacks_start || lacks_end) && is_tiered && self.tier.is_some()
     }
 
-    fn is_tiered(&self, config: &TopicConfig) -> bool {
-        self.tier.is_some() && config.remote_storage_enable
+    /// Returns `true` if this broker has no replica of the partition, or one that serves.
+    pub(crate) fn is_settled(&self, (topic_id, index): (TopicId, i32)) -> bool {
+        let topics = self.index.load();
+        let topic = topics
+            .names
+            .get(&topic_id)
+            .and_then(|name| topics.by_name.get(name));
+        let Some(topic) = topic else { return true };
+        if let Some(led) = topic.partitions.get(&index) {
+            return led.is_ok();
+        }
+        match topic.followed.get(&index) {
+            Some(partition) => Follower::of(partition).has_caught_up(),
+            None => !topic.unopened.contains(&index),
+        }
     }
 }

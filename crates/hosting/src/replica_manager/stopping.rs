@@ -87,6 +87,7 @@ impl ReplicaManager {
         let chain = self.chain(topic, index);
         chain.set_write_epoch(Some(leader_epoch));
         Stopped {
+            topic_id: topic.id(),
             leader_epoch,
             chain,
             id,
@@ -120,6 +121,7 @@ fn stop_served(partition: &Partition, leader_epoch: LeaderEpoch) -> Stopped {
     chain.set_write_epoch(Some(leader_epoch));
     Stopped {
         id: partition.id.clone(),
+        topic_id: partition.log.topic_id(),
         leader_epoch,
         chain,
     }

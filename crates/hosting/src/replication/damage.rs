@@ -52,7 +52,7 @@ pub fn must_leave_before_copy(partition: &Partition) -> bool {
         && replica.may_be_elected()
 }
 
-pub(super) fn note(partition: &Partition, epoch: LeaderEpoch, blocks_truncation: bool) {
+pub(crate) fn note(partition: &Partition, epoch: LeaderEpoch, blocks_truncation: bool) {
     let damage = &mut partition.replica().damage;
     damage.found_in = Some(epoch);
     damage.blocks_truncation |= blocks_truncation;

@@ -1,5 +1,5 @@
 //! The follower's side of replication: appends fetched records and truncates diverging records.
-//! Rules, S-20, F-26.
+//! Rules: H-5, H-7, R-5, R-10, R-11, S-20, F-26.
 //!
 //! **Leader changes**: operations that change the log delay changes of role, and do nothing if the
 //! leader epoch has changed. A late fetch response therefore cannot change a new leader's log.
@@ -9,13 +9,16 @@ use strandline_log::{AppendError, EpochEnd, LogError, RemoteStart};
 use strandline_metadata::ReplicaEnd;
 use strandline_partition::Goal;
 use strandline_records::{Batch, BatchHeader, LOG_OVERHEAD_BYTES};
-use strandline_replication::{EpochPosition, may_append, should_skip_tiered, truncation_offset};
+use strandline_replication::{
+    CleanedCopy, EpochPosition, Resumption, may_append, resume_compacted, should_skip_tiered,
+    truncation_offset,
+};
 use strandline_types::{BrokerId, LeaderEpoch, Offset};
 use tokio::sync::oneshot;
 
 use crate::partition::wait::Wait;
 use crate::partition::{Partition, Replica};
-use crate::replication::damage;
+use crate::replication::{damage, set_aside};
 
 /// The parameters of a follower's next fetch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -33,6 +36,8 @@ pub struct FollowerPosition {
     /// Whether the local log is damaged. If so, the follower must start a new log instead of
     /// fetching.
     pub needs_copy: bool,
+    /// Whether the log has missed a tombstone or a marker, and must be copied again (H-7).
+    pub is_outdated: bool,
 }
 
 /// The offsets that the leader sends with the records.
@@ -44,6 +49,8 @@ pub struct LeaderOffsets {
     pub log_start: Offset,
     /// Offset after the last tiered record, if the leader sent it.
     pub tiered_end: Option<Offset>,
+    /// Offset after the last tombstone or marker that the leader has removed, or 0.
+    pub removed_end: Offset,
 }
 
 /// The result of applying a fetch response on a follower.
@@ -61,6 +68,10 @@ pub enum Followed {
         /// Leader epoch of the batch.
         epoch: LeaderEpoch,
     },
+    /// The log has missed a tombstone or a marker, and must be copied again.
+    MustCopyAgain,
+    /// [`Follower::prepare`] must run first.
+    MustPrepare,
 }
 
 /// Copies the leader's log to a partition.
@@ -89,7 +100,27 @@ impl<'p> Follower<'p> {
         let (log, tiered_end) = (&self.partition.log, self.partition.replica().tiered_end());
         let local = log.local_log_start_offset()..log.log_end_offset();
         tiered_end.is_some_and(|end| should_skip_tiered(local, end))
-            && self.partition.config().remote_storage_enable
+            && self.partition.settings().topic.remote_storage_enable
+    }
+
+    /// Returns `true` if this replica is in the ISR, and has its current leader's committed records.
+    pub(crate) fn has_caught_up(self) -> bool {
+        let (end, mut replica) = (
+            self.partition.log.log_end_offset(),
+            self.partition.replica(),
+        );
+        let leader = replica
+            .followed_leader()
+            .filter(|_| replica.epoch_for_consumers().is_some());
+        leader
+            .and_then(|it| replica.following_of(it))
+            .is_some_and(|it| it.committed <= end)
+    }
+
+    /// Returns `true` if the follower's next log must continue the chain. `on_leader` is the leader's
+    /// start across both tiers and on its disk.
+    pub fn needs_chain(self, (stored, local): (Offset, Offset)) -> bool {
+        stored < local || self.partition.settings().topic.remote_storage_enable
     }
 
     /// Returns the position to fetch from. Returns `None` if there is no leader to follow or the
@@ -117,6 +148,7 @@ impl<'p> Follower<'p> {
             last_epoch,
             log_start,
             needs_copy,
+            is_outdated: false,
         })
     }
 
@@ -142,6 +174,12 @@ impl<'p> Follower<'p> {
             partition_epoch,
             epoch: epoch.unwrap_or(-1),
             offset,
+            is_emptied: offset == 0
+                && self
+                    .partition
+                    .neighbours
+                    .doubts
+                    .may_be_unmounted(self.partition.identity()),
         }
     }
 
@@ -168,6 +206,9 @@ impl<'p> Follower<'p> {
                 epoch: first.partition_leader_epoch,
             });
         }
+        if let Some(first) = self.step_before_append(position, offsets) {
+            return Ok(first);
+        }
         while let Some(size) = batch_size(&records) {
             let batch = Batch::from_bytes(records.split_to(size))?;
             if !may_append(batch.header().partition_leader_epoch, position.leader_epoch) {
@@ -177,6 +218,58 @@ impl<'p> Follower<'p> {
         }
         self.adopt_offsets(position, offsets)?;
         Ok(Followed::Appended(self.partition.log.log_end_offset()))
+    }
+
+    fn step_before_append(
+        self,
+        position: &FollowerPosition,
+        offsets: &LeaderOffsets,
+    ) -> Option<Followed> {
+        let (partition, log) = (self.partition, &self.partition.log);
+        if set_aside::is_skipped(partition, offsets.log_start) {
+            return Some(Followed::MustPrepare);
+        }
+        if position.offset >= offsets.removed_end {
+            return None;
+        }
+        let now = CleanedCopy {
+            leader: position.leader,
+            removed_end: offsets.removed_end,
+            at_ms: partition.clock.monotonic_ms(),
+        };
+        let local = log.local_log_start_offset()..position.offset;
+        let mut replica = partition.replica();
+        match resume_compacted(
+            local,
+            now,
+            replica.copying,
+            partition.neighbours.max_lag_ms(),
+        ) {
+            Resumption::StartAgain => return Some(Followed::MustCopyAgain),
+            Resumption::BeginCopy if log.tombstones().removed_end() < now.removed_end => {
+                return Some(Followed::MustPrepare);
+            }
+            Resumption::BeginCopy | Resumption::Append => replica.copying = Some(now),
+        }
+        None
+    }
+
+    /// Does the work on the disk that must precede a response with these offsets. Blocks.
+    pub fn prepare(
+        self,
+        position: &FollowerPosition,
+        offsets: &LeaderOffsets,
+    ) -> Result<(), LogError> {
+        let _role = self.partition.keep_role();
+        if !self.is_following(position) {
+            Ok(())
+        } else if set_aside::is_skipped(self.partition, offsets.log_start) {
+            set_aside::before_truncation(self.partition, position.offset, position.leader)
+        } else {
+            self.partition
+                .log
+                .note_removed_tombstones(offsets.removed_end)
+        }
     }
 
     fn adopt_offsets(
@@ -193,8 +286,19 @@ impl<'p> Follower<'p> {
                 .log
                 .restore_log_start_offset(offsets.log_start)?;
         }
-        if offsets.log_start > self.partition.log.stored_start_offset() {
+        let is_raised = offsets.log_start > self.partition.log.stored_start_offset();
+        if is_raised {
             self.partition.log.set_log_start_offset(offsets.log_start)?;
+        }
+        if hides_tiered || is_raised {
+            self.partition.configure(None);
+        }
+        // H-7: the leader has all records on its disk, and the bucket's copy is about to go.
+        if offsets.tiered_end == Some(0)
+            && self.partition.log.depends_on_bucket()
+            && self.partition.settings().ends_tiering
+        {
+            damage::note(self.partition, position.leader_epoch, false);
         }
         let mut replica = self.partition.replica();
         // While tiering is disabled, the leader may be about to purge the records that it reports.
@@ -240,6 +344,9 @@ impl<'p> Follower<'p> {
         let end = self.partition.log.log_end_offset();
         let is_safe = match position.needs_copy {
             true => !self.partition.replica().may_be_elected(),
+            false if position.is_outdated => {
+                end == position.offset && !self.partition.members().is_electable()
+            }
             false => end == position.offset || end < start.next_offset,
         };
         let is_known = start
@@ -249,7 +356,10 @@ impl<'p> Follower<'p> {
         if !is_safe || !is_known || !self.is_following(position) {
             return Ok(false);
         }
-        self.partition.log.delete()?;
+        match position.needs_copy || position.is_outdated {
+            true => self.partition.log.delete()?,
+            false => set_aside::or_delete(self.partition, start, position.leader)?,
+        }
         drop(role);
         self.partition.stop();
         Ok(true)
@@ -272,13 +382,7 @@ impl<'p> Follower<'p> {
             end_offset: end.end_offset,
         };
         let to = truncation_offset(end_of(leader_end), end_of(local));
-        let committed = self.partition.log.high_watermark();
-        if to < committed {
-            tracing::error!(
-                partition = %self.partition.id, to, committed, leader = %position.leader,
-                "the new leader lacks committed records: they are lost"
-            );
-        }
+        set_aside::before_truncation(self.partition, to, position.leader)?;
         let start = self.partition.log.local_log_start_offset();
         let before = self.partition.log.log_end_offset();
         let truncated = self.partition.log.truncate_to(to.max(start));

@@ -130,6 +130,19 @@ pub async fn raise_missing_epochs(host: &Host) {
     }
 }
 
+async fn count_strays(host: &Host) {
+    if host
+        .replicas
+        .neighbours()
+        .has_new_strays
+        .swap(false, Ordering::Relaxed)
+    {
+        let dirs = Arc::clone(&host.log_dirs);
+        // An error means that the broker is stopping.
+        let _ = host.io.run(move || dirs.remove_strays(&|_| false)).await;
+    }
+}
+
 /// Checks in the background whether a damaged batch blocks a follower.
 fn check_stuck_follower(host: &Host, partition: &Arc<Partition>) {
     if let Some(offset) = Leader::of(partition).take_stuck_offset() {
@@ -154,6 +167,7 @@ async fn work(host: &Host) {
             report_ends(host, &mut waits).await;
             report_failed(host).await;
             raise_missing_epochs(host).await;
+            count_strays(host).await;
             next_report = host.clock.after(CHECK_INTERVAL);
         }
         host.clock.sleep(BATCH_DELAY).await;

@@ -60,6 +60,9 @@ impl<'p> Leader<'p> {
             return Err(PartitionError::NotLeader);
         }
         let is_in_sync = replica.members().in_sync.contains(&from);
+        if let Some(term) = replica.term().filter(|_| !is_in_sync) {
+            self.keep_tombstones(&term.isr);
+        }
         // Wake waiters only on progress. Needless wake-ups would cost more than the fetch.
         match self.partition.raise_high_watermark(&replica) {
             true => self.partition.notify_waiters(replica),
@@ -69,6 +72,22 @@ impl<'p> Leader<'p> {
             self.partition.neighbours.isr_may_change.notify_one();
         }
         Ok(())
+    }
+
+    /// Keeps compaction from removing what a fetching follower has not copied yet (H-7).
+    fn keep_tombstones(self, isr: &LeaderState) {
+        let (partition, max_lag_ms) = (self.partition, self.partition.neighbours.max_lag_ms());
+        let lowest = isr.lowest_position(partition.clock.monotonic_ms().saturating_sub(max_lag_ms));
+        partition
+            .log
+            .tombstones()
+            .keep_from(lowest.unwrap_or(Offset::MAX));
+    }
+
+    /// Returns the offset after the last removed tombstone or marker, if `offset` is below it (H-7).
+    pub fn removed_end_above(self, offset: Offset) -> Option<Offset> {
+        let log = &self.partition.log;
+        Some(log.tombstones().removed_end().min(log.high_watermark())).filter(|end| *end > offset)
     }
 
     /// Returns the offset of a follower's last fetch. The leader forgets it in a new epoch, and when
@@ -110,6 +129,7 @@ impl<'p> Leader<'p> {
             // move it: an earlier request may have moved it without persisting it yet.
             .and_then(|_| self.partition.log.persist_log_start())?;
         if is_new {
+            self.partition.configure(None);
             self.partition.watchers.wake();
         }
         Ok(self.partition.log.log_start_offset())
@@ -154,6 +174,7 @@ impl<'p> Leader<'p> {
         let (log_end, committed) = (log.log_end_offset(), log.high_watermark());
         let proposal = partition.with_context(|it| term.isr.propose(log_end, committed, it));
         let leader_epoch = term.epoch();
+        self.keep_tombstones(&term.isr);
         if has_committed {
             partition.notify_waiters(replica);
         }
@@ -178,8 +199,11 @@ impl<'p> Leader<'p> {
     }
 
     /// Returns the offset after the tiered records, or `None` if this leader does not know it.
-    /// It is 0 if nothing is tiered, so that followers learn of a purge.
+    /// It is 0 if nothing is tiered, and once a follower must do without the bucket.
     pub fn end_for_followers(self) -> Option<Offset> {
+        if !self.partition.log.depends_on_bucket() && self.partition.has_ended_tiering() {
+            return Some(0);
+        }
         self.partition.replica().tiered_end_for_followers()
     }
 }

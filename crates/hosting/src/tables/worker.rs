@@ -262,7 +262,7 @@ impl Worker {
         let situation = Situation {
             settings: table_settings(&partition.config()),
             epoch: self.partition.epoch(),
-            log_start_offset: lasting_log_start(partition.log().log_start_offset(), tiered),
+            log_start_offset: lasting_log_start(partition.log().stored_start_offset(), tiered),
             // A new leader may not know yet how the tiered transactions have ended.
             stable_end: tiered_end.min(offsets.high_watermark.min(offsets.last_stable)),
             history_bytes: history_bytes * u64::from(may_convert_history),

@@ -1,7 +1,7 @@
 //! Looks for partitions in the bucket that no broker leads, once per sweep interval.
 //!
 //! The live broker with the lowest id does this for the cluster. It deletes a partition only if the
-//! metadata lists its topic as deleted. It only reports the others, because the metadata may come
+//! metadata lists its topic as deleted, and its undo window is over. It only reports the others, because the metadata may come
 //! from an old backup. Two brokers can safely do this at the same time.
 
 use std::time::Duration;
@@ -66,6 +66,9 @@ async fn survey(host: &Host, metadata: &Metadata, tier: &RemoteTier) -> Result<(
     let image = metadata.image();
     let (mut unknown, mut result) = (Vec::new(), Ok(()));
     for stored in found.partitions {
+        if image.undo().topic(stored.topic_id).is_some() {
+            continue;
+        }
         let topic = image.topics().by_id(stored.topic_id);
         if topic.is_none() && image.topics().was_removed(stored.topic_id) {
             tracing::info!(
@@ -83,7 +86,9 @@ async fn survey(host: &Host, metadata: &Metadata, tier: &RemoteTier) -> Result<(
     }
     for table in found.tables {
         let topics = image.topics();
-        if topics.by_id(table.topic_id).is_none() && topics.was_removed(table.topic_id) {
+        let is_kept = image.undo().topic(table.topic_id).is_some();
+        if topics.by_id(table.topic_id).is_none() && topics.was_removed(table.topic_id) && !is_kept
+        {
             result = result.and(table.delete_own_objects(tier.bucket()).await);
         }
     }

@@ -57,5 +57,5 @@ pub(crate) fn has_tiered_records(log: &Log, tiered: &LeaderEpochs, end: Offset) 
 fn reuses_expired_offsets(log: &Log, chain: &Manifest) -> bool {
     let start = chain.log_start_offset;
     let is_newer = || log.leader_epochs().latest_before(start) > Some(chain.leader_epoch);
-    log.log_start_offset() < start && (log.log_end_offset() < start || is_newer())
+    log.stored_start_offset() < start && (log.log_end_offset() < start || is_newer())
 }

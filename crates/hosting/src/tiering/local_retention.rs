@@ -1,16 +1,54 @@
 //! Deletes a partition's local segments. All functions block on the disk. Rules: L-5, L-30, S-20.
 
 use strandline_log::{LogError, RetentionOutcome};
+use strandline_partition::Now;
+use strandline_telemetry::data_log::{self, Event};
 use strandline_types::Offset;
 
 use crate::partition::Partition;
 use crate::tiering::lag::highest_tiered_offset;
+use crate::tiering::snapshot;
 
 /// Deletes expired segments, and rolls the active segment if it is due. Call this every
 /// `log.retention.check.interval.ms`.
 pub fn apply(partition: &Partition, now_ms: i64) -> Result<(), LogError> {
     let highest = highest_tiered_offset(partition);
-    note_deleted(partition, partition.log.apply_retention(now_ms, highest)?);
+    retain(partition, now_ms, |now_ms| {
+        partition.log.apply_retention(now_ms, highest)
+    })
+}
+
+/// Runs a pass of retention. If that can remove a record's last copy, a second clock must agree (H-2).
+fn retain(
+    partition: &Partition,
+    wall_ms: i64,
+    pass: impl FnOnce(i64) -> Result<RetentionOutcome, LogError>,
+) -> Result<(), LogError> {
+    let second = &partition.neighbours.second_clock;
+    let now = Now {
+        wall_ms,
+        monotonic_ms: partition.clock.monotonic_ms(),
+    };
+    let now_ms = if snapshot::is_uploading(partition) {
+        wall_ms
+    } else if partition.config().remote_storage_enable {
+        second.confirmed_ms(now).unwrap_or(0)
+    } else {
+        second.likely_ms(now)
+    };
+    let start = partition.log.log_start_offset();
+    let outcome = pass(now_ms)?;
+    note_deleted(partition, outcome);
+    let offsets = start..outcome.log_start_offset;
+    if outcome.deleted_segments > 0 && !offsets.is_empty() {
+        partition.configure(None);
+        let (id, reason) = (&partition.id, "retention");
+        if partition.term_epoch().is_some()
+            && data_log::admit(Event::RecordsRemoved, &id.topic, reason)
+        {
+            tracing::info!(partition = %id, ?offsets, reason, "removed records from the disk");
+        }
+    }
     Ok(())
 }
 
@@ -28,9 +66,9 @@ pub(super) fn apply_to_sealed(
 ) -> Result<(), LogError> {
     // The role may have changed since the caller's decision.
     let highest = highest_tiered_offset(partition).min(Some(tiered_end - 1));
-    let outcome = partition.log.apply_retention_to_sealed(now_ms, highest)?;
-    note_deleted(partition, outcome);
-    Ok(())
+    retain(partition, now_ms, |now_ms| {
+        partition.log.apply_retention_to_sealed(now_ms, highest)
+    })
 }
 
 /// Deletes the sealed segments below `end` regardless of retention, and returns their size.

@@ -47,6 +47,7 @@ pub(super) fn take(
         next_cut_by_ms: shared.next_cut_by_ms.load(Ordering::Relaxed),
         is_above_watermark: shared.is_above_watermark.load(Ordering::Relaxed),
         is_store_full: is_store_full(partition),
+        is_replicated: partition.is_replicated(),
         ..State::default()
     };
     let from = state.next_to_upload();
@@ -70,14 +71,15 @@ pub(super) fn needs_cuts(partition: &Partition) -> bool {
 pub(super) fn settings(partition: &Partition) -> Settings {
     let (topic, broker) = (partition.config(), partition.neighbours.config.get());
     let (topic_id, index) = partition.identity();
+    let retention = partition.settings().bucket_retention();
     let has_class = topic.strandline_tier_storage_class != "none";
     Settings {
         remote_storage_enable: topic.remote_storage_enable,
         remote_log_copy_disable: topic.remote_log_copy_disable,
         remote_log_delete_on_disable: topic.remote_log_delete_on_disable,
         is_deleting: topic.cleanup_policy.delete,
-        retention_ms: topic.retention_ms,
-        retention_bytes: topic.retention_bytes,
+        retention_ms: retention.ms,
+        retention_bytes: retention.bytes,
         local_retention_ms: topic.local_retention_ms,
         local_retention_bytes: topic.local_retention_bytes,
         remote_copy_lag_ms: topic.remote_copy_lag_ms,
@@ -94,7 +96,7 @@ pub(super) fn settings(partition: &Partition) -> Settings {
 pub(super) fn log_state(log: &Log) -> LogState {
     let offsets = log.offsets();
     LogState {
-        log_start: offsets.log_start,
+        log_start: offsets.log_start.min(log.stored_start_offset()),
         local_log_start: offsets.local_log_start,
         last_stable: offsets.last_stable,
         high_watermark: offsets.high_watermark,

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use strandline_env::Pool;
 use strandline_partition::tiering::{self as plan, Expiry, Position, Progress, Step, Turn};
-use strandline_tiering::{ExpireRequest, MergeLimits, RemotePartition, TieringError};
+use strandline_tiering::{ExpireRequest, MergeLimits, RemotePartition, Removal, TieringError};
 use strandline_types::{LeaderEpoch, Offset};
 
 use crate::partition::Partition;
@@ -172,33 +172,49 @@ impl<'a> TierTurn<'a> {
 
     /// Persists the log start at once. Otherwise it could point to deleted records after a crash.
     async fn save_log_start(&self, start: Offset) -> Done {
-        let log = Arc::clone(&self.partition.log);
+        let partition = Arc::clone(self.partition);
         let save = move || {
-            log.set_log_start_offset(start)?;
-            log.persist_log_start()
+            partition.log.set_log_start_offset(start)?;
+            partition.configure(None);
+            partition.log.persist_log_start()
         };
         on_disk(self.io, save).await
     }
 
     async fn expire(&self, remote: &RemotePartition, limits: Expiry, now_ms: i64) -> Done {
+        let second = &self.partition.neighbours.second_clock;
+        let confirmed_ms = second.confirmed_ms(snapshot::now(&self.partition.clock));
         let request = ExpireRequest {
             log_start_offset: limits.log_start,
-            retention_ms: limits.retention_ms,
+            retention_ms: confirmed_ms.map_or(-1, |_| limits.retention_ms),
             retention_bytes: limits.retention_bytes,
             local_unuploaded_bytes: limits.untiered_bytes,
             without_grace: limits.without_grace,
         };
-        let expired = remote.expire(request, self.epoch, now_ms).await?;
+        let (reason, expiry_ms) = (self.why_start_moved(), confirmed_ms.unwrap_or(now_ms));
+        let expired = remote
+            .expire_for(reason, request, self.epoch, expiry_ms)
+            .await?;
         let (segments, log_start_offset) = (expired.segments, expired.log_start_offset);
         let interval_ms = snapshot::settings(self.partition).retention_check_interval_ms;
         self.record(|it| it.expired(expired.has_more && segments > 0, interval_ms, now_ms));
-        if segments > 0 {
-            tracing::debug!(partition = %self.partition.id, segments, log_start_offset, "tiered segments expired");
-        }
-        if log_start_offset <= self.partition.log.log_start_offset() {
+        if log_start_offset <= self.partition.log.stored_start_offset() {
             return Ok(());
         }
         self.save_log_start(log_start_offset).await
+    }
+
+    fn why_start_moved(&self) -> Removal {
+        let (settings, log) = (self.partition.settings(), &self.partition.log);
+        let is_hold_over =
+            settings.hidden(self.partition.id.partition) == Some((log.stored_start_offset(), true));
+        if settings.topic.remote_log_delete_on_disable && !log.depends_on_bucket() {
+            Removal::TieringEnded
+        } else if is_hold_over || self.partition.config().remote_log_copy_disable {
+            Removal::Retention
+        } else {
+            Removal::DeleteRecords
+        }
     }
 
     /// A failure of retention only schedules a retry, unless the next upload depends on it.

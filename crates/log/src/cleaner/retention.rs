@@ -15,6 +15,8 @@ pub(crate) struct BatchFacts {
     pub(crate) is_last_of_round: bool,
     /// An earlier batch was too large to decompress, so it may hold any key.
     pub(crate) follows_oversized: bool,
+    /// A follower has not copied the batch yet (H-7).
+    pub(crate) is_awaited: bool,
 }
 
 /// The cleaner's decision about a batch.
@@ -29,16 +31,20 @@ pub(crate) struct BatchDecision {
     /// Tombstones are kept. Either the delete horizon has not passed, or an oversized batch may
     /// still hold records with the same keys.
     pub(crate) keeps_tombstones: bool,
+    /// The batch's tombstones or its marker may be removed now.
+    pub(crate) is_past_horizon: bool,
 }
 
 pub(crate) fn decide_batch(header: &BatchHeader, facts: BatchFacts, now_ms: i64) -> BatchDecision {
     let is_control = header.attributes.is_control();
-    let is_past_horizon = header.delete_horizon_ms().is_some_and(|h| h <= now_ms);
+    let is_past_horizon =
+        !facts.is_awaited && header.delete_horizon_ms().is_some_and(|h| h <= now_ms);
     BatchDecision {
         drops_all: facts.is_discardable && (!is_control || is_past_horizon),
         keeps_if_empty: facts.is_last_of_producer || facts.is_last_of_round,
         is_orphan_marker: facts.is_discardable && is_control,
         keeps_tombstones: !is_past_horizon || facts.follows_oversized,
+        is_past_horizon,
     }
 }
 

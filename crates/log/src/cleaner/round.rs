@@ -61,6 +61,8 @@ struct Pass<'r> {
     producers: HashMap<ProducerId, ProducerPosition>,
     /// A batch was too large to decompress and was kept unchanged.
     has_oversized: bool,
+    /// The offset after the last tombstone or marker that was removed.
+    removed_end: Offset,
 }
 
 /// Segments that are merged into one.
@@ -144,6 +146,7 @@ impl<'r> Round<'r> {
             transactions: CleanedTransactions::new(aborted),
             producers,
             has_oversized: false,
+            removed_end: 0,
         };
         self.clean(&segments, end, pass)?;
         self.folder = None;
@@ -225,7 +228,7 @@ impl<'r> Round<'r> {
             if let Some(full) =
                 group.take_if(|g| !can_merge(&g.output.facts(), &next, &self.config))
             {
-                self.close(full)?;
+                self.close(full, &pass)?;
             }
             let mut open = match group.take() {
                 Some(open) => open,
@@ -241,7 +244,7 @@ impl<'r> Round<'r> {
             open.modified_ms = segment.modified_ms;
             group = Some(open);
         }
-        group.map_or(Ok(()), |last| self.close(last))
+        group.map_or(Ok(()), |last| self.close(last, &pass))
     }
 
     fn begin(&self, segment: &SealedView) -> Result<Group<'r>, RoundError> {
@@ -261,8 +264,14 @@ impl<'r> Round<'r> {
     }
 
     /// Replaces the group's old segments with its cleaned segment.
-    fn close(&mut self, group: Group<'r>) -> Result<(), RoundError> {
+    fn close(&mut self, group: Group<'r>, pass: &Pass<'_>) -> Result<(), RoundError> {
         let base = group.base();
+        let tombstones = self.log.tombstones();
+        if let Err(error) = tombstones.raise(self.log.folder(), pass.removed_end) {
+            // If this fails, the next round or startup removes the files.
+            let _ = self.discard(base);
+            return Err(error.into());
+        }
         if group.old.len() == 1 && !group.is_changed {
             return Ok(self.discard(base)?);
         }
@@ -342,6 +351,7 @@ impl<'r> Round<'r> {
             is_last_of_producer: pass.is_last_of_producer(&header),
             is_last_of_round: header.last_offset() == pass.map.latest(),
             follows_oversized: pass.has_oversized,
+            is_awaited: header.last_offset() >= self.log.tombstones().kept_from(),
         };
         let decision = decide_batch(&header, facts, self.now_ms);
         let compacted = if decision.drops_all {
@@ -363,6 +373,10 @@ impl<'r> Round<'r> {
             );
             compacted.map_err(|e| self.damaged(&header, &e))?
         };
+        let is_changed = header.record_count > 0 && !matches!(compacted, Compacted::Unchanged);
+        if decision.is_past_horizon && is_changed {
+            pass.removed_end = header.next_offset();
+        }
         let output = match compacted {
             Compacted::Unchanged => Output::Unchanged,
             Compacted::Rewritten(batch) => Output::Rewritten(batch),

@@ -39,6 +39,20 @@ impl Log {
         limit
     }
 
+    /// Returns a number that changes when compaction rewrites a segment, or `None` if the log was
+    /// never compacted.
+    pub fn cleanings(&self) -> Option<u32> {
+        let cleaning = &self.state.lock().cleaning;
+        (cleaning.cleaned_to.is_some() || cleaning.swaps > 0).then_some(cleaning.swaps)
+    }
+
+    /// Records that the log lacks tombstones or markers below `end`, because it is a copy of a
+    /// compacted log. Blocks.
+    pub fn note_removed_tombstones(&self, end: Offset) -> Result<(), LogError> {
+        let _folder = self.use_folder()?;
+        self.tombstones().raise(self.folder(), end)
+    }
+
     /// Returns the inputs for planning a round. Returns `None` if the log is not compacted, is
     /// closed, or has a swap in progress.
     pub(crate) fn cleaner_view(&self) -> Option<LogFacts> {

@@ -1,14 +1,14 @@
-//! Remembers the start of a tiered log while a broker runs with tiering turned off.
+//! Remembers the start of a tiered log that serves fewer records than the bucket has.
 //!
-//! Such a broker serves only its local records, so its log start offset is higher. That must not
-//! look like DeleteRecords, or the next leader that tiers would delete the records in the bucket.
+//! That happens on a broker without a cold tier, and while a lowered retention can still be undone.
+//! The log start offset is then higher. That must not look like DeleteRecords, or a leader would
+//! delete the records in the bucket.
 
 use std::sync::atomic::{AtomicI64, Ordering};
 
 use strandline_types::Offset;
 
-/// The checkpointed start of a log that is not tiered, if it is below the first segment. Changes
-/// need the log's lock.
+/// The start of the stored records, if it is below the log start offset. Changes need the log's lock.
 pub(super) struct HiddenStart(AtomicI64);
 
 const NONE: Offset = -1;

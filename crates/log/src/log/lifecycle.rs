@@ -22,7 +22,7 @@ impl Log {
     }
 
     /// Flushes everything that was appended before the call; waits for the writer. Blocks.
-    pub(crate) fn flush_appended(&self) -> Result<(), LogError> {
+    pub fn flush_appended(&self) -> Result<(), LogError> {
         let end = {
             let mut state = self.state.lock();
             self.check_open(&state)?;

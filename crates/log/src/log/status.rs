@@ -92,10 +92,15 @@ impl Log {
     }
 
     /// Returns the offset below which the records were deleted. It is below the log start offset
-    /// only if the broker's settings turned tiering off, and the bucket may still have those records.
+    /// only if the bucket has records that this log does not serve.
     pub fn stored_start_offset(&self) -> Offset {
         let hidden = self.hidden_start.get();
         hidden.unwrap_or(Offset::MAX).min(self.log_start_offset())
+    }
+
+    /// Returns `true` if the log's oldest records are only in the bucket.
+    pub fn depends_on_bucket(&self) -> bool {
+        self.stored_start_offset() < self.local_log_start_offset()
     }
 
     /// Checkpoints the log start offset now. Without this call, a crash before the next periodic

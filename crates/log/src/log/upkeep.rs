@@ -89,7 +89,7 @@ impl Log {
         self.check_open(&state)?;
         if (0..self.stored_start_offset()).contains(&offset) {
             match state.config.remote {
-                true => self.offsets.lower_log_start(offset),
+                true => self.start_tiered_at(offset, &state.config),
                 false => self.hidden_start.set(Some(offset)),
             }
         }
@@ -267,6 +267,10 @@ impl Log {
         if self.is_disk_full() || pass == Pass::Forced {
             // Free space by deleting the segments that are already in the bucket.
             (config.local_retention_ms, config.local_retention_bytes) = (0, 0);
+        }
+        if config.remote && config.remote_copy_disabled && self.depends_on_bucket() {
+            // A deletion here would take the older records in the bucket with it, whatever their age.
+            config.retention_ms = -1;
         }
         let mut plan = retention::plan(facts.into_iter(), &log, &config, now_ms);
         // The writer may still be writing a rolled segment.

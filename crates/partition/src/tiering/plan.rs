@@ -4,7 +4,7 @@
 //! |---|---|---|
 //! | uploaded | they are stable, and their segment is sealed or they have waited too long | `upload` |
 //! | deleted from the bucket | they are below the log start, too old or too many | `expire` |
-//! | | tiering is off, and the topic asks for their deletion | `purge` |
+//! | | the topic's own settings end its tiering, and no replica needs the bucket | `purge` |
 //! | deleted from the disk | they are in the bucket, and past the local retention or the disk's watermark | `delete_local` |
 //! | deleted from the disk before their upload | the store is down, the disk is above its watermark, and the policy is `drop` | [`droppable_end`] |
 //!
@@ -87,7 +87,9 @@ fn step_after(passed: usize, state: &State, now: Now) -> Option<(Step, usize)> {
 fn purge(state: &State) -> Option<Step> {
     // The policy `drop` may have deleted segments since the last purge.
     let is_done = state.progress.is_purged && state.log.log_start >= state.log.local_log_start;
-    (state.settings.remote_log_delete_on_disable && !is_done).then_some(Step::Purge)
+    // H-7: other replicas may still need the bucket. `leaving.rs` says when they no longer do.
+    let is_ordered = state.settings.remote_log_delete_on_disable && !state.is_replicated;
+    ((is_ordered || state.progress.may_purge) && !is_done).then_some(Step::Purge)
 }
 
 /// Nothing may be uploaded or deleted unless the log and the chain have the same records.

@@ -24,6 +24,8 @@ pub struct Progress {
     pub unaccounted_end: Offset,
     /// Whether this leader has deleted the tiered data, and has not tiered anything since.
     pub is_purged: bool,
+    /// Whether the topic's tiering has ended, and no in-sync replica needs the bucket's copy (H-7).
+    pub may_purge: bool,
     /// Whether the local log lacks the tiered records. If so, local segments must be neither
     /// deleted nor uploaded.
     pub is_other_log: bool,

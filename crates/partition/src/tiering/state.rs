@@ -22,6 +22,8 @@ pub struct State {
     pub turn: Turn,
     /// The monotonic time until which the next cut of the recovery catalogue is expected.
     pub next_cut_by_ms: i64,
+    /// Whether the partition has other replicas.
+    pub is_replicated: bool,
     /// Whether a disk stays above its watermark without the local copies of tiered segments.
     pub is_above_watermark: bool,
     /// Whether the bucket is a directory on the log's disk, and that disk is full.

@@ -25,7 +25,10 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 29] = [
     ("coordinator", &["types"]),
     ("group-coordinator", &["types", "coordinator"]),
     ("transaction-coordinator", &["types", "coordinator"]),
-    ("tiering", &["types", "env", "records", "bucket", "log"]),
+    (
+        "tiering",
+        &["types", "env", "records", "bucket", "log", "telemetry"],
+    ),
     ("lake", &["types", "env", "records", "bucket", "tiering"]),
     (
         "recovery",

@@ -17,6 +17,7 @@ pub(crate) fn registration(id: i32, incarnation: u128) -> BrokerRegistration {
         fenced: false,
         last_epoch: -1,
         vouches_for: Vec::new(),
+        retention: None,
     }
 }
 

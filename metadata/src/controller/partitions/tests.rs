@@ -190,6 +190,7 @@ fn longest_log_is_elected_when_all_replicas_may_have_lost_records() {
     let topic_id = now.topics().by_name("a").unwrap().id();
     let end = |id: i32, offset: i64| {
         let end = ReplicaEnd {
+            is_emptied: false,
             topic_id,
             partition: 0,
             partition_epoch: partition(&now).partition_epoch,

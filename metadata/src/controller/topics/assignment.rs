@@ -11,7 +11,7 @@ use strandline_types::BrokerList;
 
 /// Assigns replicas automatically (D-7). An internal topic uses cordoned brokers if too few others
 /// exist, because groups and transactions would otherwise be unavailable.
-pub(super) fn auto_replicas(
+pub(crate) fn auto_replicas(
     image: &Image,
     topic: &str,
     count: usize,

@@ -122,7 +122,7 @@ fn created_before(image: &Image, topic: &NewTopic) -> Option<CreatedTopic> {
     })
 }
 
-fn new_name(image: &Image, name: &str) -> Result<TopicName, RequestError> {
+pub(crate) fn new_name(image: &Image, name: &str) -> Result<TopicName, RequestError> {
     let name = TopicName::new(name).map_err(|e| RequestError::InvalidTopicName(e.to_string()))?;
     if image.topics().by_name(&name).is_some() {
         return Err(RequestError::TopicAlreadyExists(name.to_string()));

@@ -41,6 +41,8 @@ pub(super) struct PartitionRead {
     pub(super) memory: Option<Share>,
     /// The end offset of the records in the bucket. Only set for followers.
     pub(super) tiered_end: Option<Offset>,
+    /// The offset after the last removed tombstone or marker. Only set for followers below it.
+    pub(super) removed_end: Option<Offset>,
 }
 
 impl PartitionRead {
@@ -57,6 +59,7 @@ impl PartitionRead {
             topic: None,
             memory: None,
             tiered_end: None,
+            removed_end: None,
         }
     }
 

@@ -107,6 +107,7 @@ fn partition_head(
         aborted_transactions: aborted_transactions(isolation, read),
         preferred_read_replica: read.read_replica.map_or(-1, |id| id.0),
         tiered_end: read.tiered_end,
+        removed_end: read.removed_end,
         records_bytes: read.bytes,
     }
 }

@@ -121,6 +121,7 @@ pub(crate) fn fetch_response() -> Outcome<()> {
         aborted_transactions: None,
         preferred_read_replica: -1,
         tiered_end: None,
+        removed_end: None,
         records_bytes: 100_000,
     };
     let response = FetchResponseHead {

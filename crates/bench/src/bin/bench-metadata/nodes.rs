@@ -73,6 +73,7 @@ impl Node {
             fenced: false,
             last_epoch: -1,
             vouches_for: Vec::new(),
+            retention: None,
         };
         Ok(self.metadata.register_broker(broker).await?)
     }

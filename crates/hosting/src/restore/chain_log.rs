@@ -3,40 +3,16 @@
 
 use std::sync::Arc;
 
-use strandline_env::PoolError;
 use strandline_log::{Log, LogConfig, LogError, RemoteStart};
 use strandline_metadata::PartitionImage;
 use strandline_partition::ChainHandle;
 use strandline_tiering::{RemotePartition, TieringError};
-use strandline_types::{LeaderEpoch, Offset, TopicId, TopicPartition};
+use strandline_types::{Offset, TopicId, TopicPartition};
 
 use crate::disks::log_dirs::LogDirs;
 use crate::partition::chain::Chain;
+use crate::restore::error::RestoreError;
 use crate::tiering::lineage::{epochs_of, has_tiered_records};
-
-/// An error from restoring a partition. A retry may succeed.
-#[derive(Debug, thiserror::Error)]
-pub enum RestoreError {
-    /// A request to the store failed.
-    #[error(transparent)]
-    Remote(#[from] TieringError),
-    /// The bucket has higher leader epochs than the metadata.
-    #[error(
-        "the metadata is older than the bucket: the leader epoch is {bucket} in the bucket and {ours} in the metadata"
-    )]
-    OlderMetadata {
-        /// The highest epoch in the bucket.
-        bucket: LeaderEpoch,
-        /// The leader epoch in the metadata.
-        ours: LeaderEpoch,
-    },
-    /// The local log cannot be created.
-    #[error("the local log cannot be created: {0}")]
-    Local(#[from] LogError),
-    /// The restore job panicked.
-    #[error(transparent)]
-    Panicked(#[from] PoolError),
-}
 
 /// Fences earlier leaders. A paused broker may still believe that it leads, and could otherwise
 /// upload more records after this broker has compared its log with the bucket.
@@ -69,7 +45,7 @@ pub(crate) async fn take_over(
 }
 
 /// Returns the state needed to start a log at the tiered end, or `None` if nothing was tiered.
-pub(crate) async fn remote_start(remote: &Chain) -> Result<Option<RemoteStart>, RestoreError> {
+pub async fn remote_start(remote: &Chain) -> Result<Option<RemoteStart>, RestoreError> {
     start_after_chain(&*remote.open().await?).await
 }
 

@@ -1,0 +1,257 @@
+//! Tracks the replicas that may lack committed records, or have some that the cluster lacks.
+//! Rules: H-3, H-5.
+//!
+//! A replica is *settled* once it has caught up with a leader, or was compared with the bucket.
+//!
+//! **Crash safety**: each log directory stores the doubt before the broker registers, and keeps it
+//! until all replicas are settled. A restart in between therefore ends no wait.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use strandline_log::{LogDir, LogError};
+use strandline_metadata::Image;
+use strandline_types::{BrokerId, TopicId, TopicPartition};
+
+use crate::disks::log_dirs::LogDirs;
+use crate::disks::vouching::vouches;
+
+type Key = (TopicId, i32);
+
+/// What happened to the log directories. Each variant includes the earlier ones.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+enum Doubt {
+    #[default]
+    None,
+    /// Logs may be shorter than they were.
+    Short,
+    /// The cluster has continued without these logs, so they may have records that it lacks.
+    Returned,
+    /// A directory is gone, and may only be unmounted.
+    Emptied,
+}
+
+const NAMES: [(Doubt, &str); 4] = [
+    (Doubt::None, "settled"),
+    (Doubt::Short, "short"),
+    (Doubt::Returned, "returned"),
+    (Doubt::Emptied, "emptied"),
+];
+
+/// The doubts about this broker's replicas.
+#[derive(Debug, Default)]
+pub struct Doubts(Mutex<State>);
+
+#[derive(Debug, Default)]
+struct State {
+    doubt: Doubt,
+    /// The quorum's generation when the directories were last settled.
+    settled_in: u64,
+    generation: u64,
+    unsettled: HashSet<Key>,
+    /// The replicas whose records are already set aside.
+    saved: HashSet<Key>,
+    accepts_loss: bool,
+}
+
+/// The broker's previous run, as the metadata and the bucket know it.
+#[derive(Debug, Clone, Copy)]
+pub struct PreviousRun {
+    /// Its broker epoch.
+    pub epoch: Option<i64>,
+    /// Whether it stopped cleanly.
+    pub has_ended: bool,
+}
+
+impl Doubts {
+    /// Examines the directories before the broker registers, and stores the result in them. With
+    /// `has_instance_disks`, a directory that is gone never returns. Blocks.
+    pub fn assess(
+        dirs: &LogDirs,
+        (image, node_id): (&Image, BrokerId),
+        previous: PreviousRun,
+        has_instance_disks: bool,
+    ) -> Self {
+        let used = || dirs.all().iter().filter(|dir| dir.last_broker_epoch() >= 0);
+        let stored = || used().map(|dir| read(dir));
+        let generation = image.generation();
+        let settled_in = stored().map(|it| it.1).min().unwrap_or(generation);
+        let mut doubt = stored().map(|it| it.0).max().unwrap_or_default();
+        if settled_in != generation
+            || used().any(|it| Some(it.last_broker_epoch()) < previous.epoch)
+        {
+            doubt = doubt.max(Doubt::Returned);
+        }
+        let doubts_all = doubt != Doubt::None;
+        let intact = dirs.all().iter();
+        let intact: Vec<_> = intact
+            .filter(|it| vouches(it, previous.epoch, previous.has_ended))
+            .collect();
+        let mut unsettled = HashSet::new();
+        for topic in image.topics().iter() {
+            let own = (0..)
+                .zip(topic.partitions())
+                .filter(|it| it.1.replicas.contains(&node_id));
+            for (index, _) in own {
+                let log = dirs.log(
+                    &TopicPartition::new(topic.name().clone(), index),
+                    topic.id(),
+                );
+                let is_intact =
+                    log.is_some_and(|log| intact.iter().any(|it| it.path() == log.log_dir()));
+                if doubts_all || !is_intact {
+                    unsettled.insert((topic.id(), index));
+                }
+            }
+        }
+        if image.bucket().is_some() && has_lost_directory(dirs, image, node_id) {
+            doubt = Doubt::Emptied;
+        }
+        if has_instance_disks {
+            doubt = doubt.min(Doubt::Returned);
+        }
+        let mut state = State {
+            doubt: doubt.max(Doubt::Short),
+            settled_in,
+            generation,
+            unsettled,
+            ..State::default()
+        };
+        if state.unsettled.is_empty() {
+            (state.doubt, state.settled_in) = (Doubt::None, generation);
+        }
+        store(dirs, state.doubt, state.settled_in);
+        Self(Mutex::new(state))
+    }
+
+    pub(crate) fn exist(&self) -> bool {
+        self.0.lock().doubt != Doubt::None
+    }
+
+    pub(crate) fn is_unsettled(&self, key: Key) -> bool {
+        self.0.lock().unsettled.contains(&key)
+    }
+
+    /// Returns `true` if the replica's place in the ISR proves nothing, because the quorum was
+    /// recovered from older metadata.
+    pub(crate) fn distrusts_isr(&self, key: Key) -> bool {
+        let state = self.0.lock();
+        state.settled_in != state.generation && state.unsettled.contains(&key)
+    }
+
+    /// Returns `true` if the replica's log, where it is missing or empty, may be on an absent disk.
+    pub(crate) fn may_be_unmounted(&self, key: Key) -> bool {
+        let state = self.0.lock();
+        state.doubt == Doubt::Emptied && state.unsettled.contains(&key)
+    }
+
+    /// Returns `true` if any of the replica's records may be committed, and exist only here.
+    pub(crate) fn may_be_unique(&self, key: Key) -> bool {
+        let state = self.0.lock();
+        state.doubt >= Doubt::Returned
+            && state.unsettled.contains(&key)
+            && !state.saved.contains(&key)
+    }
+
+    pub(crate) fn note_saved(&self, key: Key) {
+        self.0.lock().saved.insert(key);
+    }
+
+    pub(crate) fn accepts_loss(&self) -> bool {
+        self.0.lock().accepts_loss
+    }
+
+    /// Stops waiting for absent disks. Blocks.
+    pub(crate) fn consent(&self, dirs: &LogDirs, accepts_loss: bool) {
+        let mut state = self.0.lock();
+        state.accepts_loss |= accepts_loss && state.doubt != Doubt::None;
+        if state.doubt == Doubt::Emptied {
+            state.doubt = Doubt::Returned;
+            store(dirs, state.doubt, state.settled_in);
+        }
+    }
+
+    /// Doubts a replica whose log is about to be filled from the bucket. Blocks.
+    pub(crate) fn add(&self, dirs: &LogDirs, key: Key) {
+        let mut state = self.0.lock();
+        state.unsettled.insert(key);
+        if state.doubt == Doubt::None {
+            state.doubt = Doubt::Short;
+            store(dirs, state.doubt, state.settled_in);
+        }
+    }
+
+    pub(crate) fn remove(&self, key: Key) {
+        self.0.lock().unsettled.remove(&key);
+    }
+
+    /// Removes the replicas that are settled by now, and with the last one the stored doubt. Blocks.
+    pub(crate) fn settle(&self, dirs: &LogDirs, is_settled: impl Fn(Key) -> bool) {
+        // The test takes the locks of partitions, whose holders may ask for doubts.
+        let keys: Vec<_> = self.0.lock().unsettled.iter().copied().collect();
+        let settled: HashSet<_> = keys.into_iter().filter(|key| is_settled(*key)).collect();
+        let mut state = self.0.lock();
+        state.unsettled.retain(|key| !settled.contains(key));
+        if state.unsettled.is_empty() && state.doubt != Doubt::None {
+            let generation = state.generation;
+            *state = State {
+                settled_in: generation,
+                generation,
+                ..State::default()
+            };
+            store(dirs, Doubt::None, generation);
+        }
+    }
+}
+
+/// Records that a directory has all records of the quorum's `generation`. Blocks.
+pub fn note_settled(dir: &LogDir, generation: u64) -> Result<(), LogError> {
+    write(dir, Doubt::None, generation)
+}
+
+/// Returns `true` if a directory of the last registration is absent, and no used one replaces it.
+fn has_lost_directory(dirs: &LogDirs, image: &Image, node_id: BrokerId) -> bool {
+    let has_new = dirs.all().iter().any(|dir| dir.last_broker_epoch() < 0);
+    let Some(broker) = image.cluster().broker(node_id) else {
+        return has_new;
+    };
+    let is_here = |id| {
+        let id = TopicId(id).to_string();
+        dirs.all().iter().any(|dir| dir.directory_id() == id)
+    };
+    let has_fewer = dirs.all().len() < broker.log_dirs.len();
+    (has_new || has_fewer) && !broker.log_dirs.iter().copied().all(is_here)
+}
+
+fn read(dir: &LogDir) -> (Doubt, u64) {
+    let Some(text) = dir.standing() else {
+        return (Doubt::None, 0);
+    };
+    let (name, generation) = text.split_once(' ').unwrap_or_default();
+    let doubt = NAMES.iter().find(|it| it.1 == name).map(|it| it.0);
+    (
+        doubt.unwrap_or(Doubt::Short),
+        generation.trim().parse().unwrap_or(0),
+    )
+}
+
+fn write(dir: &LogDir, doubt: Doubt, generation: u64) -> Result<(), LogError> {
+    match read(dir) == (doubt, generation) {
+        true => Ok(()),
+        false => dir.set_standing(&format!("{} {generation}", NAMES[doubt as usize].1)),
+    }
+}
+
+fn store(dirs: &LogDirs, doubt: Doubt, generation: u64) {
+    let online = dirs.all().iter().filter(|dir| !dir.is_offline());
+    for dir in online.map(Arc::as_ref) {
+        match write(dir, doubt, generation) {
+            Ok(()) | Err(LogError::Closed) => {}
+            Err(error) => {
+                let dir = dir.path().display();
+                tracing::warn!(%dir, %error, "cannot record which logs must be compared with the bucket");
+            }
+        }
+    }
+}

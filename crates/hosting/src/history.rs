@@ -1,0 +1,28 @@
+//! The background work that protects history: the second clock, and the undo window.
+
+mod hiding;
+mod purging;
+mod time_checks;
+
+use strandline_env::Shutdown;
+use strandline_metadata::Metadata;
+
+use crate::host::Host;
+
+/// Starts that work if the cold tier is enabled. Call this before tiering starts.
+pub fn start(host: &Host, metadata: &Metadata, shutdown: &Shutdown) {
+    let Some(tier) = host.replicas.tier().cloned() else {
+        return;
+    };
+    let source = time_checks::Source::of(host, metadata, &tier);
+    let (host, metadata, shutdown) = (host.clone(), metadata.clone(), shutdown.clone());
+    host.tasks.clone().spawn("protect history", async move {
+        let work = futures::future::join4(
+            time_checks::run(&host, source),
+            hiding::run(&host, &metadata),
+            purging::end_windows(&host, &metadata),
+            purging::delete_records(&host, &metadata, &tier),
+        );
+        shutdown.run_until(work).await;
+    });
+}

@@ -1,0 +1,252 @@
+//! Ends undo windows, and deletes their records from the bucket.
+//!
+//! The live broker with the lowest id does this for the cluster. **Crash safety**: an entry is marked
+//! as purging before the first deletion, and leaves the metadata after the last one.
+
+use std::collections::HashMap;
+use std::time::Duration;
+
+use futures::{StreamExt, TryStreamExt, stream};
+use strandline_metadata::{Image, Metadata, Undo, UndoKey, UndoWindow};
+use strandline_partition::Now;
+use strandline_telemetry::Throttle;
+use strandline_telemetry::data_log::{self, Event};
+use strandline_tiering::{Leadership, RemotePartitionId, RemoteTier, TieringError};
+use strandline_types::TopicId;
+
+use crate::host::Host;
+use crate::tiering::snapshot;
+
+const INTERVAL: Duration = Duration::from_secs(1);
+const MAX_PAUSE: Duration = Duration::from_secs(30);
+const PARALLEL: usize = 16;
+/// The cluster keeps at most this many deleted topics. Beyond that, the oldest are purged early.
+const MAX_KEPT_TOPICS: usize = 10_000;
+/// A disk above its watermark counts as full if it has less free space than this.
+const LOW_SPACE_BYTES: u64 = 1 << 30;
+
+/// When this process first saw a window.
+#[derive(Debug, Clone, Copy)]
+struct Seen {
+    since_ms: i64,
+    monotonic_ms: i64,
+    /// Whether the window began while this process was running.
+    is_from_start: bool,
+}
+
+/// Returns `true` if the window is over. The controller's clock may have been wrong, so its times
+/// count only for a window that began before this process.
+fn is_over(window: UndoWindow, seen: Seen, monotonic_ms: i64, confirmed_ms: Option<i64>) -> bool {
+    monotonic_ms - seen.monotonic_ms >= window.until_ms.saturating_sub(window.since_ms)
+        || !seen.is_from_start && confirmed_ms >= Some(window.until_ms)
+}
+
+fn is_in_charge(host: &Host, image: &Image) -> bool {
+    image.cluster().balancer() == Some(host.replicas.neighbours().node_id)
+}
+
+fn topic_of(image: &Image, key: UndoKey) -> (TopicId, String) {
+    let (UndoKey::Topic(id) | UndoKey::Retention(id)) = key;
+    let name = image.topics().by_id(id).map(|it| it.name());
+    let name = name.or_else(|| image.undo().topic(id).map(|it| &it.name));
+    (id, name.map_or_else(|| id.to_string(), ToString::to_string))
+}
+
+/// Makes the changes final whose window is over.
+pub(super) async fn end_windows(host: &Host, metadata: &Metadata) {
+    let (mut known, mut is_from_start) = (HashMap::<UndoKey, Seen>::new(), false);
+    loop {
+        let (image, now) = (metadata.image(), snapshot::now(&host.clock));
+        let open: Vec<_> = image
+            .undo()
+            .windows()
+            .filter(|it| !it.1.is_purging)
+            .collect();
+        let seen = |(key, window): &(UndoKey, UndoWindow)| {
+            let (since_ms, Now { monotonic_ms, .. }) = (window.since_ms, now);
+            let earlier = known.get(key).filter(|it| it.since_ms == since_ms).copied();
+            (
+                *key,
+                earlier.unwrap_or(Seen {
+                    since_ms,
+                    monotonic_ms,
+                    is_from_start,
+                }),
+            )
+        };
+        (known, is_from_start) = (open.iter().map(seen).collect(), true);
+        let confirmed_ms = host.replicas.neighbours().second_clock.confirmed_ms(now);
+        let is_due = |(key, window): &&(UndoKey, UndoWindow)| {
+            known
+                .get(key)
+                .is_some_and(|it| is_over(*window, *it, now.monotonic_ms, confirmed_ms))
+        };
+        let mut due = Vec::new();
+        if is_in_charge(host, &image) {
+            due.extend(open.iter().filter(is_due).map(|it| it.0));
+        }
+        if due.is_empty() && !open.is_empty() {
+            due = early(host, &image, open).await;
+        }
+        if !due.is_empty()
+            && let Err(error) = metadata.undo(Undo::Purge(due)).await
+        {
+            tracing::debug!(%error, "cannot end an undo window");
+        }
+        host.clock.sleep(INTERVAL).await;
+    }
+}
+
+/// Returns the windows that must end early, and logs why.
+async fn early(host: &Host, image: &Image, mut open: Vec<(UndoKey, UndoWindow)>) -> Vec<UndoKey> {
+    let why = if is_store_full(host).await {
+        "the bucket is a directory on a full disk"
+    } else {
+        open.retain(|it| matches!(it.0, UndoKey::Topic(_)) && is_in_charge(host, image));
+        open.sort_by_key(|it| it.1.since_ms);
+        open.truncate(open.len().saturating_sub(MAX_KEPT_TOPICS));
+        "the cluster keeps at most 10,000 deleted topics"
+    };
+    if !open.is_empty() {
+        let first: Vec<_> = open
+            .iter()
+            .take(10)
+            .map(|it| topic_of(image, it.0).1)
+            .collect();
+        tracing::warn!(
+            topics = open.len(),
+            ?first,
+            why,
+            "purging records before the end of their undo window"
+        );
+    }
+    open.into_iter().map(|it| it.0).collect()
+}
+
+async fn is_store_full(host: &Host) -> bool {
+    let Some(folder) = host.replicas.neighbours().store_folder.clone() else {
+        return false;
+    };
+    let Ok(Ok(disk)) = host.io.run(move || rustix::fs::statvfs(&folder)).await else {
+        return false;
+    };
+    // Producers are refused before the last percent is used.
+    let percent = host.config.get().strandline.disk_watermark_percent.min(98);
+    let used = disk.f_blocks.saturating_sub(disk.f_bfree);
+    used * 100 >= (used + disk.f_bavail) * percent
+        && disk.f_bavail * disk.f_frsize < LOW_SPACE_BYTES
+}
+
+/// Deletes the records of the changes that are final.
+pub(super) async fn delete_records(host: &Host, metadata: &Metadata, tier: &RemoteTier) {
+    let (warnings, mut pause) = (Throttle::new(60_000), INTERVAL);
+    loop {
+        host.clock.sleep(pause).await;
+        let image = metadata.image();
+        let keys = image
+            .undo()
+            .windows()
+            .filter(|it| it.1.is_purging)
+            .map(|it| it.0);
+        let keys: Vec<_> = keys
+            .filter(|_| is_in_charge(host, &image) && !tier.is_locked())
+            .collect();
+        let (mut done, count) = (Vec::new(), keys.len());
+        for key in keys {
+            let (topic_id, topic) = topic_of(&image, key);
+            match delete(host, &image, tier, key).await {
+                Ok(true) => done.push(key),
+                Ok(false) => continue,
+                Err(error) => {
+                    if warnings.pass(host.clock.monotonic_ms()).is_some() {
+                        tracing::warn!(topic, %error, "a deleted partition is still in the bucket, will retry the deletion");
+                    }
+                    continue;
+                }
+            }
+            if data_log::admit(Event::TopicDeleted, &topic, "the undo window") {
+                tracing::info!(topic, %topic_id, "purged the records that the undo window has kept");
+            }
+        }
+        pause = if done.is_empty() && count > 0 {
+            (pause + INTERVAL).min(MAX_PAUSE)
+        } else {
+            INTERVAL
+        };
+        if !done.is_empty()
+            && let Err(error) = metadata.undo(Undo::Purged(done)).await
+        {
+            tracing::debug!(%error, "cannot record a purge");
+        }
+    }
+}
+
+/// Returns `true` once the chains no longer have the records.
+async fn delete(
+    host: &Host,
+    image: &Image,
+    tier: &RemoteTier,
+    key: UndoKey,
+) -> Result<bool, TieringError> {
+    let (topic_id, topic) = topic_of(image, key);
+    let id = |partition| RemotePartitionId {
+        topic_id,
+        topic: topic.clone(),
+        partition,
+    };
+    if let UndoKey::Topic(_) = key {
+        // The copy of a compacted topic has no chains.
+        let kept = image
+            .undo()
+            .topic(topic_id)
+            .filter(|it| it.source.is_none());
+        let partitions = (0..).take(kept.map_or(0, |it| it.leader_epochs.len()));
+        let ids: Vec<_> = partitions.map(id).collect();
+        let deleted = stream::iter(ids).map(|id| tier.delete_unled(id, host.clock.now_ms()));
+        deleted
+            .buffer_unordered(PARALLEL)
+            .try_collect::<()>()
+            .await?;
+        return Ok(true);
+    }
+    if image.topics().by_id(topic_id).is_none() {
+        // The hold of a kept topic ends with that topic, or after its return.
+        return Ok(image.undo().topic(topic_id).is_none());
+    }
+    // The leaders expire these records.
+    for (partition, offset) in image.undo().hold(topic_id).iter().flat_map(|it| &it.hidden) {
+        let view = tier
+            .open_partition(id(*partition), Leadership::default())
+            .await?
+            .view();
+        if view.end_offset().is_some() && view.log_start_offset() < *offset {
+            return Ok(false);
+        }
+    }
+    Ok(true)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_wrong_clock_on_the_controller_does_not_change_a_window_that_was_seen_to_begin() {
+        let window = UndoWindow {
+            since_ms: 0,
+            until_ms: 100,
+            is_purging: false,
+        };
+        let seen = |is_from_start| Seen {
+            since_ms: 0,
+            monotonic_ms: 0,
+            is_from_start,
+        };
+        assert!(!is_over(window, seen(true), 99, Some(i64::MAX)));
+        assert!(is_over(window, seen(true), 100, Some(-5)));
+        assert!(is_over(window, seen(false), 1, Some(100)));
+        assert!(
+            !is_over(window, seen(false), 1, Some(99)) && !is_over(window, seen(false), 1, None)
+        );
+    }
+}

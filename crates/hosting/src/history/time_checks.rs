@@ -1,0 +1,73 @@
+//! Reads the second clock: the store's, or for a directory the voters' median. Rules: H-2.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use strandline_metadata::Metadata;
+use strandline_recovery::Catalogue;
+use strandline_tiering::RemoteTier;
+
+use crate::host::Host;
+use crate::tiering::snapshot;
+
+const CHECK_INTERVAL: Duration = Duration::from_secs(10);
+const RETRY_DELAY: Duration = Duration::from_millis(500);
+
+/// Where the time comes from.
+#[derive(Debug)]
+pub(super) enum Source {
+    Store(Arc<RemoteTier>),
+    Voters(Metadata),
+}
+
+impl Source {
+    /// Returns `None` for a single node with a directory, which has only one clock.
+    pub(super) fn of(host: &Host, metadata: &Metadata, tier: &Arc<RemoteTier>) -> Option<Self> {
+        let neighbours = host.replicas.neighbours();
+        let source = match neighbours.store_folder {
+            None => Self::Store(Arc::clone(tier)),
+            Some(_) if host.config.get().is_in_cluster() => Self::Voters(metadata.clone()),
+            Some(_) => return None,
+        };
+        neighbours.second_clock.expect();
+        Some(source)
+    }
+
+    async fn read(&self, host: &Host) -> Option<i64> {
+        match self {
+            Self::Store(tier) if tier.is_locked() => None,
+            Self::Store(tier) => {
+                let catalogue = Catalogue::new(Arc::clone(tier.bucket()), tier.cluster_id());
+                let read = catalogue.store_time_ms().await;
+                read.inspect_err(|error| tracing::debug!(%error, "cannot read the store's time"))
+                    .ok()
+            }
+            Self::Voters(metadata) => metadata.voters_time_ms(&host.config.get().voters).await,
+        }
+    }
+}
+
+pub(super) async fn run(host: &Host, source: Option<Source>) {
+    let Some(source) = source else { return };
+    let (second, mut retry_delay) = (&host.replicas.neighbours().second_clock, RETRY_DELAY);
+    loop {
+        let mut pause = CHECK_INTERVAL;
+        if second.is_due(snapshot::now(&host.clock)) {
+            match source.read(host).await {
+                Some(time_ms) => {
+                    if let Some(ahead_ms) = second.set(time_ms, snapshot::now(&host.clock)) {
+                        tracing::warn!(
+                            ahead_ms,
+                            "this broker's clock is ahead of the store's or the voters': records expire by the earlier time"
+                        );
+                    }
+                }
+                None => {
+                    pause = retry_delay;
+                    retry_delay = (retry_delay * 2).min(CHECK_INTERVAL);
+                }
+            }
+        }
+        host.clock.sleep(pause).await;
+    }
+}

@@ -1,0 +1,99 @@
+//! Derives a partition's settings from those of its topic. Rules: H-1.
+//!
+//! A log whose oldest records are only in the bucket stays tiered, whichever setting turns tiering
+//! off. It uploads nothing more and is not compacted, and its retention still applies.
+
+use std::sync::Arc;
+
+use strandline_config::{LiveConfig, Overrides, TopicConfig, TopicKind};
+use strandline_log::LogConfig;
+use strandline_metadata::RetentionHold;
+use strandline_types::{Offset, Retention, TopicName, TopicPartition};
+
+use crate::disks::log_settings::log_config;
+
+/// The settings of a topic on this broker.
+#[derive(Debug)]
+pub(crate) struct TopicSettings {
+    /// What the topic's and the broker's settings say.
+    pub(crate) topic: Arc<TopicConfig>,
+    /// What applies instead while a log depends on the bucket. `None` for a tiered or internal topic.
+    read_only: Option<Arc<TopicConfig>>,
+    /// Whether the topic's own settings turn tiering off.
+    pub(crate) ends_tiering: bool,
+    /// Set while a lowered retention can be undone, or is being made final.
+    pub(crate) hold: Option<Arc<RetentionHold>>,
+    producer_id_expiration_ms: i64,
+}
+
+impl TopicSettings {
+    pub(crate) fn resolve(
+        name: &TopicName,
+        overrides: &Overrides,
+        live: &LiveConfig,
+        hold: Option<Arc<RetentionHold>>,
+    ) -> Arc<Self> {
+        let (broker, kind) = (live.get(), TopicKind::of(name));
+        let (topic, errors) = TopicConfig::resolve_stored(overrides, &broker, kind);
+        for error in errors.iter() {
+            tracing::warn!(topic = %name, %error, "ignoring an invalid stored topic setting");
+        }
+        let is_off = kind == TopicKind::User && !topic.remote_storage_enable;
+        let read_only = is_off.then(|| {
+            let mut config = topic.clone();
+            config.remote_storage_enable = broker.settings.remote_log_storage_system_enable;
+            (
+                config.remote_log_copy_disable,
+                config.cleanup_policy.compact,
+            ) = (true, false);
+            Arc::new(config)
+        });
+        Arc::new(Self {
+            topic: Arc::new(topic),
+            read_only,
+            ends_tiering: is_off && TopicConfig::ends_tiering(overrides),
+            hold,
+            producer_id_expiration_ms: live.producer_id_expiration_ms(),
+        })
+    }
+
+    /// Returns the settings that apply to a log.
+    pub(crate) fn effective(
+        &self,
+        depends_on_bucket: bool,
+        is_replicated: bool,
+    ) -> &Arc<TopicConfig> {
+        // A single replica has no other log to wait for.
+        let may_lose_them = self.topic.remote_log_delete_on_disable && !is_replicated;
+        let read_only = self.read_only.as_ref();
+        let read_only = read_only.filter(|_| depends_on_bucket && !may_lose_them);
+        read_only.unwrap_or(&self.topic)
+    }
+
+    /// Returns the retention that removes records from the bucket.
+    pub(crate) fn bucket_retention(&self) -> Retention {
+        let hold = self.hold.as_ref().filter(|it| !it.record.window.is_purging);
+        let own = self.topic.retention();
+        hold.map_or(own, |it| own.longest(it.record.previous))
+    }
+
+    /// Returns the offset below which a lowered retention has removed records, and whether that is final.
+    pub(crate) fn hidden(&self, index: i32) -> Option<(Offset, bool)> {
+        let hold = self.hold.as_ref()?;
+        Some((*hold.hidden.get(&index)?, hold.record.window.is_purging))
+    }
+
+    /// Returns the settings of a partition's log. `config` is the result of [`Self::effective`].
+    pub(crate) fn log(&self, config: &TopicConfig, id: &TopicPartition) -> LogConfig {
+        let mut log = log_config(config, self.producer_id_expiration_ms);
+        // Keep internal topics small: coordinators read them in full at each start.
+        log.rolls_early = id.topic.is_internal();
+        log.hidden_below = self.hidden(id.partition).map_or(0, |(offset, _)| offset);
+        if log.remote && log.remote_copy_disabled && log.delete {
+            // Retention on this disk also moves the start of the tiered records.
+            let kept = self.bucket_retention();
+            (log.retention_ms, log.retention_bytes) = (kept.ms, kept.bytes);
+        }
+        log
+    }
+}

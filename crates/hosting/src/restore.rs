@@ -1,0 +1,13 @@
+//! Brings a leader's log up to what the bucket has, if the log was lost or may lack records.
+//! Rules: H-3, S-31.
+//!
+//! The [`task`] takes the partitions that the replica manager has queued. A restore first compares
+//! the log with the manifest chain, and then with the newest cut of the recovery catalogue.
+
+pub(crate) mod chain_log;
+mod cut_log;
+pub(crate) mod error;
+mod newest_cut;
+mod partition;
+pub mod task;
+pub(crate) mod waiting;

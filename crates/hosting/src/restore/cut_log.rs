@@ -1,0 +1,365 @@
+//! Loads the records of a cut that a leader's log lacks. Rules: H-3, H-5.
+//!
+//! **Consistency**: the log is extended only if it is a prefix of the cut's. Otherwise it is replaced,
+//! after all pieces were read once. **Crash safety**: the replica stays doubted until it serves, so
+//! the next start repeats the comparison.
+
+use std::sync::Arc;
+
+use strandline_log::{Log, LogError, RemoteStart};
+use strandline_partition::ChainHandle;
+use strandline_records::{Batch, BatchHeader};
+use strandline_recovery::{Catalogue, ChainRange, Content, ExportedLog, Layout, Piece};
+use strandline_types::{LeaderEpoch, Offset};
+
+use crate::host::Host;
+use crate::replica_manager::Queued;
+use crate::restore::error::RestoreError;
+
+/// The appended records are flushed after this many bytes, which bounds the writer's queue.
+const FLUSH_BYTES: u64 = 16 << 20;
+
+/// One partition and its state in the cut.
+#[derive(Debug)]
+pub(super) struct CutLoad<'a> {
+    pub(super) host: &'a Host,
+    pub(super) queued: &'a Queued,
+    pub(super) catalogue: &'a Catalogue,
+    pub(super) exported: &'a ExportedLog,
+    /// The end of the chain, if the log continues one.
+    pub(super) tiered: Option<RemoteStart>,
+    pub(super) accepts_loss: bool,
+}
+
+/// The end of a log.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct End {
+    offset: Offset,
+    /// The epoch of the last record, if it is known.
+    epoch: Option<LeaderEpoch>,
+    /// Whether the disk has no record.
+    is_empty: bool,
+}
+
+impl End {
+    fn of(log: &Log) -> Self {
+        let offset = log.log_end_offset();
+        Self {
+            offset,
+            epoch: log.leader_epochs().latest_before(offset),
+            is_empty: log.local_log_start_offset() >= offset,
+        }
+    }
+
+    /// Returns `true` if the cut has records or offsets that come after this log's.
+    fn is_before(self, exported: &ExportedLog, tiered_end: Offset) -> bool {
+        let last = exported
+            .pieces
+            .last()
+            .filter(|it| it.next_offset > tiered_end);
+        match last {
+            Some(last) => (self.epoch, self.offset) < (Some(exported.last_epoch), last.next_offset),
+            None => self.is_empty && self.offset < exported.end_offset,
+        }
+    }
+}
+
+/// Runs `work` on the I/O pool, unless the partition's leader epoch is over.
+pub(super) async fn on_disk<T: Send + 'static>(
+    host: &Host,
+    queued: &Queued,
+    work: impl FnOnce(&Host, &Queued) -> Result<T, RestoreError> + Send + 'static,
+) -> Result<T, RestoreError> {
+    let (own, queued) = (host.clone(), queued.clone());
+    let job = move || own.replicas.while_queued(&queued, || work(&own, &queued));
+    host.io.run(job).await?.ok_or(RestoreError::Superseded)?
+}
+
+impl CutLoad<'_> {
+    /// Returns the log with the cut's records.
+    pub(super) async fn run(&self, log: Arc<Log>) -> Result<Arc<Log>, RestoreError> {
+        let (end, exported) = (End::of(&log), self.exported);
+        if !end.is_before(
+            exported,
+            self.tiered.as_ref().map_or(0, |it| it.next_offset),
+        ) {
+            return Ok(log);
+        }
+        let (bucket, ours) = (exported.last_epoch, self.queued.image.leader_epoch);
+        if bucket >= ours && !exported.pieces.is_empty() {
+            return Err(RestoreError::OlderMetadata { bucket, ours });
+        }
+        on_disk(self.host, self.queued, |host, it| {
+            let doubts = &host.replicas.neighbours().doubts;
+            doubts.add(&host.log_dirs, (it.topic_id, it.id.partition));
+            Ok(())
+        })
+        .await?;
+        let loaded = match end.is_empty {
+            true => {
+                self.fill(
+                    log.clone(),
+                    self.layout(log.stored_start_offset(), end.offset),
+                )
+                .await
+            }
+            false => self.extend_or_replace(&log, end).await,
+        };
+        let (id, topic_id) = (&self.queued.id, self.queued.topic_id);
+        let log = match loaded {
+            Err(RestoreError::Loss(why)) if self.accepts_loss => {
+                tracing::error!(partition = %id, why, "continuing without records of the recovery catalogue, as --accept-loss allows");
+                self.host
+                    .log_dirs
+                    .log(id, topic_id)
+                    .ok_or(RestoreError::Superseded)?
+            }
+            loaded => loaded?,
+        };
+        self.finish(&log).await?;
+        let (from, to) = (end.offset, log.log_end_offset());
+        tracing::info!(partition = %id, from, to, in_cut = exported.end_offset, "continuing the log from the recovery catalogue");
+        Ok(log)
+    }
+
+    fn layout(&self, log_start_offset: Offset, end: Offset) -> Layout {
+        let chain = ChainRange {
+            log_start_offset,
+            end_offset: (end > log_start_offset).then_some(end),
+        };
+        Layout::of(self.exported, chain, |_| false)
+    }
+
+    async fn extend_or_replace(&self, log: &Arc<Log>, end: End) -> Result<Arc<Log>, RestoreError> {
+        if self.extend(log, end).await? {
+            return Ok(Arc::clone(log));
+        }
+        let range = self
+            .tiered
+            .as_ref()
+            .map(|it| (it.log_start_offset, it.next_offset));
+        let (start, tiered_end) = range.unwrap_or_default();
+        let layout = self.layout(start, tiered_end);
+        check_chain(&layout)?;
+        let (end, mut is_contained) = (End::of(log), false);
+        for piece in &layout.pieces {
+            let headers = self
+                .catalogue
+                .get_piece(piece)
+                .await?
+                .into_iter()
+                .map(|it| it.header());
+            let mut same = headers.filter(|it| Some(it.partition_leader_epoch) == end.epoch);
+            is_contained |= same.any(|it| it.next_offset() >= end.offset);
+        }
+        let log = self
+            .recreate(Arc::clone(log), &layout, !is_contained)
+            .await?;
+        self.fill(log, layout).await
+    }
+
+    /// Appends the records after `end`. Returns `false` if the log is no prefix of the cut's, or if
+    /// compaction has changed those records, which may have removed a tombstone.
+    async fn extend(&self, log: &Arc<Log>, end: End) -> Result<bool, RestoreError> {
+        let mut is_joined = self
+            .tiered
+            .as_ref()
+            .is_some_and(|it| it.next_offset == end.offset);
+        let mut next = end.offset;
+        let pieces = self.exported.pieces.iter();
+        let pieces = pieces.filter(|it| it.next_offset >= end.offset);
+        let is_whole = self
+            .append(log, pieces, |header| {
+                if header.next_offset() <= end.offset {
+                    is_joined = header.next_offset() == end.offset
+                        && Some(header.partition_leader_epoch) == end.epoch;
+                    return Some(false);
+                }
+                let span = header.next_offset() - header.base_offset;
+                let fits = is_joined
+                    && header.base_offset == next
+                    && i64::from(header.record_count) == span;
+                next = header.next_offset();
+                fits.then_some(true)
+            })
+            .await?;
+        Ok(is_whole && next > end.offset)
+    }
+
+    /// Fills a log that has no records on the disk.
+    async fn fill(&self, mut log: Arc<Log>, layout: Layout) -> Result<Arc<Log>, RestoreError> {
+        if !self.accepts_loss {
+            check_chain(&layout)?;
+        }
+        if let Some(gap) = layout
+            .missing_in_chain
+            .clone()
+            .filter(|it| it.start > layout.log_start_offset)
+        {
+            let (chain, epoch) = (&self.queued.chain, self.queued.image.leader_epoch);
+            let remote = chain.open().await?;
+            chain.set_write_epoch(Some(epoch));
+            let recorded = remote
+                .record_gap(gap, Vec::new(), epoch, self.host.clock.now_ms())
+                .await;
+            chain.set_write_epoch(None);
+            recorded?;
+        }
+        if layout.local_start_offset != log.log_end_offset() {
+            log = self.recreate(log, &layout, false).await?;
+        }
+        let end = End::of(&log);
+        // After an unclean election, the chain can have other records than the cut.
+        let select = |header: &BatchHeader| match header.next_offset() <= end.offset {
+            true => Some(false),
+            false => (header.base_offset >= end.offset
+                && Some(header.partition_leader_epoch) >= end.epoch)
+                .then_some(true),
+        };
+        self.append(&log, layout.pieces.iter(), select).await?;
+        Ok(log)
+    }
+
+    async fn recreate(
+        &self,
+        old: Arc<Log>,
+        layout: &Layout,
+        must_keep: bool,
+    ) -> Result<Arc<Log>, RestoreError> {
+        let next_offset = layout.local_start_offset;
+        let tiered = self
+            .tiered
+            .clone()
+            .filter(|it| it.next_offset == next_offset);
+        let (leader_epochs, producer_snapshot) = tiered
+            .map(|it| (it.leader_epochs, it.producer_snapshot))
+            .unwrap_or_default();
+        let start = RemoteStart {
+            next_offset,
+            log_start_offset: layout.log_start_offset.min(next_offset),
+            leader_epochs,
+            producer_snapshot,
+        };
+        on_disk(self.host, self.queued, move |host, it| {
+            let (dir, config) = (host.log_dirs.dir_for(&it.id, it.topic_id)?, old.config());
+            if must_keep {
+                let folder = old.set_aside()?;
+                host.log_dirs.remove_strays(&|_| false);
+                tracing::error!(
+                    partition = %it.id, folder = %folder.display(),
+                    "the local log and the recovery catalogue have different records: continuing from the catalogue, the local records are set aside"
+                );
+            } else {
+                old.delete()?;
+            }
+            let log = dir.create_log_at(it.id.clone(), it.topic_id, config, &start)?;
+            log.persist_log_start()?;
+            Ok(log)
+        })
+        .await
+    }
+
+    /// Appends the batches for which `select` returns `true`. Returns `false` at the first `None`.
+    async fn append(
+        &self,
+        log: &Arc<Log>,
+        pieces: impl Iterator<Item = &Piece>,
+        mut select: impl FnMut(&BatchHeader) -> Option<bool>,
+    ) -> Result<bool, RestoreError> {
+        let mut unflushed = 0;
+        for piece in pieces {
+            let (mut batches, mut is_whole) = (Vec::<Batch>::new(), true);
+            for batch in self.catalogue.get_piece(piece).await? {
+                let Some(is_wanted) = select(&batch.header()) else {
+                    is_whole = false;
+                    break;
+                };
+                batches.extend(is_wanted.then_some(batch));
+            }
+            let target = Arc::clone(log);
+            on_disk(self.host, self.queued, move |host, _| {
+                target.forget_empty_epochs();
+                for batch in batches {
+                    target.append_as_follower(batch, host.clock.now_ms())?;
+                }
+                Ok(())
+            })
+            .await?;
+            unflushed += piece.bytes;
+            if unflushed >= FLUSH_BYTES || !is_whole {
+                let target = Arc::clone(log);
+                self.host.io.run(move || target.flush_appended()).await??;
+                unflushed = 0;
+            }
+            if !is_whole {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    /// Makes the records durable and committed, and deletes those that were deleted at the cut.
+    async fn finish(&self, log: &Arc<Log>) -> Result<(), RestoreError> {
+        let (log, start) = (Arc::clone(log), self.exported.log_start_offset);
+        let is_compacted = self.exported.content == Content::Compacted;
+        let flushed = Arc::clone(&log);
+        self.host.io.run(move || flushed.flush_appended()).await??;
+        on_disk(self.host, self.queued, move |_, _| {
+            if log.written_end_offset() < log.log_end_offset() {
+                return Err(LogError::DiskFull(log.log_dir().into()).into());
+            }
+            if is_compacted {
+                log.note_removed_tombstones(log.log_end_offset())?;
+            }
+            log.set_high_watermark(log.log_end_offset());
+            if start > log.stored_start_offset() {
+                log.set_log_start_offset(start)?;
+                log.persist_log_start()?;
+            }
+            Ok(())
+        })
+        .await
+    }
+}
+
+fn check_chain(layout: &Layout) -> Result<(), RestoreError> {
+    let missing = layout.missing_in_chain.as_ref();
+    missing.map_or(Ok(()), |offsets| {
+        Err(RestoreError::Loss(format!(
+            "its manifests lack the offsets {offsets:?}"
+        )))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use strandline_recovery::ObjectId;
+
+    use super::*;
+
+    // H-3
+    #[test]
+    fn the_leader_epoch_decides_whether_the_cut_is_ahead() {
+        let piece = Piece {
+            object: ObjectId::default(),
+            position: 0,
+            bytes: 1,
+            base_offset: 10,
+            next_offset: 20,
+        };
+        let cut = ExportedLog {
+            end_offset: 20,
+            last_epoch: 5,
+            pieces: vec![piece],
+            ..ExportedLog::default()
+        };
+        let end = |epoch, offset| End {
+            offset,
+            epoch: Some(epoch),
+            is_empty: false,
+        };
+        assert!(end(5, 19).is_before(&cut, 10) && end(4, 99).is_before(&cut, 10));
+        assert!(!end(5, 20).is_before(&cut, 10) && !end(6, 12).is_before(&cut, 10));
+        assert!(!end(4, 25).is_before(&cut, 20));
+    }
+}

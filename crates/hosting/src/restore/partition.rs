@@ -1,0 +1,148 @@
+//! Restores one partition: decides what of the bucket applies, and starts the partition.
+//!
+//! **Retries**: after any failure the partition stays queued. Starting it anyway could assign offsets
+//! that records in the bucket already have.
+
+use std::sync::Arc;
+
+use strandline_config::OutagePolicy;
+use strandline_log::{Log, RemoteStart};
+use strandline_recovery::{Content, ExportedLog};
+
+use crate::host::Host;
+use crate::replica_manager::Queued;
+use crate::restore::chain_log;
+use crate::restore::cut_log::{CutLoad, on_disk};
+use crate::restore::error::RestoreError;
+use crate::restore::newest_cut::NewestCut;
+
+/// Compares a queued partition with the bucket, and starts it. `newest` is `None` without a cold tier.
+pub(super) async fn restore(
+    host: &Host,
+    queued: Queued,
+    newest: Option<&NewestCut>,
+) -> Result<(), RestoreError> {
+    let (doubts, key) = (
+        &host.replicas.neighbours().doubts,
+        (queued.topic_id, queued.id.partition),
+    );
+    let local = host.log_dirs.log(&queued.id, queued.topic_id);
+    let allows_unclean = queued.settings.topic.unclean_leader_election_enable;
+    if local.is_none() && doubts.may_be_unmounted(key) && !allows_unclean {
+        return Err(RestoreError::NeedsConsent);
+    }
+    let log = match newest {
+        Some(_) if queued.chain.is_locked() => return Err(RestoreError::Locked),
+        Some(newest) => compare(host, &queued, local, newest).await?,
+        None if doubts.accepts_loss() || allows_unclean => open(host, &queued, None).await?,
+        None => {
+            let why =
+                "the bucket may have its records, but remote.log.storage.system.enable is false";
+            return Err(RestoreError::Loss(why.to_owned()));
+        }
+    };
+    let replicas = Arc::clone(&host.replicas);
+    let started = host
+        .io
+        .run(move || replicas.start_restored(queued, log))
+        .await?;
+    started.map(drop).ok_or(RestoreError::Superseded)
+}
+
+async fn compare(
+    host: &Host,
+    queued: &Queued,
+    local: Option<Arc<Log>>,
+    newest: &NewestCut,
+) -> Result<Arc<Log>, RestoreError> {
+    let (doubts, key) = (
+        &host.replicas.neighbours().doubts,
+        (queued.topic_id, queued.id.partition),
+    );
+    let (accepts_loss, is_lost) = (
+        doubts.accepts_loss(),
+        local.as_ref().is_none_or(|it| it.log_end_offset() == 0),
+    );
+    // After an operator's unclean election, an intact log stays as it is.
+    let found = match local.is_none() || doubts.is_unsettled(key) {
+        true => Some(newest.get().await?),
+        false => None,
+    };
+    if let Some(why) = found
+        .and_then(|it| it.damage.clone())
+        .filter(|_| is_lost && !accepts_loss)
+    {
+        return Err(RestoreError::Loss(why));
+    }
+    let exported = found.and_then(|it| it.cut.log(key.0, key.1));
+    let tiered = match continues_chain(queued, local.as_deref(), exported) {
+        true => read_chain(host, queued).await?,
+        false => None,
+    };
+    let log = open(host, queued, tiered.clone()).await?;
+    let Some(exported) = exported else {
+        return Ok(log);
+    };
+    // The semaphore is never closed.
+    let _permit = newest.loads.acquire().await;
+    let catalogue = &newest.catalogue;
+    CutLoad {
+        host,
+        queued,
+        catalogue,
+        exported,
+        tiered,
+        accepts_loss,
+    }
+    .run(log)
+    .await
+}
+
+/// Returns `true` if the partition's older records may be in its chain. A broker's settings have no
+/// say in that (H-1).
+fn continues_chain(queued: &Queued, local: Option<&Log>, exported: Option<&ExportedLog>) -> bool {
+    let (topic, content) = (&queued.settings.topic, exported.map(|it| it.content));
+    let is_lost = local.is_none_or(|log| log.log_end_offset() == 0);
+    let may_have_history = match content {
+        Some(Content::Compacted) => false,
+        Some(Content::Untiered | Content::OnlyTiered) => true,
+        Some(Content::Nothing) | None => !queued.id.topic.is_internal(),
+    };
+    topic.remote_storage_enable
+        || local.is_some_and(Log::depends_on_bucket)
+        || is_lost && may_have_history
+}
+
+async fn read_chain(host: &Host, queued: &Queued) -> Result<Option<RemoteStart>, RestoreError> {
+    let has_chain = queued.chain.open().await?.view().manifest().number > 0;
+    if has_chain || queued.settings.topic.remote_storage_enable {
+        chain_log::take_over(&queued.chain, &queued.image, host.clock.now_ms()).await?;
+    }
+    chain_log::remote_start(&queued.chain).await
+}
+
+async fn open(
+    host: &Host,
+    queued: &Queued,
+    start: Option<RemoteStart>,
+) -> Result<Arc<Log>, RestoreError> {
+    on_disk(host, queued, move |host, it| {
+        let (dirs, topic) = (&host.log_dirs, &it.settings.topic);
+        // If the topic drops records, the tiered ones are part of the log even if a gap follows.
+        if topic.strandline_tier_outage_policy == OutagePolicy::Drop
+            && let (Some(log), Some(start)) = (dirs.log(&it.id, it.topic_id), &start)
+            && !log.is_log_start_known()
+        {
+            log.restore_log_start_offset(start.log_start_offset)?;
+        }
+        let config = it.settings.log(topic, &it.id);
+        Ok(chain_log::open_log(
+            dirs,
+            &it.id,
+            it.topic_id,
+            config,
+            start,
+        )?)
+    })
+    .await
+}

@@ -1,0 +1,193 @@
+//! Background task that restores partitions from the bucket if their local log is lost or may lack
+//! records.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use strandline_env::{Backoff, BackoffOptions, PoolError, Shutdown};
+use strandline_log::LogError;
+use strandline_types::TopicPartition;
+
+use crate::disks::vouching::vouch_again;
+use crate::host::Host;
+use crate::restore::error::RestoreError;
+use crate::restore::newest_cut::NewestCut;
+use crate::restore::partition::restore;
+use crate::restore::waiting::Obstacle;
+
+/// Number of partitions that are restored concurrently.
+const PARALLEL: usize = 16;
+const BACKOFF: BackoffOptions = BackoffOptions {
+    base: Duration::from_millis(200),
+    max: Duration::from_secs(10),
+    jitter: 0.2,
+};
+/// How often doubted replicas are checked.
+const SETTLE_INTERVAL: Duration = Duration::from_secs(1);
+/// How long the partitions wait before the first line about them. An election takes about two seconds.
+const FIRST_LINE_AFTER: Duration = Duration::from_secs(4);
+const LINE_INTERVAL: Duration = Duration::from_secs(30);
+
+/// Starts the task, which restores queued partitions until shutdown.
+pub fn start(host: &Host, shutdown: &Shutdown) {
+    let (host, shutdown) = (host.clone(), shutdown.clone());
+    host.tasks
+        .clone()
+        .spawn("restore from the bucket", async move {
+            shutdown
+                .run_until(futures::future::join(work(&host), log_waiting(&host)))
+                .await;
+        });
+}
+
+async fn work(host: &Host) {
+    loop {
+        let mut backoffs = HashMap::new();
+        while let Some(wait) = restore_waiting(host, &mut backoffs).await {
+            let _ = host
+                .clock
+                .timeout(wait, host.replicas.restore_queued())
+                .await;
+        }
+        vouch_again(host).await;
+        let mut queued = std::pin::pin!(host.replicas.restore_queued());
+        loop {
+            if !host.replicas.neighbours().doubts.exist() {
+                break queued.await;
+            }
+            if host
+                .clock
+                .timeout(SETTLE_INTERVAL, &mut queued)
+                .await
+                .is_ok()
+            {
+                break;
+            }
+            settle(host).await;
+        }
+    }
+}
+
+async fn settle(host: &Host) {
+    if host.replicas.neighbours().doubts.exist() {
+        let (replicas, dirs) = (Arc::clone(&host.replicas), Arc::clone(&host.log_dirs));
+        let job = move || {
+            replicas
+                .neighbours()
+                .doubts
+                .settle(&dirs, |key| replicas.is_settled(key))
+        };
+        // This fails if the broker is stopping. The doubt then stays for the next start.
+        let _ = host.io.run(job).await;
+    }
+}
+
+/// Tells the operator of the partitions that only a decision brings back. Disks are lost only while
+/// the broker is stopped, so this ends with the doubts of its start.
+async fn log_waiting(host: &Host) {
+    let mut pause = FIRST_LINE_AFTER;
+    while host.replicas.neighbours().doubts.exist() {
+        host.clock
+            .sleep(std::mem::replace(&mut pause, LINE_INTERVAL))
+            .await;
+        let mut waiting = host.replicas.waiting_for_restore();
+        waiting.retain(|(_, obstacle)| *obstacle == Obstacle::Consent);
+        let first: Vec<_> = waiting.iter().take(10).map(|it| it.0.to_string()).collect();
+        if !waiting.is_empty() {
+            tracing::error!(
+                partitions = waiting.len(),
+                ?first,
+                "partitions are offline, because their logs were on disks that are empty or not mounted: start the brokers with \
+                 their old disks, or run 'strandline restore' to continue from the bucket"
+            );
+        }
+    }
+}
+
+/// Tries once to restore each queued partition. Returns the delay before the next attempt, or
+/// `None` if the queue was empty.
+pub async fn restore_waiting(
+    host: &Host,
+    backoffs: &mut HashMap<TopicPartition, Backoff>,
+) -> Option<Duration> {
+    settle(host).await;
+    let waiting = host.replicas.to_restore();
+    if waiting.is_empty() {
+        return None;
+    }
+    let (mut wait, mut missing_epochs) = (Duration::ZERO, Vec::new());
+    let newest = host.replicas.tier().map(|tier| NewestCut::new(tier));
+    for some in waiting.chunks(PARALLEL) {
+        let jobs = some
+            .iter()
+            .map(|id| restore_queued(host, id, newest.as_ref()));
+        for (id, done) in some.iter().zip(futures::future::join_all(jobs).await) {
+            let Err(error) = done else { continue };
+            if matches!(
+                error,
+                RestoreError::Local(LogError::Deleted(_)) | RestoreError::Superseded
+            ) {
+                continue;
+            }
+            if let RestoreError::OlderMetadata { bucket, ours } = error {
+                missing_epochs.push((id, bucket.saturating_sub(ours) + 1));
+                continue;
+            }
+            let backoff = backoffs
+                .entry(id.clone())
+                .or_insert_with(|| Backoff::new(BACKOFF));
+            wait = wait.max(backoff.next_delay());
+            log_failure(id, &error);
+        }
+    }
+    // A newer epoch in the bucket can also mean that another broker leads by now. Catch up with the
+    // controller, and keep only the partitions that this broker still leads.
+    if !missing_epochs.is_empty() {
+        let is_current = host.owns_bucket().await && host.controller.has_newest_metadata().await;
+        let still_here = host.replicas.to_restore();
+        missing_epochs.retain(|(id, _)| is_current && still_here.contains(id));
+        if !is_current {
+            wait = wait.max(Backoff::new(BACKOFF).next_delay());
+        }
+    }
+    let by = missing_epochs.iter().map(|(_, by)| *by).max();
+    if let Ok(by @ 1..) = u32::try_from(by.unwrap_or(0)) {
+        tracing::warn!(
+            by,
+            "the metadata is older than the bucket (a restored backup?): raising the leader epochs"
+        );
+        if let Err(error) = host.controller.raise_leader_epochs(by).await {
+            tracing::warn!(%error, "failed to raise the leader epochs, will try again");
+            wait = wait.max(BACKOFF.base);
+        }
+    }
+    Some(wait)
+}
+
+async fn restore_queued(
+    host: &Host,
+    id: &TopicPartition,
+    newest: Option<&NewestCut>,
+) -> Result<(), RestoreError> {
+    let result = match host.replicas.queued(id) {
+        Some(queued) => restore(host, queued, newest).await,
+        None => Ok(()),
+    };
+    host.replicas.obstacles.set(id, &result);
+    result
+}
+
+fn log_failure(partition: &TopicPartition, error: &RestoreError) {
+    match error {
+        // The broker is stopping, and retries at its next start.
+        RestoreError::Local(LogError::Closed) | RestoreError::Panicked(PoolError::Stopped(_)) => {}
+        RestoreError::NeedsConsent => {}
+        RestoreError::Loss(_) => {
+            tracing::error!(%partition, %error, "the partition stays offline: repair the cause, or run 'strandline restore --accept-loss'");
+        }
+        _ => {
+            tracing::warn!(%partition, %error, "the partition is not restored from the bucket yet, will try again")
+        }
+    }
+}

@@ -1,0 +1,119 @@
+//! The requests of `strandline undelete`, `restore` and `cut`. They travel as JSON in a tagged field
+//! of CreateTopics; see `docs/formats/broker-requests.md`.
+
+use std::ops::Range;
+
+use serde::{Deserialize, Serialize};
+use strandline_metadata::UndoKey;
+use strandline_types::{Offset, TopicId};
+
+/// The field's tag, in requests and in responses.
+pub const HISTORY_TAG: i32 = 21_370;
+
+/// A command's request. Each variant names the type of its reply.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Request {
+    /// Lists what can be undone, of one topic or of all: `Vec<Undoable>`.
+    ListUndo(Option<String>),
+    /// Undoes a change: `()`.
+    Undo {
+        /// The change.
+        key: UndoKey,
+        /// The name of a restored topic.
+        name: String,
+    },
+    /// Makes a change final: `()`.
+    Purge(UndoKey),
+    /// Lists the partitions that wait for a restore: `Vec<Waiting>`.
+    ListWaiting,
+    /// Lets those partitions continue from the bucket: `()`.
+    Restore {
+        /// Whether they may do without damaged or missing objects.
+        accepts_loss: bool,
+    },
+    /// Takes a cut: [`TakenCut`].
+    TakeCut,
+    /// Lists the kept cuts: `Vec<KeptCut>`.
+    ListKeptCuts,
+    /// Removes a kept cut: `()`.
+    PurgeCut(u64),
+}
+
+/// Why a request has failed.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Refusal {
+    /// The client lacks a permission.
+    Denied(String),
+    /// A retry cannot succeed.
+    Invalid(String),
+    /// A retry may succeed.
+    Unavailable(String),
+}
+
+/// A change that can be undone.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Undoable {
+    /// Identifies it in requests.
+    pub key: UndoKey,
+    /// The topic's name.
+    pub topic: String,
+    /// The id under which the bucket has the records.
+    pub topic_id: TopicId,
+    /// What happened.
+    pub cause: Cause,
+    /// When it happened, in ms since the Unix epoch.
+    pub since_ms: i64,
+    /// When the window ends.
+    pub until_ms: i64,
+    /// Whether the records are being deleted.
+    pub is_purging: bool,
+    /// The offsets that can return, by partition. `None` if the bucket did not tell in time.
+    pub offsets: Option<Vec<Range<Offset>>>,
+}
+
+/// What has removed the records.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Cause {
+    /// The topic was deleted.
+    Deletion,
+    /// The retention of a tiered topic was lowered. The records return to the same topic.
+    LoweredRetention,
+    /// The retention of a compacted topic was lowered. The records return as a second topic.
+    LoweredRetentionOfCompacted,
+}
+
+/// A partition that has no leader, or whose leader does not serve it, because a log was lost.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Waiting {
+    /// The topic's name and the partition index.
+    pub partition: String,
+    /// Whether only `--accept-loss` or a repair of the bucket ends the wait.
+    pub is_blocked: bool,
+    /// What the partition waits for.
+    pub reason: String,
+}
+
+/// A cut that was just taken.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct TakenCut {
+    /// Its number.
+    pub number: u64,
+    /// Everything that was acknowledged before this time is in the bucket, except `unexported`.
+    pub recovery_point_ms: i64,
+    /// The topics with records that the bucket lacks, each with the reason.
+    pub unexported: Vec<(String, String)>,
+}
+
+/// A cut that has records which later cuts lack.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct KeptCut {
+    /// Its number.
+    pub number: u64,
+    /// When it was taken, in ms since the Unix epoch. `None` if it is damaged.
+    pub taken_ms: Option<i64>,
+    /// The size of its objects.
+    pub bytes: u64,
+}

@@ -1,0 +1,71 @@
+//! Notices that a node's metadata directory is used at another place than before. Rules: H-6.
+//!
+//! The directory may then be a copy, whose original still runs.
+
+use std::fs::{self, File};
+use std::io::{self, Write};
+use std::path::PathBuf;
+
+use strandline_config::BrokerConfig;
+
+/// Holds the place of the last run that had the bucket for its own cluster.
+const PLACE: &str = "last-place";
+/// Exists once the node has seen another cluster with its id at work.
+const TWIN: &str = "live-twin";
+/// No place is written like this.
+const RECOVERED: &str = "recovered";
+
+/// Returns a hash of the host's name, the advertised hosts and the metadata directory's path.
+pub fn current(config: &BrokerConfig) -> u32 {
+    let dir = &config.metadata_log_dir;
+    let dir = fs::canonicalize(dir).unwrap_or_else(|_| dir.clone());
+    let hosts = config
+        .advertised_listeners
+        .iter()
+        .map(|it| &it.address.host);
+    let hosts: std::collections::BTreeSet<_> = hosts.collect();
+    let text = format!("{:?} {hosts:?} {}", config.host_name, dir.display());
+    crc32c::crc32c(text.as_bytes())
+}
+
+/// Returns whether the directory has moved or was recovered since [`settle`], if that is known.
+pub fn has_changed(config: &BrokerConfig) -> Option<bool> {
+    let text = fs::read_to_string(config.metadata_log_dir.join(PLACE)).ok()?;
+    Some(text != current(config).to_string())
+}
+
+/// Returns `true` if `strandline metadata recover` has run since [`settle`].
+pub fn was_recovered(config: &BrokerConfig) -> bool {
+    fs::read_to_string(config.metadata_log_dir.join(PLACE)).is_ok_and(|it| it == RECOVERED)
+}
+
+/// Records that no other cluster used the bucket when the node started here. Blocks.
+pub fn settle(config: &BrokerConfig) -> io::Result<()> {
+    match has_changed(config) {
+        Some(false) => Ok(()),
+        _ => write(config, PLACE, &current(config).to_string()),
+    }
+}
+
+/// Makes the next start check for another cluster. Blocks.
+pub fn note_recovery(config: &BrokerConfig) -> io::Result<()> {
+    write(config, PLACE, RECOVERED)
+}
+
+/// Keeps the node from starting until an operator deletes [`twin_marker`]. Blocks.
+pub fn note_twin(config: &BrokerConfig) -> io::Result<()> {
+    write(config, TWIN, "")
+}
+
+/// Returns the file that [`note_twin`] writes.
+pub fn twin_marker(config: &BrokerConfig) -> PathBuf {
+    config.metadata_log_dir.join(TWIN)
+}
+
+/// A torn file only causes another check.
+fn write(config: &BrokerConfig, name: &str, text: &str) -> io::Result<()> {
+    let mut file = File::create(config.metadata_log_dir.join(name))?;
+    file.write_all(text.as_bytes())?;
+    file.sync_all()?;
+    File::open(&config.metadata_log_dir)?.sync_all()
+}

@@ -1,0 +1,170 @@
+//! Controller logic for the undo window: keeps, restores and purges records.
+
+mod keep;
+
+use serde::{Deserialize, Serialize};
+use strandline_types::{TopicId, size_or_zero};
+
+use crate::controller::Decision;
+use crate::controller::topics::{auto_replicas, new_name};
+use crate::error::RequestError;
+use crate::image::{Image, RetentionHold, retention};
+use crate::record::{
+    ConfigRecord, ConfigResource, HideRecordsRecord, KeptTopicRecord, PartitionRecord, Record,
+    TopicRecord, UndoKey,
+};
+
+pub(crate) use keep::keep;
+
+/// A table in an Iceberg catalogue has the name of its first topic, which another topic may have now.
+const ICEBERG: &str = "strandline.table.iceberg.enable";
+
+/// A request about what can be undone.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub enum Undo {
+    /// Hides records that the lowered retention has removed. Offsets never decrease.
+    Hide(Vec<HideRecordsRecord>),
+    /// Creates a deleted topic again, with its id.
+    RestoreTopic {
+        /// The kept topic.
+        topic_id: TopicId,
+        /// Its name from now on.
+        name: String,
+    },
+    /// Shows a topic's hidden records again, and gives it the earlier retention.
+    RestoreRetention(TopicId),
+    /// Makes the changes final. The brokers then delete the records.
+    Purge(Vec<UndoKey>),
+    /// Removes entries whose records are deleted.
+    Purged(Vec<UndoKey>),
+}
+
+pub(crate) fn decide(image: &Image, request: &Undo) -> Decision<()> {
+    let undo = image.undo();
+    let records = match request {
+        Undo::Hide(all) => {
+            let is_news = |it: &&HideRecordsRecord| {
+                let hold = undo.hold(it.topic_id);
+                let hold = hold.filter(|hold| !hold.record.window.is_purging);
+                hold.is_some_and(|hold| it.offset > *hold.hidden.get(&it.partition).unwrap_or(&0))
+            };
+            let news = all.iter().filter(is_news);
+            news.map(|it| Record::HideRecords(*it)).collect()
+        }
+        Undo::RestoreTopic { topic_id, name } => {
+            let kept = undo.topic(*topic_id).filter(|it| !it.window.is_purging);
+            restore_topic(image, kept.ok_or_else(too_late)?, name)?
+        }
+        Undo::RestoreRetention(id) => {
+            let hold = undo.hold(*id).filter(|it| !it.record.window.is_purging);
+            restore_retention(image, hold.ok_or_else(too_late)?)?
+        }
+        Undo::Purge(keys) => keys.iter().filter_map(|key| purge(image, *key)).collect(),
+        Undo::Purged(keys) => keys.iter().flat_map(|key| purged(image, *key)).collect(),
+    };
+    Ok((records, ()))
+}
+
+fn too_late() -> RequestError {
+    RequestError::InvalidRequest("the records are already restored or purged".to_owned())
+}
+
+fn restore_topic(
+    image: &Image,
+    kept: &KeptTopicRecord,
+    name: &str,
+) -> Result<Vec<Record>, RequestError> {
+    let (name, topic_id) = (new_name(image, name)?, kept.topic_id);
+    let usable = image
+        .cluster()
+        .brokers()
+        .filter(|it| !image.is_cordoned(it.id));
+    let factor = size_or_zero(kept.replication_factor)
+        .min(usable.count())
+        .max(1);
+    let assignment = auto_replicas(image, &name, kept.leader_epochs.len(), factor)?;
+    let configs = kept.configs.iter();
+    let configs = configs.filter(|(setting, _)| name == kept.name || setting != ICEBERG);
+    let mut records = vec![Record::Topic(TopicRecord {
+        name: name.clone(),
+        topic_id,
+    })];
+    records.extend(configs.map(|(setting, value)| set(&name, setting, value.clone())));
+    for ((index, replicas), epoch) in (0..).zip(assignment).zip(&kept.leader_epochs) {
+        // The leader loads the records from the bucket, and the others copy them.
+        let alive = replicas.iter().filter(|id| image.cluster().is_alive(**id));
+        let isr = alive.take(1).copied().collect();
+        let leader_epoch = epoch.saturating_add(1);
+        records.push(Record::Partition(PartitionRecord {
+            leader_epoch,
+            partition_epoch: leader_epoch,
+            unclean_epoch: Some(leader_epoch),
+            ..PartitionRecord::new(topic_id, index, replicas, isr)
+        }));
+    }
+    records.push(Record::EndUndo(UndoKey::Topic(topic_id)));
+    Ok(records)
+}
+
+fn restore_retention(image: &Image, hold: &RetentionHold) -> Result<Vec<Record>, RequestError> {
+    let (id, previous) = (hold.record.topic_id, hold.record.previous);
+    let topic = image.topics().by_id(id);
+    let name = topic.ok_or(RequestError::UnknownTopicId(id))?.name();
+    let default = image.default_retention().unwrap_or_default();
+    let current = retention::of_topic(image.configs().topic(name), default);
+    let wanted = current.longest(previous);
+    let limits = [
+        ("retention.ms", current.ms, wanted.ms),
+        ("retention.bytes", current.bytes, wanted.bytes),
+    ];
+    let changed = limits.into_iter().filter(|(_, now, wanted)| now != wanted);
+    let settings = changed.map(|(setting, _, value)| set(name, setting, value.to_string()));
+    let end = Record::EndUndo(UndoKey::Retention(id));
+    Ok(settings.chain([end]).collect())
+}
+
+fn set(topic: &str, name: &str, value: String) -> Record {
+    Record::Config(ConfigRecord {
+        resource: ConfigResource::topic(topic),
+        name: name.to_owned(),
+        value: Some(value),
+    })
+}
+
+fn purge(image: &Image, key: UndoKey) -> Option<Record> {
+    match key {
+        UndoKey::Topic(id) => {
+            let kept = image.undo().topic(id).filter(|it| !it.window.is_purging)?;
+            let mut kept = Box::new((**kept).clone());
+            kept.window.is_purging = true;
+            Some(Record::KeptTopic(kept))
+        }
+        UndoKey::Retention(id) => {
+            let hold = image.undo().hold(id);
+            let hold = hold.filter(|it| !it.record.window.is_purging)?;
+            let mut record = hold.record;
+            record.window.is_purging = true;
+            Some(match hold.hidden.is_empty() {
+                true => Record::EndUndo(key),
+                false => Record::RetentionHold(record),
+            })
+        }
+    }
+}
+
+fn purged(image: &Image, key: UndoKey) -> Vec<Record> {
+    let undo = image.undo();
+    let ended = match key {
+        UndoKey::Topic(id) if undo.topic(id).is_some_and(|it| it.window.is_purging) => {
+            vec![key, UndoKey::Retention(id)]
+        }
+        UndoKey::Retention(id) if undo.hold(id).is_some_and(|it| it.record.window.is_purging) => {
+            vec![key]
+        }
+        _ => Vec::new(),
+    };
+    ended.into_iter().map(Record::EndUndo).collect()
+}
+
+#[cfg(test)]
+mod tests;

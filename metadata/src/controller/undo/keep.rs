@@ -1,0 +1,119 @@
+//! Starts an undo window for each deleted topic and each lowered retention in a decision.
+//!
+//! Every decision passes through here, so the cause does not matter: a topic's setting, a dynamic
+//! default, or the files of the brokers.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use strandline_types::{Retention, TopicId};
+use uuid::Uuid;
+
+use crate::controller::cluster::draft;
+use crate::controller::{ConfigValidator, Decision};
+use crate::image::{ConfigMap, Image, TopicImage, retention};
+use crate::record::{
+    ConfigResourceType, HISTORY_LEVEL, KeptTopicRecord, METADATA_VERSION, Record,
+    RetentionHoldRecord, UndoWindow,
+};
+
+pub(crate) fn keep<T>(
+    image: &Image,
+    validator: &dyn ConfigValidator,
+    decision: Decision<T>,
+) -> Decision<T> {
+    let (mut records, reply) = decision?;
+    let (mut removed, mut altered, mut has_new_defaults) = (Vec::new(), BTreeSet::new(), false);
+    for record in &records {
+        match record {
+            Record::RemoveTopic(it) => removed.extend(image.topics().by_id(it.topic_id)),
+            Record::Config(it) if it.resource.kind == ConfigResourceType::Topic => {
+                let topic = image.topics().by_name(&it.resource.name);
+                altered.extend(topic.map(|topic| topic.id()));
+            }
+            Record::Config(_) | Record::BrokerRetention(_) | Record::UnregisterBroker(_) => {
+                has_new_defaults = true;
+            }
+            _ => {}
+        }
+    }
+    let is_affected = has_new_defaults || !removed.is_empty() || !altered.is_empty();
+    let can_keep =
+        image.bucket().is_some() && image.features().level(METADATA_VERSION) >= HISTORY_LEVEL;
+    let window = (is_affected && can_keep).then(|| validator.undo_window());
+    let Some(window) = window.flatten() else {
+        return Ok((records, reply));
+    };
+    let after = draft(image, &records)?;
+    if has_new_defaults && after.default_retention() != image.default_retention() {
+        altered.extend(image.topics().iter().map(|topic| topic.id()));
+    }
+    let removed = removed.into_iter().filter(|it| !it.name().is_internal());
+    records.extend(removed.map(|topic| Record::KeptTopic(kept(image, topic, window).into())));
+    if let Some(defaults) = image.default_retention().zip(after.default_retention()) {
+        let altered = altered
+            .into_iter()
+            .filter_map(|id| after.topics().by_id(id));
+        let altered = altered.filter(|it| !it.name().is_internal());
+        records.extend(altered.filter_map(|it| lowered((image, &after), defaults, it, window)));
+    }
+    Ok((records, reply))
+}
+
+fn kept(image: &Image, topic: &TopicImage, window: UndoWindow) -> KeptTopicRecord {
+    let configs = image.configs().topic(topic.name());
+    let configs = configs.map(|it| ConfigMap::clone(it)).unwrap_or_default();
+    KeptTopicRecord {
+        topic_id: topic.id(),
+        name: topic.name().clone(),
+        source: None,
+        window,
+        configs: configs.into_iter().collect(),
+        replication_factor: i32::try_from(topic.replication_factor()).unwrap_or(1),
+        leader_epochs: topic
+            .partitions()
+            .iter()
+            .map(|it| it.leader_epoch)
+            .collect(),
+    }
+}
+
+/// Returns the record that keeps what the topic's new retention removes, if that is shorter.
+fn lowered(
+    (before, after): (&Image, &Image),
+    (old_default, new_default): (Retention, Retention),
+    topic: &Arc<TopicImage>,
+    window: UndoWindow,
+) -> Option<Record> {
+    let (old, new) = (
+        before.configs().topic(topic.name()),
+        after.configs().topic(topic.name()),
+    );
+    let previous = retention::of_topic(old, old_default);
+    if !retention::of_topic(new, new_default).is_shorter_than(previous) {
+        return None;
+    }
+    if retention::has_policy(old, "compact") {
+        // The bucket has a compacted topic only in the cuts. The exporter keeps its last state as a copy.
+        let mut copy = kept(before, topic, window);
+        let salt = u128::from(before.offset().cast_unsigned()).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+        copy.topic_id = TopicId(Uuid::from_u128(topic.id().0.as_u128() ^ salt));
+        copy.source = Some(topic.id());
+        let limits = [
+            ("retention.ms", previous.ms),
+            ("retention.bytes", previous.bytes),
+        ];
+        copy.configs
+            .retain(|(name, _)| limits.iter().all(|it| it.0 != name));
+        copy.configs
+            .extend(limits.map(|(name, value)| (name.to_owned(), value.to_string())));
+        return Some(Record::KeptTopic(copy.into()));
+    }
+    let earlier = before.undo().hold(topic.id()).map(|it| it.record);
+    let earlier = earlier.filter(|it| !it.window.is_purging);
+    Some(Record::RetentionHold(RetentionHoldRecord {
+        topic_id: topic.id(),
+        previous: earlier.map_or(previous, |it| it.previous.longest(previous)),
+        window,
+    }))
+}

@@ -1,0 +1,195 @@
+//! Tests of the undo window, from the request to the image.
+
+use strandline_types::{BrokerId, TopicName};
+use uuid::Uuid;
+
+use super::*;
+use crate::controller::{ConfigValidator, ReplicaRules};
+use crate::image::{ConfigMap, ConfigsImage};
+use crate::record::{
+    BrokerRetentionRecord, BucketRecord, FeatureLevelRecord, METADATA_VERSION,
+    RegisterBrokerRecord, RemoveTopicRecord, UndoWindow, decode_records, encode_records,
+};
+
+const ID: TopicId = TopicId(Uuid::from_u128(7 << 64));
+
+#[derive(Debug)]
+struct WithWindow;
+
+impl ConfigValidator for WithWindow {
+    fn validate(
+        &self,
+        _: &ConfigResource,
+        own: &ConfigMap,
+        _: &ConfigsImage,
+    ) -> Result<ConfigMap, RequestError> {
+        Ok(own.clone())
+    }
+
+    fn list_default(&self, _: &ConfigResource, _: &str) -> Option<String> {
+        None
+    }
+
+    fn replica_rules(&self) -> ReplicaRules {
+        ReplicaRules {
+            min_in_sync: 1,
+            allows_unclean_election: false,
+        }
+    }
+
+    fn undo_window(&self) -> Option<UndoWindow> {
+        Some(UndoWindow {
+            since_ms: 1,
+            until_ms: 2,
+            is_purging: false,
+        })
+    }
+}
+
+fn default(broker: i32, ms: i64) -> Record {
+    Record::BrokerRetention(BrokerRetentionRecord {
+        broker_id: BrokerId(broker),
+        retention: Retention { ms, bytes: -1 },
+    })
+}
+
+fn topic(name: &str, topic_id: TopicId) -> [Record; 2] {
+    let (name, one) = (TopicName::new(name).unwrap(), || vec![BrokerId(1)].into());
+    let partition = PartitionRecord::new(topic_id, 0, one(), one());
+    [
+        Record::Topic(TopicRecord { name, topic_id }),
+        Record::Partition(partition),
+    ]
+}
+
+/// Two brokers that keep records for 1,000 ms, and the topic `t`.
+fn cluster(level: i16) -> Image {
+    let name = METADATA_VERSION.to_owned();
+    let mut records = vec![
+        Record::FeatureLevel(FeatureLevelRecord { name, level }),
+        Record::Bucket(BucketRecord {
+            id: Uuid::nil(),
+            url: String::new(),
+        }),
+    ];
+    for id in [1, 2] {
+        records.push(Record::RegisterBroker(RegisterBrokerRecord {
+            broker_id: BrokerId(id),
+            broker_epoch: 1,
+            incarnation_id: Uuid::nil(),
+            listeners: Vec::new(),
+            rack: None,
+            fenced: false,
+            log_dirs: Vec::new(),
+            features: Vec::new(),
+        }));
+        records.push(default(id, 1000));
+    }
+    records.extend(topic("t", ID));
+    Image::empty("c").after(&records).unwrap()
+}
+
+/// Applies a decision, and returns the image as a snapshot would restore it.
+fn change(image: &Image, records: Vec<Record>) -> Image {
+    let (records, ()) = keep(image, &WithWindow, Ok((records, ()))).unwrap();
+    let bytes = encode_records(&image.after(&records).unwrap().records());
+    Image::empty("c")
+        .after(&decode_records(&bytes).unwrap())
+        .unwrap()
+}
+
+fn undo(image: &Image, request: Undo) -> Result<Image, RequestError> {
+    Ok(change(image, decide(image, &request)?.0))
+}
+
+fn delete(image: &Image) -> Image {
+    change(
+        image,
+        vec![Record::RemoveTopic(RemoveTopicRecord { topic_id: ID })],
+    )
+}
+
+fn hide(image: &Image, offset: i64) -> Image {
+    let record = HideRecordsRecord {
+        topic_id: ID,
+        partition: 0,
+        offset,
+    };
+    undo(image, Undo::Hide(vec![record])).unwrap()
+}
+
+// H-2
+#[test]
+fn the_default_falls_only_with_the_last_broker_and_can_then_be_undone() {
+    let image = change(&cluster(2), vec![default(1, 10)]);
+    assert_eq!(image.default_retention().unwrap().ms, 1000);
+    assert!(image.undo().hold(ID).is_none());
+    let image = hide(&hide(&change(&image, vec![default(2, 10)]), 50), 40);
+    assert_eq!(image.default_retention().unwrap().ms, 10);
+    assert_eq!(image.undo().hold(ID).unwrap().hidden[&0], 50);
+    let image = undo(&image, Undo::RestoreRetention(ID)).unwrap();
+    assert!(image.undo().hold(ID).is_none());
+    assert_eq!(image.configs().topic("t").unwrap()["retention.ms"], "1000");
+}
+
+#[test]
+fn a_second_lowering_keeps_the_first_retention_and_a_purge_is_final() {
+    let lower =
+        |image: &Image, ms: &str| change(image, vec![set("t", "retention.ms", ms.to_owned())]);
+    let image = hide(&lower(&lower(&cluster(2), "100"), "10"), 5);
+    assert_eq!(image.undo().hold(ID).unwrap().record.previous.ms, 1000);
+    let keys = vec![UndoKey::Retention(ID)];
+    let early = undo(&image, Undo::Purged(keys.clone())).unwrap();
+    assert!(early.undo().hold(ID).is_some());
+    let image = undo(&image, Undo::Purge(keys.clone())).unwrap();
+    assert!(undo(&image, Undo::RestoreRetention(ID)).is_err());
+    assert!(
+        undo(&image, Undo::Purged(keys))
+            .unwrap()
+            .undo()
+            .hold(ID)
+            .is_none()
+    );
+}
+
+#[test]
+fn a_deleted_topic_returns_with_its_id_and_settings_under_a_free_name() {
+    let image = delete(&change(
+        &cluster(2),
+        vec![set("t", "segment.ms", "5".to_owned())],
+    ));
+    let image = change(&image, topic("t", TopicId::random()).into());
+    let restore = |name: &str| Undo::RestoreTopic {
+        topic_id: ID,
+        name: name.to_owned(),
+    };
+    assert!(matches!(
+        undo(&image, restore("t")),
+        Err(RequestError::TopicAlreadyExists(_))
+    ));
+    let image = undo(&image, restore("back")).unwrap();
+    let topic = image.topics().by_name("back").unwrap();
+    assert_eq!((topic.id(), topic.partitions()[0].leader_epoch), (ID, 1));
+    assert_eq!(image.configs().topic("back").unwrap()["segment.ms"], "5");
+    assert!(!image.topics().was_removed(ID) && image.undo().topic(ID).is_none());
+}
+
+#[test]
+fn a_compacted_topic_is_kept_as_a_copy() {
+    let policy = |text: &str| vec![set("t", "cleanup.policy", text.to_owned())];
+    let image = change(
+        &change(&cluster(2), policy("compact")),
+        policy("compact,delete"),
+    );
+    let copy = image.undo().topics().next().unwrap();
+    assert_eq!(copy.source, Some(ID));
+    assert!(
+        copy.configs
+            .contains(&("retention.ms".to_owned(), "-1".to_owned()))
+    );
+}
+
+#[test]
+fn nothing_is_kept_below_the_feature_level() {
+    assert!(delete(&cluster(1)).undo().topic(ID).is_none());
+}

@@ -1,0 +1,51 @@
+//! The requests that protect history, and the voters' time.
+
+use std::time::Duration;
+
+use futures::future::join_all;
+use strandline_types::{BrokerId, Retention, VoterAddress};
+
+use crate::controller::undo::Undo;
+use crate::error::RequestError;
+use crate::handle::Metadata;
+use crate::quorum::calls::fetch_status;
+use crate::record::BrokerRetentionRecord;
+
+const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
+
+impl Metadata {
+    /// Registers the default retention in a broker's own settings (H-2).
+    pub async fn set_retention(
+        &self,
+        broker_id: BrokerId,
+        retention: Retention,
+    ) -> Result<(), RequestError> {
+        let request = BrokerRetentionRecord {
+            broker_id,
+            retention,
+        };
+        self.inner.member.submit(request).await
+    }
+
+    /// Hides, restores or purges records in their undo window.
+    pub async fn undo(&self, request: Undo) -> Result<(), RequestError> {
+        self.inner.member.submit(request).await
+    }
+
+    /// Returns a time that a majority of `voters` has reached, in ms since the Unix epoch. Returns
+    /// `None` if too few of them report their time.
+    pub async fn voters_time_ms(&self, voters: &[VoterAddress]) -> Option<i64> {
+        let (peers, own) = (self.inner.member.peers(), self.inner.directory.node_id());
+        let times = voters.iter().map(async |voter| match voter.node_id == own {
+            true => Some(peers.clock.now_ms()),
+            false => {
+                fetch_status(peers, &voter.address, STATUS_TIMEOUT)
+                    .await?
+                    .now_ms
+            }
+        });
+        let mut times: Vec<_> = join_all(times).await.into_iter().flatten().collect();
+        times.sort_unstable();
+        times.into_iter().rev().nth(voters.len() / 2)
+    }
+}

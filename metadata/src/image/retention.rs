@@ -1,0 +1,53 @@
+//! Computes the retention that the cluster applies. Rules: H-2.
+
+use std::sync::Arc;
+
+use strandline_types::{BrokerId, Retention};
+
+use crate::image::cluster::ClusterImage;
+use crate::image::configs::{ConfigMap, ConfigsImage};
+
+/// Returns the default retention of each broker that has registered its own.
+pub(super) fn defaults(
+    cluster: &ClusterImage,
+    configs: &ConfigsImage,
+) -> impl Iterator<Item = (BrokerId, Retention)> {
+    cluster.brokers().filter_map(|broker| {
+        let shared = overridden(broker.retention?, configs.default_broker(), "log.");
+        Some((
+            broker.id,
+            overridden(shared, configs.broker(broker.id), "log."),
+        ))
+    })
+}
+
+/// Returns the limits that delete a topic's records. `default` is the cluster's.
+pub(crate) fn of_topic(own: Option<&Arc<ConfigMap>>, default: Retention) -> Retention {
+    match own.is_none_or(|it| !it.contains_key(POLICY)) || has_policy(own, "delete") {
+        true => overridden(default, own, ""),
+        false => Retention::UNLIMITED,
+    }
+}
+
+const POLICY: &str = "cleanup.policy";
+
+/// Returns `true` if the topic's own `cleanup.policy` has this item.
+pub(crate) fn has_policy(own: Option<&Arc<ConfigMap>>, item: &str) -> bool {
+    let policy = own.and_then(|it| it.get(POLICY));
+    policy.is_some_and(|list| list.split(',').any(|it| it.trim() == item))
+}
+
+fn overridden(base: Retention, configs: Option<&Arc<ConfigMap>>, prefix: &str) -> Retention {
+    let Some(configs) = configs else { return base };
+    let own = |unit| {
+        configs
+            .get(&format!("{prefix}retention.{unit}"))?
+            .trim()
+            .parse()
+            .ok()
+    };
+    Retention {
+        ms: own("ms").unwrap_or(base.ms),
+        bytes: own("bytes").unwrap_or(base.bytes),
+    }
+}

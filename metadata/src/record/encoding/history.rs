@@ -1,0 +1,122 @@
+//! Encodes the records that protect history.
+
+use strandline_types::{BrokerId, Retention, TopicId, TopicName};
+
+use crate::codec::{DecodeError, Reader, Writer};
+use crate::record::{
+    BrokerRetentionRecord, HideRecordsRecord, KeptTopicRecord, RetentionHoldRecord, UndoKey,
+    UndoWindow,
+};
+
+type Decoded<T> = Result<T, DecodeError>;
+
+pub(super) fn encode_default(it: &BrokerRetentionRecord, out: &mut Writer) {
+    out.varint(it.broker_id.0.into());
+    encode_retention(it.retention, out);
+}
+
+pub(super) fn decode_default(from: &mut Reader<'_>) -> Decoded<BrokerRetentionRecord> {
+    Ok(BrokerRetentionRecord {
+        broker_id: BrokerId(from.i32()?),
+        retention: decode_retention(from)?,
+    })
+}
+
+pub(super) fn encode_topic(it: &KeptTopicRecord, out: &mut Writer) {
+    out.uuid(it.topic_id.0);
+    out.str(it.name.as_str());
+    out.uuid(it.source.unwrap_or(TopicId::ZERO).0);
+    encode_window(it.window, out);
+    out.len(it.configs.len());
+    for (name, value) in &it.configs {
+        out.str(name);
+        out.str(value);
+    }
+    out.varint(it.replication_factor.into());
+    out.len(it.leader_epochs.len());
+    for epoch in &it.leader_epochs {
+        out.varint((*epoch).into());
+    }
+}
+
+pub(super) fn decode_topic(from: &mut Reader<'_>) -> Decoded<KeptTopicRecord> {
+    Ok(KeptTopicRecord {
+        topic_id: TopicId(from.uuid()?),
+        name: TopicName::new(from.str()?).map_err(|_| DecodeError::TopicName)?,
+        source: Some(TopicId(from.uuid()?)).filter(|id| !id.is_zero()),
+        window: decode_window(from)?,
+        configs: (0..from.count()?)
+            .map(|_| Ok((from.str()?.to_owned(), from.str()?.to_owned())))
+            .collect::<Decoded<_>>()?,
+        replication_factor: from.i32()?,
+        leader_epochs: (0..from.count()?)
+            .map(|_| from.i32())
+            .collect::<Decoded<_>>()?,
+    })
+}
+
+pub(super) fn encode_hold(it: &RetentionHoldRecord, out: &mut Writer) {
+    out.uuid(it.topic_id.0);
+    encode_retention(it.previous, out);
+    encode_window(it.window, out);
+}
+
+pub(super) fn decode_hold(from: &mut Reader<'_>) -> Decoded<RetentionHoldRecord> {
+    Ok(RetentionHoldRecord {
+        topic_id: TopicId(from.uuid()?),
+        previous: decode_retention(from)?,
+        window: decode_window(from)?,
+    })
+}
+
+pub(super) fn encode_hide(it: &HideRecordsRecord, out: &mut Writer) {
+    out.uuid(it.topic_id.0);
+    out.varint(it.partition.into());
+    out.varint(it.offset);
+}
+
+pub(super) fn decode_hide(from: &mut Reader<'_>) -> Decoded<HideRecordsRecord> {
+    Ok(HideRecordsRecord {
+        topic_id: TopicId(from.uuid()?),
+        partition: from.i32()?,
+        offset: from.varint()?,
+    })
+}
+
+pub(super) fn encode_key(key: UndoKey, out: &mut Writer) {
+    let (UndoKey::Topic(id) | UndoKey::Retention(id)) = key;
+    out.uuid(id.0);
+    out.bool(matches!(key, UndoKey::Retention(_)));
+}
+
+pub(super) fn decode_key(from: &mut Reader<'_>) -> Decoded<UndoKey> {
+    let id = TopicId(from.uuid()?);
+    Ok(match from.bool()? {
+        true => UndoKey::Retention(id),
+        false => UndoKey::Topic(id),
+    })
+}
+
+fn encode_retention(retention: Retention, out: &mut Writer) {
+    out.varint(retention.ms);
+    out.varint(retention.bytes);
+}
+
+fn decode_retention(from: &mut Reader<'_>) -> Decoded<Retention> {
+    let (ms, bytes) = (from.varint()?, from.varint()?);
+    Ok(Retention { ms, bytes })
+}
+
+fn encode_window(window: UndoWindow, out: &mut Writer) {
+    out.varint(window.since_ms);
+    out.varint(window.until_ms);
+    out.bool(window.is_purging);
+}
+
+fn decode_window(from: &mut Reader<'_>) -> Decoded<UndoWindow> {
+    Ok(UndoWindow {
+        since_ms: from.varint()?,
+        until_ms: from.varint()?,
+        is_purging: from.bool()?,
+    })
+}
