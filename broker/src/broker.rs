@@ -14,6 +14,7 @@ use strandline_types::{BrokerId, TopicPartition};
 
 use crate::cluster::balancer::Balancer;
 use crate::cluster::departures::Departures;
+use crate::cluster::peers::Peers;
 use crate::coordinators::settings;
 use crate::coordinators::{GroupCoordinators, MarkerWriter, RetryPolicy, TransactionCoordinators};
 use crate::export::Participant;
@@ -32,6 +33,8 @@ pub(crate) struct Broker {
     pub(crate) node_id: BrokerId,
     /// Identifies this run of the broker.
     pub(crate) broker_epoch: i64,
+    /// The epoch of the previous run, according to the metadata.
+    pub(crate) previous_epoch: Option<i64>,
     /// Whether the log directories appeared complete at startup but could not be checked against
     /// the bucket.
     pub(crate) vouches_without_bucket: bool,
@@ -81,6 +84,17 @@ impl Broker {
             io: self.io.clone(),
             tasks: self.tasks.clone(),
         }
+    }
+
+    /// Creates a set of connections to the other brokers.
+    pub(crate) fn peers(&self) -> Peers {
+        Peers::new(
+            &self.config,
+            &self.controller,
+            &self.metadata,
+            &self.network.tls,
+            &self.clock,
+        )
     }
 
     /// Returns `true` if another process has registered with the id of this broker.

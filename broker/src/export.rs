@@ -4,10 +4,13 @@
 
 mod capture;
 mod exporter;
+mod final_cut;
 pub(crate) mod messages;
 mod metrics;
+mod next_cut;
 mod participant;
 mod schedule;
 
+pub(crate) use final_cut::take_final_cut;
 pub(crate) use participant::Participant;
-pub(crate) use schedule::{run, was_rebuilt};
+pub(crate) use schedule::{heartbeat, run, was_rebuilt};

@@ -12,6 +12,7 @@ mod coordinators;
 mod error_codes;
 mod export;
 mod fetch_session;
+mod history;
 mod observability;
 mod replication;
 mod security;

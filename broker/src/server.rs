@@ -4,15 +4,18 @@ mod bucket_check;
 mod controller;
 mod controller_listener;
 pub(crate) mod error;
+mod formation;
 pub(crate) mod housekeeping;
 mod logs;
 mod metadata;
 mod open;
+mod registration;
 mod sasl;
 mod security;
 mod stop;
 mod tier;
 mod tls;
+mod twin;
 
 use std::io::Write;
 use std::net::SocketAddr;
@@ -23,8 +26,8 @@ use strandline_config::{BrokerConfig, HTTP_LISTENER};
 use strandline_env::{Clock, Shutdown, Tasks};
 use strandline_hosting::disks::log_moves;
 use strandline_hosting::replication::isr;
+use strandline_hosting::restore_task;
 use strandline_hosting::tiering::{bucket_survey, disk_watermark};
-use strandline_hosting::{history, restore_task};
 use strandline_metadata::Image;
 use strandline_net::BoundListener;
 use strandline_node::stop_signal;
@@ -34,8 +37,8 @@ use strandline_tiering::LastRun;
 use tokio::net::TcpListener;
 
 use crate::broker::Broker;
-use crate::cluster::peers::Peers;
 use crate::export;
+use crate::history;
 use crate::observability::health::{Health, Node, Phase};
 use crate::observability::http::{self, HttpState};
 use crate::replication::followers;
@@ -55,17 +58,45 @@ const MOVE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Runs a broker until it receives a stop signal or fails.
 pub(crate) fn run(config: BrokerConfig) -> Result<(), ServerError> {
     strandline_node::check_directories(&config)?;
+    match run_once(config.clone(), None) {
+        // The new runtime ensures that nothing of the first attempt holds the directories.
+        Err(ServerError::MustRebuild(cluster)) => run_once(config, Some(Rebuild { cluster })),
+        result => result,
+    }
+}
+
+/// A rebuild that precedes the start.
+struct Rebuild {
+    cluster: Option<String>,
+}
+
+impl Rebuild {
+    async fn run(self, config: BrokerConfig, health: &Health) -> Result<(), ServerError> {
+        health.set(Phase::Starting("rebuilding the cluster from the bucket"));
+        tracing::warn!(
+            cluster = self.cluster,
+            "the voters have lost their metadata: rebuilding the cluster from the bucket (strandline.instance.disks.enable)"
+        );
+        let rebuilt = tokio::task::spawn_blocking(|| {
+            strandline_commands::rebuild_at_start(config, self.cluster)
+        });
+        let rebuilt = rebuilt.await.unwrap_or_else(|error| Err(error.to_string()));
+        rebuilt.map_err(ServerError::Rebuild)
+    }
+}
+
+fn run_once(config: BrokerConfig, rebuild: Option<Rebuild>) -> Result<(), ServerError> {
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .thread_name("strandline")
         .build()
         .map_err(ServerError::Runtime)?;
-    let result = runtime.block_on(serve(config));
+    let result = runtime.block_on(serve(config, rebuild));
     runtime.shutdown_timeout(STOP_TIMEOUT);
     result
 }
 
-async fn serve(config: BrokerConfig) -> Result<(), ServerError> {
+async fn serve(config: BrokerConfig, rebuild: Option<Rebuild>) -> Result<(), ServerError> {
     let clock = Clock::system();
     let started = clock.instant();
     let stop = stop_signal();
@@ -99,8 +130,23 @@ async fn serve(config: BrokerConfig) -> Result<(), ServerError> {
     };
     // Allow a stop signal here, because startup may wait a long time for the quorum. Interrupting
     // startup is equivalent to a crash.
+    let opened = async {
+        if let Some(rebuild) = rebuild {
+            rebuild.run(config.clone(), &health).await?;
+        }
+        open(
+            config,
+            sockets_of,
+            &registry,
+            &health,
+            clock.clone(),
+            tasks,
+            &shutdown,
+        )
+        .await
+    };
     let broker = tokio::select! {
-        broker = open(config, sockets_of, &registry, &health, clock.clone(), tasks, &shutdown) => broker?,
+        broker = opened => broker?,
         () = &mut stop => {
             tracing::info!("stopped during startup");
             return Ok(());
@@ -115,6 +161,11 @@ async fn serve(config: BrokerConfig) -> Result<(), ServerError> {
     http_state.set_node(&node);
     let failure = run_until_stopped(&broker, &node, &health, stop).await;
     shutdown.cancel();
+    if failure.is_none() && !broker.config.get().is_in_cluster() {
+        // No connection remains, so the cut has every acknowledged record.
+        broker.tasks.stop().await;
+        export::take_final_cut(&broker.export, &broker.metadata, broker.peers()).await;
+    }
     close(&broker).await;
     tracing::info!("stopped");
     failure.map_or(Ok(()), Err)
@@ -127,7 +178,7 @@ async fn run_until_stopped(
     health: &Health,
     stop: impl Future<Output = ()>,
 ) -> Option<ServerError> {
-    let mut export = std::pin::pin!(export_until_rebuilt(broker));
+    let mut export = Box::pin(export_until_rebuilt(broker));
     let mut failure = tokio::select! {
         () = stop => None,
         never = become_ready(broker, node, health) => never,
@@ -143,9 +194,16 @@ async fn run_until_stopped(
         why = export, if is_healthy => failure = Some(why),
         why = failed(broker), if is_healthy => failure = Some(why),
     }
+    // The only broker of a quorum needs that quorum for its cut, so it cannot wait until the end.
+    if failure.is_none()
+        && config.is_in_cluster()
+        && broker.metadata.image().cluster().brokers().count() == 1
+    {
+        export::take_final_cut(&broker.export, &broker.metadata, broker.peers()).await;
+    }
     if !matches!(
         failure,
-        Some(ServerError::Replaced(_) | ServerError::Rebuilt)
+        Some(ServerError::Replaced(_) | ServerError::Rebuilt | ServerError::Twin(_))
     ) {
         hand_over(broker).await;
     }
@@ -164,7 +222,7 @@ async fn become_ready<T>(broker: &Broker, node: &Node, health: &Health) -> T {
 
 fn start_tasks(broker: &Arc<Broker>, registry: &MetricsRegistry, shutdown: &Shutdown) {
     broker.host().expect_cut();
-    history::start(&broker.host(), &broker.metadata, shutdown);
+    history::start(broker, shutdown);
     tier::start_tiering(&broker.host(), &broker.metadata, registry, shutdown);
     bucket_survey::start(&broker.host(), &broker.metadata, shutdown);
     disk_watermark::start(&broker.host(), shutdown);
@@ -180,16 +238,7 @@ fn start_tasks(broker: &Arc<Broker>, registry: &MetricsRegistry, shutdown: &Shut
 
 /// Exports the recovery catalogue. Returns only if the cluster was rebuilt on other nodes.
 async fn export_until_rebuilt(broker: &Broker) -> ServerError {
-    let Broker {
-        config,
-        controller,
-        metadata,
-        network,
-        clock,
-        ..
-    } = broker;
-    let peers = Peers::new(config, controller, metadata, &network.tls, clock);
-    export::run(&broker.export, metadata, peers).await;
+    export::run(&broker.export, &broker.metadata, broker.peers()).await;
     // The end of this run must not replace the new cluster's record of its own.
     if let Some(tier) = broker.replicas.tier() {
         tier.set_locked(true);

@@ -7,6 +7,7 @@ use strandline_telemetry::Throttle;
 use strandline_types::{CONSUMER_OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC, TopicName};
 
 use crate::broker::Broker;
+use crate::history::lines;
 
 /// Limits the warnings about creation failures, whose cause clients do not see.
 static FAILURE_LOG: Throttle = Throttle::new(10_000);
@@ -29,7 +30,11 @@ pub(crate) enum AutoCreation {
 }
 
 /// Creates the topics that may be created automatically and returns the outcome for each.
-pub(crate) async fn topics(broker: &Broker, names: &[TopicName]) -> Vec<AutoCreation> {
+pub(crate) async fn topics(
+    broker: &Broker,
+    names: &[TopicName],
+    principal: &str,
+) -> Vec<AutoCreation> {
     let mut out = Vec::with_capacity(names.len());
     let mut first_failure = None;
     for name in names {
@@ -43,7 +48,7 @@ pub(crate) async fn topics(broker: &Broker, names: &[TopicName]) -> Vec<AutoCrea
             out.push(AutoCreation::NotCreated);
             continue;
         } else {
-            create_plain(broker, name).await
+            create_plain(broker, name, principal).await
         };
         out.push(match created {
             Ok(()) | Err(RequestError::Timeout) => AutoCreation::InProgress,
@@ -64,14 +69,18 @@ pub(crate) async fn topics(broker: &Broker, names: &[TopicName]) -> Vec<AutoCrea
     out
 }
 
-async fn create_plain(broker: &Broker, name: &TopicName) -> Result<(), RequestError> {
+async fn create_plain(
+    broker: &Broker,
+    name: &TopicName,
+    principal: &str,
+) -> Result<(), RequestError> {
     let topic = NewTopic {
         name: name.to_string(),
         num_partitions: -1,
         replication_factor: -1,
         ..NewTopic::default()
     };
-    create(broker, topic).await
+    create(broker, topic, ("auto.create.topics.enable", principal)).await
 }
 
 /// Returns how many brokers to wait for before creating an internal topic.
@@ -142,7 +151,7 @@ pub(crate) async fn create_internal(broker: &Broker, name: &str) -> Result<(), R
         let partitions = settings.offsets_topic_num_partitions;
         internal(name, partitions, replicas, &configs)
     };
-    let created = create(broker, topic).await;
+    let created = create(broker, topic, ("a coordinator needs it", "the broker")).await;
     if let Err(error @ RequestError::InvalidReplicationFactor(_)) = &created
         && WAITING_LOG.pass(broker.clock.monotonic_ms()).is_some()
     {
@@ -173,10 +182,14 @@ fn internal(
     }
 }
 
-async fn create(broker: &Broker, topic: NewTopic) -> Result<(), RequestError> {
+async fn create(
+    broker: &Broker,
+    topic: NewTopic,
+    (reason, principal): (&str, &str),
+) -> Result<(), RequestError> {
     match broker.create_topic(topic).await {
         // A concurrent request created the topic first.
         Err(RequestError::TopicAlreadyExists(_)) => Ok(()),
-        other => other.map(|_| ()),
+        other => other.map(|created| lines::topic_created(&created, reason, principal)),
     }
 }

@@ -9,20 +9,25 @@ use strandline_config::{
     Overrides, Scope, TopicConfig, TopicKind, settings_of, validate_broker_dynamic,
     validate_client_metrics,
 };
+use strandline_env::Clock;
 use strandline_group_coordinator::TopicPattern;
 use strandline_metadata::{
     ConfigMap, ConfigResource, ConfigResourceType, ConfigValidator, ConfigsImage, Image,
-    ReplicaRules, RequestError,
+    ReplicaRules, RequestError, UndoWindow,
 };
 use strandline_node::dynamic_configs;
 use strandline_types::{BrokerId, TopicName};
 
 use crate::broker::Broker;
 
+const TIERING: &str = "remote.storage.enable";
+
 /// Validates settings for the controller (D-4, D-43, D-44). A broker also uses it to check changes
 /// to its own settings before it sends them to the controller.
 pub(crate) struct Validator {
     config: Arc<LiveConfig>,
+    /// Only the controller's validator has one, to time the undo windows.
+    clock: Option<Clock>,
 }
 
 impl fmt::Debug for Validator {
@@ -33,8 +38,41 @@ impl fmt::Debug for Validator {
 
 impl Validator {
     pub(crate) fn new(config: Arc<LiveConfig>) -> Self {
-        Self { config }
+        Self {
+            config,
+            clock: None,
+        }
     }
+
+    pub(crate) fn for_controller(config: Arc<LiveConfig>, clock: Clock) -> Self {
+        Self {
+            config,
+            clock: Some(clock),
+        }
+    }
+}
+
+/// Validates a topic's new settings, and returns those to store.
+fn validate_topic(
+    name: &str,
+    previous: Option<&ConfigMap>,
+    wanted: &ConfigMap,
+    broker: &BrokerConfig,
+) -> Result<ConfigMap, ConfigErrors> {
+    // The leaders know whether compaction would cost a topic any records, and the handler asks them.
+    let has_switch = wanted.contains_key(TIERING);
+    let compared = previous.filter(|it| has_switch || TopicConfig::asks_for_tiering(it));
+    let after = TopicConfig::resolve_change(compared, wanted, broker, kind(name))?;
+    let mut stored = wanted.clone();
+    // H-1: only the topic's own settings let tiered records go.
+    if previous.is_some_and(TopicConfig::asks_for_tiering)
+        && !after.remote_storage_enable
+        && TopicConfig::confirms_deletion(wanted)
+        && !TopicConfig::ends_tiering(wanted)
+    {
+        stored.insert(TIERING.to_owned(), "false".to_owned());
+    }
+    Ok(stored)
 }
 
 fn join_errors(errors: &ConfigErrors) -> String {
@@ -103,8 +141,7 @@ impl ConfigValidator for Validator {
         match resource.kind {
             ConfigResourceType::Topic => {
                 let previous = configs.get(resource).map(|map| &**map);
-                TopicConfig::resolve_change(previous, overrides, &broker, kind(&resource.name))
-                    .map(|_| overrides.clone())
+                validate_topic(&resource.name, previous, overrides, &broker)
                     .map_err(|e| RequestError::InvalidConfig(join_errors(&e)))
             }
             ConfigResourceType::Group => broker
@@ -147,6 +184,18 @@ impl ConfigValidator for Validator {
             min_in_sync: usize::try_from(config.min_insync_replicas).unwrap_or(1),
             allows_unclean_election: config.unclean_leader_election_enable,
         }
+    }
+
+    fn undo_window(&self) -> Option<UndoWindow> {
+        let (since_ms, length_ms) = (
+            self.clock.as_ref()?.now_ms(),
+            self.config.get().strandline.undo_window_ms,
+        );
+        (length_ms > 0).then(|| UndoWindow {
+            since_ms,
+            until_ms: since_ms.saturating_add(length_ms),
+            is_purging: false,
+        })
     }
 
     fn list_default(&self, resource: &ConfigResource, name: &str) -> Option<String> {

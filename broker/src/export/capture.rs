@@ -49,6 +49,15 @@ pub(super) struct Capture {
 }
 
 impl Brokers {
+    pub(super) fn new(own: &Arc<Participant>, metadata: &Metadata, peers: Peers) -> Self {
+        Self {
+            node_id: BrokerId(own.host.config.get().settings.node_id),
+            own: Arc::clone(own),
+            peers,
+            metadata: metadata.clone(),
+        }
+    }
+
     pub(super) fn attempt(&self) -> Attempt<'_> {
         let image = self.metadata.image();
         Attempt {

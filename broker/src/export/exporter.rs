@@ -3,23 +3,26 @@
 //! **Crash safety**: the cut is written last. Until then, the new objects are unused, and a later
 //! sweep deletes them. **Retries**: after any failure, the next attempt reads the newest cut again.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{HashMap, VecDeque};
 
 use strandline_config::Secret;
 use strandline_node::exported_image;
 use strandline_recovery::{
-    Catalogue, Cut, ExportedLog, ExportedTopic, ObjectId, RecoveryError, StoredObject,
+    Catalogue, Cut, ExportedLog, KeptCuts, ObjectId, RecoveryError, StoredObject,
 };
 use strandline_tiering::BucketIdentity;
 use strandline_types::BrokerId;
 
 use crate::export::capture::{Attempt, Brokers, Capture};
-use crate::export::messages::{Reply, Step};
+use crate::export::messages::Step;
+use crate::export::next_cut::{self, NextCut};
 
 /// An idle cluster commits a cut this often, so that repacking and sweeping continue.
 const MAX_IDLE_MS: i64 = 3_600_000;
 /// The sweep runs after this many cuts, or after [`MAX_IDLE_MS`].
 const CUTS_PER_SWEEP: u64 = 20;
+/// Some stores round the time of an object up to a whole second.
+const ROUNDING_MS: i64 = 1000;
 
 /// Why an attempt has no cut.
 #[derive(Debug, thiserror::Error)]
@@ -45,6 +48,14 @@ pub(super) struct Newest {
     /// The metadata's records before their encryption.
     records: Vec<u8>,
     swept: (u64, i64),
+    /// The times from which a sweep deletes erased records, earliest first.
+    erasures: VecDeque<i64>,
+}
+
+impl Newest {
+    fn is_erasure_due(&self, now_ms: i64) -> bool {
+        self.erasures.front().is_some_and(|at_ms| *at_ms <= now_ms)
+    }
 }
 
 /// Takes cuts.
@@ -73,10 +84,8 @@ impl Exporter<'_> {
         let recovery_point_ms = result.is_ok().then_some(point_ms);
         // A broker that misses this step gets the next cut's.
         let _ = attempt.on_all(|_| Step::End { recovery_point_ms }).await;
-        match result {
-            Ok(()) => self.sweep(known).await,
-            Err(ExportFailure::Catalogue(_)) => *newest = None,
-            Err(_) => {}
+        if let Err(ExportFailure::Catalogue(_)) = result {
+            *newest = None;
         }
         result
     }
@@ -85,6 +94,7 @@ impl Exporter<'_> {
         let Some(number) = self.catalogue.numbers().await?.pop() else {
             return Ok(Newest::default());
         };
+        self.brokers.own.count_kept_cuts().await?;
         let BucketIdentity { id, originals } = self.identity;
         let cut = match self.catalogue.read(number).await {
             Ok(cut) if cut.bucket_id == *id || originals.contains(&cut.bucket_id) => cut,
@@ -119,11 +129,11 @@ impl Exporter<'_> {
         let state = Some((capture.state, capture.image.offset()));
         let is_recent = (0..MAX_IDLE_MS).contains(&(capture.taken_ms - newest.cut.taken_ms));
         // Another broker may have been the exporter for a while, but then the metadata has changed.
-        if state == newest.state && is_recent {
+        if state == newest.state && is_recent && !newest.is_erasure_due(capture.taken_ms) {
             newest.confirmed_ms = capture.taken_ms;
             return Ok(());
         }
-        let (own, number) = (&self.brokers.own, newest.cut.number + 1);
+        let number = newest.cut.number + 1;
         let mut requests = requests(&capture, newest);
         let responses = attempt.on_each(|id| {
             requests.remove(&id).unwrap_or(Step::Write {
@@ -133,8 +143,9 @@ impl Exporter<'_> {
         });
         let responses = responses.await;
         let failure = responses.iter().find_map(|it| it.as_ref().err().cloned());
-        let combined = combine(&capture, newest, responses.into_iter().flatten().collect());
-        if !may_be_incomplete && combined.has_new_stale_partition(&newest.cut) {
+        let replies = responses.into_iter().flatten().collect();
+        let next = next_cut::combine(&capture.image, (&newest.cut, newest.confirmed_ms), replies);
+        if !may_be_incomplete && next.cut.has_new_stale_partition(&newest.cut) {
             return Err(failure.map_or(ExportFailure::Incomplete, ExportFailure::Brokers));
         }
         if let Some(error) = failure {
@@ -143,16 +154,44 @@ impl Exporter<'_> {
                 "the cut keeps an older state of a broker's partitions"
             );
         }
-        let (metadata, records) = self.export_metadata(&capture, newest).await?;
+        self.commit(&capture, newest, next).await?;
+        let is_final = newest.cut.stale_since_ms().is_none() && !newest.cut.awaits_erasure();
+        newest.state = state.filter(|_| is_final);
+        Ok(())
+    }
+
+    async fn commit(
+        &self,
+        capture: &Capture,
+        newest: &mut Newest,
+        next: NextCut,
+    ) -> Result<(), ExportFailure> {
+        let (own, number) = (&self.brokers.own, newest.cut.number + 1);
+        let config = own.host.config.get();
+        if !next.set_back.is_empty() {
+            KeptCuts(self.catalogue).add(&newest.cut).await?;
+            own.metrics.kept_cuts.inc();
+            let (count, first) = (
+                next.set_back.len(),
+                &next.set_back[..next.set_back.len().min(10)],
+            );
+            tracing::warn!(
+                cut = newest.cut.number,
+                count,
+                ?first,
+                "partitions have lost records that the last cut has, so that cut is kept: read it with 'strandline rebuild --as-copy --cut', or remove it with 'strandline cut --purge'"
+            );
+        }
+        let (metadata, records) = self.export_metadata(capture, newest).await?;
         let mut cut = Cut {
             number,
             bucket_id: self.identity.id,
             taken_ms: capture.taken_ms,
             rebuilds: 0,
             metadata_offset: capture.image.offset(),
-            retention: exported_image::default_retention(&own.host.config.get()),
+            retention: exported_image::default_retention(&config),
             metadata,
-            ..combined
+            ..next.cut
         };
         for error in self.catalogue.repack(&mut cut, &own.background).await? {
             tracing::warn!(%error, "the recovery catalogue is damaged: exporting the affected partitions again");
@@ -160,7 +199,15 @@ impl Exporter<'_> {
         self.catalogue.index_topics(&newest.cut, &cut).await?;
         self.catalogue.commit(&cut).await?;
         own.metrics.cuts.inc();
-        newest.state = state.filter(|_| cut.stale_since_ms().is_none());
+        if next.erases {
+            let delay_ms = config
+                .strandline
+                .tier_delete_delay_ms
+                .saturating_add(ROUNDING_MS);
+            newest
+                .erasures
+                .push_back(own.host.clock.now_ms().saturating_add(delay_ms));
+        }
         (newest.confirmed_ms, newest.records, newest.cut) = (cut.taken_ms, records, cut);
         Ok(())
     }
@@ -193,10 +240,13 @@ impl Exporter<'_> {
         Ok((self.catalogue.put(id, vec![content.into()]).await?, records))
     }
 
-    async fn sweep(&self, newest: &mut Newest) {
+    /// Deletes old cuts and their objects, if that is due.
+    pub(super) async fn sweep(&self, newest: &mut Newest) {
+        let is_erasing = newest.is_erasure_due(newest.cut.taken_ms);
         let (cut, config) = (&mut newest.cut, self.brokers.own.host.config.get());
         let (number, at_ms) = newest.swept;
-        if cut.number < number + CUTS_PER_SWEEP && cut.taken_ms < at_ms + MAX_IDLE_MS {
+        if cut.number < number + CUTS_PER_SWEEP && cut.taken_ms < at_ms + MAX_IDLE_MS && !is_erasing
+        {
             return;
         }
         newest.swept = (cut.number, cut.taken_ms);
@@ -205,7 +255,11 @@ impl Exporter<'_> {
         let before_ms = cut
             .taken_ms
             .saturating_sub(config.strandline.tier_delete_delay_ms);
-        match self.catalogue.sweep(cut, before_ms).await {
+        let swept = self.catalogue.sweep(cut, before_ms).await;
+        if swept.is_ok() {
+            newest.erasures.retain(|at_ms| *at_ms > cut.taken_ms);
+        }
+        match swept {
             Ok(missing) if missing.is_empty() => {}
             Ok(missing) => {
                 let objects = missing.len();
@@ -240,41 +294,4 @@ fn requests(capture: &Capture, newest: &Newest) -> HashMap<BrokerId, Step> {
         .into_iter()
         .map(|(id, logs)| (id, Step::Write { cut, logs }));
     steps.collect()
-}
-
-/// Returns the topics and objects of the next cut. A partition without an update keeps its state.
-fn combine(capture: &Capture, newest: &Newest, replies: Vec<Reply>) -> Cut {
-    let (mut objects, mut updates) = (newest.cut.objects.clone(), HashMap::new());
-    for reply in replies {
-        objects.extend(reply.objects.iter().map(|it| (it.id, *it)));
-        updates.extend(
-            reply
-                .updates
-                .into_iter()
-                .map(|(id, index, it)| ((id, index), it)),
-        );
-    }
-    let (mut topics, none) = (BTreeMap::new(), ExportedLog::default());
-    for topic in capture.image.topics().iter() {
-        let next = |index| {
-            let log = newest.cut.log(topic.id(), index).unwrap_or(&none);
-            match updates.remove(&(topic.id(), index)) {
-                Some(update) => log.updated(update),
-                None => ExportedLog {
-                    stale_since_ms: log.stale_since_ms.or(Some(newest.confirmed_ms)),
-                    ..log.clone()
-                },
-            }
-        };
-        let partitions = (0..).take(topic.partitions().len()).map(next).collect();
-        let name = topic.name().clone();
-        topics.insert(topic.id(), ExportedTopic { name, partitions });
-    }
-    let mut cut = Cut {
-        objects,
-        topics,
-        ..Cut::default()
-    };
-    cut.drop_unused_objects();
-    cut
 }

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
 use prometheus_client::metrics::counter::Counter;
-use prometheus_client::metrics::gauge::ConstGauge;
+use prometheus_client::metrics::gauge::{ConstGauge, Gauge};
 use strandline_config::LiveConfig;
 use strandline_env::Clock;
 use strandline_telemetry::MetricsRegistry;
@@ -18,6 +18,7 @@ pub(super) struct ExportMetrics {
     pub(super) cuts: Counter,
     pub(super) failures: Counter,
     pub(super) bytes: Counter,
+    pub(super) kept_cuts: Gauge,
 }
 
 /// Computes the recovery point's age at each scrape.
@@ -55,7 +56,16 @@ impl ExportMetrics {
                 "strandline_recovery_exported_bytes",
                 "Bytes of batches that this broker has exported",
             ),
+            kept_cuts: registry.register(
+                "strandline_recovery_kept_cuts",
+                "Cuts that stay because later ones lack some of their records. Only the exporter counts them",
+                Gauge::default(),
+            ),
         }
+    }
+
+    pub(super) fn recovery_point_ms(&self) -> i64 {
+        self.recovery_point_ms.load(Ordering::Relaxed)
     }
 }
 

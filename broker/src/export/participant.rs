@@ -10,9 +10,11 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use strandline_env::{Background, Task};
 use strandline_hosting::{Captured, CommitHold, ExportError, ExportSource, Host, LedPartition};
-use strandline_recovery::{Catalogue, Packer, Resume};
+use strandline_node::history_messages::{Refusal, TakenCut};
+use strandline_recovery::{Catalogue, KeptCuts, Packer, RecoveryError, Resume};
 use strandline_telemetry::MetricsRegistry;
 use strandline_types::{CONSUMER_OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC, TopicId};
+use tokio::sync::{Notify, oneshot};
 
 use crate::export::messages::{self, Reply, Request, Response, Step};
 use crate::export::metrics::ExportMetrics;
@@ -34,6 +36,9 @@ pub(crate) struct Participant {
     last_cut_ms: AtomicI64,
     attempt: Mutex<Option<Attempt>>,
     source: ExportSource,
+    /// The commands that wait for the next cut.
+    pub(super) demands: Mutex<Vec<oneshot::Sender<Result<TakenCut, Refusal>>>>,
+    pub(super) demanded: Notify,
 }
 
 #[derive(Debug, Default)]
@@ -67,7 +72,39 @@ impl Participant {
             last_cut_ms: AtomicI64::new(host.clock.monotonic_ms()),
             attempt: Mutex::default(),
             source: ExportSource::new(host),
+            demands: Mutex::default(),
+            demanded: Notify::new(),
         })
+    }
+
+    /// Returns the catalogue, or `None` without a cold tier.
+    pub(crate) fn catalogue(&self) -> Option<&Catalogue> {
+        self.catalogue.as_ref()
+    }
+
+    /// Makes the exporter, which must be this broker, begin a cut now. Returns its result.
+    pub(crate) async fn demand_cut(&self) -> Result<TakenCut, Refusal> {
+        if self.catalogue.is_none() || self.host.config.get().strandline.recovery_interval_ms == 0 {
+            let why = "the cluster takes no cuts: it needs remote.log.storage.system.enable=true and strandline.recovery.interval.ms above 0";
+            return Err(Refusal::Invalid(why.to_owned()));
+        }
+        let (sender, result) = oneshot::channel();
+        self.demands.lock().push(sender);
+        self.demanded.notify_one();
+        let why = "the exporter has changed, or cannot use the bucket";
+        result
+            .await
+            .unwrap_or_else(|_| Err(Refusal::Unavailable(why.to_owned())))
+    }
+
+    /// Updates the metric of the kept cuts.
+    pub(crate) async fn count_kept_cuts(&self) -> Result<(), RecoveryError> {
+        if let Some(catalogue) = &self.catalogue {
+            self.metrics
+                .kept_cuts
+                .set(KeptCuts(catalogue).numbers().await?.len() as i64);
+        }
+        Ok(())
     }
 
     /// Returns the time since the last successful attempt, in ms.
@@ -166,6 +203,7 @@ impl Participant {
                 it.offsets.end,
                 it.partition.tiered_end(),
                 content,
+                it.erasure.map_or(-1, i64::from),
             ];
             reply.leaderships = reply.leaderships.wrapping_add(leadership);
             reply.state = reply.state.wrapping_add(messages::mix(leadership, numbers));

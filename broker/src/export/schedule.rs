@@ -1,19 +1,20 @@
 //! Decides when this broker takes a cut and writes a heartbeat, and notices a rebuild of the cluster.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use strandline_config::BrokerConfig;
 use strandline_metadata::{BucketRecord, Metadata};
-use strandline_recovery::{Catalogue, Heartbeat};
+use strandline_node::history_messages::{Refusal, TakenCut};
+use strandline_node::place;
+use strandline_recovery::{Catalogue, Heartbeat, Writer};
 use strandline_telemetry::Throttle;
 use strandline_tiering::{BucketIdentity, RemoteTier};
-use strandline_types::BrokerId;
 
 use crate::cluster::peers::Peers;
 use crate::export::capture::Brokers;
 use crate::export::exporter::{ExportFailure, Exporter, Newest};
+use crate::export::next_cut;
 use crate::export::participant::Participant;
 
 /// The interval of the heartbeats while the export is disabled.
@@ -41,17 +42,13 @@ pub(crate) async fn run(own: &Arc<Participant>, metadata: &Metadata, peers: Peer
     let (Some(tier), Some(catalogue)) = (own.host.replicas.tier(), &own.catalogue) else {
         return std::future::pending().await;
     };
-    let brokers = Brokers {
-        node_id: BrokerId(own.host.config.get().settings.node_id),
-        own: own.clone(),
-        peers,
-        metadata: metadata.clone(),
-    };
+    let brokers = Brokers::new(own, metadata, peers);
     let mut schedule = Schedule {
         brokers: &brokers,
         tier,
         catalogue,
         newest: None,
+        exported: None,
         has_catalogue: None,
         warnings: Throttle::new(WARN_AFTER_MS),
     };
@@ -61,12 +58,20 @@ pub(crate) async fn run(own: &Arc<Participant>, metadata: &Metadata, peers: Peer
         let delay = interval(&own.host.config.get()).min(longest);
         let remaining = delay.saturating_sub(clock.since(began));
         // A long interval may be shortened in the meantime.
-        clock.sleep(remaining.min(DISABLED_INTERVAL)).await;
-        if remaining > DISABLED_INTERVAL {
+        let woken = clock.timeout(remaining.min(DISABLED_INTERVAL), own.demanded.notified());
+        if woken.await.is_err() && remaining > DISABLED_INTERVAL {
             continue;
         }
         began = clock.instant();
-        (began, longest) = match schedule.tick().await {
+        let demands = std::mem::take(&mut *own.demands.lock());
+        schedule.exported = None;
+        let tick = schedule.tick().await;
+        for demand in demands {
+            if let Some(result) = schedule.taken_cut() {
+                let _ = demand.send(result);
+            }
+        }
+        (began, longest) = match tick {
             Tick::Done => (began, Duration::MAX),
             Tick::Failed if longest == Duration::MAX => (clock.instant(), RETRY_DELAY),
             Tick::Failed => (clock.instant(), delay * 2),
@@ -93,6 +98,8 @@ struct Schedule<'a> {
     tier: &'a RemoteTier,
     catalogue: &'a Catalogue,
     newest: Option<Newest>,
+    /// The result of the current tick's attempt, if it has made one.
+    exported: Option<Result<(), String>>,
     /// `None` until it is known. A catalogue needs heartbeats even after its export was disabled.
     has_catalogue: Option<bool>,
     warnings: Throttle,
@@ -126,6 +133,7 @@ impl Schedule<'_> {
         };
         if image.cluster().alive_ids().into_iter().min() != Some(self.brokers.node_id) {
             self.newest = None;
+            self.brokers.own.metrics.kept_cuts.set(0);
             // The exporter may be the only broker that cannot reach the store.
             let due_ms = interval(&host.config.get()).as_millis() as i64 + LATE_MS;
             if self.brokers.own.since_last_cut_ms() > due_ms {
@@ -137,6 +145,7 @@ impl Schedule<'_> {
             true => self.export(&identity).await,
             false => Ok(()),
         };
+        self.exported = is_enabled.then(|| result.as_ref().copied().map_err(ToString::to_string));
         // A rebuild that was interrupted must not be kept from its second attempt by a cluster that it has fenced.
         if !matches!(result, Err(ExportFailure::TakenOver)) {
             beat(self.brokers, self.catalogue, self.newest.as_ref()).await;
@@ -164,15 +173,36 @@ impl Schedule<'_> {
                 beat(brokers, catalogue, None).await;
             }
         };
+        let export = async {
+            exporter.export(&mut self.newest, may_be_incomplete).await?;
+            if let Some(newest) = &mut self.newest {
+                exporter.sweep(newest).await;
+            }
+            Ok(())
+        };
         tokio::select! {
-            result = exporter.export(&mut self.newest, may_be_incomplete) => result,
+            result = export => result,
             never = keep_beating => never,
         }
     }
 
+    fn taken_cut(&self) -> Option<Result<TakenCut, Refusal>> {
+        if let Err(why) = self.exported.clone()? {
+            return Some(Err(Refusal::Unavailable(why)));
+        }
+        let Newest {
+            cut, confirmed_ms, ..
+        } = self.newest.as_ref()?;
+        Some(Ok(TakenCut {
+            number: cut.number,
+            recovery_point_ms: *confirmed_ms,
+            unexported: next_cut::unexported(cut, &self.brokers.metadata.image()),
+        }))
+    }
+
     fn age_ms(&self) -> i64 {
         let own = &self.brokers.own;
-        own.host.clock.now_ms() - own.metrics.recovery_point_ms.load(Ordering::Relaxed)
+        own.host.clock.now_ms() - own.metrics.recovery_point_ms()
     }
 
     fn failed(&self, error: &dyn std::fmt::Display, next: Tick) -> Tick {
@@ -190,20 +220,41 @@ impl Schedule<'_> {
 }
 
 async fn beat(brokers: &Brokers, catalogue: &Catalogue, newest: Option<&Newest>) {
-    let config = brokers.own.host.config.get();
+    let host = &brokers.own.host;
+    let run = (
+        host.controller.broker_epoch(),
+        brokers.metadata.image().generation(),
+    );
+    let heartbeat = Heartbeat {
+        cut: newest.map_or(0, |it| it.cut.number),
+        confirmed_ms: newest.map_or(0, |it| it.confirmed_ms),
+        ..heartbeat(&host.config.get(), run)
+    };
+    if let Err(error) = catalogue.beat(heartbeat).await {
+        tracing::debug!(%error, "cannot write the heartbeat of the recovery catalogue");
+    }
+}
+
+/// Returns the heartbeat of this broker's run, which confirms no cut.
+pub(crate) fn heartbeat(
+    config: &BrokerConfig,
+    (broker_epoch, generation): (i64, u64),
+) -> Heartbeat {
     // Another broker continues once the controller has fenced this one.
     let failover_ms = match config.is_in_cluster() {
         true => config.settings.broker_session_timeout_ms.into(),
         false => 0,
     };
-    let heartbeat = Heartbeat {
+    Heartbeat {
         // Some stores report times in whole seconds.
-        timeout_ms: 2 * interval(&config).as_millis() as i64 + failover_ms + 2000,
-        cut: newest.map_or(0, |it| it.cut.number),
-        confirmed_ms: newest.map_or(0, |it| it.confirmed_ms),
-        writer: None,
-    };
-    if let Err(error) = catalogue.beat(heartbeat).await {
-        tracing::debug!(%error, "cannot write the heartbeat of the recovery catalogue");
+        timeout_ms: 2 * interval(config).as_millis() as i64 + failover_ms + 2000,
+        cut: 0,
+        confirmed_ms: 0,
+        writer: Some(Writer {
+            broker_id: config.settings.node_id,
+            broker_epoch,
+            generation,
+            place: place::current(config),
+        }),
     }
 }

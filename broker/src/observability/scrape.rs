@@ -5,6 +5,7 @@
 
 mod cluster;
 mod groups;
+mod history;
 mod lag;
 mod partitions;
 mod process;
@@ -144,6 +145,7 @@ impl Scraper {
             broker.metrics.topics.write(&mut page);
             broker.metrics.cold_clients.write(&mut page);
             partitions::write(&mut page, broker);
+            history::write(&mut page, broker);
         }
         if let Some(groups) = groups {
             groups::write(&mut page, &groups, self.clock.now_ms());

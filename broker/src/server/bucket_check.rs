@@ -8,16 +8,20 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strandline_bucket::StoreKind;
+use strandline_config::BrokerConfig;
 use strandline_env::random_uuid;
 use strandline_hosting::disks::vouching;
 use strandline_metadata::Metadata;
 use strandline_recovery::{Catalogue, RecoveryError};
 use strandline_telemetry::Throttle;
 use strandline_tiering::{BucketIdentity, LastRun, RemoteTier};
+use strandline_types::BrokerId;
 
 use crate::broker::Broker;
 use crate::export;
 use crate::server::error::ServerError;
+use crate::server::formation::Gate;
+use crate::server::twin::TwinCheck;
 
 /// How long startup waits for a remote store.
 const START_WAIT: Duration = Duration::from_secs(3);
@@ -30,33 +34,79 @@ const REPEATED_LINE_INTERVAL_MS: i64 = 60_000;
 pub(super) struct CheckedBucket {
     pub(super) identity: BucketIdentity,
     pub(super) last_run: Option<LastRun>,
+    /// Whether the node must wait to be sure that it has no twin.
+    pub(super) may_be_copy: bool,
+}
+
+/// Checks the bucket. Returns `None` if there is no cold tier or its store is unreachable.
+pub(super) async fn check_at_start<'t>(
+    config: &BrokerConfig,
+    metadata: &Metadata,
+    tier: Option<&'t RemoteTier>,
+    gate: &Gate,
+) -> Result<Option<(&'t RemoteTier, CheckedBucket)>, ServerError> {
+    let Some(tier) = tier else { return Ok(None) };
+    let node_id = BrokerId(config.settings.node_id);
+    let previous_epoch = metadata
+        .image()
+        .cluster()
+        .broker(node_id)
+        .map(|it| it.epoch);
+    let twins = TwinCheck {
+        config,
+        metadata,
+        tier,
+        previous_epoch,
+    };
+    let Some(found) = if_reachable(tier, &config.store_url, check(&twins)).await? else {
+        return Ok(None);
+    };
+    let waits = async {
+        gate.admit_formed(metadata, true).await?;
+        if found.may_be_copy {
+            twins.wait().await
+        } else {
+            Ok(())
+        }
+    };
+    match waits.await {
+        Err(error) if is_outage(&error) => Ok(None),
+        waited => waited.map(|()| Some((tier, found))),
+    }
 }
 
 /// Probes the store, then reads the bucket's identity and its record of this broker's last run.
-pub(super) async fn check(
-    metadata: &Metadata,
-    tier: &RemoteTier,
-    url: &str,
-) -> Result<CheckedBucket, ServerError> {
+async fn check(twins: &TwinCheck<'_>) -> Result<CheckedBucket, ServerError> {
+    let (tier, url) = (twins.tier, &twins.config.store_url);
     let probed = tier.bucket().probe().await;
     probed.map_err(|source| ServerError::Bucket {
-        url: url.to_owned(),
+        url: url.clone(),
         source,
     })?;
+    let identity = identify_bucket(twins.metadata, tier, url).await?;
+    let last_run = tier.last_run().await?;
     Ok(CheckedBucket {
-        identity: identify_bucket(metadata, tier, url).await?,
-        last_run: tier.last_run().await?,
+        identity,
+        last_run,
+        may_be_copy: twins.is_needed(last_run).await?,
     })
 }
 
 /// Records this run in the bucket and unlocks the tier.
-pub(super) async fn unlock(tier: &RemoteTier, broker_epoch: i64) -> Result<(), ServerError> {
-    tier.note_run(LastRun {
-        broker_epoch,
-        has_ended: false,
-    })
-    .await?;
-    tier.set_locked(false);
+pub(super) async fn unlock(
+    twins: &TwinCheck<'_>,
+    broker_epoch: i64,
+    has_waited: bool,
+) -> Result<(), ServerError> {
+    twins
+        .tier
+        .note_run(LastRun {
+            broker_epoch,
+            has_ended: false,
+        })
+        .await?;
+    twins.settle(broker_epoch, has_waited).await?;
+    twins.tier.set_locked(false);
     Ok(())
 }
 
@@ -91,7 +141,9 @@ pub(super) async fn check_later(broker: &Broker) -> ServerError {
     while let Some(tier) = broker.replicas.tier().filter(|tier| tier.is_locked()) {
         match try_unlock(broker, tier, &url, &mut must_compare).await {
             Ok(()) => tracing::info!(%url, "the object store is reachable and passed its check"),
-            Err(fatal @ (ServerError::RolledBack | ServerError::Rebuilt)) => return fatal,
+            Err(
+                fatal @ (ServerError::RolledBack | ServerError::Rebuilt | ServerError::Twin(_)),
+            ) => return fatal,
             Err(error) => {
                 if lines.pass(broker.clock.monotonic_ms()).is_some() {
                     let error = cause(&error);
@@ -110,7 +162,30 @@ async fn try_unlock(
     url: &str,
     must_compare: &mut bool,
 ) -> Result<(), ServerError> {
-    let CheckedBucket { identity, last_run } = check(&broker.metadata, tier, url).await?;
+    let (config, metadata) = (broker.config.get(), &broker.metadata);
+    // A failed `unlock` may have recorded this run already.
+    let recorded = tier
+        .last_run()
+        .await?
+        .map(|it| it.broker_epoch)
+        .filter(|it| *it == broker.broker_epoch);
+    let twins = TwinCheck {
+        config: &config,
+        metadata,
+        tier,
+        previous_epoch: recorded.or(broker.previous_epoch),
+    };
+    let CheckedBucket {
+        identity,
+        last_run,
+        may_be_copy,
+    } = check(&twins).await?;
+    Gate::new(Arc::clone(&config), &broker.clock)
+        .admit_formed(metadata, false)
+        .await?;
+    if may_be_copy {
+        twins.wait().await?;
+    }
     let used = broker.metadata.use_bucket(
         broker.node_id,
         identity.id,
@@ -126,7 +201,7 @@ async fn try_unlock(
     {
         return Err(ServerError::RolledBack);
     }
-    unlock(tier, broker.broker_epoch).await
+    unlock(&twins, broker.broker_epoch, may_be_copy).await
 }
 
 fn is_outage(error: &ServerError) -> bool {

@@ -16,6 +16,7 @@ use crate::cluster::leader_balance;
 use crate::observability::health::Node;
 use crate::observability::http::HttpState;
 use crate::server::error::ServerError;
+use crate::server::formation::Gate;
 use crate::server::metadata::open_metadata;
 use crate::server::security::{flush_audit, open_security};
 use crate::server::stop::begin_stop;
@@ -46,8 +47,9 @@ impl ControllerNode {
         let background = (&self.clock, &self.tasks, &self.shutdown);
         let security = open_security(&live.get(), self.tls, registry, background)?;
         self.http.0.set_audit(&security.authorization.audit);
+        let gate = Gate::new(live.get(), &self.clock);
         let metadata = tokio::select! {
-            opened = open_metadata(&live, self.socket, &security, background) => opened?,
+            opened = open_metadata(&live, self.socket, &security, &gate, background) => opened?,
             () = &mut stop => {
                 tracing::info!("stopped during startup");
                 return Ok(());

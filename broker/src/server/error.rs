@@ -83,6 +83,18 @@ pub(crate) enum ServerError {
          'strandline rebuild', or give the new cluster another strandline.cluster.id"
     )]
     NeedsRebuild(String),
+    /// The node starts again, and first rebuilds this cluster, or the one of its unfinished rebuild.
+    #[error("the cluster must be rebuilt from the bucket")]
+    MustRebuild(Option<String>),
+    #[error("cannot rebuild the cluster from the bucket (strandline.instance.disks.enable): {0}")]
+    Rebuild(String),
+    #[error(
+        "this node is a copy: its cluster was seen alive elsewhere, and writes to the bucket. For a drill, use 'strandline rebuild --as-copy'. \
+         If the other cluster has stopped permanently, delete {} and start again", .0.display()
+    )]
+    Twin(PathBuf),
+    #[error("cannot use the metadata directory")]
+    Place(#[source] std::io::Error),
     #[error("cannot read the recovery catalogue")]
     Catalogue(#[from] strandline_recovery::RecoveryError),
     #[error("all log directories failed")]

@@ -6,8 +6,8 @@ use strandline_config::{BrokerConfig, LiveConfig};
 use strandline_env::{Clock, Shutdown, Tasks};
 use strandline_log::DiskReserve;
 use strandline_metadata::{
-    ClusterOptions, ClusterSecret, Metadata, MetadataOptions, PeerEncryption,
-    has_unfinished_rebuild,
+    ClusterOptions, ClusterSecret, Metadata, MetadataOptions, OpenError, PeerEncryption,
+    clear_unused, has_no_metadata, has_unfinished_rebuild, stored_cluster_id,
 };
 use strandline_node::features;
 use strandline_types::{BrokerId, millis_or_zero};
@@ -16,27 +16,26 @@ use tokio::net::TcpListener;
 use crate::cluster::configs::{self, Validator};
 use crate::server::controller_listener::ControllerListener;
 use crate::server::error::ServerError;
+use crate::server::formation::Gate;
 use crate::server::logs::reject_orphaned_logs;
 use crate::server::sasl::check_sasl;
 use crate::server::security::NodeSecurity;
+use crate::server::twin;
 
 /// Opens the metadata and applies its dynamic settings.
 pub(super) async fn open_metadata(
     live: &Arc<LiveConfig>,
     controller: Option<TcpListener>,
     security: &NodeSecurity,
+    gate: &Arc<Gate>,
     (clock, tasks, shutdown): (&Clock, &Tasks, &Shutdown),
 ) -> Result<Metadata, ServerError> {
     let config = live.get();
-    if has_unfinished_rebuild(&config.metadata_log_dir) {
-        return Err(ServerError::UnfinishedRebuild(
-            config.metadata_log_dir.clone(),
-        ));
-    }
+    check_directory(&config)?;
     check_sasl(&config, &security.sasl_metrics)?;
     let node_id = BrokerId(config.settings.node_id);
     let is_in_cluster = config.is_in_cluster();
-    let validator = Arc::new(Validator::new(Arc::clone(live)));
+    let validator = Arc::new(Validator::for_controller(Arc::clone(live), clock.clone()));
     let mut options = MetadataOptions::new(config.metadata_log_dir.clone(), node_id, validator);
     options.cluster_id.clone_from(&config.strandline.cluster_id);
     options.bootstrap_features = features::bootstrap();
@@ -44,6 +43,7 @@ pub(super) async fn open_metadata(
     // A cluster member can recover its metadata from the other nodes.
     if !is_in_cluster {
         reject_orphaned_logs(&config)?;
+        gate.admit_standalone().await?;
     }
     for dir in &config.log_dirs {
         DiskReserve::make_room(dir);
@@ -52,7 +52,11 @@ pub(super) async fn open_metadata(
         let listener = ControllerListener::open(&config, security, clock)?;
         let encryption = listener.clone().map(|it| it as Arc<dyn PeerEncryption>);
         let cluster = cluster_options(&config, controller, encryption, tasks, shutdown);
-        let metadata = Metadata::open_in_cluster(options, cluster).await?;
+        options.gate = Some(Arc::clone(gate) as _);
+        let metadata = match Metadata::open_in_cluster(options, cluster).await {
+            Err(OpenError::NotFormed) => return Err(gate.abort_error().await),
+            opened => opened?,
+        };
         if let Some(listener) = listener {
             listener.use_acls(&metadata);
         }
@@ -62,6 +66,22 @@ pub(super) async fn open_metadata(
     };
     configs::follow(live, &metadata.image(), node_id);
     Ok(metadata)
+}
+
+fn check_directory(config: &BrokerConfig) -> Result<(), ServerError> {
+    let dir = &config.metadata_log_dir;
+    if has_unfinished_rebuild(dir) {
+        return Err(match config.strandline.instance_disks_enable {
+            true => ServerError::MustRebuild(None),
+            false => ServerError::UnfinishedRebuild(dir.clone()),
+        });
+    }
+    // A node that has only waited for a cluster may be given another id.
+    let ids = stored_cluster_id(dir).zip(config.strandline.cluster_id.as_ref());
+    if ids.is_some_and(|(stored, wanted)| stored != *wanted) && has_no_metadata(dir) {
+        clear_unused(dir).map_err(ServerError::Place)?;
+    }
+    twin::refuse_if_known(config)
 }
 
 /// Returns the options for connecting to the other voters.

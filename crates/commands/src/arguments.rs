@@ -2,7 +2,9 @@
 
 use clap::{Args, Subcommand};
 
-use crate::admin::{BalanceOptions, DrainOptions, UndrainOptions};
+use crate::admin::{
+    BalanceOptions, CutOptions, DrainOptions, RestoreOptions, UndeleteOptions, UndrainOptions,
+};
 use crate::inspect::{TierOptions, VerifyOptions};
 use crate::rebuild::RebuildOptions;
 use crate::settings::ServerArgs;
@@ -50,6 +52,22 @@ pub enum Command {
     /// The cluster does the work, and continues if this command is interrupted. Use --plan to see the
     /// moves first.
     Balance(BalanceOptions),
+    /// Lists, restores or purges deleted topics, and the records that a lowered retention has removed.
+    ///
+    /// The bucket keeps them for strandline.undo.window.ms. Without --restore or --purge, the command
+    /// only lists them. Restored records have their old offsets.
+    Undelete(UndeleteOptions),
+    /// Lets the partitions that have lost all their logs continue from the bucket.
+    ///
+    /// Such partitions stay offline, because an unmounted disk looks like an emptied one. First make
+    /// sure that the disks are gone: the bucket lacks the records after the last cut. The exit code is
+    /// 0 once no partition waits.
+    Restore(RestoreOptions),
+    /// Takes a cut now, so that the bucket has everything that was acknowledged.
+    ///
+    /// Stop the producers first if you plan to move the cluster. The exit code is 1 if some records
+    /// stay only on the brokers' disks, and the output names their topics.
+    Cut(CutOptions),
     /// Stores the first SCRAM users of a new cluster. Run it before the node's first start.
     ///
     /// A node without such users needs no formatting.
@@ -64,7 +82,7 @@ pub enum Command {
 pub enum MetadataCommand {
     /// Makes this node the only voter after a majority of the voters was permanently lost. Changes
     /// stored only on the lost voters are lost. Run it on the node with the newest metadata, then
-    /// start that node first.
+    /// start that node first. It refuses while a broker of the cluster writes to the bucket.
     Recover(ServerArgs),
 }
 

@@ -11,7 +11,7 @@ use crate::admin::{self, AdminError};
 use crate::arguments::{Command, CopyBucketArgs, FormatArgs, MetadataCommand, RebuildArgs};
 use crate::exit::{EXIT_FAILURE, Output, finish, format_error, print_error, usage_error};
 use crate::settings::{ServerArgs, load, load_with_bucket};
-use crate::{copy_bucket, format, inspect, rebuild};
+use crate::{copy_bucket, format, inspect, rebuild, recover};
 
 /// Runs a command. The exit code is 2 for an invalid setting and 1 for a failure.
 pub fn run(command: Command) -> ExitCode {
@@ -31,11 +31,14 @@ pub fn run(command: Command) -> ExitCode {
         Command::Drain(options) => finish_admin(admin::drain(&options)),
         Command::Undrain(options) => finish_admin(admin::undrain(&options)),
         Command::Balance(options) => finish_admin(admin::balance(&options)),
+        Command::Undelete(options) => finish_admin(admin::undelete(&options)),
+        Command::Restore(options) => finish_admin(admin::restore(&options)),
+        Command::Cut(options) => finish_admin(admin::cut(&options)),
         Command::Format(args) => with_directories(&args.settings, None, |config| {
             format_metadata(&config, &args)
         }),
         Command::Metadata(MetadataCommand::Recover(args)) => {
-            with_directories(&args, None, |config| recover_metadata(&config))
+            with_directories(&args, None, |config| finish(recover::run(&config)))
         }
         Command::Settings => {
             let text = strandline_config::reference_markdown();
@@ -73,35 +76,6 @@ fn format_metadata(config: &BrokerConfig, args: &FormatArgs) -> ExitCode {
     match strandline_metadata::format(&config.metadata_log_dir, node_id, &credentials) {
         Ok(()) => ExitCode::SUCCESS,
         Err(OpenError::AlreadyFormatted(_)) if args.ignore_formatted => ExitCode::SUCCESS,
-        Err(error) => {
-            print_error(&format_error(&error));
-            ExitCode::from(EXIT_FAILURE)
-        }
-    }
-}
-
-fn recover_metadata(config: &BrokerConfig) -> ExitCode {
-    let node_id = BrokerId(config.settings.node_id);
-    let runtime = match tokio::runtime::Builder::new_current_thread().build() {
-        Ok(runtime) => runtime,
-        Err(error) => {
-            print_error(&error.to_string());
-            return ExitCode::from(EXIT_FAILURE);
-        }
-    };
-    match runtime.block_on(strandline_metadata::recover(
-        &config.metadata_log_dir,
-        node_id,
-    )) {
-        Ok(found) => {
-            let text = format!(
-                "node {node_id} is the only voter now, with {} topics and the metadata log up to offset {}. Start it first; \
-                 the other nodes of controller.quorum.voters then join it.\n",
-                found.topics, found.offset
-            );
-            let _ = std::io::stdout().write_all(text.as_bytes());
-            ExitCode::SUCCESS
-        }
         Err(error) => {
             print_error(&format_error(&error));
             ExitCode::from(EXIT_FAILURE)

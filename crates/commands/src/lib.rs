@@ -14,9 +14,12 @@ mod dispatch;
 pub mod exit;
 mod format;
 mod inspect;
+mod liveness;
 mod progress;
 mod rebuild;
+mod recover;
 pub mod settings;
 
 pub use arguments::Command;
 pub use dispatch::run;
+pub use rebuild::rebuild_at_start;

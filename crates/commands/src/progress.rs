@@ -1,9 +1,10 @@
-//! Shows the progress of a long command, and formats sizes.
+//! Shows the progress of a long command, and formats sizes and times.
 
 use std::io::{self, IsTerminal, Write};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use chrono::{DateTime, SecondsFormat};
 use strandline_env::Clock;
 
 /// Interval between progress lines in a file or pipe.
@@ -69,4 +70,12 @@ pub(crate) fn size(bytes: u64) -> String {
 /// Returns the number with its noun, such as "1 file" or "2 files".
 pub(crate) fn count(number: u64, noun: &str) -> String {
     format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
+}
+
+/// Formats a time in ms since the Unix epoch. 0 means that it is unknown.
+pub(crate) fn time(ms: i64) -> String {
+    let time = DateTime::from_timestamp_millis(ms).filter(|_| ms > 0);
+    time.map_or("unknown".to_owned(), |it| {
+        it.to_rfc3339_opts(SecondsFormat::Millis, true)
+    })
 }

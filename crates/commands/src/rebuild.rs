@@ -6,9 +6,9 @@
 mod command;
 mod error;
 mod groups;
-mod liveness;
 mod logs;
 mod metadata;
+mod options;
 mod plan;
 mod report;
 mod source;
@@ -17,4 +17,6 @@ mod summary;
 mod target;
 mod transactions;
 
-pub(crate) use command::{RebuildOptions, run};
+pub use command::rebuild_at_start;
+pub(crate) use command::run;
+pub(crate) use options::RebuildOptions;

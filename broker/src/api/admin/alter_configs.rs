@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use strandline_config::TopicConfig;
 use strandline_metadata::{
     AlterConfigs, ConfigAlteration, ConfigChange, ConfigMap, ConfigOp, ConfigResource,
     ConfigResourceType, RequestError, altered,
@@ -21,6 +22,8 @@ use crate::api::context::{RequestContext, some_text};
 use crate::api::security::access::{DENIED, message_of};
 use crate::cluster::configs::Validator;
 use crate::error_codes::{Failure, failure};
+use crate::history::calls::{self, Call};
+use crate::history::lines;
 
 /// What the controller must store for a resource. `None` if the change is already complete.
 type Change = Result<Option<(ConfigResource, ConfigAlteration)>, Failure>;
@@ -139,6 +142,9 @@ async fn validate_locally(context: &RequestContext, change: Change) -> Change {
     let Some((resource, mut alteration)) = change? else {
         return Ok(None);
     };
+    if resource.kind == ConfigResourceType::Topic {
+        check_end_of_tiering(context, &resource, &alteration).await?;
+    }
     if resource.kind != ConfigResourceType::Broker || resource.name.is_empty() {
         return Ok(Some((resource, alteration)));
     }
@@ -156,6 +162,42 @@ async fn validate_locally(context: &RequestContext, change: Change) -> Change {
         }
     }
     Ok(Some((resource, alteration)))
+}
+
+/// Refuses to end a topic's tiering without a confirmation while only the bucket has some of its
+/// records. If a leader misses the question, those records stay in the bucket (H-1).
+async fn check_end_of_tiering(
+    context: &RequestContext,
+    resource: &ConfigResource,
+    alteration: &ConfigAlteration,
+) -> Result<(), Failure> {
+    let (broker, image) = (&context.broker, context.broker.metadata.image());
+    let validator = Validator::new(Arc::clone(&broker.config));
+    // The controller reports the other errors.
+    let (Some(topic), Ok(wanted)) = (
+        image.topics().by_name(&resource.name),
+        altered(&image, resource, alteration, &validator),
+    ) else {
+        return Ok(());
+    };
+    let had_ended = image
+        .configs()
+        .get(resource)
+        .is_some_and(|it| TopicConfig::ends_tiering(it));
+    if had_ended || !TopicConfig::ends_tiering(&wanted) || TopicConfig::confirms_deletion(&wanted) {
+        return Ok(());
+    }
+    let counts = calls::ask_all::<i64>(broker, Call::OnlyInBucket(topic.id())).await;
+    match counts.into_iter().flatten().sum::<i64>() {
+        0 => Ok(()),
+        count => Err((
+            ErrorCode::InvalidConfig,
+            format!(
+                "this change ends the topic's tiering, and {count} of its records are only in the bucket: set remote.log.delete.on.disable=true \
+             with it to delete them, or copy the records to a new topic"
+            ),
+        )),
+    }
 }
 
 /// Checks that the listeners can use their TLS and SASL settings if this broker's overrides are
@@ -201,11 +243,21 @@ async fn alter(
         resources: resources.clone(),
         validate_only,
     };
+    let before = context.broker.metadata.image();
     let altered = if resources.is_empty() {
         Ok(Vec::new())
     } else {
         context.broker.controller.alter_configs(command).await
     };
+    let (after, principal) = (
+        context.broker.metadata.image(),
+        context.client.principal.to_string(),
+    );
+    for (change, result) in resources.iter().zip(altered.iter().flatten()) {
+        if result.is_ok() && !validate_only {
+            lines::settings_changed(change, (&before, &after), &principal);
+        }
+    }
     let mut results = match altered {
         Ok(results) => results.into_iter(),
         Err(e) => resources

@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 
 use strandline_metadata::{CreateTopics, CreatedTopic, NewTopic, RequestError};
+use strandline_node::history_messages::HISTORY_TAG;
 use strandline_types::AclOperation::{Create, DescribeConfigs};
 use strandline_types::{BrokerId, Resource, TopicId, millis_or_zero};
 use strandline_wire::ErrorCode;
@@ -12,16 +13,21 @@ use strandline_wire::messages::create_topics_response::{
     CreatableTopicConfigs, CreatableTopicResult, CreateTopicsResponse,
 };
 
+use crate::api::admin::history;
 use crate::api::admin::mutations::within_quota;
 use crate::api::context::{RequestContext, some_text, text};
 use crate::api::security::access::DENIED;
 use crate::cluster::configs;
 use crate::error_codes;
+use crate::history::lines;
 
 pub(crate) async fn handle(
     context: &RequestContext,
     request: CreateTopicsRequest,
 ) -> CreateTopicsResponse {
+    if let Some(field) = request.unknown_tagged_fields.get(&HISTORY_TAG) {
+        return history::handle(context, field).await;
+    }
     let broker = &context.broker;
     // A duplicate name gets a single result with an error.
     let mut counts: HashMap<&str, usize> = HashMap::new();
@@ -47,6 +53,13 @@ pub(crate) async fn handle(
         Ok(results) => results,
         Err(e) => unique.iter().map(|_| Err(e.clone())).collect(),
     };
+    for created in results.iter().flatten().filter(|_| !request.validate_only) {
+        lines::topic_created(
+            created,
+            "CreateTopics",
+            &context.client.principal.to_string(),
+        );
+    }
     let mut topics: Vec<CreatableTopicResult> = unique
         .iter()
         .zip(results)

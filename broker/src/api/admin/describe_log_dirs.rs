@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, HashSet};
 
 use bytes::Bytes;
+use serde::de::DeserializeOwned;
 use strandline_balancer::messages::{self, BALANCER_TAG};
 use strandline_hosting::tiering::lag;
 use strandline_log::LogDir;
@@ -17,6 +18,7 @@ use strandline_wire::{ErrorCode, WireError, add_cordoned, decode_request};
 use crate::api::context::{RequestContext, respond_with, text};
 use crate::api::security::gates::Gate;
 use crate::export::messages::EXPORT_TAG;
+use crate::history::calls::{self, CALL_TAG};
 use crate::observability::gauges::signed;
 
 /// The name under which the tiered bytes are listed.
@@ -41,6 +43,40 @@ pub(crate) fn start(context: RequestContext, body: Bytes) -> Result<Slot, WireEr
     }))
 }
 
+/// Executes a step of a cut or a call about history, if the request carries one.
+async fn serve_broker(
+    context: &RequestContext,
+    request: &DescribeLogDirsRequest,
+) -> Option<DescribeLogDirsResponse> {
+    let fields = &request.unknown_tagged_fields;
+    let (tag, field) = fields
+        .get_key_value(&EXPORT_TAG)
+        .or_else(|| fields.get_key_value(&CALL_TAG))?;
+    let is_broker = matches!(context.sender(fields), Ok(Some(_)));
+    let field = is_broker
+        .then_some(field)
+        .ok_or("the sender is not a registered broker");
+    let encoded = match *tag {
+        EXPORT_TAG => serde_json::to_vec(&match decode(field) {
+            Ok(step) => context.broker.export.handle(step).await,
+            Err(why) => Err(why),
+        }),
+        _ => serde_json::to_vec(&match decode(field) {
+            Ok(call) => calls::serve(&context.broker, call).await,
+            Err(why) => Err(calls::unavailable(why)),
+        }),
+    };
+    // These types always encode. The sender would reject an empty field.
+    Some(
+        DescribeLogDirsResponse::default()
+            .with_unknown_tagged_field(*tag, encoded.unwrap_or_default().into()),
+    )
+}
+
+fn decode<T: DeserializeOwned>(field: Result<&Bytes, &str>) -> Result<T, String> {
+    serde_json::from_slice(field?).map_err(|error| error.to_string())
+}
+
 async fn handle(
     context: &RequestContext,
     request: DescribeLogDirsRequest,
@@ -50,19 +86,8 @@ async fn handle(
         let fields = usage.as_ref().map(messages::tagged).unwrap_or_default();
         return DescribeLogDirsResponse::default().with_unknown_tagged_fields(fields);
     }
-    if let Some(field) = request.unknown_tagged_fields.get(&EXPORT_TAG) {
-        let sender = context.sender(&request.unknown_tagged_fields);
-        let response = match serde_json::from_slice(field) {
-            _ if !matches!(sender, Ok(Some(_))) => {
-                Err("the sender is not a registered broker".to_owned())
-            }
-            Ok(request) => context.broker.export.handle(request).await,
-            Err(error) => Err(error.to_string()),
-        };
-        // These types always encode. The exporter would reject an empty field.
-        let field = serde_json::to_vec(&response).unwrap_or_default();
-        return DescribeLogDirsResponse::default()
-            .with_unknown_tagged_field(EXPORT_TAG, field.into());
+    if let Some(response) = serve_broker(context, &request).await {
+        return response;
     }
     let requested: Option<HashSet<(&str, i32)>> = request.topics.as_ref().map(|topics| {
         let of = topics.iter().map(|t| (t.topic.as_str(), &t.partitions));

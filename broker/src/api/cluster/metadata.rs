@@ -157,7 +157,12 @@ async fn create(context: &RequestContext, names: &[TopicName]) -> Vec<AutoCreati
     for name in names {
         audit::record(context, json!({"topic": name.as_str()}), None);
     }
-    auto_create::topics(&context.broker, names).await
+    auto_create::topics(
+        &context.broker,
+        names,
+        &context.client.principal.to_string(),
+    )
+    .await
 }
 
 fn wire_name(name: &str) -> WireTopicName {

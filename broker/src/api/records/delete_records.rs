@@ -14,6 +14,7 @@ use strandline_wire::messages::delete_records_response::{
 
 use crate::api::context::RequestContext;
 use crate::error_codes;
+use crate::history::lines;
 
 /// A partition and its new log start on the leader.
 type Deletion = Result<(Arc<Partition>, Offset), ErrorCode>;
@@ -81,6 +82,7 @@ async fn delete(context: &RequestContext, topic: &str, index: i32, offset: Offse
     if !partition.config().cleanup_policy.delete {
         return Err(ErrorCode::PolicyViolation);
     }
+    let old_start = partition.log.log_start_offset();
     let job = move || {
         Leader::of(&partition)
             .delete_records(offset)
@@ -88,5 +90,9 @@ async fn delete(context: &RequestContext, topic: &str, index: i32, offset: Offse
     };
     let deleted = context.broker.io.run(job).await;
     let deleted = deleted.map_err(|_| ErrorCode::NotLeaderOrFollower)?;
-    deleted.map_err(error_codes::for_partition)
+    let (partition, start) = deleted.map_err(error_codes::for_partition)?;
+    if start > old_start {
+        lines::records_deleted(&partition.id, start, &context.client.principal.to_string());
+    }
+    Ok((partition, start))
 }

@@ -16,6 +16,7 @@ use crate::api::context::RequestContext;
 use crate::api::refusals::Refusal;
 use crate::api::security::access::DENIED;
 use crate::export::messages::EXPORT_TAG;
+use crate::history::calls::CALL_TAG;
 
 const CLUSTER: Resource<'_> = Resource::CLUSTER;
 
@@ -138,13 +139,13 @@ fn add_offsets(context: &RequestContext, id: &str, group: &str) -> Result<(), Er
     context.require(Read, Resource::group(group))
 }
 
-/// Only brokers ask for the disk usage that the balancer needs, or for a step of a cut.
+/// Only brokers ask for the disk usage that the balancer needs, for a step of a cut, or about history.
 fn describe_log_dirs(
     context: &RequestContext,
     request: &m::DescribeLogDirsRequest,
 ) -> Result<(), ErrorCode> {
     let has = |tag| request.unknown_tagged_fields.contains_key(tag);
-    match has(&BALANCER_TAG) || has(&EXPORT_TAG) {
+    match has(&BALANCER_TAG) || has(&EXPORT_TAG) || has(&CALL_TAG) {
         true => context.require(ClusterAction, CLUSTER),
         false => context.require(Describe, CLUSTER),
     }

@@ -15,7 +15,7 @@ use strandline_wire::messages::list_offsets_request::{
 use strandline_wire::{ErrorCode, StrBytes, messages as m};
 
 use crate::broker::Broker;
-use crate::cluster::peers::{Peers, SENDER_TAG};
+use crate::cluster::peers::SENDER_TAG;
 
 /// The ListOffsets timestamp that selects the first offset on the leader's disk.
 const EARLIEST_LOCAL: i64 = -4;
@@ -173,14 +173,7 @@ async fn start_on_leader(
     let request = ListOffsetsRequest::default()
         .with_replica_id(m::BrokerId(-1))
         .with_topics(vec![topic]);
-    let (config, controller) = (&broker.config, &broker.controller);
-    let peers = Peers::new(
-        config,
-        controller,
-        &broker.metadata,
-        &broker.network.tls,
-        &broker.clock,
-    );
+    let peers = broker.peers();
     let request = request.with_unknown_tagged_field(SENDER_TAG, peers.stamp());
     let response = peers
         .call(leader, LIST_OFFSETS_VERSION, &request, TIMEOUT)

@@ -13,9 +13,10 @@ use strandline_balancer::messages::{self, Command, Query, Report};
 use strandline_config::{ClientConfig, Sources};
 use strandline_env::Clock;
 use strandline_net::{BrokerClient, CallError};
+use strandline_node::history_messages::{self, HISTORY_TAG, Refusal};
 use strandline_security::{ClientTls, NodeLogin};
 use strandline_wire::messages::{
-    AlterPartitionReassignmentsRequest, ListPartitionReassignmentsRequest,
+    AlterPartitionReassignmentsRequest, CreateTopicsRequest, ListPartitionReassignmentsRequest,
 };
 use strandline_wire::{ErrorCode, Request, StrBytes};
 
@@ -24,6 +25,8 @@ use crate::admin::options::ConnectOptions;
 /// How long the broker may wait for the controller, in ms.
 const CONTROLLER_TIMEOUT_MS: i32 = 10_000;
 const CALL_TIMEOUT: Duration = Duration::from_secs(30);
+const CUT_TIMEOUT: Duration = Duration::from_secs(3600);
+const CREATE_TOPICS_VERSION: i16 = 7;
 /// How long a request is retried.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(60);
 const RETRY_BACKOFF: Duration = Duration::from_millis(500);
@@ -38,6 +41,8 @@ pub(crate) enum AdminError {
     Runtime(#[from] std::io::Error),
     #[error("no broker responded (check --bootstrap-server and --command-config): {0}")]
     Unreachable(String),
+    #[error("the cluster cannot do this now: {0}")]
+    Unavailable(String),
     #[error("{0}")]
     Refused(String),
     #[error("the broker is too old for this command: upgrade all nodes first")]
@@ -46,8 +51,8 @@ pub(crate) enum AdminError {
     Json(#[from] serde_json::Error),
 }
 
-/// The error code, the error message and the tagged fields of a response.
-type Parts = (i16, Option<StrBytes>, BTreeMap<i32, Bytes>);
+/// The end of a request, or the reason to try again.
+type Attempt<T> = Result<Result<T, AdminError>, String>;
 
 #[derive(Debug)]
 pub(super) struct Client {
@@ -103,8 +108,8 @@ impl Client {
         let request = AlterPartitionReassignmentsRequest::default()
             .with_timeout_ms(CONTROLLER_TIMEOUT_MS)
             .with_unknown_tagged_fields(messages::tagged(&command));
-        self.call(&request, |it| {
-            (it.error_code, it.error_message, it.unknown_tagged_fields)
+        self.call((&request, 0, CALL_TIMEOUT), |it| {
+            balancer_reply(it.error_code, it.error_message, &it.unknown_tagged_fields)
         })
         .await
     }
@@ -114,46 +119,89 @@ impl Client {
             .with_timeout_ms(CONTROLLER_TIMEOUT_MS)
             .with_topics(Some(Vec::new()))
             .with_unknown_tagged_fields(messages::tagged(&query));
-        self.call(&request, |it| {
-            (it.error_code, it.error_message, it.unknown_tagged_fields)
+        self.call((&request, 0, CALL_TIMEOUT), |it| {
+            balancer_reply(it.error_code, it.error_message, &it.unknown_tagged_fields)
         })
         .await
     }
 
-    async fn call<R: Request, T: DeserializeOwned>(
+    /// Sends a request of `undelete`, `restore` or `cut`.
+    pub(super) async fn history<T: DeserializeOwned>(
         &self,
-        request: &R,
-        parts: impl Fn(R::Response) -> Parts,
+        request: &history_messages::Request,
+    ) -> Result<T, AdminError> {
+        let timeout = if matches!(request, history_messages::Request::TakeCut) {
+            CUT_TIMEOUT
+        } else {
+            CALL_TIMEOUT
+        };
+        let request = CreateTopicsRequest::default()
+            .with_unknown_tagged_field(HISTORY_TAG, serde_json::to_vec(request)?.into());
+        self.call((&request, CREATE_TOPICS_VERSION, timeout), |it| {
+            match it
+                .unknown_tagged_fields
+                .get(&HISTORY_TAG)
+                .map(|field| serde_json::from_slice(field))
+            {
+                None => Ok(Err(AdminError::OldBroker)),
+                Some(Err(error)) => Ok(Err(error.into())),
+                Some(Ok(Ok(reply))) => Ok(Ok(reply)),
+                Some(Ok(Err(Refusal::Denied(why) | Refusal::Invalid(why)))) => {
+                    Ok(Err(AdminError::Refused(why)))
+                }
+                Some(Ok(Err(Refusal::Unavailable(why)))) => Err(why),
+            }
+        })
+        .await
+    }
+
+    async fn call<R: Request, T>(
+        &self,
+        (request, version, timeout): (&R, i16, Duration),
+        read: impl Fn(R::Response) -> Attempt<T>,
     ) -> Result<T, AdminError> {
         let started = self.clock.instant();
         loop {
             let (first, count) = (self.current.get().unwrap_or(0), self.brokers.len());
-            let mut failures = Vec::new();
+            let (mut failures, mut has_responded) = (Vec::new(), false);
             for at in (first..count).chain(0..first) {
-                let response = self.brokers[at].call(0, request, CALL_TIMEOUT).await;
-                let (code, message, fields) = match response {
-                    Ok(response) => parts(response),
-                    Err(CallError::NotSent(why) | CallError::MaybeDone(why)) => {
-                        failures.push(why);
-                        continue;
+                match self.brokers[at].call(version, request, timeout).await {
+                    Ok(response) => {
+                        self.current.set(Some(at));
+                        has_responded = true;
+                        match read(response) {
+                            Ok(result) => return result,
+                            Err(why) => failures.push(why),
+                        }
                     }
-                };
-                self.current.set(Some(at));
-                let message = message.map_or_else(|| format!("error {code}"), |it| it.to_string());
-                match ErrorCode::from_code(code) {
-                    Some(ErrorCode::None) => {
-                        return Ok(messages::read(&fields).ok_or(AdminError::OldBroker)??);
-                    }
-                    Some(ErrorCode::RequestTimedOut | ErrorCode::NotController) => {
-                        failures.push(message);
-                    }
-                    _ => return Err(AdminError::Refused(message)),
+                    Err(CallError::NotSent(why) | CallError::MaybeDone(why)) => failures.push(why),
                 }
             }
             if self.current.get().is_none() || self.clock.since(started) > RETRY_TIMEOUT {
-                return Err(AdminError::Unreachable(failures.join("; ")));
+                failures.dedup();
+                let error = if has_responded {
+                    AdminError::Unavailable
+                } else {
+                    AdminError::Unreachable
+                };
+                return Err(error(failures.join("; ")));
             }
             self.clock.sleep(RETRY_BACKOFF).await;
         }
+    }
+}
+
+fn balancer_reply<T: DeserializeOwned>(
+    code: i16,
+    message: Option<StrBytes>,
+    fields: &BTreeMap<i32, Bytes>,
+) -> Attempt<T> {
+    let message = message.map_or_else(|| format!("error {code}"), |it| it.to_string());
+    match ErrorCode::from_code(code) {
+        Some(ErrorCode::None) => {
+            Ok(messages::read(fields).map_or(Err(AdminError::OldBroker), |it| Ok(it?)))
+        }
+        Some(ErrorCode::RequestTimedOut | ErrorCode::NotController) => Err(message),
+        _ => Ok(Err(AdminError::Refused(message))),
     }
 }

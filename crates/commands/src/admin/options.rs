@@ -1,4 +1,4 @@
-//! The arguments of `strandline drain`, `undrain` and `balance`.
+//! The arguments of the commands that talk to a running cluster.
 
 use std::path::PathBuf;
 
@@ -66,6 +66,55 @@ pub struct BalanceOptions {
     pub(super) cancel: bool,
     #[command(flatten)]
     pub(super) wait: WaitOptions,
+    #[command(flatten)]
+    pub(super) connect: ConnectOptions,
+}
+
+/// The arguments of `strandline undelete`.
+#[derive(Debug, Args)]
+pub struct UndeleteOptions {
+    /// The name that the topic has or had.
+    pub(super) topic: Option<String>,
+    /// Brings the records back. Needs READ on the old name, and CREATE on the new one or ALTER_CONFIGS on a topic that exists.
+    #[arg(long, requires = "topic")]
+    pub(super) restore: bool,
+    /// Restores the topic under this name.
+    #[arg(long = "as", value_name = "NAME", requires = "restore")]
+    pub(super) new_name: Option<String>,
+    /// Deletes the records from the bucket now. This is final. Needs DELETE on the topic.
+    #[arg(long, requires = "topic", conflicts_with = "restore")]
+    pub(super) purge: bool,
+    /// Chooses one of several entries with the same name, by the id in the list.
+    #[arg(long, value_name = "TOPIC_ID", allow_hyphen_values = true)]
+    pub(super) id: Option<String>,
+    #[command(flatten)]
+    pub(super) connect: ConnectOptions,
+}
+
+/// The arguments of `strandline restore`.
+#[derive(Debug, Args)]
+pub struct RestoreOptions {
+    /// Changes nothing. Lists the partitions that wait, and why.
+    #[arg(long, conflicts_with_all = ["accept_loss", "no_wait", "timeout"])]
+    pub(super) dry_run: bool,
+    /// Continues although objects are damaged or missing.
+    #[arg(long)]
+    pub(super) accept_loss: bool,
+    #[command(flatten)]
+    pub(super) wait: WaitOptions,
+    #[command(flatten)]
+    pub(super) connect: ConnectOptions,
+}
+
+/// The arguments of `strandline cut`.
+#[derive(Debug, Args)]
+pub struct CutOptions {
+    /// Takes no cut. Lists the cuts that are kept because later ones lack some of their records.
+    #[arg(long)]
+    pub(super) list: bool,
+    /// Takes no cut. Removes a kept cut. This is final.
+    #[arg(long, value_name = "NUMBER", conflicts_with = "list")]
+    pub(super) purge: Option<u64>,
     #[command(flatten)]
     pub(super) connect: ConnectOptions,
 }

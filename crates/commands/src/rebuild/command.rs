@@ -1,30 +1,31 @@
-//! The options of `strandline rebuild`, and the order of its steps.
+//! The order of the steps of `strandline rebuild`.
 
 use std::collections::HashSet;
 use std::sync::Arc;
 
-use clap::Args;
 use parking_lot::{Mutex, RwLock};
 use prometheus_client::registry::Registry;
 use strandline_bucket::Bucket;
 use strandline_config::{BrokerConfig, LiveConfig};
 use strandline_env::{Clock, random_uuid};
 use strandline_hosting::LogDirs;
+use strandline_hosting::disks::doubts::note_settled;
 use strandline_log::{LogDirOptions, TailBudget};
 use strandline_metadata::{BucketRecord, create_from_image, new_cluster_id};
 use strandline_node::exported_image::default_retention;
 use strandline_node::{bucket_options, dynamic_configs};
-use strandline_recovery::{Catalogue, Cut, ObjectId, RecoveryError, Traces};
+use strandline_recovery::{Catalogue, Cut, KeptCuts, ObjectId, Pulse, RecoveryError, Traces};
 use strandline_tiering::{LastRun, RemoteTier, RemoteTierOptions};
 use strandline_types::BrokerId;
 use uuid::Uuid;
 
-use crate::exit::Output;
+use crate::exit::{Output, format_error};
+use crate::liveness;
 use crate::progress::ProgressDisplay;
 use crate::rebuild::error::RebuildError;
-use crate::rebuild::liveness;
 use crate::rebuild::logs::LogWriter;
 use crate::rebuild::metadata::Changes;
+use crate::rebuild::options::RebuildOptions;
 use crate::rebuild::plan::{Plan, Planner};
 use crate::rebuild::report::{Progress, print};
 use crate::rebuild::source::{self, Source};
@@ -35,31 +36,38 @@ use crate::rebuild::transactions::Transactions;
 
 const TAIL_BYTES: usize = 16 << 20;
 
-#[derive(Debug, Args)]
-pub(crate) struct RebuildOptions {
-    /// URL of the bucket, such as s3://bucket/prefix or file:///srv/bucket
-    #[arg(long, value_name = "URL")]
-    pub(crate) from: String,
-    /// Creates a cluster with a new id, which reads the original's objects and writes its own.
-    /// The original may keep running.
-    #[arg(long)]
-    as_copy: bool,
-    /// The cluster to rebuild, if the bucket holds several.
-    #[arg(long, value_name = "ID", allow_hyphen_values = true)]
-    cluster: Option<String>,
-    /// The ids of the brokers that will hold the replicas. The default is the old brokers, or this
-    /// node if it runs alone.
-    #[arg(long, value_name = "IDS", value_delimiter = ',')]
-    brokers: Vec<i32>,
-    /// Continues although objects or chains are damaged or missing.
-    #[arg(long)]
-    accept_loss: bool,
+/// Rebuilds a lost cluster on a node with instance disks, which then starts. It accepts no loss.
+pub fn rebuild_at_start(config: BrokerConfig, cluster: Option<String>) -> Result<(), String> {
+    let options = RebuildOptions {
+        from: config.store_url.clone(),
+        cluster,
+        ..RebuildOptions::default()
+    };
+    let rebuild = || {
+        let target = Target::open(&config)?;
+        if target.copy_id().is_some() {
+            return Err(RebuildError::Refused(
+                "a rebuild with --as-copy has not finished: run it again".to_owned(),
+            ));
+        }
+        run_in(target, config, &options)
+    };
+    rebuild()
+        .map(|output| print(&output.text))
+        .map_err(|error| format_error(&error))
 }
 
 /// Rebuilds a cluster on this node. Prints the plan first, and returns the rest of the report.
 pub(crate) fn run(config: BrokerConfig, options: &RebuildOptions) -> Result<Output, RebuildError> {
     check_node(&config)?;
-    let mut target = Target::open(&config)?;
+    run_in(Target::open(&config)?, config, options)
+}
+
+fn run_in(
+    mut target: Target,
+    config: BrokerConfig,
+    options: &RebuildOptions,
+) -> Result<Output, RebuildError> {
     let runtime = tokio::runtime::Runtime::new().map_err(RebuildError::Runtime)?;
     let text = runtime.block_on(async {
         let clock = Clock::system();
@@ -132,9 +140,14 @@ impl Rebuild<'_> {
         if !self.options.as_copy {
             self.progress
                 .begin("checking that the cluster has stopped", 0);
-            liveness::wait_until_lost(&catalogue, &traces.runs, &self.clock).await?;
+            if !liveness::has_stopped(&Pulse::take(&catalogue, &traces.runs).await?).await? {
+                return Err(RebuildError::Refused(
+                    "the cluster is still alive and writes to the bucket: nothing was changed. Stop all its brokers first, or use --as-copy to \
+                     create a second cluster".to_owned(),
+                ));
+            }
         }
-        let source = source::read(&catalogue, &old_id, &self.live.get()).await?;
+        let source = source::read(&catalogue, &old_id, self.options.cut, &self.live.get()).await?;
         self.live
             .set_dynamic(dynamic_configs(&source.image, self.node_id));
         let (mut plan, mut lost) = self.plan(&catalogue, &source, &old_tier, &traces).await?;
@@ -191,6 +204,7 @@ impl Rebuild<'_> {
             },
             node_id: self.node_id,
             brokers: &brokers,
+            now_ms: self.clock.now_ms(),
             rebuilds: source.cut.rebuilds.saturating_add(1),
             seen_offset: epochs.fold(source.cut.metadata_offset, i64::max),
             epochs: plan
@@ -288,6 +302,14 @@ impl Rebuild<'_> {
             lost.iter()
                 .map(|id| format!("'{}' is missing", catalogue.object_key(*id))),
         );
+        for number in KeptCuts(catalogue)
+            .numbers()
+            .await?
+            .into_iter()
+            .filter(|it| *it != source.cut.number)
+        {
+            plan.notes.push(format!("cut {number} is kept because it has records that later cuts lack: --cut {number} starts from it"));
+        }
         print(&summary::plan(source, &plan));
         self.check_damage(source, &plan)?;
         Ok((plan, lost))
@@ -351,15 +373,14 @@ impl Rebuild<'_> {
         });
         steps::write_logs(plan, &writer, &self.live, &self.progress).await?;
         self.progress.begin("flushing the logs", 0);
+        let image = changes.apply(&plan.image)?;
         for dir in writer.dirs.all() {
+            note_settled(dir, image.generation())?;
             // The node vouches for these logs, so that it can lead without waiting for other replicas.
             dir.begin_run(changes.offset(), true)?;
             dir.close()?;
         }
-        let (image, offset) = (
-            changes.apply(&plan.image)?,
-            changes.offset().cast_unsigned(),
-        );
+        let offset = changes.offset().cast_unsigned();
         create_from_image(&config.metadata_log_dir, self.node_id, &image, offset).await?;
         let mut text = summary::transactions(&writer.transactions.read());
         text.extend(
@@ -390,6 +411,9 @@ async fn claim(
     source: &Source,
     bucket_id: Uuid,
 ) -> Result<(), RebuildError> {
+    if let Some(skipped) = &source.skipped {
+        KeptCuts(catalogue).add(skipped).await?; // H-4
+    }
     let cut = Cut {
         number: source.newest + 1,
         rebuilds: source.cut.rebuilds.saturating_add(1),

@@ -4,7 +4,7 @@ use std::collections::{BTreeSet, HashMap};
 
 use strandline_metadata::{
     BucketRecord, ConfigRecord, ConfigResource, ConfigResourceType, GenerationRecord, Image,
-    PartitionRecord, ProducerIdsRecord, Reassignment, Record, ReplayError,
+    PartitionRecord, ProducerIdsRecord, Reassignment, Record, ReplayError, UndoWindow,
 };
 use strandline_types::{BrokerId, BrokerList, LeaderEpoch, TopicId, TopicName, size_or_zero};
 
@@ -22,6 +22,8 @@ pub(super) struct Changes<'a> {
     pub(super) node_id: BrokerId,
     /// The brokers that may get replicas. If empty, the partitions keep their brokers.
     pub(super) brokers: &'a [BrokerId],
+    /// The undo windows start again at this time, because no restore was possible during the outage.
+    pub(super) now_ms: i64,
     /// The number of this rebuild since the cut, starting at 1.
     pub(super) rebuilds: u32,
     /// The highest metadata offset or broker epoch of the old cluster that is known.
@@ -49,6 +51,18 @@ impl Changes<'_> {
             Record::Config(it) if is_copy && it.resource.kind == ConfigResourceType::Broker => {
                 it.resource.name.is_empty()
             }
+            // Only the original's chains and cuts have these records.
+            Record::KeptTopic(_) | Record::RetentionHold(_) | Record::HideRecords(_) if is_copy => {
+                false
+            }
+            Record::KeptTopic(it) => {
+                self.extend(&mut it.window);
+                true
+            }
+            Record::RetentionHold(it) => {
+                self.extend(&mut it.window);
+                true
+            }
             _ => true,
         });
         let next = old.producer_ids().next_producer_id();
@@ -67,6 +81,11 @@ impl Changes<'_> {
             }),
         ]);
         Image::empty(self.cluster_id).after(&records)
+    }
+
+    fn extend(&self, window: &mut UndoWindow) {
+        let length_ms = window.until_ms.saturating_sub(window.since_ms);
+        window.until_ms = window.until_ms.max(self.now_ms.saturating_add(length_ms));
     }
 
     /// Makes the node the leader and the only in-sync replica. If it is not one of the partition's

@@ -165,6 +165,7 @@ impl Planner<'_> {
         chains.extend(self.open(others.copied().collect(), &image).await?);
         let rebuilds = i32::try_from(self.source.cut.rebuilds).unwrap_or(i32::MAX);
         let margin = EPOCH_MARGIN.saturating_mul(rebuilds.saturating_add(1));
+        let with_history = self.with_history(&image, &chains);
         let (mut partitions, mut settings) = (Vec::new(), Vec::new());
         for topic in image.topics().iter() {
             if tiered.contains(&(topic.id(), 0))
@@ -178,7 +179,7 @@ impl Planner<'_> {
                 let seen = chain
                     .as_ref()
                     .map_or(0, |it| it.remote.view().manifest().leader_epoch);
-                let chain = chain.filter(|_| tiered.contains(&key));
+                let chain = chain.filter(|_| tiered.contains(&key) || with_history.contains(&key));
                 let exported = self.source.cut.log(topic.id(), index).cloned();
                 partitions.push(Planned {
                     id: TopicPartition::new(topic.name().clone(), index),
@@ -279,6 +280,33 @@ impl Planner<'_> {
             }
         }
         tiered
+    }
+
+    /// Returns the partitions whose chains have records that no confirmed end of tiering has given up
+    /// (H-1). They return even if their topic is not tiered any longer.
+    fn with_history(&self, image: &Image, chains: &Chains) -> BTreeSet<(TopicId, i32)> {
+        let has_history = |&(&(id, index), chain): &(&(TopicId, i32), &Chain)| {
+            let own = image
+                .topics()
+                .by_id(id)
+                .and_then(|it| image.configs().topic(it.name()));
+            let is_given_up = own.is_some_and(|it| {
+                TopicConfig::ends_tiering(it) && TopicConfig::confirms_deletion(it)
+            });
+            let is_whole = self.source.cut.log(id, index).is_some_and(|log| {
+                let first = log
+                    .pieces
+                    .first()
+                    .map_or(log.end_offset, |it| it.base_offset);
+                log.content == Content::Compacted && first <= log.log_start_offset
+            });
+            chain.range().end_offset.is_some() && !is_given_up && !is_whole
+        };
+        chains
+            .iter()
+            .filter(has_history)
+            .map(|(key, _)| *key)
+            .collect()
     }
 
     /// Applies the deletions, the new topics and the new partitions that happened after the cut.

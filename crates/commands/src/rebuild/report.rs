@@ -3,7 +3,6 @@
 use std::fmt::Write as _;
 use std::io::Write as _;
 
-use chrono::{DateTime, SecondsFormat};
 use parking_lot::Mutex;
 
 /// The current step, and how far it is.
@@ -27,22 +26,9 @@ impl Progress {
     }
 }
 
-/// Prints a line about the progress. A failure to print must not stop the command.
-pub(super) fn note(line: &str) {
-    let _ = writeln!(std::io::stderr(), "{line}");
-}
-
 /// Prints a part of the report.
 pub(super) fn print(text: &str) {
     let _ = writeln!(std::io::stdout(), "{text}");
-}
-
-/// Formats a recovery point. 0 means that it is unknown.
-pub(super) fn time(ms: i64) -> String {
-    let time = DateTime::from_timestamp_millis(ms).filter(|_| ms > 0);
-    time.map_or("unknown".to_owned(), |it| {
-        it.to_rfc3339_opts(SecondsFormat::Millis, true)
-    })
 }
 
 /// Formats rows in aligned columns.

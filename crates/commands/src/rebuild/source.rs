@@ -7,7 +7,7 @@ use strandline_config::{BrokerConfig, Secret};
 use strandline_metadata::{Image, Record};
 use strandline_node::exported_image::{self, ImageError};
 use strandline_node::features;
-use strandline_recovery::{Catalogue, Cut, RecoveryError};
+use strandline_recovery::{Catalogue, Cut, KeptCuts, RecoveryError};
 
 use crate::rebuild::error::RebuildError;
 
@@ -24,6 +24,8 @@ pub(super) struct Source {
     pub(super) damage: Vec<String>,
     /// The password settings that the catalogue lacks.
     pub(super) omitted: Vec<String>,
+    /// The newest cut, if the operator has chosen an older one.
+    pub(super) skipped: Option<Cut>,
 }
 
 /// Returns the id of the cluster to rebuild.
@@ -44,8 +46,59 @@ pub(super) async fn choose_cluster(
     }))
 }
 
-/// Reads the newest cut whose metadata is intact.
+/// Reads the cut with this number, or else the newest one.
 pub(super) async fn read(
+    catalogue: &Catalogue,
+    cluster_id: &str,
+    number: Option<u64>,
+    config: &BrokerConfig,
+) -> Result<Source, RebuildError> {
+    let newest = read_newest(catalogue, cluster_id, config).await?;
+    let Some(number) = number.filter(|it| *it != newest.cut.number) else {
+        return Ok(newest);
+    };
+    let kept = KeptCuts(catalogue).numbers().await?;
+    if !kept.contains(&number) {
+        return Err(RebuildError::Refused(format!(
+            "cut {number} is not kept: choose the newest cut ({}), or one of {kept:?}",
+            newest.cut.number
+        )));
+    }
+    let mut cut = KeptCuts(catalogue).read(number).await?;
+    let (image, omitted) = image_of(&catalogue.get(&cut.metadata).await?, cluster_id, config)?;
+    // The new cluster's epochs and ids must also be above those of the cuts that it skips.
+    let generations = newest.image.generation().saturating_sub(image.generation());
+    cut.rebuilds = newest
+        .cut
+        .rebuilds
+        .saturating_add(u32::try_from(generations).unwrap_or(u32::MAX));
+    cut.metadata_offset = cut.metadata_offset.max(newest.cut.metadata_offset);
+    Ok(Source {
+        recovery_point_ms: cut.taken_ms,
+        newest: newest.newest,
+        damage: Vec::new(),
+        skipped: Some(newest.cut),
+        cut,
+        image,
+        omitted,
+    })
+}
+
+/// Decodes a cut's metadata. Also returns the password settings that it lacks.
+fn image_of(
+    object: &[u8],
+    cluster_id: &str,
+    config: &BrokerConfig,
+) -> Result<(Image, Vec<String>), RebuildError> {
+    let secret = config.strandline.recovery_secret.as_ref();
+    let records = exported_image::decode(object, secret.map(Secret::expose))?;
+    let image = Image::empty(cluster_id).after(&records)?;
+    check_features(&image)?;
+    Ok((image, records.iter().filter_map(omitted).collect()))
+}
+
+/// Reads the newest cut whose metadata is intact.
+async fn read_newest(
     catalogue: &Catalogue,
     cluster_id: &str,
     config: &BrokerConfig,
@@ -70,15 +123,13 @@ pub(super) async fn read(
         };
         // A skipped cut may have been the start of a rebuild.
         cut.rebuilds = cut.rebuilds.saturating_add(damage.len() as u32);
-        let secret = config.strandline.recovery_secret.as_ref();
-        let records = exported_image::decode(&object, secret.map(Secret::expose))?;
-        let image = Image::empty(cluster_id).after(&records)?;
-        check_features(&image)?;
+        let (image, omitted) = image_of(&object, cluster_id, config)?;
         let confirmed = heartbeat.filter(|it| it.cut == cut.number);
         return Ok(Source {
             recovery_point_ms: confirmed.map_or(0, |it| it.confirmed_ms).max(cut.taken_ms),
             newest: numbers.last().copied().unwrap_or(cut.number),
-            omitted: records.iter().filter_map(omitted).collect(),
+            omitted,
+            skipped: None,
             cut,
             image,
             damage,

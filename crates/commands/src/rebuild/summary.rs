@@ -4,8 +4,9 @@ use std::fmt::Write as _;
 
 use strandline_recovery::Content;
 
+use crate::progress::time;
 use crate::rebuild::plan::{Plan, Planned};
-use crate::rebuild::report::{table, time};
+use crate::rebuild::report::table;
 use crate::rebuild::source::Source;
 use crate::rebuild::transactions::{Fate, Transactions};
 

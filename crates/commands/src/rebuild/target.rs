@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 use strandline_config::BrokerConfig;
-use strandline_metadata::{REBUILD_MARKER, has_unfinished_rebuild};
+use strandline_metadata::{REBUILD_MARKER, clear_unused, has_unfinished_rebuild};
 
 use crate::rebuild::error::RebuildError;
 
@@ -34,9 +34,16 @@ pub(super) struct Target {
 }
 
 impl Target {
-    /// Checks that the directories are empty, or hold only an unfinished rebuild.
+    /// Checks that the directories are empty, or hold only an unfinished rebuild or the files of a
+    /// node that has waited for its cluster.
     pub(super) fn open(config: &BrokerConfig) -> Result<Self, RebuildError> {
         let metadata = &config.metadata_log_dir;
+        if !clear_unused(metadata).map_err(RebuildError::io(metadata))? {
+            return Err(RebuildError::Refused(format!(
+                "{} is not empty, and a running node uses it: stop that node first",
+                metadata.display()
+            )));
+        }
         let directories: Vec<_> = config.log_dirs.iter().chain([metadata]).cloned().collect();
         let (path, is_used) = (
             metadata.join(REBUILD_MARKER),
@@ -173,7 +180,9 @@ fn entries(dir: &Path, directories: &[PathBuf]) -> io::Result<Vec<PathBuf>> {
         .map(|it| Ok(it?.path()))
         .collect::<io::Result<Vec<_>>>()?;
     paths.retain(|it| {
-        !it.ends_with(REBUILD_MARKER) && !it.ends_with("lost+found") && !directories.contains(it)
+        // `strandline format` may have run on the empty directory.
+        let ignored = [REBUILD_MARKER, "lost+found", "bootstrap.records"];
+        !ignored.iter().any(|name| it.ends_with(name)) && !directories.contains(it)
     });
     Ok(paths)
 }

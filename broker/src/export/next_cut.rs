@@ -1,0 +1,136 @@
+//! Derives a cut from its predecessor and the leaders' updates. This module does no I/O. Rules: H-4.
+
+use std::collections::{BTreeMap, HashMap, HashSet};
+
+use strandline_metadata::Image;
+use strandline_recovery::{Content, Cut, ExportedLog, ExportedTopic, ObjectId};
+use strandline_types::TopicId;
+
+use crate::export::messages::Reply;
+
+/// The topics and objects of the next cut.
+#[derive(Debug)]
+pub(super) struct NextCut {
+    pub(super) cut: Cut,
+    /// The partitions and topics of which the predecessor has more, for none of the reasons of H-1.
+    pub(super) set_back: Vec<String>,
+    /// Whether it drops records that must leave the bucket soon.
+    pub(super) erases: bool,
+}
+
+/// Applies the updates. A partition without one keeps its state, which was current at `confirmed_ms`.
+pub(super) fn combine(
+    image: &Image,
+    (old, confirmed_ms): (&Cut, i64),
+    replies: Vec<Reply>,
+) -> NextCut {
+    let (mut objects, mut updates) = (old.objects.clone(), HashMap::new());
+    for reply in replies {
+        objects.extend(reply.objects.iter().map(|it| (it.id, *it)));
+        let all = reply.updates.into_iter();
+        updates.extend(all.map(|(id, index, it)| ((id, index), it)));
+    }
+    let (mut topics, none) = (kept_topics(image, old), ExportedLog::default());
+    let (mut set_back, mut erased) = (Vec::new(), HashSet::new());
+    for topic in image.topics().iter() {
+        let next = |index| {
+            let log = old.log(topic.id(), index).unwrap_or(&none);
+            let Some(update) = updates.remove(&(topic.id(), index)) else {
+                let stale_since_ms = log.stale_since_ms.or(Some(confirmed_ms));
+                return ExportedLog {
+                    stale_since_ms,
+                    ..log.clone()
+                };
+            };
+            if log.is_better_than(&update) {
+                set_back.push(format!("{}-{index}", topic.name()));
+            }
+            if update.must_erase && !update.is_continued {
+                erased.extend(objects_of(log));
+            }
+            log.updated(update)
+        };
+        let partitions = (0..).take(topic.partitions().len()).map(next).collect();
+        let name = topic.name().clone();
+        topics.insert(topic.id(), ExportedTopic { name, partitions });
+    }
+    for (id, topic) in &old.topics {
+        let count = topics.get(id).map(|it| it.partitions.len());
+        let mut dropped = topic.partitions.iter().skip(count.unwrap_or(0));
+        if count.is_none() && was_removed(image, old, *id) {
+            erased.extend(dropped.flat_map(objects_of));
+        } else if dropped
+            .any(|it| it.content != Content::Nothing && it.end_offset > it.log_start_offset)
+        {
+            set_back.push(topic.name.to_string());
+        }
+    }
+    let mut cut = Cut {
+        objects,
+        topics,
+        ..Cut::default()
+    };
+    cut.drop_unused_objects();
+    cut.mark_for_erasure(&erased);
+    NextCut {
+        cut,
+        set_back,
+        erases: !erased.is_empty() || old.awaits_erasure(),
+    }
+}
+
+fn objects_of(log: &ExportedLog) -> impl Iterator<Item = ObjectId> {
+    log.pieces.iter().map(|piece| piece.object)
+}
+
+/// Returns the topics in their undo window, as the predecessor has them.
+fn kept_topics(image: &Image, old: &Cut) -> BTreeMap<TopicId, ExportedTopic> {
+    let kept = image.undo().topics().filter(|it| !it.window.is_purging);
+    let kept = kept.filter_map(|kept| {
+        let source = || old.topics.get(&kept.source?);
+        let mut topic = old.topics.get(&kept.topic_id).or_else(source)?.clone();
+        topic
+            .partitions
+            .iter_mut()
+            .for_each(|log| log.stale_since_ms = None);
+        Some((kept.topic_id, topic))
+    });
+    kept.collect()
+}
+
+/// Returns `true` if the metadata explains why a topic of `old` is gone.
+fn was_removed(image: &Image, old: &Cut, id: TopicId) -> bool {
+    let is_known = |id| image.topics().was_removed(id) || image.undo().topic(id).is_some();
+    let name = old.topics.get(&id).map(|it| &it.name);
+    // The kept copy of a compacted topic has that topic's name, and an id that no topic ever had.
+    let mut namesakes = old.topics.iter().filter(|it| Some(&it.1.name) == name);
+    is_known(id) || namesakes.any(|(id, _)| is_known(*id) || image.topics().by_id(*id).is_some())
+}
+
+/// Returns the topics that have records which the bucket lacks, each with the reason.
+pub(super) fn unexported(cut: &Cut, image: &Image) -> Vec<(String, String)> {
+    let why = |log: &ExportedLog| {
+        let exported_end = log.pieces.last().map_or(0, |piece| piece.next_offset);
+        let is_short = log.end_offset > log.log_start_offset.max(log.tiered_end).max(exported_end);
+        match log.content {
+            _ if log.stale_since_ms.is_some() => {
+                Some("a partition has no leader, or its export has failed")
+            }
+            Content::Nothing if is_short => Some("it is neither tiered nor compacted"),
+            Content::OnlyTiered if is_short => Some(
+                "remote.log.copy.disable or strandline.recovery.untiered.enable keeps its newest records on the disks",
+            ),
+            _ => None,
+        }
+    };
+    let topics = image.topics().iter().filter_map(|topic| {
+        let reason = cut
+            .topics
+            .get(&topic.id())?
+            .partitions
+            .iter()
+            .find_map(why)?;
+        Some((topic.name().to_string(), reason.to_owned()))
+    });
+    topics.collect()
+}

@@ -1,0 +1,9 @@
+//! The broker's part in protecting history: the work that needs other brokers, and the log lines that
+//! tell where data went. Rules: H-1 to H-7.
+
+pub(crate) mod calls;
+pub(crate) mod lines;
+pub(crate) mod listing;
+mod tasks;
+
+pub(crate) use tasks::start;

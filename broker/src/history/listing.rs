@@ -1,0 +1,165 @@
+//! Lists what can be undone, and the kept cuts.
+
+use std::ops::Range;
+use std::time::Duration;
+
+use futures::{StreamExt, TryStreamExt, stream};
+use strandline_metadata::{Image, UndoKey};
+use strandline_node::history_messages::{Cause, KeptCut, Refusal, Undoable};
+use strandline_recovery::{Cut, KeptCuts};
+use strandline_tiering::{Leadership, RemotePartitionId};
+use strandline_types::{Offset, TopicId};
+
+use crate::broker::Broker;
+use crate::history::calls::unavailable;
+
+/// How long a listing waits for the bucket.
+const MAX_WAIT: Duration = Duration::from_secs(15);
+const PARALLEL: usize = 16;
+
+/// Returns the changes that can be undone, oldest first and without their offsets.
+pub(crate) fn undoable(image: &Image) -> Vec<Undoable> {
+    let entries = image.undo().windows().filter_map(|(key, window)| {
+        let (topic_id, name, cause) = match key {
+            UndoKey::Topic(id) => {
+                let kept = image.undo().topic(id)?;
+                (
+                    id,
+                    &kept.name,
+                    kept.source
+                        .map_or(Cause::Deletion, |_| Cause::LoweredRetentionOfCompacted),
+                )
+            }
+            UndoKey::Retention(id) => (
+                id,
+                image.topics().by_id(id)?.name(),
+                Cause::LoweredRetention,
+            ),
+        };
+        Some(Undoable {
+            key,
+            topic: name.to_string(),
+            topic_id,
+            cause,
+            since_ms: window.since_ms,
+            until_ms: window.until_ms,
+            is_purging: window.is_purging,
+            offsets: None,
+        })
+    });
+    let mut entries: Vec<_> = entries.collect();
+    entries.sort_by_key(|it| it.since_ms);
+    entries
+}
+
+/// Adds the offsets to as many entries as the bucket allows in time.
+pub(crate) async fn add_offsets(broker: &Broker, image: &Image, entries: &mut [Undoable]) {
+    let add = async {
+        let cut = newest_cut(broker).await?;
+        for entry in entries.iter_mut().filter(|it| !it.is_purging) {
+            entry.offsets = offsets(broker, image, &cut, entry).await.ok();
+        }
+        Ok::<_, Refusal>(())
+    };
+    let _ = broker.clock.timeout(MAX_WAIT, add).await;
+}
+
+/// Returns the newest cut, or an empty one.
+pub(crate) async fn newest_cut(broker: &Broker) -> Result<Cut, Refusal> {
+    let Some(catalogue) = broker.export.catalogue() else {
+        return Ok(Cut::default());
+    };
+    match catalogue.numbers().await.map_err(unavailable)?.pop() {
+        Some(number) => catalogue.read(number).await.map_err(unavailable),
+        None => Ok(Cut::default()),
+    }
+}
+
+/// Returns the offsets of each partition that can return. Fails if a chain is deleted.
+pub(crate) async fn offsets(
+    broker: &Broker,
+    image: &Image,
+    cut: &Cut,
+    entry: &Undoable,
+) -> Result<Vec<Range<Offset>>, Refusal> {
+    let id = entry.topic_id;
+    let kept = image
+        .undo()
+        .topic(id)
+        .filter(|_| entry.cause != Cause::LoweredRetention);
+    let live = image
+        .topics()
+        .by_id(id)
+        .map_or(0, |it| it.partitions().len());
+    let partitions = (0..).take(kept.map_or(live, |it| it.leader_epochs.len()));
+    let ranges = stream::iter(partitions).map(|index| async move {
+        let tiered = tiered(broker, entry, (id, index)).await?;
+        let Some(kept) = kept else {
+            let hidden = image
+                .undo()
+                .hold(id)
+                .and_then(|it| it.hidden.get(&index).copied());
+            return Ok(tiered.start..hidden.unwrap_or(0).max(tiered.start));
+        };
+        let log = cut.log(id, index).or_else(|| cut.log(kept.source?, index));
+        let end = log
+            .and_then(|it| it.pieces.last())
+            .map_or(0, |it| it.next_offset);
+        let start = tiered.start.max(log.map_or(0, |it| it.log_start_offset));
+        Ok(start..end.max(tiered.end).max(start))
+    });
+    ranges.buffered(PARALLEL).try_collect().await
+}
+
+async fn tiered(
+    broker: &Broker,
+    entry: &Undoable,
+    (topic_id, partition): (TopicId, i32),
+) -> Result<Range<Offset>, Refusal> {
+    let tier = broker
+        .replicas
+        .tier()
+        .ok_or_else(|| unavailable("this broker has no cold tier"))?;
+    let id = RemotePartitionId {
+        topic_id,
+        topic: entry.topic.clone(),
+        partition,
+    };
+    let view = tier
+        .open_partition(id, Leadership::default())
+        .await
+        .map_err(unavailable)?
+        .view();
+    if view.manifest().deleted {
+        return Err(Refusal::Invalid(
+            "the records are already purged".to_owned(),
+        ));
+    }
+    let start = view.log_start_offset();
+    Ok(start..view.end_offset().unwrap_or(start))
+}
+
+/// Returns the kept cuts, oldest first.
+pub(crate) async fn kept_cuts(broker: &Broker) -> Result<Vec<KeptCut>, Refusal> {
+    let Some(kept) = broker.export.catalogue().map(KeptCuts) else {
+        return Ok(Vec::new());
+    };
+    let mut all = Vec::new();
+    for number in kept.numbers().await.map_err(unavailable)? {
+        let cut = match kept.read(number).await {
+            Err(error) if error.is_loss() => None,
+            read => Some(read.map_err(unavailable)?),
+        };
+        let bytes = cut
+            .iter()
+            .flat_map(Cut::all_objects)
+            .map(|it| it.bytes)
+            .sum();
+        all.push(KeptCut {
+            number,
+            taken_ms: cut.map(|it| it.taken_ms),
+            bytes,
+        });
+    }
+    Ok(all)
+}

@@ -1,0 +1,173 @@
+//! The background work that protects history and needs the broker's connections or settings.
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::join_all;
+use strandline_env::Shutdown;
+use strandline_hosting::tiering::leaving::{self, Leaving};
+use strandline_metadata::{HISTORY_LEVEL, Image, METADATA_VERSION};
+use strandline_node::exported_image::own_retention;
+use strandline_telemetry::data_log;
+use strandline_types::{BrokerId, Offset, Retention};
+
+use crate::broker::Broker;
+use crate::cluster::peers::Peers;
+use crate::history::calls::{self, Call};
+
+const SUMMARY_INTERVAL: Duration = Duration::from_secs(10);
+const RETRY_DELAY: Duration = Duration::from_secs(1);
+const STEP_INTERVAL: Duration = Duration::from_millis(250);
+const LEAVING_CHECK_INTERVAL: Duration = Duration::from_secs(10);
+const LIFECYCLE_CHECK_INTERVAL: Duration = Duration::from_secs(3600);
+
+/// Runs that work until shutdown.
+pub(crate) fn start(broker: &Arc<Broker>, shutdown: &Shutdown) {
+    strandline_hosting::history::start(&broker.host(), &broker.metadata, shutdown);
+    let (of, shutdown) = (Arc::clone(broker), shutdown.clone());
+    broker.tasks.spawn("watch over history", async move {
+        let work = futures::future::join4(
+            summarise(&of),
+            compare_retention(&of),
+            leave_bucket(&of),
+            check_lifecycle(&of),
+        );
+        shutdown.run_until(work).await;
+        data_log::summarise();
+    });
+}
+
+async fn summarise(broker: &Broker) {
+    loop {
+        broker.clock.sleep(SUMMARY_INTERVAL).await;
+        data_log::summarise();
+    }
+}
+
+/// Notices lifecycle rules that were added after the start.
+async fn check_lifecycle(broker: &Broker) {
+    while let Some(tier) = broker.replicas.tier() {
+        broker.clock.sleep(LIFECYCLE_CHECK_INTERVAL).await;
+        if let Err(error) = tier.bucket().check_protection().await {
+            tracing::debug!(%error, "cannot check the bucket's lifecycle rules");
+        }
+    }
+}
+
+/// Registers this broker's default retention, and warns when the brokers' defaults differ (H-2).
+async fn compare_retention(broker: &Broker) {
+    let (own, mut images) = (
+        own_retention(&broker.config.get()),
+        broker.metadata.subscribe(),
+    );
+    let mut known = Vec::new();
+    loop {
+        let image = Arc::clone(&images.borrow_and_update());
+        let registered = image
+            .cluster()
+            .broker(broker.node_id)
+            .filter(|it| it.epoch == broker.broker_epoch);
+        // The level may have been raised after the registration.
+        if image.features().level(METADATA_VERSION) >= HISTORY_LEVEL
+            && registered.is_some_and(|it| it.retention != Some(own))
+            && broker
+                .metadata
+                .set_retention(broker.node_id, own)
+                .await
+                .is_err()
+        {
+            broker.clock.sleep(RETRY_DELAY).await;
+            continue;
+        }
+        let defaults: Vec<_> = image.default_retentions().collect();
+        if defaults != known {
+            warn_of_differences(&image, &defaults);
+            known = defaults;
+        }
+        if images.changed().await.is_err() {
+            return;
+        }
+    }
+}
+
+fn warn_of_differences(image: &Image, defaults: &[(BrokerId, Retention)]) {
+    let mut brokers = BTreeMap::<_, Vec<_>>::new();
+    for (id, Retention { ms, bytes }) in defaults {
+        brokers
+            .entry(format!("log.retention.ms={ms} log.retention.bytes={bytes}"))
+            .or_default()
+            .push(id.0);
+    }
+    if let Some(longest) = image.default_retention().filter(|_| brokers.len() > 1) {
+        tracing::warn!(
+            ?brokers,
+            retention_ms = longest.ms,
+            retention_bytes = longest.bytes,
+            "the brokers have different default retentions, so the longest applies: give all of them the same settings"
+        );
+    }
+}
+
+/// Takes the steps with which partitions leave the bucket after the end of their tiering (H-7).
+async fn leave_bucket(broker: &Broker) {
+    let (host, peers) = (broker.host(), broker.peers());
+    while broker.replicas.tier().is_some() {
+        let all = leaving::all(&host);
+        if all.is_empty() {
+            let _ = broker
+                .clock
+                .timeout(LEAVING_CHECK_INTERVAL, leaving::may_have_begun(&host))
+                .await;
+            continue;
+        }
+        let others = starts_of_others(broker, &peers, &all).await;
+        let steps = broker.io.run(move || {
+            for (leaving, others) in all.iter().zip(others) {
+                if let Err(error) = leaving.step(&others) {
+                    tracing::debug!(partition = %leaving.partition.id, %error, "cannot prepare the end of tiering yet");
+                }
+            }
+        });
+        let _ = steps.await;
+        broker.clock.sleep(STEP_INTERVAL).await;
+    }
+}
+
+type Starts = Option<(Offset, Offset)>;
+
+/// Returns, for each partition, where its other replicas start.
+async fn starts_of_others(
+    broker: &Broker,
+    peers: &Peers,
+    all: &[Leaving],
+) -> Vec<Vec<(BrokerId, Starts)>> {
+    let (image, mut wanted) = (broker.metadata.image(), HashMap::<_, Vec<_>>::new());
+    for (at, Leaving { partition, .. }) in all.iter().enumerate() {
+        let key = (partition.log.topic_id(), partition.id.partition);
+        let state = image
+            .topics()
+            .by_id(key.0)
+            .and_then(|it| it.partition(key.1));
+        let replicas = state.iter().flat_map(|it| it.replicas.iter());
+        for id in replicas.filter(|id| **id != broker.node_id) {
+            wanted.entry(*id).or_default().push((at, key));
+        }
+    }
+    let replies = wanted.iter().map(async |(id, keys)| {
+        let call = Call::Starts(keys.iter().map(|it| it.1).collect());
+        match image.cluster().is_alive(*id) {
+            true => calls::ask::<Vec<Starts>>(broker, peers, *id, call)
+                .await
+                .unwrap_or_default(),
+            false => Vec::new(),
+        }
+    });
+    let mut others = vec![Vec::new(); all.len()];
+    for ((id, keys), reply) in wanted.iter().zip(join_all(replies).await) {
+        for (position, (at, _)) in keys.iter().enumerate() {
+            others[*at].push((*id, reply.get(position).copied().flatten()));
+        }
+    }
+    others
+}

@@ -1,0 +1,339 @@
+//! Keeps a new, empty cluster from forming on the bucket of a lost one. Rules: H-3.
+//!
+//! Voters ask before they write any metadata. A broker asks again before its cluster first uses the
+//! bucket, because the voters may have had no access to it.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use futures::future::BoxFuture;
+use prometheus_client::registry::Registry;
+use strandline_bucket::Bucket;
+use strandline_config::BrokerConfig;
+use strandline_env::Clock;
+use strandline_metadata::{
+    FormationGate, Metadata, Permit, has_no_metadata, has_unfinished_rebuild,
+};
+use strandline_node::bucket_options;
+use strandline_recovery::{Catalogue, Life, Pulse, RecoveryError};
+use strandline_telemetry::Throttle;
+use tokio::sync::Mutex;
+
+use crate::server::error::ServerError;
+
+const CHECK_TIMEOUT: Duration = Duration::from_secs(3);
+const PATIENT_TIMEOUT: Duration = Duration::from_secs(30);
+const PAUSE: Duration = Duration::from_secs(1);
+const REPEATED_LINE_INTERVAL_MS: i64 = 60_000;
+
+/// A cluster in the bucket that has topics, and is not known to be alive.
+#[derive(Debug, Clone)]
+struct Silent {
+    id: String,
+    has_stopped: bool,
+    metadata_offset: i64,
+}
+
+/// What the node should do.
+#[derive(Debug, Clone, PartialEq, Eq)]
+enum Verdict {
+    Form,
+    Wait(String),
+    /// The cluster in the bucket has the configured id.
+    Refuse(String),
+    Rebuild(String),
+}
+
+/// `stranded` is the last entry of the voters that still have metadata, if there are any.
+fn decide(
+    silent: &[Silent],
+    own_id: Option<&str>,
+    may_rebuild: bool,
+    stranded: Option<u64>,
+) -> Verdict {
+    match (silent, stranded) {
+        ([lost], _)
+            if may_rebuild
+                && lost.has_stopped
+                && stranded.is_none_or(|it| it.cast_signed() < lost.metadata_offset) =>
+        {
+            Verdict::Rebuild(lost.id.clone())
+        }
+        ([], _) | (_, Some(_)) => Verdict::Form,
+        ([lost], None) if may_rebuild => Verdict::Wait(format!(
+            "waiting to be sure that cluster {} has stopped, before its rebuild",
+            lost.id
+        )),
+        ([lost], None) if own_id.is_some() => Verdict::Refuse(lost.id.clone()),
+        _ => Verdict::Wait(format!(
+            "the bucket holds cluster {}, which shows no sign of life, and this node's directories are empty. To bring it back, stop the \
+             nodes and run 'strandline rebuild'. To start a new cluster beside it, give all nodes a new strandline.cluster.id",
+            ids(silent)
+        )),
+    }
+}
+
+fn ids(silent: &[Silent]) -> String {
+    silent
+        .iter()
+        .map(|it| it.id.as_str())
+        .collect::<Vec<_>>()
+        .join(", ")
+}
+
+#[derive(Debug, Default)]
+struct State {
+    bucket: Option<Arc<Bucket>>,
+    /// `None` for a cluster that is alive, or has no topics.
+    clusters: HashMap<String, Option<(Pulse, i64)>>,
+    last: Option<Verdict>,
+}
+
+/// Watches the clusters in the bucket.
+#[derive(Debug)]
+pub(super) struct Gate {
+    config: Arc<BrokerConfig>,
+    clock: Clock,
+    state: Mutex<State>,
+    has_passed: AtomicBool,
+    lines: Throttle,
+}
+
+impl Gate {
+    pub(super) fn new(config: Arc<BrokerConfig>, clock: &Clock) -> Arc<Self> {
+        Arc::new(Self {
+            has_passed: AtomicBool::new(!config.settings.remote_log_storage_system_enable),
+            config,
+            clock: clock.clone(),
+            state: Mutex::default(),
+            lines: Throttle::new(REPEATED_LINE_INTERVAL_MS),
+        })
+    }
+
+    /// Waits until a node without a quorum may create its metadata, or has some.
+    pub(super) async fn admit_standalone(&self) -> Result<(), ServerError> {
+        let dir = &self.config.metadata_log_dir;
+        while has_no_metadata(dir) || has_unfinished_rebuild(dir) {
+            match self.check(None).await {
+                Permit::Continue => break,
+                Permit::Wait(why) => self.warn(&why),
+                Permit::Abort => return Err(self.abort_error().await),
+            }
+        }
+        Ok(())
+    }
+
+    /// Waits until a cluster that has formed without a look at the bucket may use it. A cluster that
+    /// has topics by then only gets a warning.
+    pub(super) async fn admit_formed(
+        &self,
+        metadata: &Metadata,
+        may_wait: bool,
+    ) -> Result<(), ServerError> {
+        let has_own_id = self.config.strandline.cluster_id.is_some();
+        while !self.has_passed.load(Ordering::Relaxed)
+            && !has_own_id
+            && metadata.image().bucket().is_none()
+        {
+            let silent = self.silent(&mut *self.state.lock().await).await?;
+            if silent.is_empty() {
+                break;
+            }
+            self.warn(&format!(
+                "the bucket holds cluster {}, which shows no sign of life, and this cluster is new. To bring the old one back, empty the \
+                 directories of all nodes and run 'strandline rebuild'. To keep the new one, set strandline.cluster.id={}",
+                ids(&silent),
+                metadata.cluster_id()
+            ));
+            if !may_wait || !metadata.image().topics().is_empty() {
+                break;
+            }
+            self.clock.sleep(PAUSE).await;
+        }
+        Ok(())
+    }
+
+    /// Returns why the gate has ended the start.
+    pub(super) async fn abort_error(&self) -> ServerError {
+        match self.state.lock().await.last.clone() {
+            Some(Verdict::Rebuild(id)) => ServerError::MustRebuild(Some(id)),
+            _ => ServerError::NeedsRebuild(
+                self.config
+                    .strandline
+                    .cluster_id
+                    .clone()
+                    .unwrap_or_default(),
+            ),
+        }
+    }
+
+    fn warn(&self, why: &str) {
+        if self.lines.pass(self.clock.monotonic_ms()).is_some() {
+            tracing::warn!("{why}");
+        }
+    }
+
+    async fn silent(&self, state: &mut State) -> Result<Vec<Silent>, RecoveryError> {
+        if state.bucket.is_none() {
+            let options = bucket_options(&self.config, &self.clock);
+            // A missing directory holds no cluster, and the cold tier reports the other errors.
+            state.bucket =
+                Bucket::open_existing(&self.config.store_url, options, &mut Registry::default())
+                    .ok();
+        }
+        let Some(bucket) = &state.bucket else {
+            return Ok(Vec::new());
+        };
+        let own_id = self.config.strandline.cluster_id.as_ref();
+        let found = match own_id {
+            _ if !state.clusters.is_empty() => state.clusters.keys().cloned().collect(),
+            Some(id) => vec![id.clone()],
+            None => Catalogue::clusters(bucket).await?,
+        };
+        let (mut silent, mut taken) = (Vec::new(), HashMap::new());
+        for id in found.iter().filter(|id| !state.clusters.contains_key(*id)) {
+            taken.insert(
+                id.clone(),
+                take_pulse(&Catalogue::new(Arc::clone(bucket), id), own_id.is_some()).await?,
+            );
+        }
+        state.clusters.extend(taken);
+        for (id, entry) in &mut state.clusters {
+            let Some((pulse, metadata_offset)) = entry else {
+                continue;
+            };
+            let (life, metadata_offset) = (pulse.check().await?, *metadata_offset);
+            silent.push(Silent {
+                id: id.clone(),
+                has_stopped: life == Life::Stopped,
+                metadata_offset,
+            });
+            if let Life::Alive(_) = life {
+                // A live cluster with the configured id stays an obstacle.
+                *entry = match own_id {
+                    Some(_) => take_pulse(&Catalogue::new(Arc::clone(bucket), id), true).await?,
+                    None => silent.pop().and(None),
+                };
+            }
+        }
+        silent.sort_by(|a, b| a.id.cmp(&b.id));
+        Ok(silent)
+    }
+
+    async fn permit(&self, stranded: Option<u64>) -> Permit {
+        let config = &self.config;
+        let may_rebuild = config.strandline.instance_disks_enable && config.settings.is_broker();
+        if self.has_passed.load(Ordering::Relaxed) || stranded.is_some() && !may_rebuild {
+            return Permit::Continue;
+        }
+        let mut state = self.state.lock().await;
+        if let Some(Verdict::Wait(_)) = state.last {
+            self.clock.sleep(PAUSE).await;
+        }
+        // A node on its own also starts during an outage of the store.
+        let is_patient = config.settings.is_broker() && (may_rebuild || config.is_in_cluster())
+            || state.last.is_some();
+        let timeout = if is_patient {
+            PATIENT_TIMEOUT
+        } else {
+            CHECK_TIMEOUT
+        };
+        let outage = "waiting for the object store, which may hold a cluster that these empty directories have lost";
+        let verdict = match self.clock.timeout(timeout, self.silent(&mut state)).await {
+            Ok(Ok(silent)) => decide(
+                &silent,
+                config.strandline.cluster_id.as_deref(),
+                may_rebuild,
+                stranded,
+            ),
+            Ok(Err(RecoveryError::Bucket(error))) if error.is_retriable() && is_patient => {
+                Verdict::Wait(format!("{outage}: {error}"))
+            }
+            Err(_) if is_patient => Verdict::Wait(outage.to_owned()),
+            // The check of the bucket reports the error, and `admit_formed` asks again.
+            Ok(Err(_)) | Err(_) => return Permit::Continue,
+        };
+        self.has_passed.store(
+            verdict == Verdict::Form && stranded.is_none(),
+            Ordering::Relaxed,
+        );
+        match state.last.insert(verdict) {
+            Verdict::Form => Permit::Continue,
+            Verdict::Wait(why) => Permit::Wait(why.clone()),
+            Verdict::Refuse(_) | Verdict::Rebuild(_) => Permit::Abort,
+        }
+    }
+}
+
+impl FormationGate for Gate {
+    fn check(&self, stranded: Option<u64>) -> BoxFuture<'_, Permit> {
+        Box::pin(self.permit(stranded))
+    }
+}
+
+/// Returns a cluster's pulse and the metadata offset of its newest cut, or `None` if it has nothing
+/// to lose.
+async fn take_pulse(
+    catalogue: &Catalogue,
+    has_own_id: bool,
+) -> Result<Option<(Pulse, i64)>, RecoveryError> {
+    let Some(number) = catalogue.numbers().await?.pop() else {
+        return Ok(None);
+    };
+    let metadata_offset = match catalogue.read(number).await {
+        Ok(cut) if cut.topics.is_empty() && !has_own_id => return Ok(None),
+        Ok(cut) => cut.metadata_offset,
+        Err(error) if error.is_loss() => -1,
+        Err(error) => return Err(error),
+    };
+    Ok(Some((Pulse::take(catalogue, &[]).await?, metadata_offset)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn lost(id: &str, has_stopped: bool) -> Silent {
+        Silent {
+            id: id.to_owned(),
+            has_stopped,
+            metadata_offset: 50,
+        }
+    }
+
+    #[test]
+    fn only_one_stopped_cluster_is_rebuilt_and_only_with_the_setting() {
+        let waits = |verdict| matches!(verdict, Verdict::Wait(_));
+        assert_eq!(decide(&[], None, true, None), Verdict::Form);
+        assert_eq!(
+            decide(&[lost("a", true)], None, true, None),
+            Verdict::Rebuild("a".into())
+        );
+        assert_eq!(
+            decide(&[lost("a", true)], Some("a"), false, None),
+            Verdict::Refuse("a".into())
+        );
+        assert!(waits(decide(&[lost("a", true)], None, false, None)));
+        assert!(waits(decide(&[lost("a", false)], Some("a"), true, None)));
+        assert!(waits(decide(
+            &[lost("a", true), lost("b", true)],
+            None,
+            true,
+            None
+        )));
+    }
+
+    #[test]
+    fn a_voter_with_current_metadata_prevents_the_rebuild() {
+        assert_eq!(
+            decide(&[lost("a", true)], None, true, Some(49)),
+            Verdict::Rebuild("a".into())
+        );
+        assert_eq!(
+            decide(&[lost("a", true)], None, true, Some(50)),
+            Verdict::Form
+        );
+    }
+}

@@ -1,0 +1,174 @@
+//! Begins a run of the broker: in the metadata, in the log directories and in the bucket.
+
+use std::path::PathBuf;
+
+use strandline_config::BrokerConfig;
+use strandline_env::random_uuid;
+use strandline_hosting::LogDirs;
+use strandline_hosting::disks::doubts::{Doubts, PreviousRun};
+use strandline_hosting::disks::vouching;
+use strandline_metadata::{BrokerRegistration, Listener as RegisteredListener, Metadata};
+use strandline_net::BoundListener;
+use strandline_node::exported_image::own_retention;
+use strandline_node::features;
+use strandline_tiering::RemoteTier;
+use strandline_types::{BrokerId, TopicId};
+use uuid::Uuid;
+
+use crate::server::bucket_check::{self, CheckedBucket, if_reachable};
+use crate::server::error::ServerError;
+use crate::server::twin::TwinCheck;
+
+/// The registration and startup state of this run of the broker.
+pub(super) struct Run {
+    pub(super) broker_epoch: i64,
+    /// The epoch of the previous run, according to the metadata.
+    pub(super) previous_epoch: Option<i64>,
+    /// The token from the broker's registration.
+    pub(super) token: Uuid,
+    /// The log directories that may lack records.
+    pub(super) doubtful_dirs: Vec<PathBuf>,
+    pub(super) has_checked_bucket: bool,
+}
+
+/// Registers the broker and records the new run in the log directories and the bucket. The new
+/// broker epoch is higher than any found in the metadata, the log directories or the bucket.
+pub(super) async fn begin_run(
+    metadata: &Metadata,
+    config: &BrokerConfig,
+    sockets: &[BoundListener],
+    log_dirs: &LogDirs,
+    bucket: Option<(&RemoteTier, CheckedBucket)>,
+) -> Result<(Run, Doubts), ServerError> {
+    let node_id = BrokerId(config.settings.node_id);
+    let registered = metadata.image().cluster().broker(node_id).map(|b| b.epoch);
+    let in_bucket = bucket.as_ref().and_then(|(_, found)| found.last_run);
+    let bucket_epoch = in_bucket.map(|run| run.broker_epoch);
+    let last_epoch = registered.max(bucket_epoch);
+    let has_ended = in_bucket.is_some_and(|run| run.has_ended && last_epoch == bucket_epoch);
+    let seen_epoch = log_dirs.last_broker_epoch().max(bucket_epoch.unwrap_or(-1));
+    let previous = PreviousRun {
+        epoch: last_epoch,
+        has_ended,
+    };
+    let has_instance_disks = config.strandline.instance_disks_enable;
+    let doubts = Doubts::assess(
+        log_dirs,
+        (&metadata.image(), node_id),
+        previous,
+        has_instance_disks,
+    );
+    let token = random_uuid();
+    let registration = BrokerRegistration {
+        broker_id: node_id,
+        incarnation_id: token,
+        listeners: registered_listeners(config, sockets),
+        rack: config.settings.broker_rack.clone(),
+        log_dirs: directory_ids(log_dirs),
+        features: features::registered(),
+        fenced: false,
+        last_epoch: seen_epoch,
+        vouches_for: vouching::vouched(log_dirs, last_epoch, has_ended),
+        retention: Some(own_retention(config)),
+    };
+    let broker_epoch = metadata.register_broker(registration).await?;
+    vouching::raise_epochs_above_logs(metadata, log_dirs, node_id, broker_epoch).await?;
+    let url = &config.store_url;
+    if let Some((_, CheckedBucket { identity, .. })) = &bucket {
+        // If two registered brokers have different buckets, the second one is rejected.
+        let used = metadata.use_bucket(
+            node_id,
+            identity.id,
+            identity.originals.clone(),
+            url.clone(),
+        );
+        used.await?;
+    } else if config.settings.remote_log_storage_system_enable && config.voters.len() < 2 {
+        vouching::skip_lost_epochs(metadata, node_id, broker_epoch).await?;
+    }
+    let doubtful_dirs = vouching::begin_run(log_dirs, last_epoch, has_ended, broker_epoch);
+    if let Some((tier, found)) = &bucket {
+        let twins = TwinCheck {
+            config,
+            metadata,
+            tier,
+            previous_epoch: registered,
+        };
+        if_reachable(
+            tier,
+            url,
+            bucket_check::unlock(&twins, broker_epoch, found.may_be_copy),
+        )
+        .await?;
+    }
+    let run = Run {
+        broker_epoch,
+        previous_epoch: registered,
+        token,
+        doubtful_dirs,
+        has_checked_bucket: bucket.is_some(),
+    };
+    Ok((run, doubts))
+}
+
+fn directory_ids(log_dirs: &LogDirs) -> Vec<uuid::Uuid> {
+    let ids = log_dirs.all().iter().map(|dir| dir.directory_id());
+    // Kafka formats directory ids like topic ids.
+    let ids = ids.filter_map(|id| id.parse::<TopicId>().ok());
+    ids.map(|id| id.0).collect()
+}
+
+/// Returns the addresses at which clients and other brokers reach this broker.
+fn registered_listeners(
+    config: &BrokerConfig,
+    sockets: &[BoundListener],
+) -> Vec<RegisteredListener> {
+    let listeners = config.advertised_listeners.iter().map(|l| {
+        let bound = sockets
+            .iter()
+            .find(|s| *s.name == *l.name)
+            .map(|s| s.bound.port());
+        RegisteredListener {
+            name: l.name.clone(),
+            host: l.address.host.clone(),
+            // Port 0 stands for the port that the operating system assigned.
+            port: if l.address.port == 0 {
+                bound.unwrap_or(0)
+            } else {
+                l.address.port
+            },
+            security_protocol: l.security_protocol,
+        }
+    });
+    with_ports(listeners.collect())
+}
+
+/// Removes listeners with an unknown port, unless none would remain.
+///
+/// Such listeners were added since the last start and are not open yet. Their clients get the port
+/// directly from this broker.
+fn with_ports(mut listeners: Vec<RegisteredListener>) -> Vec<RegisteredListener> {
+    if listeners.iter().any(|l| l.port != 0) {
+        listeners.retain(|l| l.port != 0);
+    }
+    listeners
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn clients_are_never_sent_to_port_0() {
+        let listener = |name: &str, port| RegisteredListener {
+            name: name.to_owned(),
+            host: "here".to_owned(),
+            port,
+            security_protocol: strandline_types::SecurityProtocol::Plaintext,
+        };
+        let (open, not_yet) = (listener("A", 9092), listener("B", 0));
+        let registered = with_ports(vec![not_yet.clone(), open.clone()]);
+        assert_eq!(registered, [open]);
+        assert_eq!(with_ports(vec![not_yet]).len(), 1);
+    }
+}

@@ -1,0 +1,61 @@
+//! The `strandline cut` command.
+
+use strandline_node::history_messages::{KeptCut, Request, TakenCut};
+
+use crate::admin::client::AdminError;
+use crate::admin::options::CutOptions;
+use crate::admin::session::{output, with_client};
+use crate::exit::Output;
+use crate::progress::{size, time};
+
+/// Takes a cut, lists the kept cuts, or removes one of them.
+pub(crate) fn cut(options: &CutOptions) -> Result<Output, AdminError> {
+    with_client(&options.connect, async |client| {
+        if let Some(number) = options.purge {
+            client.history::<()>(&Request::PurgeCut(number)).await?;
+            let text = format!("cut {number} is removed: the next sweep deletes its objects");
+            return output(
+                &options.connect,
+                &serde_json::json!({"purged": number}),
+                text,
+                false,
+            );
+        }
+        if options.list {
+            let kept: Vec<KeptCut> = client.history(&Request::ListKeptCuts).await?;
+            return output(&options.connect, &kept, list(&kept), false);
+        }
+        let taken: TakenCut = client.history(&Request::TakeCut).await?;
+        let mut text = format!(
+            "cut {} has everything that was acknowledged before {}",
+            taken.number,
+            time(taken.recovery_point_ms)
+        );
+        if !taken.unexported.is_empty() {
+            text.push_str(", except for records of these topics:");
+        }
+        text.extend(
+            taken
+                .unexported
+                .iter()
+                .map(|(topic, why)| format!("\n  {topic}: {why}")),
+        );
+        output(&options.connect, &taken, text, !taken.unexported.is_empty())
+    })
+}
+
+fn list(kept: &[KeptCut]) -> String {
+    if kept.is_empty() {
+        return "no cut is kept".to_owned();
+    }
+    let lines = kept.iter().map(|it| match it.taken_ms {
+        Some(ms) => format!(
+            "cut {}: taken at {}, {}",
+            it.number,
+            time(ms),
+            size(it.bytes)
+        ),
+        None => format!("cut {}: damaged", it.number),
+    });
+    lines.collect::<Vec<_>>().join("\n")
+}

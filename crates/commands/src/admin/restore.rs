@@ -1,0 +1,107 @@
+//! The `strandline restore` command.
+
+use std::collections::BTreeMap;
+
+use serde::Serialize;
+use strandline_node::history_messages::{Request, Waiting};
+
+use crate::admin::client::AdminError;
+use crate::admin::options::RestoreOptions;
+use crate::admin::session::{output, watch, with_client};
+use crate::admin::status::Status;
+use crate::exit::Output;
+use crate::progress::count;
+
+/// The number of partitions that the text names for each reason.
+const MAX_NAMES: usize = 10;
+
+#[derive(Debug, Serialize)]
+struct RestoreStatus {
+    partitions: Vec<Waiting>,
+    #[serde(skip)]
+    reasons: Vec<String>,
+}
+
+impl RestoreStatus {
+    fn of(partitions: Vec<Waiting>) -> Self {
+        let mut names = BTreeMap::<_, Vec<_>>::new();
+        for it in &partitions {
+            names
+                .entry(&it.reason)
+                .or_default()
+                .push(it.partition.as_str());
+        }
+        let line = |(reason, names): (&String, Vec<&str>)| match names.split_at_checked(MAX_NAMES) {
+            Some((first, [_, ..])) => format!(
+                "{} and {} more: {reason}",
+                first.join(", "),
+                names.len() - MAX_NAMES
+            ),
+            _ => format!("{}: {reason}", names.join(", ")),
+        };
+        Self {
+            reasons: names.into_iter().map(line).collect(),
+            partitions,
+        }
+    }
+}
+
+impl Status for RestoreStatus {
+    fn is_working(&self) -> bool {
+        self.partitions.iter().any(|it| !it.is_blocked)
+    }
+
+    fn waiting(&self) -> &[String] {
+        &self.reasons
+    }
+
+    fn progress(&self) -> String {
+        format!(
+            "{} offline",
+            count(self.partitions.len() as u64, "partition")
+        )
+    }
+
+    fn line(&self) -> String {
+        if self.partitions.is_empty() {
+            return "no partition waits for a restore".to_owned();
+        }
+        let mut text = format!("{}:\n  {}", self.progress(), self.reasons.join("\n  "));
+        if self.partitions.iter().any(|it| it.is_blocked) {
+            text.push_str("\nRestore the objects, or add --accept-loss to continue without them.");
+        }
+        text
+    }
+}
+
+/// Lets the waiting partitions continue from the bucket, or only lists them.
+pub(crate) fn restore(options: &RestoreOptions) -> Result<Output, AdminError> {
+    with_client(&options.connect, async |client| {
+        let query = async || {
+            client
+                .history(&Request::ListWaiting)
+                .await
+                .map(RestoreStatus::of)
+        };
+        let before = query().await?;
+        if options.dry_run {
+            return output(&options.connect, &before, before.line(), false);
+        }
+        client
+            .history::<()>(&Request::Restore {
+                accepts_loss: options.accept_loss,
+            })
+            .await?;
+        let status = watch(query, (!options.wait.no_wait).then_some(&options.wait)).await?;
+        let text = match (status.partitions.is_empty(), before.partitions.len()) {
+            (true, restored @ 1..) => format!("restored {}", count(restored as u64, "partition")),
+            _ => status.line(),
+        };
+        output(
+            &options.connect,
+            &status,
+            text,
+            !status.partitions.is_empty() && !options.wait.no_wait,
+        )
+    })
+}

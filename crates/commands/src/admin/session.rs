@@ -1,0 +1,74 @@
+//! Runs a command against the cluster, shows its progress, and formats its result.
+
+use std::io::Write;
+use std::time::Duration;
+
+use serde::Serialize;
+use strandline_env::Clock;
+
+use crate::admin::client::{AdminError, Client};
+use crate::admin::options::{ConnectOptions, WaitOptions};
+use crate::admin::status::Status;
+use crate::exit::Output;
+
+/// Minimum pause between two queries.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// Minimum interval between progress lines, unless the reasons for waiting change.
+const LINE_INTERVAL: Duration = Duration::from_secs(2);
+
+pub(super) fn with_client(
+    options: &ConnectOptions,
+    command: impl AsyncFnOnce(&Client) -> Result<Output, AdminError>,
+) -> Result<Output, AdminError> {
+    let client = Client::new(options)?;
+    let mut runtime = tokio::runtime::Builder::new_current_thread();
+    runtime.enable_all().build()?.block_on(command(&client))
+}
+
+/// Returns the status. With `wait`, it first shows the progress until the work or the timeout ends.
+pub(super) async fn watch<S: Status>(
+    query: impl AsyncFn() -> Result<S, AdminError>,
+    wait: Option<&WaitOptions>,
+) -> Result<S, AdminError> {
+    let clock = Clock::system();
+    let (started, mut shown) = (clock.instant(), None);
+    loop {
+        let asked = clock.instant();
+        let status = query().await?;
+        let Some(wait) = wait.filter(|_| status.is_working()) else {
+            return Ok(status);
+        };
+        let timeout = wait.timeout.map(|it| Duration::from_secs(it.into()));
+        if timeout.is_some_and(|timeout| clock.since(started) >= timeout) {
+            show("the timeout has passed; the cluster continues");
+            return Ok(status);
+        }
+        let is_due = |(at, waiting): &(_, Vec<String>)| {
+            clock.since(*at) >= LINE_INTERVAL || waiting != status.waiting()
+        };
+        if shown.as_ref().is_none_or(is_due) {
+            show(&status.line());
+            shown = Some((clock.instant(), status.waiting().to_vec()));
+        }
+        // Planning a large cluster takes a while, and must not keep the broker busy.
+        clock.sleep(POLL_INTERVAL.max(clock.since(asked))).await;
+    }
+}
+
+fn show(line: &str) {
+    // A failure to print must not stop the command.
+    let _ = writeln!(std::io::stderr(), "{line}");
+}
+
+pub(super) fn output(
+    options: &ConnectOptions,
+    status: &impl Serialize,
+    text: String,
+    has_problems: bool,
+) -> Result<Output, AdminError> {
+    let text = match options.json {
+        true => serde_json::to_string_pretty(status)?,
+        false => text,
+    };
+    Ok(Output { text, has_problems })
+}
