@@ -32,7 +32,7 @@ use strandline_metadata::Image;
 use strandline_net::BoundListener;
 use strandline_node::stop_signal;
 use strandline_security::TlsContexts;
-use strandline_telemetry::MetricsRegistry;
+use strandline_telemetry::{MetricsRegistry, data_log};
 use strandline_tiering::LastRun;
 use tokio::net::TcpListener;
 
@@ -167,6 +167,7 @@ async fn serve(config: BrokerConfig, rebuild: Option<Rebuild>) -> Result<(), Ser
         export::take_final_cut(&broker.export, &broker.metadata, broker.peers()).await;
     }
     close(&broker).await;
+    data_log::summarise();
     tracing::info!("stopped");
     failure.map_or(Ok(()), Err)
 }

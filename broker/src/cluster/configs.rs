@@ -20,8 +20,6 @@ use strandline_types::{BrokerId, TopicName};
 
 use crate::broker::Broker;
 
-const TIERING: &str = "remote.storage.enable";
-
 /// Validates settings for the controller (D-4, D-43, D-44). A broker also uses it to check changes
 /// to its own settings before it sends them to the controller.
 pub(crate) struct Validator {
@@ -59,18 +57,17 @@ fn validate_topic(
     wanted: &ConfigMap,
     broker: &BrokerConfig,
 ) -> Result<ConfigMap, ConfigErrors> {
-    // The leaders know whether compaction would cost a topic any records, and the handler asks them.
-    let has_switch = wanted.contains_key(TIERING);
-    let compared = previous.filter(|it| has_switch || TopicConfig::asks_for_tiering(it));
+    // If the topic only inherits its tiering, the handler has asked the leaders whether records would go.
+    let compared = previous.filter(|it| TopicConfig::asks_for_tiering(it));
     let after = TopicConfig::resolve_change(compared, wanted, broker, kind(name))?;
     let mut stored = wanted.clone();
     // H-1: only the topic's own settings let tiered records go.
-    if previous.is_some_and(TopicConfig::asks_for_tiering)
+    if compared.is_some()
         && !after.remote_storage_enable
         && TopicConfig::confirms_deletion(wanted)
         && !TopicConfig::ends_tiering(wanted)
     {
-        stored.insert(TIERING.to_owned(), "false".to_owned());
+        stored.insert("remote.storage.enable".to_owned(), "false".to_owned());
     }
     Ok(stored)
 }

@@ -103,8 +103,8 @@ fn was_removed(image: &Image, old: &Cut, id: TopicId) -> bool {
     let is_known = |id| image.topics().was_removed(id) || image.undo().topic(id).is_some();
     let name = old.topics.get(&id).map(|it| &it.name);
     // The kept copy of a compacted topic has that topic's name, and an id that no topic ever had.
-    let mut namesakes = old.topics.iter().filter(|it| Some(&it.1.name) == name);
-    is_known(id) || namesakes.any(|(id, _)| is_known(*id) || image.topics().by_id(*id).is_some())
+    let mut same_name = old.topics.iter().filter(|it| Some(&it.1.name) == name);
+    is_known(id) || same_name.any(|(id, _)| is_known(*id) || image.topics().by_id(*id).is_some())
 }
 
 /// Returns the topics that have records which the bucket lacks, each with the reason.

@@ -34,7 +34,6 @@ pub(crate) fn start(broker: &Arc<Broker>, shutdown: &Shutdown) {
             check_lifecycle(&of),
         );
         shutdown.run_until(work).await;
-        data_log::summarise();
     });
 }
 

@@ -24,7 +24,7 @@ use tokio::sync::Mutex;
 use crate::server::error::ServerError;
 
 const CHECK_TIMEOUT: Duration = Duration::from_secs(3);
-const PATIENT_TIMEOUT: Duration = Duration::from_secs(30);
+const LONG_TIMEOUT: Duration = Duration::from_secs(30);
 const PAUSE: Duration = Duration::from_secs(1);
 const REPEATED_LINE_INTERVAL_MS: i64 = 60_000;
 
@@ -233,10 +233,10 @@ impl Gate {
             self.clock.sleep(PAUSE).await;
         }
         // A node on its own also starts during an outage of the store.
-        let is_patient = config.settings.is_broker() && (may_rebuild || config.is_in_cluster())
+        let needs_store = config.settings.is_broker() && (may_rebuild || config.is_in_cluster())
             || state.last.is_some();
-        let timeout = if is_patient {
-            PATIENT_TIMEOUT
+        let timeout = if needs_store {
+            LONG_TIMEOUT
         } else {
             CHECK_TIMEOUT
         };
@@ -248,10 +248,10 @@ impl Gate {
                 may_rebuild,
                 stranded,
             ),
-            Ok(Err(RecoveryError::Bucket(error))) if error.is_retriable() && is_patient => {
+            Ok(Err(RecoveryError::Bucket(error))) if error.is_retriable() && needs_store => {
                 Verdict::Wait(format!("{outage}: {error}"))
             }
-            Err(_) if is_patient => Verdict::Wait(outage.to_owned()),
+            Err(_) if needs_store => Verdict::Wait(outage.to_owned()),
             // The check of the bucket reports the error, and `admit_formed` asks again.
             Ok(Err(_)) | Err(_) => return Permit::Continue,
         };

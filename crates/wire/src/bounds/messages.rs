@@ -5,6 +5,7 @@
 
 mod acls;
 mod admin;
+mod created_topics;
 mod groups;
 mod log_dirs;
 mod quorum;
@@ -93,6 +94,7 @@ pub(super) fn response(api: Api) -> Option<&'static Struct> {
         Api::AlterPartitionReassignments => Some(&reassignments::ALTERED),
         Api::ListPartitionReassignments => Some(&reassignments::LISTED),
         Api::DescribeLogDirs => Some(&log_dirs::DESCRIBED),
+        Api::CreateTopics => Some(&created_topics::CREATED),
         Api::DescribeGroups => Some(&groups::DESCRIBED_GROUPS),
         Api::AddPartitionsToTxn => Some(&transactions::ADDED_PARTITIONS),
         Api::WriteTxnMarkers => Some(&transactions::WRITTEN_MARKERS),
