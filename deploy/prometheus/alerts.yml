@@ -118,6 +118,43 @@ groups:
         annotations:
           summary: "{{ $value }} replicas refuse records, because uploads fail or are too slow, and their disk is almost full"
           runbook_url: docs/operations/alerts.md#strandlinerecordsrefused
+  - name: strandline-history
+    rules:
+      - alert: StrandlineRestoreWaiting
+        expr: max by (job, namespace) (strandline_restore_waiting_partitions{job="strandline"}) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "At least {{ $value }} partitions have lost their logs, and wait for a restore"
+          runbook_url: docs/operations/alerts.md#strandlinerestorewaiting
+      - alert: StrandlineHarmfulLifecycleRules
+        expr: max by (job, namespace) (strandline_store_harmful_lifecycle_rules{job="strandline"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} lifecycle rules of the bucket delete or archive the cluster's objects"
+          runbook_url: docs/operations/alerts.md#strandlineharmfullifecyclerules
+      - alert: StrandlineKeptCuts
+        expr: max by (job, namespace) (strandline_recovery_kept_cuts{job="strandline"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} cuts are kept, because they have records that the cluster has lost"
+          runbook_url: docs/operations/alerts.md#strandlinekeptcuts
+      - alert: StrandlineLogsSetAside
+        expr: strandline_stray_partitions{job="strandline"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has set {{ $value }} logs aside"
+          runbook_url: docs/operations/alerts.md#strandlinelogssetaside
+      - alert: StrandlineRetentionDiffers
+        expr: max by (job, namespace) (strandline_shorter_retention_brokers{job="strandline"}) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} brokers have a shorter default retention than the one that applies"
+          runbook_url: docs/operations/alerts.md#strandlineretentiondiffers
   - name: strandline-clients
     rules:
       - alert: StrandlineProduceLatency

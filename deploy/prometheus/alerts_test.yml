@@ -284,3 +284,73 @@ tests:
             exp_annotations:
               summary: The certificate of listener SSL on a expires within 30 days
               runbook_url: docs/operations/alerts.md#strandlinecertificateexpiring
+  - name: "RestoreWaiting: the replicas of a partition do not add up"
+    interval: 1m
+    input_series:
+      - {series: 'strandline_restore_waiting_partitions{job="strandline",instance="a"}', values: 0 2x9}
+      - {series: 'strandline_restore_waiting_partitions{job="strandline",instance="b"}', values: 0 2x9}
+    alert_rule_test:
+      - {alertname: StrandlineRestoreWaiting, eval_time: 5m}
+      - alertname: StrandlineRestoreWaiting
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {job: strandline, severity: critical}
+            exp_annotations:
+              summary: At least 2 partitions have lost their logs, and wait for a restore
+              runbook_url: docs/operations/alerts.md#strandlinerestorewaiting
+  - name: "HarmfulLifecycleRules: one broker has seen the new rules"
+    interval: 1m
+    input_series:
+      - {series: 'strandline_store_harmful_lifecycle_rules{job="strandline",instance="a"}', values: 0 2x5}
+      - {series: 'strandline_store_harmful_lifecycle_rules{job="strandline",instance="b"}', values: 0 0x5}
+    alert_rule_test:
+      - {alertname: StrandlineHarmfulLifecycleRules, eval_time: 1m}
+      - alertname: StrandlineHarmfulLifecycleRules
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {job: strandline, severity: critical}
+            exp_annotations:
+              summary: 2 lifecycle rules of the bucket delete or archive the cluster's objects
+              runbook_url: docs/operations/alerts.md#strandlineharmfullifecyclerules
+  - name: "KeptCuts: only the exporter counts them"
+    interval: 1m
+    input_series:
+      - {series: 'strandline_recovery_kept_cuts{job="strandline",instance="a"}', values: 0 2x9}
+      - {series: 'strandline_recovery_kept_cuts{job="strandline",instance="b"}', values: 0 0x9}
+    alert_rule_test:
+      - {alertname: StrandlineKeptCuts, eval_time: 5m}
+      - alertname: StrandlineKeptCuts
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {job: strandline, severity: warning}
+            exp_annotations:
+              summary: 2 cuts are kept, because they have records that the cluster has lost
+              runbook_url: docs/operations/alerts.md#strandlinekeptcuts
+  - name: "LogsSetAside: the alert names the broker"
+    interval: 1m
+    input_series:
+      - {series: 'strandline_stray_partitions{job="strandline",instance="a"}', values: 0 2x9}
+      - {series: 'strandline_stray_partitions{job="strandline",instance="b"}', values: 0 0x9}
+    alert_rule_test:
+      - {alertname: StrandlineLogsSetAside, eval_time: 5m}
+      - alertname: StrandlineLogsSetAside
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {job: strandline, severity: warning, instance: a}
+            exp_annotations:
+              summary: a has set 2 logs aside
+              runbook_url: docs/operations/alerts.md#strandlinelogssetaside
+  - name: "RetentionDiffers: a rolling restart is no alert"
+    interval: 1m
+    input_series:
+      - {series: 'strandline_shorter_retention_brokers{job="strandline",instance="a"}', values: 0 2x64}
+      - {series: 'strandline_shorter_retention_brokers{job="strandline",instance="b"}', values: 0 2x64}
+    alert_rule_test:
+      - {alertname: StrandlineRetentionDiffers, eval_time: 60m}
+      - alertname: StrandlineRetentionDiffers
+        eval_time: 62m
+        exp_alerts:
+          - exp_labels: {job: strandline, severity: warning}
+            exp_annotations:
+              summary: 2 brokers have a shorter default retention than the one that applies
+              runbook_url: docs/operations/alerts.md#strandlineretentiondiffers
