@@ -77,6 +77,9 @@ persistence:
   size: 100Gi
   # The default is the cluster's default class.
   storageClass: ""
+  # Set this if the volumes lose their data when a machine stops, as local SSDs do. The cluster then restores or rebuilds itself from the bucket.
+  # Leave it off for volumes that can be absent for a while.
+  instanceDisks: false
 
 zones:
   # The node label that names the zone.

@@ -39,6 +39,8 @@ BAD = [
     ({"voters": 2}, "/voters"),
     ({"replicas": 2}, "each of the 3 voters needs a broker"),
     ({"persistence": {"size": "100"}}, "/persistence/size"),
+    ({"persistence": {"instanceDisks": "yes"}}, "/persistence/instanceDisks"),
+    ({"persistence": {"instanceDisks": True}, "config": {"strandline.instance.disks.enable": False}}, "must not contain strandline.instance.disks"),
     ({"tls": {"enabled": True}}, "/tls/existingSecret"),
     ({"sasl": {"mechanisms": ["PLAIN"]}}, "needs tls.enabled"),
     ({"external": {"enabled": True, "host": "kafka.example.org"}}, "must contain {id}"),
@@ -87,6 +89,10 @@ def check(suite, site):
         for text in ("listeners=CLIENT://[::]:9092,INTERNAL://[::]:9094,CONTROLLER://[::]:9093,EXTERNAL://[::]:9095", "http.listener=[::]:9644",
                      "EXTERNAL://[${env:NODE_IP}]:31090", "strandline.balancer.enable=true"):
             require(text in settings, f"'{text}' is missing in:\n{settings}")
+    with suite.check("instance disks are off unless the values enable them"):
+        for values, expected in (({}, []), ({"persistence": {"instanceDisks": True}}, ["strandline.instance.disks.enable=true"])):
+            settings = render(values)["ConfigMap", RELEASE]["data"][f"{RELEASE}-0.properties"]
+            equal([line for line in settings.splitlines() if "instance.disks" in line], expected, f"the settings for {values}")
     with suite.check("the pods start together, spread over zones, are evicted one at a time, and carry the workload identity"):
         objects = render(GOOD[3])
         stateful_set, budget = objects["StatefulSet", RELEASE]["spec"], objects["PodDisruptionBudget", RELEASE]["spec"]

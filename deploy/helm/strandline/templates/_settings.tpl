@@ -48,6 +48,9 @@ strandline.store.url={{ $values.store.url }}
 config.providers=dir,env
 config.providers.dir.class=org.apache.kafka.common.config.provider.DirectoryConfigProvider
 config.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider
+{{- if $values.persistence.instanceDisks }}
+strandline.instance.disks.enable=true
+{{- end }}
 {{- if $values.zones.rackFromNode }}
 broker.rack=${file:/zone/zone.properties:zone}
 {{- end }}
