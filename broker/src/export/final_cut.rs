@@ -18,7 +18,7 @@ const MAX_NAMES: usize = 100;
 /// Takes a cut, and logs what the bucket still lacks.
 pub(crate) async fn take_final_cut(own: &Arc<Participant>, metadata: &Metadata, peers: Peers) {
     let is_enabled = own.host.config.get().strandline.recovery_interval_ms > 0;
-    if own.catalogue.is_none() || !is_enabled || metadata.image().topics().is_empty() {
+    if own.catalogue.is_none() || !is_enabled {
         return;
     }
     let brokers = Brokers::new(own, metadata, peers);

@@ -68,7 +68,7 @@ fn decide(
         )),
         ([lost], None) if own_id.is_some() => Verdict::Refuse(lost.id.clone()),
         _ => Verdict::Wait(format!(
-            "the bucket holds cluster {}, which shows no sign of life, and this node's directories are empty. To bring it back, stop the \
+            "the bucket holds cluster {}, which has shown no sign of life yet, and this node's directories are empty. To bring it back, stop the \
              nodes and run 'strandline rebuild'. To start a new cluster beside it, give all nodes a new strandline.cluster.id",
             ids(silent)
         )),
@@ -132,7 +132,7 @@ impl Gate {
         metadata: &Metadata,
         may_wait: bool,
     ) -> Result<(), ServerError> {
-        let has_own_id = self.config.strandline.cluster_id.is_some();
+        let (has_own_id, mut has_logged) = (self.config.strandline.cluster_id.is_some(), false);
         while !self.has_passed.load(Ordering::Relaxed)
             && !has_own_id
             && metadata.image().bucket().is_none()
@@ -141,12 +141,19 @@ impl Gate {
             if silent.is_empty() {
                 break;
             }
-            self.warn(&format!(
+            if silent.iter().any(|it| it.has_stopped) {
+                self.warn(&format!(
                 "the bucket holds cluster {}, which shows no sign of life, and this cluster is new. To bring the old one back, empty the \
                  directories of all nodes and run 'strandline rebuild'. To keep the new one, set strandline.cluster.id={}",
                 ids(&silent),
                 metadata.cluster_id()
             ));
+            } else if !std::mem::replace(&mut has_logged, true) {
+                tracing::info!(
+                    clusters = ids(&silent),
+                    "the bucket holds other clusters: looking for their heartbeats"
+                );
+            }
             if !may_wait || !metadata.image().topics().is_empty() {
                 break;
             }

@@ -109,7 +109,7 @@ settings! {
     remote_copy_lag_ms: i64 = long("remote.copy.lag.ms", "0").at_least(-1).inherits(&[same("log.remote.copy.lag.ms")]);
     "Whether to stop uploading to the bucket. Records that are already tiered stay readable."
     remote_log_copy_disable: bool = boolean("remote.log.copy.disable", "false");
-    "Must be true to change `remote.storage.enable` to false. That change deletes the topic's data in the bucket."
+    "Confirms that the end of the topic's tiering deletes its data in the bucket. Needed if some records are only there, or if the topic's own settings have `remote.storage.enable=true`."
     remote_log_delete_on_disable: bool = boolean("remote.log.delete.on.disable", "false");
     "Whether the topic is tiered. Compacted and internal topics are never tiered."
     remote_storage_enable: bool = boolean("remote.storage.enable", "true").unlike_kafka("false").inherits(&[same("strandline.remote.storage.enable")]);

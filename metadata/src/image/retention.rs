@@ -29,10 +29,10 @@ pub(crate) fn of_topic(own: Option<&Arc<ConfigMap>>, default: Retention) -> Rete
     }
 }
 
-const POLICY: &str = "cleanup.policy";
+pub(crate) const POLICY: &str = "cleanup.policy";
 
 /// Returns `true` if the topic's own `cleanup.policy` has this item.
-pub(crate) fn has_policy(own: Option<&Arc<ConfigMap>>, item: &str) -> bool {
+fn has_policy(own: Option<&Arc<ConfigMap>>, item: &str) -> bool {
     let policy = own.and_then(|it| it.get(POLICY));
     policy.is_some_and(|list| list.split(',').any(|it| it.trim() == item))
 }

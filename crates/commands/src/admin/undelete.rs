@@ -21,7 +21,7 @@ pub(crate) fn undelete(options: &UndeleteOptions) -> Result<Output, AdminError> 
             options
                 .id
                 .as_ref()
-                .is_none_or(|id| it.topic_id.to_string() == *id)
+                .is_none_or(|id| [it.topic_id.to_string(), it.topic_id.0.to_string()].contains(id))
         });
         if !options.restore && !options.purge {
             let text = if entries.is_empty() {

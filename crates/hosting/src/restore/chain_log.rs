@@ -92,7 +92,7 @@ pub async fn start_after_chain(
 
 /// Removes the local log so that a new log can start at the tiered end. If the old log has records
 /// that are not in the bucket, its directory is renamed instead of deleted.
-fn discard_local_log(log: &Log, start: &RemoteStart) -> Result<(), LogError> {
+fn discard_local_log(dirs: &LogDirs, log: &Log, start: &RemoteStart) -> Result<(), LogError> {
     let (partition, local, tiered) = (log.partition(), log.log_end_offset(), start.next_offset);
     let is_in_bucket = |epoch| {
         let there = start.leader_epochs.end_offset_for(epoch, tiered);
@@ -104,6 +104,7 @@ fn discard_local_log(log: &Log, start: &RemoteStart) -> Result<(), LogError> {
         return log.delete();
     }
     let folder = log.set_aside()?;
+    dirs.remove_strays(&|_| false);
     let folder = folder.display();
     tracing::error!(
         %partition, local, tiered, %folder,
@@ -130,7 +131,7 @@ pub(crate) fn open_log(
                 let known = log.log_start_offset().min(start.next_offset);
                 start.log_start_offset = start.log_start_offset.max(known);
             }
-            discard_local_log(&log, &start)?;
+            discard_local_log(dirs, &log, &start)?;
             let log = dir.create_log_at(id.clone(), topic_id, config, &start)?;
             log.persist_log_start()?;
             Ok(log)
@@ -165,11 +166,7 @@ pub(crate) fn open_log(
             log.restore_log_start_offset(log.log_start_offset())?;
             Ok(log)
         }
-        (None, Some(start)) => {
-            let tiered = start.next_offset;
-            tracing::warn!(partition = %id, tiered, "the local copy is gone: continuing at the end of the bucket");
-            dir.create_log_at(id.clone(), topic_id, config, &start)
-        }
+        (None, Some(start)) => dir.create_log_at(id.clone(), topic_id, config, &start),
         (None, None) => dir.create_log(id.clone(), topic_id, config),
     }
 }

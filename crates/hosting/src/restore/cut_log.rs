@@ -83,6 +83,12 @@ impl CutLoad<'_> {
             exported,
             self.tiered.as_ref().map_or(0, |it| it.next_offset),
         ) {
+            // The chain may not know of the latest DeleteRecords.
+            if end.is_empty
+                && (log.stored_start_offset() + 1..=end.offset).contains(&exported.log_start_offset)
+            {
+                self.finish(&log).await?;
+            }
             return Ok(log);
         }
         let (bucket, ours) = (exported.last_epoch, self.queued.image.leader_epoch);

@@ -135,6 +135,12 @@ async fn open(
         {
             log.restore_log_start_offset(start.log_start_offset)?;
         }
+        // An undeleted topic is expected to have no log.
+        if let (None, Some(start)) = (dirs.log(&it.id, it.topic_id), &start)
+            && host.replicas.neighbours().doubts.is_unsettled((it.topic_id, it.id.partition))
+        {
+            tracing::warn!(partition = %it.id, tiered = start.next_offset, "the local copy is gone: continuing at the end of the bucket");
+        }
         let config = it.settings.log(topic, &it.id);
         Ok(chain_log::open_log(
             dirs,

@@ -11,9 +11,10 @@ use uuid::Uuid;
 
 use crate::controller::cluster::draft;
 use crate::controller::{ConfigValidator, Decision};
+use crate::image::retention::POLICY;
 use crate::image::{ConfigMap, Image, TopicImage, retention};
 use crate::record::{
-    ConfigResourceType, HISTORY_LEVEL, KeptTopicRecord, METADATA_VERSION, Record,
+    ConfigResource, ConfigResourceType, HISTORY_LEVEL, KeptTopicRecord, METADATA_VERSION, Record,
     RetentionHoldRecord, UndoWindow,
 };
 
@@ -55,7 +56,9 @@ pub(crate) fn keep<T>(
             .into_iter()
             .filter_map(|id| after.topics().by_id(id));
         let altered = altered.filter(|it| !it.name().is_internal());
-        records.extend(altered.filter_map(|it| lowered((image, &after), defaults, it, window)));
+        records.extend(
+            altered.filter_map(|it| lowered((image, &after), defaults, it, (window, validator))),
+        );
     }
     Ok((records, reply))
 }
@@ -83,7 +86,7 @@ fn lowered(
     (before, after): (&Image, &Image),
     (old_default, new_default): (Retention, Retention),
     topic: &Arc<TopicImage>,
-    window: UndoWindow,
+    (window, validator): (UndoWindow, &dyn ConfigValidator),
 ) -> Option<Record> {
     let (old, new) = (
         before.configs().topic(topic.name()),
@@ -93,7 +96,10 @@ fn lowered(
     if !retention::of_topic(new, new_default).is_shorter_than(previous) {
         return None;
     }
-    if retention::has_policy(old, "compact") {
+    let own_policy = old.and_then(|it| it.get(POLICY).cloned());
+    let policy =
+        own_policy.or_else(|| validator.list_default(&ConfigResource::topic(topic.name()), POLICY));
+    if policy.is_some_and(|list| list.split(',').any(|it| it.trim() == "compact")) {
         // The bucket has a compacted topic only in the cuts. The exporter keeps its last state as a copy.
         let mut copy = kept(before, topic, window);
         let salt = u128::from(before.offset().cast_unsigned()).wrapping_mul(0x9e37_79b9_7f4a_7c15);
