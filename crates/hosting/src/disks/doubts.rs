@@ -53,6 +53,8 @@ struct State {
     /// The replicas whose records are already set aside.
     saved: HashSet<Key>,
     accepts_loss: bool,
+    /// Whether the cluster has ever used a bucket.
+    has_bucket: bool,
 }
 
 /// The broker's previous run, as the metadata and the bucket know it.
@@ -116,6 +118,7 @@ impl Doubts {
             settled_in,
             generation,
             unsettled,
+            has_bucket: image.bucket().is_some(),
             ..State::default()
         };
         if state.unsettled.is_empty() {
@@ -144,6 +147,12 @@ impl Doubts {
     pub(crate) fn may_be_unmounted(&self, key: Key) -> bool {
         let state = self.0.lock();
         state.doubt == Doubt::Emptied && state.unsettled.contains(&key)
+    }
+
+    /// Returns `true` if the cluster's bucket may have records that the replica has lost.
+    pub(crate) fn may_be_exported(&self, key: Key) -> bool {
+        let state = self.0.lock();
+        state.has_bucket && state.unsettled.contains(&key)
     }
 
     /// Returns `true` if any of the replica's records may be committed, and exist only here.

@@ -212,7 +212,7 @@ impl ReplicaManager {
         let is_doubtful =
             doubts.is_unsettled(key) || local.is_none() && image.unclean_epoch().is_some();
         is_doubtful && self.may_be_in_bucket(local, settings)
-            || local.is_none() && doubts.may_be_unmounted(key)
+            || local.is_none() && (doubts.may_be_unmounted(key) || doubts.may_be_exported(key))
             || self.may_lack_tiered(local, image, settings)
             || self.restoring.lock().waiting.contains(id)
     }
