@@ -1,13 +1,15 @@
 """The options and fixtures of the system tests."""
 
+import contextlib
 import os
 import shutil
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 import pytest
 
-from cluster import Cluster
+from cluster import EXPECTED_AFTER_FAULTS, Cluster
+from operated import Operated, Settings
 from seaweed import SeaweedFS
 from strandline import Strandline, binary
 
@@ -91,3 +93,22 @@ def cluster(s3: SeaweedFS, expected_lines: list[str]) -> Iterator[Cluster]:
         assert nodes.complaints(expected_lines) == []
     finally:
         nodes.close()
+
+
+@pytest.fixture
+def operate(expected_lines: list[str]) -> Iterator[Callable[..., Operated]]:
+    """Creates clusters with short timeouts, not started yet. An unexpected line in their logs fails the test."""
+    sites: list[Operated] = []
+    with contextlib.ExitStack() as stack:
+
+        def create(size: int = 3, settings: Settings | None = None) -> Operated:
+            sites.append(stack.enter_context(Operated(size, settings)))
+            return sites[-1]
+
+        yield create
+        # pytest shows this output only if the test has failed.
+        for node in (node for site in sites for node in site.nodes.values()):
+            print(f"--- node {node.settings['node.id']}\n{node.log_tail(40)}")
+        lines = [line for site in sites for line in site.cluster.complaints((*EXPECTED_AFTER_FAULTS, *expected_lines))]
+        if lines:
+            pytest.fail("\n".join(["unexpected log lines:", *lines[:20]]))

@@ -1,0 +1,122 @@
+"""A planned move loses nothing, no cut silently replaces a better one (H-4), and erased values leave the catalogue."""
+
+import json
+
+import pytest
+
+import messages
+from operated import COMPACTED, QUICKLY_COMPACTED, eventually, numbered, succeeded
+
+# No periodic cut falls within a test. A rebuild does not wait for the heartbeat after a clean stop.
+RARE_CUTS = {"strandline.recovery.interval.ms": 3_600_000}
+UNTIERED = {"remote.storage.enable": "false"}
+
+
+def fill(site):
+    written = {}
+    for topic, settings in (("recent", {}), ("table", COMPACTED)):
+        site.create(topic, settings)
+        written[topic] = site.write(topic, numbered(topic))
+    return written
+
+
+def test_the_command_takes_a_cut_at_once(operate):
+    site = operate(3, RARE_CUTS).start()
+    written = fill(site)
+    site.cut()
+    site.kill()
+    copy = operate(1, {"strandline.store.url": site.nodes[1].settings["strandline.store.url"]})
+    copy.rebuild("--as-copy")
+    assert {topic: copy.read(topic) for topic in written} == written
+
+
+def test_the_command_names_the_topics_that_stay_unexported(operate):
+    site = operate(1).start()
+    fill(site)
+    site.create("local", UNTIERED)
+    site.write("local", numbered("local"))
+    done = site.command("cut")
+    assert done.returncode == 1
+    assert "local" in done.stdout + done.stderr
+    assert "recent" not in done.stdout + done.stderr
+
+
+@pytest.mark.expected_lines("only-on-disk")
+def test_a_single_node_takes_a_cut_at_a_clean_stop(operate):
+    site = operate(1, RARE_CUTS).start()
+    written = fill(site)
+    site.commit("readers", "recent", 7)
+    site.create("only-on-disk", UNTIERED)
+    site.write("only-on-disk", numbered("local"))
+    before = len(site.cluster.logged("only-on-disk"))
+    site.stop(1)
+    assert len(site.cluster.logged("only-on-disk")) > before
+    site.rebuild()
+    assert {topic: site.read(topic) for topic in written} == written
+    assert site.committed("readers", "recent") == 7
+
+
+def kept_cuts(site):
+    return [each["number"] for each in json.loads(succeeded(site.command("cut", "--list", "--json")))]
+
+
+def elect_a_short_replica(site):
+    """Returns all records of the topic, and the number of the kept cut that has them."""
+    site.start().create("table", {**COMPACTED, "min.insync.replicas": 1}, [1, 2])
+    written = site.write("table", numbered("early"))
+    site.stop(2)
+    written.update(site.write("table", numbered("late")))
+    site.cut()
+    site.kill(1)
+    site.start(2)
+
+    def is_elected():
+        request = {"ElectionType": 1, "TopicPartitions": [{"Topic": "table", "Partitions": [0]}]}
+        return not messages.errors(site.call("ElectLeaders", 2, request)) or site.partitions()["table"].leader == 2
+
+    eventually(is_elected, "the unclean election")
+    site.write("table", numbered("other", 3))
+    [number] = eventually(lambda: kept_cuts(site), "a kept cut")
+    return written, number
+
+
+GOING_BACK = pytest.mark.expected_lines("unclean", "so that cut is kept")
+
+
+@GOING_BACK
+def test_a_rebuild_can_choose_the_cut_from_before_an_unclean_election(operate):
+    site = operate()
+    written, number = elect_a_short_replica(site)
+    assert site.read("table") != written
+
+    def is_swept():
+        return all(int(path.name) > number for path in site.cluster.bucket.glob("recovery/*/cuts/*"))
+
+    eventually(lambda: site.write("table", numbered("other", 1)) and is_swept(), "the sweep of the older cuts")
+    site.rebuild("--cut", number)
+    assert site.read("table") == written
+
+
+@GOING_BACK
+def test_a_purged_cut_leaves_the_bucket(operate):
+    site = operate()
+    _, number = elect_a_short_replica(site)
+    assert site.objects_with(b"value of late-0")
+    succeeded(site.command("cut", "--purge", number))
+    assert kept_cuts(site) == []
+    eventually(lambda: site.write("table", numbered("other", 1)) and not site.objects_with(b"value of late-0"), "the sweep")
+
+
+def test_an_erased_value_leaves_the_catalogue(operate):
+    site = operate(1).start()
+    site.create("users", {**QUICKLY_COMPACTED, "max.compaction.lag.ms": 1000, "delete.retention.ms": 3_600_000})
+    # The erased value is a small part of the topic, so its size alone causes no new export.
+    kept = site.write("users", numbered("other", 200))
+    site.write("users", [(b"erased", b"personal data")])
+    site.cut()
+    assert site.objects_with(b"personal data")
+    site.write("users", [(b"erased", None)])
+    eventually(lambda: not site.objects_with(b"personal data"), "the value to leave the bucket")
+    site.stop(1)
+    site.rebuild()
+    assert site.read("users").items() >= kept.items()
