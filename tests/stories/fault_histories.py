@@ -2,9 +2,11 @@
 
     fault_histories.py [--seed 0] [--count 3] [--lanes 3] [--java-every 10] [--keep FOLDER] [--no-shrink]
     fault_histories.py --history '[[0.5, 4.0, "freeze", 2, 0]]'
+    fault_histories.py --operators [--history '[["rebuild", 2, 0]]']
 
 A history is a schedule of faults. On failure, the test prints the seed and the history.
 It then removes one fault at a time and prints the shortest history that still failed.
+With --operators, a history is a sequence of an operator's actions instead. See histories/operators.py.
 """
 
 import argparse
@@ -25,6 +27,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 
 from checks import Suite, require  # noqa: E402
 from cluster import Node  # noqa: E402
+from histories import operators  # noqa: E402
 from histories.faults import Fault, draw  # noqa: E402
 from histories.workload import Workload, copy_of  # noqa: E402
 from histories.world import World  # noqa: E402
@@ -76,28 +79,48 @@ def shortest(history, fails):
     return history
 
 
-def main(chosen):
-    suite, totals, recoveries = Suite("fault-histories"), collections.Counter(), []
-    seeds = range(chosen.seed, chosen.seed + chosen.count)
+def run_all(suite, chosen, draw, kind_of, attempt):
+    """Runs and shrinks the histories. Returns the statistics of those that passed."""
+    seeds, passed = range(chosen.seed, chosen.seed + chosen.count), []
     histories = {seed: chosen.history or draw(seed) for seed in seeds}
+    with ThreadPoolExecutor(chosen.lanes) as lanes:
+        for seed, (figures, said) in zip(seeds, lanes.map(lambda seed: attempt(seed, histories[seed], chosen.keep), seeds)):
+            with suite.check(f"seed {seed}: {', '.join(map(kind_of, histories[seed]))}"):
+                require(figures, f"{said}\n--seed {seed} --count 1 --history '{json.dumps(histories[seed])}'")
+                passed.append(figures)
+            if not figures and chosen.keep:
+                (Path(chosen.keep) / f"seed-{seed}-clients.log").write_text(said)
+            if not figures and not chosen.no_shrink:
+                found = shortest(histories[seed], lambda history: not attempt(seed, history, None)[0])
+                print(f"     the shortest history of seed {seed} that fails: --history '{json.dumps(found)}'", flush=True)
+    return passed
+
+
+def totals(passed):
+    return f"{len(passed)} histories, {dict(sum(map(collections.Counter, passed), collections.Counter()))}"
+
+
+def with_faults(suite, chosen):
     s3 = SeaweedFS()
     # One store serves all lanes, so it needs a large share of the processors. With few lanes, only the clients share this session, and a
     # high priority would starve them. The store then gets its own session instead.
     s3.launcher = ("setsid",) if chosen.lanes <= DEFAULT_LANES else ("nice", "-n", "-10")
-    with suite.story(), s3, ThreadPoolExecutor(chosen.lanes) as lanes:
-        for seed, (figures, said) in zip(seeds, lanes.map(lambda seed: attempt(seed, histories[seed], s3, chosen.keep, chosen), seeds)):
-            with suite.check(f"seed {seed}: {', '.join(each[2] for each in histories[seed])}"):
-                require(figures, f"{said}\n--seed {seed} --count 1 --history '{json.dumps(histories[seed])}'")
-                recoveries.append(figures.pop("recovery_s"))
-                totals.update(figures)
-            if not figures and chosen.keep:
-                (Path(chosen.keep) / f"seed-{seed}-clients.log").write_text(said)
-            if not figures and not chosen.no_shrink:
-                found = shortest(histories[seed], lambda history: not attempt(seed, history, s3, None, chosen)[0])
-                print(f"     the shortest history of seed {seed} that fails: --history '{json.dumps(found)}'", flush=True)
-    if recoveries:
-        print(f"     {len(recoveries)} histories, {dict(totals)}; all replicas in sync after "
-              f"{sorted(recoveries)[len(recoveries) // 2]:.1f} s (median), {max(recoveries):.1f} s (longest)", flush=True)
+    with s3:
+        passed = run_all(suite, chosen, draw, lambda fault: fault[2], lambda seed, history, keep: attempt(seed, history, s3, keep, chosen))
+    if recoveries := sorted(figures.pop("recovery_s") for figures in passed):
+        print(f"     {totals(passed)}; all replicas in sync after "
+              f"{recoveries[len(recoveries) // 2]:.1f} s (median), {recoveries[-1]:.1f} s (longest)", flush=True)
+
+
+def with_operators(suite, chosen):
+    Node.has_own_session = chosen.lanes <= DEFAULT_LANES
+    print(f"     {totals(run_all(suite, chosen, operators.draw, lambda step: step[0], operators.attempt))}", flush=True)
+
+
+def main(chosen):
+    suite = Suite("operator-histories" if chosen.operators else "fault-histories")
+    with suite.story():
+        (with_operators if chosen.operators else with_faults)(suite, chosen)
     suite.finish()
 
 
@@ -106,6 +129,7 @@ if __name__ == "__main__":
     options.add_argument("--seed", type=int, default=0, help="the first seed")
     options.add_argument("--count", type=int, default=3)
     options.add_argument("--lanes", type=int, default=DEFAULT_LANES, help="number of histories to run in parallel")
+    options.add_argument("--operators", action="store_true", help="run an operator's actions instead of faults")
     options.add_argument("--java-every", type=int, default=10, metavar="N", help="add Java clients to every Nth seed (default: %(default)s)")
     options.add_argument("--history", type=json.loads, help="run these faults instead of generating them from the seeds")
     options.add_argument("--keep", metavar="FOLDER", default=tempfile.gettempdir(),
