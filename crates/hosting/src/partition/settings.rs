@@ -70,6 +70,12 @@ impl TopicSettings {
         read_only.unwrap_or(&self.topic)
     }
 
+    /// Returns `true` if the topic is tiered, or if only a broker's setting turns its tiering off. Its
+    /// chain may then have records that an old log lacks.
+    pub(crate) fn may_have_chain(&self) -> bool {
+        self.topic.remote_storage_enable || self.read_only.is_some() && !self.ends_tiering
+    }
+
     /// Returns the retention that removes records from the bucket.
     pub(crate) fn bucket_retention(&self) -> Retention {
         let hold = self.hold.as_ref().filter(|it| !it.record.window.is_purging);

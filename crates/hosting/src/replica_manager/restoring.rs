@@ -236,7 +236,7 @@ impl ReplicaManager {
         let is_exported = self.config.get().strandline.recovery_interval_ms > 0;
         let topic = &settings.topic;
         self.tier.is_some()
-            && (topic.remote_storage_enable
+            && (settings.may_have_chain()
                 || topic.cleanup_policy.compact && is_exported
                 || local.is_none_or(|log| log.log_end_offset() == 0 || log.depends_on_bucket()))
     }

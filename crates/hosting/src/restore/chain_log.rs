@@ -128,7 +128,7 @@ pub(crate) fn open_log(
         {
             if log.is_log_start_known() {
                 // The bucket may not reflect the latest DeleteRecords yet.
-                let known = log.log_start_offset().min(start.next_offset);
+                let known = log.stored_start_offset().min(start.next_offset);
                 start.log_start_offset = start.log_start_offset.max(known);
             }
             discard_local_log(dirs, &log, &start)?;
@@ -156,7 +156,7 @@ pub(crate) fn open_log(
                 // L-23: skip epochs below the log start, which the bucket may still have.
                 let known = start
                     .leader_epochs
-                    .between(log.log_start_offset(), Offset::MAX);
+                    .between(log.stored_start_offset(), Offset::MAX);
                 log.restore_leader_epochs(&known)?;
             }
             Ok(log)

@@ -101,14 +101,14 @@ async fn compare(
 /// Returns `true` if the partition's older records may be in its chain. A broker's settings have no
 /// say in that (H-1).
 fn continues_chain(queued: &Queued, local: Option<&Log>, exported: Option<&ExportedLog>) -> bool {
-    let (topic, content) = (&queued.settings.topic, exported.map(|it| it.content));
+    let content = exported.map(|it| it.content);
     let is_lost = local.is_none_or(|log| log.log_end_offset() == 0);
     let may_have_history = match content {
         Some(Content::Compacted) => false,
         Some(Content::Untiered | Content::OnlyTiered) => true,
         Some(Content::Nothing) | None => !queued.id.topic.is_internal(),
     };
-    topic.remote_storage_enable
+    queued.settings.may_have_chain()
         || local.is_some_and(Log::depends_on_bucket)
         || is_lost && may_have_history
 }
