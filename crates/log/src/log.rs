@@ -276,21 +276,6 @@ impl Log {
         }
     }
 
-    /// Sets the start of a tiered log, which must not be above the current one. The caller holds the lock.
-    fn start_tiered_at(&self, stored: Offset, config: &LogConfig) {
-        let served = stored.max(config.hidden_below.min(self.log_end_offset()));
-        // Lock-free readers must never see a stored start above `stored`.
-        self.hidden_start.set(Some(stored));
-        if served <= self.log_start_offset() {
-            self.offsets.lower_log_start(served);
-        } else {
-            let local = served.max(self.local_log_start_offset());
-            self.offsets.advance_local_log_start(local);
-            self.offsets.advance_log_start(served);
-        }
-        self.hidden_start.set((stored < served).then_some(stored));
-    }
-
     /// Returns what compaction has removed, and what it must keep for followers.
     pub fn tombstones(&self) -> &Tombstones {
         &self.tombstones

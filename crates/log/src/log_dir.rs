@@ -6,6 +6,7 @@ mod load;
 mod moving;
 mod restore;
 mod space;
+mod standing;
 mod strays;
 
 use std::fmt;
@@ -210,17 +211,6 @@ impl LogDir {
             meta_properties::forget_power_loss(self.path())?;
         }
         vouching::begin_run(self.path(), broker_epoch, vouches)
-    }
-
-    /// Returns the text of [`LogDir::set_standing`], if there is one. Blocks.
-    pub fn standing(&self) -> Option<String> {
-        vouching::standing(self.path())
-    }
-
-    /// Durably stores what the broker must still check before it trusts these logs. Blocks.
-    pub fn set_standing(&self, text: &str) -> Result<(), LogError> {
-        self.shared.check_running()?;
-        vouching::set_standing(self.path(), text)
     }
 
     /// Returns the first unallocated producer id according to this directory. `known` is the value

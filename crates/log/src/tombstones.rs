@@ -67,3 +67,35 @@ impl Tombstones {
         Ok(())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    // H-7
+    #[test]
+    fn the_removed_end_survives_a_restart_and_never_decreases() {
+        let folder = tempfile::tempdir().unwrap();
+        let load = |cleaned_to| Tombstones::load(folder.path(), cleaned_to);
+        let tombstones = load(None);
+        tombstones.raise(folder.path(), 0).unwrap();
+        assert_eq!(load(Some(90)).removed_end(), 0);
+        for end in [40, 30] {
+            tombstones.raise(folder.path(), end).unwrap();
+        }
+        assert_eq!(tombstones.removed_end(), 40);
+        tombstones.limit_to(20);
+        assert_eq!(tombstones.removed_end(), 20);
+        assert_eq!(load(Some(90)).removed_end(), 40);
+    }
+
+    // H-7
+    #[test]
+    fn without_a_readable_checkpoint_all_cleaned_offsets_count_as_removed() {
+        let folder = tempfile::tempdir().unwrap();
+        let removed_end = |cleaned_to| Tombstones::load(folder.path(), cleaned_to).removed_end();
+        assert_eq!((removed_end(None), removed_end(Some(90))), (0, 90));
+        std::fs::write(folder.path().join(FILE_NAME), "4\0").unwrap();
+        assert_eq!(removed_end(Some(90)), 90);
+    }
+}

@@ -15,7 +15,6 @@ use strandline_metadata::Image;
 use strandline_types::{BrokerId, TopicId, TopicPartition};
 
 use crate::disks::log_dirs::LogDirs;
-use crate::disks::vouching::vouches;
 
 type Key = (TopicId, i32);
 
@@ -217,6 +216,14 @@ impl Doubts {
 /// Records that a directory has all records of the quorum's `generation`. Blocks.
 pub fn note_settled(dir: &LogDir, generation: u64) -> Result<(), LogError> {
     write(dir, Doubt::None, generation)
+}
+
+/// Returns `true` if the directory cannot have lost records since the broker's last run.
+pub(super) fn vouches(dir: &LogDir, last_epoch: Option<i64>, has_ended: bool) -> bool {
+    // If the last run shut down cleanly but the directory does not show that, the directory is a
+    // snapshot taken during that run.
+    let knows_end = !has_ended || dir.was_closed_cleanly();
+    dir.vouches(last_epoch) && knows_end
 }
 
 /// Returns `true` if a directory of the last registration is absent, and no used one replaces it.

@@ -10,11 +10,12 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use strandline_log::{Log, LogDir};
+use strandline_log::Log;
 use strandline_metadata::{Metadata, RequestError};
 use strandline_tiering::LastRun;
 use strandline_types::{BrokerId, TopicId};
 
+use crate::disks::doubts::vouches;
 use crate::disks::log_dirs::LogDirs;
 use crate::host::Host;
 
@@ -35,13 +36,6 @@ pub fn vouched(
         indexes.push(log.partition().partition);
     }
     vouched.into_iter().collect()
-}
-
-pub(super) fn vouches(dir: &LogDir, last_epoch: Option<i64>, has_ended: bool) -> bool {
-    // If the last run shut down cleanly but the directory does not show that, the directory is a
-    // snapshot taken during that run.
-    let knows_end = !has_ended || dir.was_closed_cleanly();
-    dir.vouches(last_epoch) && knows_end
 }
 
 /// Records a new run of the broker in its log directories. `last_epoch` is the broker epoch of the

@@ -4,6 +4,7 @@ use std::sync::atomic::Ordering;
 
 use strandline_types::{Offset, ProducerId};
 
+use crate::config::LogConfig;
 use crate::error::LogError;
 use crate::log::{Log, Status};
 
@@ -101,6 +102,21 @@ impl Log {
     /// Returns `true` if the log's oldest records are only in the bucket.
     pub fn depends_on_bucket(&self) -> bool {
         self.stored_start_offset() < self.local_log_start_offset()
+    }
+
+    /// Sets the start of a tiered log, which must not be above the current one. The caller holds the lock.
+    pub(super) fn start_tiered_at(&self, stored: Offset, config: &LogConfig) {
+        let served = stored.max(config.hidden_below.min(self.log_end_offset()));
+        // Lock-free readers must never see a stored start above `stored`.
+        self.hidden_start.set(Some(stored));
+        if served <= self.log_start_offset() {
+            self.offsets.lower_log_start(served);
+        } else {
+            let local = served.max(self.local_log_start_offset());
+            self.offsets.advance_local_log_start(local);
+            self.offsets.advance_log_start(served);
+        }
+        self.hidden_start.set((stored < served).then_some(stored));
     }
 
     /// Checkpoints the log start offset now. Without this call, a crash before the next periodic

@@ -1,0 +1,18 @@
+//! Stores what the broker must check before it trusts a directory's logs. Rules: H-3.
+
+use crate::error::LogError;
+use crate::log_dir::LogDir;
+use crate::vouching;
+
+impl LogDir {
+    /// Returns the text of [`LogDir::set_standing`], if there is one. Blocks.
+    pub fn standing(&self) -> Option<String> {
+        vouching::standing(self.path())
+    }
+
+    /// Durably stores what the broker must still check before it trusts these logs. Blocks.
+    pub fn set_standing(&self, text: &str) -> Result<(), LogError> {
+        self.shared.check_running()?;
+        vouching::set_standing(self.path(), text)
+    }
+}
