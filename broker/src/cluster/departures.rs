@@ -94,6 +94,7 @@ mod tests {
     fn broker_stays_listed_for_a_while_after_it_left() {
         let (departures, (clock, manual_clock)) = (Departures::default(), Clock::manual(0));
         let broker = |fenced| BrokerImage {
+            retention: None,
             id: BrokerId(1),
             epoch: 1,
             incarnation_id: Uuid::nil(),

@@ -177,7 +177,8 @@ fn api_versions() {
                 finalized,
                 [
                     ("group.version", 1, 1),
-                    ("strandline.metadata.version", 1, 1),
+                    ("strandline.defaults.version", 1, 1),
+                    ("strandline.metadata.version", 2, 2),
                     ("transaction.version", 2, 2)
                 ]
             );

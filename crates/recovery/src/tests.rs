@@ -1,5 +1,7 @@
 //! Tests of the format, the layout of a rebuilt partition, and the catalogue's life cycle.
 
+mod history;
+
 use std::collections::HashSet;
 use std::sync::Arc;
 
@@ -8,12 +10,12 @@ use prometheus_client::registry::Registry;
 use strandline_bucket::{Bucket, BucketOptions};
 use strandline_env::Background;
 use strandline_tiering::{FindingKind, Findings};
-use strandline_types::{TopicId, TopicName};
+use strandline_types::{Retention, TopicId, TopicName};
 use uuid::Uuid;
 
 use crate::{
     Catalogue, ChainRange, Content, Cut, ExportedLog, ExportedTopic, Layout, ObjectId, Packer,
-    Piece, RecoveryError, Retention, verify_catalogues,
+    Piece, RecoveryError, verify_catalogues,
 };
 
 const TOPIC: TopicId = TopicId(Uuid::from_u128(7));

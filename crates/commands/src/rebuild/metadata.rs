@@ -184,6 +184,7 @@ mod tests {
             .extend((0..2).map(|index| new_partition(&[1, 2, 3, 4].map(BrokerId), TOPIC, index)));
         let old = Image::empty("old").after(&records).unwrap();
         let changes = Changes {
+            now_ms: 0,
             cluster_id: "old",
             bucket: BucketRecord {
                 id: Uuid::nil(),

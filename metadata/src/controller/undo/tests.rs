@@ -1,6 +1,6 @@
 //! Tests of the undo window, from the request to the image.
 
-use strandline_types::{BrokerId, TopicName};
+use strandline_types::{BrokerId, Retention, TopicName};
 use uuid::Uuid;
 
 use super::*;

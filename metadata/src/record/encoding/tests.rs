@@ -1,10 +1,13 @@
 use proptest::prelude::*;
 
-use strandline_types::BrokerList;
+use strandline_types::{BrokerList, Retention};
 
 use super::*;
-use crate::record::PartitionRecord;
-use crate::tests::fixtures::any_record;
+use crate::record::{
+    BrokerRetentionRecord, HideRecordsRecord, KeptTopicRecord, PartitionRecord,
+    RetentionHoldRecord, UndoKey, UndoWindow,
+};
+use crate::tests::fixtures::{any_record, brokers};
 
 proptest! {
     #[test]
@@ -101,4 +104,76 @@ fn bytes_of_version_0_stay_as_they_are() {
     let bytes = [&[18][..], &fields, &[19], &fields].concat();
     assert_eq!(encode_records(&records), bytes);
     assert_eq!(decode_records(&bytes).unwrap(), records);
+}
+
+/// The records 1005 to 1009 as level 2 stores them. Do not update these bytes either.
+fn level_2_sample() -> Vec<u8> {
+    let (kept, held, copied) = ([1; 16], [2; 16], [3; 16]);
+    let records: [&[&[u8]]; 6] = [
+        &[&[0xed, 0x07, 0, 4], &[2, 0xd0, 0x0f, 1]],
+        &[
+            &[0xee, 0x07, 0, 47],
+            &kept,
+            &[2, b'a', b'b'],
+            &copied,
+            &[10, 12, 1, 1, 1, b'k', 1, b'v', 6, 2, 8, 0],
+        ],
+        &[&[0xef, 0x07, 0, 21], &held, &[1, 14, 10, 12, 0]],
+        &[&[0xf0, 0x07, 0, 18], &held, &[6, 18]],
+        &[&[0xf1, 0x07, 0, 17], &kept, &[0]],
+        &[&[0xf1, 0x07, 0, 17], &held, &[1]],
+    ];
+    records.concat().concat()
+}
+
+#[test]
+fn bytes_of_level_2_stay_as_they_are() {
+    let [kept, held, copied] = [1, 2, 3].map(|byte| TopicId(uuid::Uuid::from_bytes([byte; 16])));
+    let window = |is_purging| UndoWindow {
+        since_ms: 5,
+        until_ms: 6,
+        is_purging,
+    };
+    let retention = |ms, bytes| Retention { ms, bytes };
+    let records = [
+        Record::BrokerRetention(BrokerRetentionRecord {
+            broker_id: BrokerId(1),
+            retention: retention(1000, -1),
+        }),
+        Record::KeptTopic(Box::new(KeptTopicRecord {
+            topic_id: kept,
+            name: TopicName::new("ab").unwrap(),
+            source: Some(copied),
+            window: window(true),
+            configs: vec![("k".to_owned(), "v".to_owned())],
+            replication_factor: 3,
+            leader_epochs: vec![4, 0],
+        })),
+        Record::RetentionHold(RetentionHoldRecord {
+            topic_id: held,
+            previous: retention(-1, 7),
+            window: window(false),
+        }),
+        Record::HideRecords(HideRecordsRecord {
+            topic_id: held,
+            partition: 3,
+            offset: 9,
+        }),
+        Record::EndUndo(UndoKey::Topic(kept)),
+        Record::EndUndo(UndoKey::Retention(held)),
+    ];
+    assert_eq!(decode_records(&level_2_sample()).unwrap(), records);
+    assert_eq!(encode_records(&records), level_2_sample());
+    assert!(records.iter().all(|it| it.required_level() == 2));
+}
+
+#[test]
+fn the_level_2_sample_opens() {
+    let records = decode_records(&level_2_sample()).unwrap();
+    let (entries, ends) = records.split_at(4);
+    let image = brokers(2).after(entries).unwrap();
+    assert_eq!(image.default_retention().map(|it| it.ms), Some(1000));
+    assert_eq!(image.undo().topics().next().unwrap().name.as_str(), "ab");
+    assert_eq!(image.undo().holds().next().unwrap().hidden[&3], 9);
+    assert_eq!(image.after(ends).unwrap().undo().windows().count(), 0);
 }

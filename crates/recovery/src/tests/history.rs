@@ -1,0 +1,151 @@
+//! Tests of kept cuts, erasure, and a cluster's signs of life.
+
+use std::collections::HashSet;
+
+use bytes::Bytes;
+use strandline_tiering::LastRun;
+
+use super::{TOPIC, advance, catalogue, content};
+use crate::{BrokerRun, Cut, ExportedLog, Heartbeat, KeptCuts, Life, Pulse, Update, Writer};
+
+const BEAT: Heartbeat = Heartbeat {
+    timeout_ms: 600_000,
+    cut: 1,
+    confirmed_ms: 2,
+    writer: Some(Writer {
+        broker_id: 3,
+        broker_epoch: 4,
+        generation: 5,
+        place: 6,
+    }),
+};
+
+// H-4
+#[tokio::test]
+async fn a_kept_cut_keeps_its_objects_until_it_is_removed() {
+    let catalogue = catalogue();
+    let (kept, better) = (
+        KeptCuts(&catalogue),
+        advance(&catalogue, &Cut::default()).await,
+    );
+    kept.add(&better).await.unwrap();
+    let mut cut = Cut {
+        number: better.number,
+        ..Cut::default()
+    };
+    for _ in 0..3 {
+        cut = advance(&catalogue, &cut).await;
+    }
+    catalogue.sweep(&cut, i64::MAX).await.unwrap();
+    assert_eq!(catalogue.numbers().await.unwrap(), [3, 4]);
+    assert_eq!(kept.numbers().await.unwrap(), [1]);
+    assert_eq!(kept.read(1).await.unwrap(), better);
+    assert_eq!(content(&catalogue, &better, 0).await, [0]);
+
+    kept.remove(1).await.unwrap();
+    catalogue.sweep(&cut, i64::MAX).await.unwrap();
+    let left = catalogue.list_objects().await.unwrap();
+    assert!(better.all_objects().all(|it| !left.contains(&it.id)));
+}
+
+// H-4
+#[tokio::test]
+async fn a_cut_is_better_than_an_update_that_loses_its_records() {
+    let catalogue = catalogue();
+    let cut = advance(&catalogue, &advance(&catalogue, &Cut::default()).await).await;
+    let is_better = |log_start_offset, end_offset, goes_back| {
+        cut.log(TOPIC, 0).unwrap().is_better_than(&Update {
+            is_continued: false,
+            log: ExportedLog {
+                log_start_offset,
+                end_offset,
+                ..ExportedLog::default()
+            },
+            goes_back,
+            must_erase: false,
+        })
+    };
+    assert!(is_better(0, 1, false), "the log is shorter");
+    assert!(is_better(0, 9, true), "the log has other records");
+    assert!(!is_better(0, 2, false) && !is_better(2, 2, false));
+}
+
+#[tokio::test]
+async fn an_object_marked_for_erasure_leaves_with_the_next_cut() {
+    let catalogue = catalogue();
+    let mut cut = advance(&catalogue, &Cut::default()).await;
+    let shared = *cut.objects.keys().next().unwrap();
+    cut.logs_mut().next().unwrap().pieces.clear();
+    assert!(!cut.awaits_erasure());
+    cut.mark_for_erasure(&HashSet::from([shared]));
+    // The mark must survive a change of the exporter.
+    cut = Cut::decode("k", &cut.encode()).unwrap();
+    assert!(cut.awaits_erasure());
+    cut = advance(&catalogue, &cut).await;
+    assert!(!cut.awaits_erasure() && !cut.objects.contains_key(&shared));
+    assert_eq!(content(&catalogue, &cut, 1).await, [0, 1]);
+}
+
+#[tokio::test]
+async fn a_heartbeat_is_readable_with_and_without_its_writer() {
+    let catalogue = catalogue();
+    for writer in [BEAT.writer, None] {
+        let beat = Heartbeat { writer, ..BEAT };
+        catalogue.beat(beat).await.unwrap();
+        assert_eq!(catalogue.heartbeat().await.unwrap().unwrap().0, Some(beat));
+    }
+}
+
+// H-6
+#[tokio::test]
+async fn a_cluster_is_alive_if_its_heartbeat_advances_and_stopped_once_it_expires() {
+    let catalogue = catalogue();
+    catalogue.beat(BEAT).await.unwrap();
+    let pulse = Pulse::take(&catalogue, &[]).await.unwrap();
+    assert_eq!(pulse.check().await.unwrap(), Life::Unknown);
+    let next = Heartbeat {
+        timeout_ms: 0,
+        ..BEAT
+    };
+    catalogue.beat(next).await.unwrap();
+    assert_eq!(pulse.check().await.unwrap(), Life::Alive(Some(next)));
+    let pulse = Pulse::take(&catalogue, &[]).await.unwrap();
+    assert_eq!(pulse.decide().await.unwrap(), Life::Stopped);
+}
+
+// H-6
+#[tokio::test]
+async fn only_a_clean_stop_after_the_last_heartbeat_ends_the_wait() {
+    let catalogue = catalogue();
+    catalogue.beat(BEAT).await.unwrap();
+    let beat_ms = catalogue.heartbeat().await.unwrap().unwrap().1;
+    let take = async |has_ended, modified_ms| {
+        let run = BrokerRun {
+            key: "last-run".to_owned(),
+            run: Some(LastRun {
+                broker_epoch: 1,
+                has_ended,
+            }),
+            modified_ms,
+        };
+        Pulse::take(&catalogue, &[run]).await.unwrap()
+    };
+    let stopped = take(true, beat_ms).await;
+    assert_eq!(stopped.check().await.unwrap(), Life::Stopped);
+    for mut pulse in [take(true, beat_ms - 1).await, take(false, beat_ms).await] {
+        catalogue
+            .bucket
+            .put("last-run", Bytes::from("1 ended"))
+            .await
+            .unwrap();
+        assert_eq!(pulse.check().await.unwrap(), Life::Unknown);
+        catalogue
+            .bucket
+            .put("last-run", Bytes::from("2"))
+            .await
+            .unwrap();
+        assert_eq!(pulse.check().await.unwrap(), Life::Alive(Some(BEAT)));
+        pulse.ignore_starts();
+        assert_eq!(pulse.check().await.unwrap(), Life::Unknown);
+    }
+}
