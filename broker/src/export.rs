@@ -10,6 +10,8 @@ mod metrics;
 mod next_cut;
 mod participant;
 mod schedule;
+#[cfg(test)]
+pub(crate) mod tests;
 
 pub(crate) use final_cut::take_final_cut;
 pub(crate) use participant::Participant;

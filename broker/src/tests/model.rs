@@ -24,6 +24,7 @@ mod in_sync_replicas;
 mod late_commits;
 mod leadership;
 mod missed_leaders;
+mod operators;
 mod outages;
 mod panics;
 mod plan;
@@ -39,33 +40,25 @@ mod tiering_situations;
 mod upkeep;
 mod world;
 
+use std::fmt::Debug;
+
 use parking_lot::Mutex;
+use proptest::strategy::Strategy;
 use proptest::test_runner::{Config, RngSeed, TestError, TestRunner};
 
 use coverage::Coverage;
 use history::History;
-use plan::{Setup, Step};
 
 /// Default number of histories per test.
 const HISTORIES: u32 = 24;
 
-fn run(setup: &Setup, steps: &[Step]) -> Coverage {
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()
-        .unwrap();
-    runtime.block_on(async {
-        let mut history = History::new(setup.clone()).await;
-        for step in steps {
-            history.take(step).await;
-        }
-        history.finish().await;
-        history.coverage
-    })
+fn block_on<T>(work: impl Future<Output = T>) -> T {
+    let mut builder = tokio::runtime::Builder::new_current_thread();
+    builder.enable_all().build().unwrap().block_on(work)
 }
 
 /// Formats a failure and its history, with one line per step.
-fn format_failure(failure: &TestError<(Setup, Vec<Step>)>) -> String {
+fn format_failure(failure: &TestError<(impl Debug, Vec<impl Debug>)>) -> String {
     let TestError::Fail(why, (setup, steps)) = failure else {
         return failure.to_string();
     };
@@ -73,8 +66,12 @@ fn format_failure(failure: &TestError<(Setup, Vec<Step>)>) -> String {
     format!("{why}\n{setup:?}\n{}", steps.collect::<String>())
 }
 
-/// Runs the histories for a seed and returns their coverage.
-fn run_all(default_seed: u64) -> Coverage {
+/// Calls `run` with the setup and the steps of each history of a seed.
+fn run_histories<A: Debug, B: Debug>(
+    default_seed: u64,
+    histories: impl Strategy<Value = (A, Vec<B>)>,
+    run: impl AsyncFn(A, Vec<B>),
+) {
     let mut config = Config {
         failure_persistence: None,
         ..Config::default()
@@ -91,16 +88,27 @@ fn run_all(default_seed: u64) -> Coverage {
         RngSeed::Fixed(given) => given.wrapping_add(default_seed),
     };
     config.rng_seed = RngSeed::Fixed(seed);
-    let all = Mutex::new(Coverage::default());
-    let ran = TestRunner::new(config).run(&plan::history(), |(setup, steps)| {
-        let coverage = run(&setup, &steps);
-        all.lock().add(&coverage);
+    let ran = TestRunner::new(config).run(&histories, |(setup, steps)| {
+        block_on(run(setup, steps));
         Ok(())
     });
     if let Err(failure) = ran {
         let seed = seed.wrapping_sub(default_seed);
         panic!("PROPTEST_RNG_SEED={seed} {}", format_failure(&failure));
     }
+}
+
+/// Runs the clients' histories for a seed and returns their coverage.
+fn run_all(default_seed: u64) -> Coverage {
+    let all = Mutex::new(Coverage::default());
+    run_histories(default_seed, plan::history(), async |setup, steps| {
+        let mut history = History::new(setup).await;
+        for step in &steps {
+            history.take(step).await;
+        }
+        history.finish().await;
+        all.lock().add(&history.coverage);
+    });
     all.into_inner()
 }
 

@@ -4,8 +4,11 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use strandline_records::Batch;
-use strandline_types::{Offset, TRANSACTION_STATE_TOPIC};
+use strandline_types::{CONSUMER_OFFSETS_TOPIC, Offset, TRANSACTION_STATE_TOPIC};
 use strandline_wire::messages as m;
+use strandline_wire::messages::incremental_alter_configs_request::{
+    AlterConfigsResource, AlterableConfig,
+};
 use strandline_wire::{ErrorCode, StrBytes};
 
 use crate::tests::model::plan::{
@@ -59,6 +62,14 @@ fn text(value: &str) -> StrBytes {
     StrBytes::from_string(value.to_owned())
 }
 
+/// Sets a setting, or deletes it if there is no value.
+pub(super) fn alterable((name, value): (&str, Option<&str>)) -> AlterableConfig {
+    AlterableConfig::default()
+        .with_name(text(name))
+        .with_config_operation(i8::from(value.is_none()))
+        .with_value(value.map(text))
+}
+
 fn name(topic: usize) -> m::TopicName {
     m::TopicName(text(TOPICS[topic]))
 }
@@ -88,8 +99,43 @@ impl World {
         }
     }
 
+    /// Waits for the coordinators, which learn of a restored partition in the background.
+    pub(super) async fn wait_for_restored_coordinators(&self) {
+        let is_led = |topic| self.broker().replicas.by_name(topic, 0).is_ok();
+        if is_led(CONSUMER_OFFSETS_TOPIC) {
+            self.wait_for_group_coordinator("any").await;
+        }
+        if is_led(TRANSACTION_STATE_TOPIC) {
+            let ids = vec![wire_id(0)];
+            let request = m::DescribeTransactionsRequest::default().with_transactional_ids(ids);
+            self.with_retry(async || {
+                let response: m::DescribeTransactionsResponse = self.call(0, &request).await;
+                (response.transaction_states[0].error_code, ())
+            })
+            .await;
+        }
+    }
+
     /// Creates the topics and waits for the transaction coordinator.
     pub(super) async fn prepare(&self, setup: &Setup) {
+        self.create_topics(setup).await;
+        let request = m::FindCoordinatorRequest::default()
+            .with_key(text("any"))
+            .with_key_type(1);
+        self.with_retry(async || {
+            let response: m::FindCoordinatorResponse = self.call(1, &request).await;
+            (response.error_code, ())
+        })
+        .await;
+        assert!(
+            self.broker()
+                .replicas
+                .by_name(TRANSACTION_STATE_TOPIC, 0)
+                .is_ok()
+        );
+    }
+
+    pub(super) async fn create_topics(&self, setup: &Setup) {
         let of = |at: usize, pairs: &[(&str, String)]| {
             let config = |(name, value): &(&str, String)| {
                 m::create_topics_request::CreatableTopicConfig::default()
@@ -143,20 +189,6 @@ impl World {
             assert_eq!(topic.error_code, 0, "{topic:?}");
         }
         self.shrink_segments();
-        let request = m::FindCoordinatorRequest::default()
-            .with_key(text("any"))
-            .with_key_type(1);
-        self.with_retry(async || {
-            let response: m::FindCoordinatorResponse = self.call(1, &request).await;
-            (response.error_code, ())
-        })
-        .await;
-        assert!(
-            self.broker()
-                .replicas
-                .by_name(TRANSACTION_STATE_TOPIC, 0)
-                .is_ok()
-        );
     }
 
     /// Changes one setting with IncrementalAlterConfigs.
@@ -167,19 +199,25 @@ impl World {
         name: &str,
         value: impl ToString,
     ) {
-        use m::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
-        let config = AlterableConfig::default()
-            .with_name(text(name))
-            .with_value(Some(text(&value.to_string())));
+        let changes = [(name, Some(&*value.to_string()))].map(alterable);
+        let response = self.alter(kind, resource, changes.into()).await;
+        assert_eq!(response.error_code, 0, "{response:?}");
+    }
+
+    /// Sends IncrementalAlterConfigs for one resource.
+    pub(super) async fn alter(
+        &self,
+        kind: i8,
+        resource: &str,
+        changes: Vec<AlterableConfig>,
+    ) -> m::incremental_alter_configs_response::AlterConfigsResourceResponse {
         let resource = AlterConfigsResource::default()
             .with_resource_type(kind)
             .with_resource_name(text(resource))
-            .with_configs(vec![config]);
+            .with_configs(changes);
         let request = m::IncrementalAlterConfigsRequest::default().with_resources(vec![resource]);
-        let response: m::IncrementalAlterConfigsResponse = self.call(1, &request).await;
-        for resource in &response.responses {
-            assert_eq!(resource.error_code, 0, "{resource:?}");
-        }
+        let mut response: m::IncrementalAlterConfigsResponse = self.call(1, &request).await;
+        response.responses.remove(0)
     }
 
     /// Deletes all test topics.

@@ -123,6 +123,7 @@ fn report_tiered_end(partition: &Partition, tiered_end: Option<i64>) {
         high_watermark: 3,
         log_start: 0,
         tiered_end,
+        removed_end: 0,
     };
     Follower::of(partition)
         .append_fetched(&position, Bytes::new(), &offsets, 0)

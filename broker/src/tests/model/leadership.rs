@@ -315,6 +315,7 @@ async fn follower_adopts_a_lower_log_start_only_if_the_bucket_has_those_records(
             high_watermark: 3,
             log_start: 0,
             tiered_end,
+            removed_end: 0,
         };
         Follower::of(&partition)
             .append_fetched(&position, bytes::Bytes::new(), &offsets, 0)

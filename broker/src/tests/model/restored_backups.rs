@@ -70,8 +70,7 @@ async fn records_that_are_tiered_survive_an_old_copy_of_the_log_directory() {
         assert_eq!(tier_all(&world, TIERED).await, Some(6));
         backup.put_back(&mut world).await;
         // The partitions accept no writes until they have been compared with the bucket.
-        let id = world.broker().replicas.to_restore();
-        assert_eq!(id.len(), 2, "{id:?}");
+        assert!(world.broker().replicas.led().is_empty());
         world.restore().await;
         assert_eq!(write(&world, TIERED, 5).await, 7);
         assert_eq!(tier_all(&world, TIERED).await, Some(11));
@@ -137,7 +136,7 @@ async fn restored_metadata_without_logs_does_not_reuse_ids_or_epochs_in_the_buck
     let broker = world.broker().clone();
     let id = broker.producer_ids.next(&broker.metadata).await.unwrap();
     assert!(!used.contains(&id), "{id} is already in {used:?}");
-    world.restore().await;
+    world.consent_and_restore().await;
     assert!(world.partition(TIERED).leader_epoch() > epoch);
     assert_eq!(write(&world, TIERED, 2).await, 7);
     assert_eq!(tier_all(&world, TIERED).await, Some(8));

@@ -57,6 +57,7 @@ async fn replaced_broker_takes_no_leadership_of_its_successor() {
         fenced: false,
         last_epoch: -1,
         vouches_for: Vec::new(),
+        retention: None,
     };
     broker.metadata.register_broker(successor).await.unwrap();
     let image = broker.metadata.image();

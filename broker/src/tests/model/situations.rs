@@ -254,12 +254,19 @@ async fn topic_deleted_during_restore_is_removed_from_the_bucket() {
     tier_all(&world, TIERED).await;
     let topic_id = world.partition(TIERED).log.topic_id();
     assert_eq!(world.segment_objects(topic_id).len(), 1);
+    world
+        .set_config(4, "", "strandline.undo.window.ms", 0)
+        .await;
     world.power_cut(|_| ()).await;
     assert!(world.broker().replicas.by_name(TOPICS[TIERED], 0).is_err());
     world.delete_topics().await;
-    world.prepare(&SETUP).await;
+    world.create_topics(&SETUP).await;
     assert_eq!(write(&world, TIERED, 1).await, 0);
-    assert!(world.broker().replicas.to_restore().is_empty());
+    let waiting = world.broker().replicas.to_restore();
+    assert!(
+        waiting.iter().all(|id| id.topic.is_internal()),
+        "{waiting:?}"
+    );
     let deadline = Deadline::begin();
     while !world.segment_objects(topic_id).is_empty() {
         assert!(

@@ -30,7 +30,7 @@ async fn a_lost_log_is_restored_although_an_object_is_missing() {
     }
     let lose_logs = |data_dir: &std::path::Path| fs::remove_dir_all(data_dir.join("log")).unwrap();
     world.restart_with(lose_logs).await;
-    world.restore().await;
+    world.consent_and_restore().await;
     assert_eq!(write(&world, TIERED, 1).await, 3);
 }
 

@@ -2,9 +2,6 @@
 
 use std::fs;
 
-use strandline_hosting::tiering;
-use strandline_tiering::TieringError;
-
 use crate::tests::model::complaints::set_tiering;
 use crate::tests::model::plan::{TIERED, TOPICS};
 use crate::tests::model::restored_backups::offsets;
@@ -50,7 +47,7 @@ async fn only_deletions_raise_the_start_that_returns_with_tiering() {
 }
 
 #[tokio::test]
-async fn expired_offsets_of_a_lost_log_do_not_delete_its_successor() {
+async fn a_lost_log_does_not_reuse_the_offsets_that_its_chain_has_expired() {
     for records in [1, 5] {
         let mut world = world_of(SETUP).await;
         write(&world, TIERED, 3).await;
@@ -64,14 +61,12 @@ async fn expired_offsets_of_a_lost_log_do_not_delete_its_successor() {
             fs::remove_file(dir.join("log/log-start-offset-checkpoint")).unwrap();
         };
         world.restart_with(lose).await;
-        assert_eq!(write(&world, TIERED, records).await, 0);
+        world.restore().await;
+        // H-3: the chain remembers where the lost log has ended.
+        assert_eq!(write(&world, TIERED, records).await, 3);
         set_tiering(&world, true).await;
-        let partition = world.partition(TIERED);
-        let tiered = tiering::take_one_turn(&partition, &world.broker().io).await;
-        assert!(
-            matches!(tiered, Err(TieringError::NotTheTieredLog { .. })),
-            "{tiered:?}"
-        );
-        assert_eq!(offsets(&world).await.len(), records);
+        assert_eq!(tier_all(&world, TIERED).await, Some(2 + records as i64));
+        let read = world.fetch(TIERED, false, 3, 1 << 20).await;
+        assert_eq!((read.log_start, read.batches.len()), (3, records));
     }
 }

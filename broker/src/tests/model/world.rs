@@ -12,10 +12,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{BufMut, Bytes, BytesMut};
-use strandline_config::BrokerConfig;
 use strandline_config::testing::broker_config;
 use strandline_env::{Clock, ManualClock, Shutdown, Tasks};
-use strandline_hosting::{Partition, restore_task};
+use strandline_hosting::{Obstacle, Partition, restore_task};
 use strandline_net::{ClientConnection, Outcome, Part, Service};
 use strandline_records::BatchHeader;
 use strandline_security::TlsContexts;
@@ -32,6 +31,16 @@ use crate::tests::model::plan::{Setup, TOPICS};
 /// Start time of every history, in ms since the Unix epoch.
 const BEGIN_MS: i64 = 1_700_000_000_000;
 
+const SETTINGS: [&str; 7] = [
+    "strandline.http.listener=",
+    "listeners=PLAINTEXT://127.0.0.1:0",
+    "transaction.state.log.num.partitions=1",
+    "offsets.topic.num.partitions=1",
+    "log.retention.check.interval.ms=1",
+    "strandline.tier.sweep.interval.ms=0",
+    "strandline.cache.disk.bytes=0",
+];
+
 /// A running broker with its files and its clock.
 pub(super) struct World {
     setup: Setup,
@@ -44,6 +53,8 @@ pub(super) struct World {
     broker: Option<Arc<Broker>>,
     /// Whether the next start has a cold tier.
     pub(super) has_tier: bool,
+    /// More lines for the settings file of the next start.
+    pub(super) file: Vec<&'static str>,
 }
 
 impl World {
@@ -58,6 +69,7 @@ impl World {
             shutdown: Shutdown::new(),
             broker: None,
             has_tier: true,
+            file: Vec::new(),
         };
         world.start().await;
         world
@@ -80,13 +92,24 @@ impl World {
         self.root.path().join(format!("life-{}", self.run_number))
     }
 
+    pub(super) fn store_url(&self) -> String {
+        format!("file://{}", self.root.path().join("bucket").display())
+    }
+
+    /// Returns the settings of the next start.
+    pub(super) fn settings(&self) -> Vec<String> {
+        let own = [
+            format!("strandline.data.dir={}", self.data_dir().display()),
+            format!("strandline.store.url={}", self.store_url()),
+            format!("remote.log.storage.system.enable={}", self.has_tier),
+        ];
+        let fixed = SETTINGS.iter().chain(&self.file).map(ToString::to_string);
+        fixed.chain(own).collect()
+    }
+
     pub(super) async fn start(&mut self) {
         self.shutdown = Shutdown::new();
-        let config = config(
-            &self.data_dir(),
-            &self.root.path().join("bucket"),
-            self.has_tier,
-        );
+        let config = broker_config(self.settings()).unwrap();
         let (registry, clock) = (MetricsRegistry::new(), self.clock.clone());
         let sockets = Sockets {
             clients: &[],
@@ -179,16 +202,27 @@ impl World {
     /// Stops the broker, calls `change` on the data directory, and restarts. Does not restore
     /// partitions from the bucket.
     pub(super) async fn restart_with(&mut self, change: impl FnOnce(&Path)) {
+        change(&self.stop_for_changes().await);
+        self.start().await;
+    }
+
+    /// Stops the broker, and returns the data directory of the next start.
+    pub(super) async fn stop_for_changes(&mut self) -> PathBuf {
         let from = self.switch_data_dir();
         self.stop().await;
         // Use new directories, because the old broker's last tasks may still hold the old ones.
         copy(&from, &self.data_dir());
         fs::remove_dir_all(from).unwrap();
-        change(&self.data_dir());
-        self.start().await;
+        self.data_dir()
     }
 
-    /// Restores the partitions that are waiting for the bucket.
+    /// Agrees that emptied partitions continue from the bucket, and restores them.
+    pub(super) async fn consent_and_restore(&self) {
+        self.broker().replicas.consent_to_restore(false);
+        self.restore().await;
+    }
+
+    /// Restores the partitions that are waiting for the bucket. None may need consent.
     pub(super) async fn restore(&self) {
         let mut backoffs = HashMap::new();
         let deadline = Deadline::begin();
@@ -196,9 +230,12 @@ impl World {
             .await
             .is_some()
         {
-            assert!(!deadline.is_over(), "{backoffs:?}");
+            let waiting = self.broker().replicas.waiting_for_restore();
+            let is_stuck = waiting.iter().any(|it| !matches!(it.1, Obstacle::Other(_)));
+            assert!(!is_stuck && !deadline.is_over(), "{waiting:?}");
         }
         self.shrink_segments();
+        self.wait_for_restored_coordinators().await;
     }
 
     /// Switches to a new data directory and returns the previous one.
@@ -233,8 +270,10 @@ impl World {
     }
 
     fn tick(&self) {
-        self.broker().transactions.tick();
-        self.broker().groups.tick();
+        if let Some(broker) = &self.broker {
+            broker.transactions.tick();
+            broker.groups.tick();
+        }
     }
 
     /// Waits until the transaction coordinators have no pending work.
@@ -346,22 +385,6 @@ impl Drop for World {
             unload_coordinators(broker);
         }
     }
-}
-
-fn config(data_dir: &Path, bucket: &Path, has_tier: bool) -> BrokerConfig {
-    let flags = vec![
-        format!("strandline.data.dir={}", data_dir.display()),
-        format!("strandline.store.url=file://{}", bucket.display()),
-        format!("remote.log.storage.system.enable={has_tier}"),
-        "strandline.http.listener=".to_owned(),
-        "listeners=PLAINTEXT://127.0.0.1:0".to_owned(),
-        "transaction.state.log.num.partitions=1".to_owned(),
-        "offsets.topic.num.partitions=1".to_owned(),
-        "log.retention.check.interval.ms=1".to_owned(),
-        "strandline.tier.sweep.interval.ms=0".to_owned(),
-        "strandline.cache.disk.bytes=0".to_owned(),
-    ];
-    broker_config(flags).unwrap()
 }
 
 fn bytes_of(outcome: Outcome) -> Bytes {

@@ -1,0 +1,32 @@
+//! Lets tests take a cut at a moment of their choice.
+
+use strandline_recovery::Cut;
+
+use crate::broker::Broker;
+use crate::cluster::peers::Peers;
+use crate::export::capture::Brokers;
+use crate::export::exporter::Exporter;
+
+/// Takes a complete cut, sweeps the catalogue, and returns the cut.
+pub(crate) async fn take_cut(broker: &Broker) -> Cut {
+    let (metadata, tls) = (&broker.metadata, &broker.network.tls);
+    let peers = Peers::new(
+        &broker.config,
+        &broker.controller,
+        metadata,
+        tls,
+        &broker.clock,
+    );
+    let brokers = Brokers::new(&broker.export, metadata, peers);
+    let identity = broker.replicas.tier().unwrap().find_identity().await;
+    let exporter = Exporter {
+        brokers: &brokers,
+        catalogue: broker.export.catalogue.as_ref().unwrap(),
+        identity: &identity.unwrap().unwrap(),
+    };
+    let mut newest = None;
+    exporter.export(&mut newest, false).await.unwrap();
+    let mut newest = newest.unwrap();
+    exporter.sweep(&mut newest).await;
+    newest.cut
+}
