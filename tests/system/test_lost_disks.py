@@ -107,6 +107,20 @@ def test_stale_logs_continue_from_the_bucket_without_consent(operate):
     assert_complete(site.start(), written)
 
 
+def test_a_snapshot_that_is_rolled_back_in_place_after_a_kill_reuses_no_offsets(operate):
+    site = operate(1).start()
+    written = fill(site)
+    segments = [max(site.disk(1, "log").glob(f"{topic}-0/*.log")) for topic in ("recent", "table")]
+    snapshot = {path: path.read_bytes() for path in segments}
+    for topic in ("recent", "table"):
+        written[topic].update(site.write(topic, numbered("later")))
+    site.cut()
+    site.kill()
+    for path, content in snapshot.items():
+        path.write_bytes(content)
+    assert_complete(site.start(), written)
+
+
 def test_instance_disks_restore_emptied_logs_without_a_command(operate):
     site = operate(3, INSTANCE_DISKS).start()
     written = fill(site)

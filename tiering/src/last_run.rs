@@ -7,8 +7,7 @@
 //! - The bucket shows a later run than the directories.
 //! - The bucket records a clean end of the run, but the directories have no clean-stop marker.
 //!
-//! One case is not detected: a snapshot is taken during a run, the broker is killed, and the
-//! snapshot is restored before the next start.
+//! If the broker was killed and a snapshot of that run is restored, only the newest cut shows it.
 
 use bytes::Bytes;
 

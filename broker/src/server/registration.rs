@@ -1,6 +1,8 @@
 //! Begins a run of the broker: in the metadata, in the log directories and in the bucket.
 
 use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
 
 use strandline_config::BrokerConfig;
 use strandline_env::random_uuid;
@@ -11,6 +13,7 @@ use strandline_metadata::{BrokerRegistration, Listener as RegisteredListener, Me
 use strandline_net::BoundListener;
 use strandline_node::exported_image::own_retention;
 use strandline_node::features;
+use strandline_recovery::Catalogue;
 use strandline_tiering::RemoteTier;
 use strandline_types::{BrokerId, TopicId};
 use uuid::Uuid;
@@ -18,6 +21,8 @@ use uuid::Uuid;
 use crate::server::bucket_check::{self, CheckedBucket, if_reachable};
 use crate::server::error::ServerError;
 use crate::server::twin::TwinCheck;
+
+const CUT_WAIT: Duration = Duration::from_secs(3);
 
 /// The registration and startup state of this run of the broker.
 pub(super) struct Run {
@@ -45,7 +50,14 @@ pub(super) async fn begin_run(
     let in_bucket = bucket.as_ref().and_then(|(_, found)| found.last_run);
     let bucket_epoch = in_bucket.map(|run| run.broker_epoch);
     let last_epoch = registered.max(bucket_epoch);
-    let has_ended = in_bucket.is_some_and(|run| run.has_ended && last_epoch == bucket_epoch);
+    let mut has_ended = in_bucket.is_some_and(|run| run.has_ended && last_epoch == bucket_epoch);
+    if let Some((tier, _)) = bucket
+        .as_ref()
+        .filter(|_| in_bucket.is_some() && !has_ended)
+    {
+        // A directory that lacks the end of its run counts as a snapshot of it.
+        has_ended = is_rolled_back(metadata, tier, log_dirs, node_id).await;
+    }
     let seen_epoch = log_dirs.last_broker_epoch().max(bucket_epoch.unwrap_or(-1));
     let previous = PreviousRun {
         epoch: last_epoch,
@@ -109,6 +121,28 @@ pub(super) async fn begin_run(
         has_checked_bucket: bucket.is_some(),
     };
     Ok((run, doubts))
+}
+
+/// Compares the logs with the newest cut after a kill. A slow store does not hold up the start.
+async fn is_rolled_back(
+    metadata: &Metadata,
+    tier: &RemoteTier,
+    dirs: &LogDirs,
+    node_id: BrokerId,
+) -> bool {
+    let catalogue = Catalogue::new(Arc::clone(tier.bucket()), metadata.cluster_id());
+    let read = async {
+        let number = catalogue.numbers().await.ok()?.pop()?;
+        catalogue.read(number).await.ok()
+    };
+    let cut = tier
+        .bucket()
+        .clock()
+        .timeout(CUT_WAIT, read)
+        .await
+        .ok()
+        .flatten();
+    cut.is_some_and(|cut| vouching::is_before_cut(dirs, (&metadata.image(), node_id), &cut))
 }
 
 fn directory_ids(log_dirs: &LogDirs) -> Vec<uuid::Uuid> {

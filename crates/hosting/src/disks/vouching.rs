@@ -11,7 +11,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use strandline_log::Log;
-use strandline_metadata::{Metadata, RequestError};
+use strandline_metadata::{Image, Metadata, RequestError};
+use strandline_recovery::Cut;
 use strandline_tiering::LastRun;
 use strandline_types::{BrokerId, TopicId};
 
@@ -36,6 +37,23 @@ pub fn vouched(
         indexes.push(log.partition().partition);
     }
     vouched.into_iter().collect()
+}
+
+/// Returns `true` if an in-sync replica ends before the records that `cut` shows as committed. A
+/// killed process loses none of those, so its directory was rolled back to a snapshot.
+pub fn is_before_cut(dirs: &LogDirs, (image, node_id): (&Image, BrokerId), cut: &Cut) -> bool {
+    let mut logs = dirs.all().iter().flat_map(|dir| dir.logs());
+    logs.any(|log| {
+        let (topic_id, index) = (log.topic_id(), log.partition().partition);
+        let state = image
+            .topics()
+            .by_id(topic_id)
+            .and_then(|it| it.partition(index));
+        state.is_some_and(|it| it.isr.contains(&node_id))
+            && cut
+                .log(topic_id, index)
+                .is_some_and(|it| log.log_end_offset() < it.end_offset.max(it.tiered_end))
+    })
 }
 
 /// Records a new run of the broker in its log directories. `last_epoch` is the broker epoch of the

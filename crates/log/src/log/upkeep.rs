@@ -259,7 +259,11 @@ impl Log {
             });
         let facts: Vec<_> = facts.collect();
         let log = LogFacts {
-            log_start: offsets.log_start,
+            // Unless the segments are tiered, their deletion would make a hidden start final.
+            log_start: match state.config.tiers_before_deletion() {
+                true => offsets.log_start,
+                false => self.stored_start_offset(),
+            },
             high_watermark: offsets.high_watermark.min(offsets.written_end),
             highest_offset_in_remote_storage,
         };
