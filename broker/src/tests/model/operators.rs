@@ -12,6 +12,7 @@ use std::collections::BTreeSet;
 
 use parking_lot::Mutex;
 
+use crate::tests::model::plan::TIERED;
 use crate::tests::model::run_histories;
 use actions::Operator;
 use steps::{Start, Step};
@@ -53,6 +54,25 @@ async fn an_old_disk_continues_its_chain_although_the_default_turns_tiering_off(
                 .contains("records outlived their disk")
         );
     }
+}
+
+// H-1, H-3
+#[tokio::test]
+async fn a_confirmed_end_of_tiering_after_the_last_cut_is_no_loss() {
+    let end = Step::AlterTopic {
+        topic: TIERED,
+        changes: &[("remote.storage.enable", Some("false")), steps::CONFIRM],
+    };
+    let start = Start {
+        keeps_local_copies: false,
+        has_undo_window: false,
+    };
+    let steps = [Step::Write { keys: vec![0] }, Step::Upkeep, Step::Cut, end];
+    assert!(
+        run(start, &steps)
+            .await
+            .contains("a record was removed for a reason")
+    );
 }
 
 #[test]

@@ -136,6 +136,19 @@ impl CutLoad<'_> {
         Layout::of(self.exported, chain, |_| false)
     }
 
+    /// Fails if the chain lacks records that it had at the cut, unless the end of the topic's tiering
+    /// has emptied it since (H-1).
+    fn check_chain(&self, layout: &Layout) -> Result<(), RestoreError> {
+        let tiered = self.tiered.as_ref();
+        let is_empty = tiered.is_none_or(|it| it.log_start_offset >= it.next_offset);
+        match &layout.missing_in_chain {
+            Some(offsets) if !(is_empty && self.queued.settings.ends_tiering) => Err(
+                RestoreError::Loss(format!("its manifests lack the offsets {offsets:?}")),
+            ),
+            _ => Ok(()),
+        }
+    }
+
     async fn extend_or_replace(&self, log: &Arc<Log>, end: End) -> Result<Arc<Log>, RestoreError> {
         if self.extend(log, end).await? {
             return Ok(Arc::clone(log));
@@ -146,7 +159,7 @@ impl CutLoad<'_> {
             .map(|it| (it.log_start_offset, it.next_offset));
         let (start, tiered_end) = range.unwrap_or_default();
         let layout = self.layout(start, tiered_end);
-        check_chain(&layout)?;
+        self.check_chain(&layout)?;
         let (end, mut is_contained) = (End::of(log), false);
         for piece in &layout.pieces {
             let headers = self
@@ -195,7 +208,7 @@ impl CutLoad<'_> {
     /// Fills a log that has no records on the disk.
     async fn fill(&self, mut log: Arc<Log>, layout: Layout) -> Result<Arc<Log>, RestoreError> {
         if !self.accepts_loss {
-            check_chain(&layout)?;
+            self.check_chain(&layout)?;
         }
         if let Some(gap) = layout
             .missing_in_chain
@@ -326,15 +339,6 @@ impl CutLoad<'_> {
         })
         .await
     }
-}
-
-fn check_chain(layout: &Layout) -> Result<(), RestoreError> {
-    let missing = layout.missing_in_chain.as_ref();
-    missing.map_or(Ok(()), |offsets| {
-        Err(RestoreError::Loss(format!(
-            "its manifests lack the offsets {offsets:?}"
-        )))
-    })
 }
 
 #[cfg(test)]

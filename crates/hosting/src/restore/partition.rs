@@ -110,6 +110,7 @@ fn continues_chain(queued: &Queued, local: Option<&Log>, exported: Option<&Expor
     };
     queued.settings.may_have_chain()
         || local.is_some_and(Log::depends_on_bucket)
+        || exported.is_some_and(|it| it.tiered_end > it.log_start_offset)
         || is_lost && may_have_history
 }
 

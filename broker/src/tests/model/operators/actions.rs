@@ -38,6 +38,8 @@ pub(super) struct Operator {
     oracles: [Oracle; TOPICS.len()],
     serial: u64,
     has_cut: bool,
+    /// The topics whose chains the end of tiering may have emptied since the last cut.
+    purged: BTreeSet<usize>,
     old_disk: Option<TempDir>,
     old_metadata: Option<TempDir>,
     events: BTreeSet<&'static str>,
@@ -50,6 +52,7 @@ impl Operator {
             oracles: Default::default(),
             serial: 0,
             has_cut: false,
+            purged: BTreeSet::new(),
             old_disk: None,
             old_metadata: None,
             events: BTreeSet::new(),
@@ -120,7 +123,7 @@ impl Operator {
             }
             Step::Rebuild => self.rebuild().await,
         }
-        self.world.restore().await;
+        self.restore().await;
         if matches!(step, Step::OldDisk) {
             // The first turn teaches an old log what the bucket has expired since.
             self.upkeep().await;
@@ -136,6 +139,15 @@ impl Operator {
         self.take(&Step::Upkeep).await;
         self.world.stop().await;
         self.events
+    }
+
+    async fn restore(&self) {
+        // If the settings no longer explain an emptied chain, the broker must take it for a loss.
+        let is_unexplained = |topic: &usize| !Rules::of(&self.world, *topic).ends_tiering;
+        if self.purged.iter().any(is_unexplained) {
+            self.world.broker().replicas.consent_to_restore(true);
+        }
+        self.world.restore().await;
     }
 
     async fn write(&mut self, keys: &[u8]) {
@@ -175,6 +187,11 @@ impl Operator {
             let (partition, io) = (world.partition(topic), &world.broker().io);
             partition.log.roll(now_ms).unwrap();
             world.wait_until_sealed(topic);
+            if Rules::of(world, topic).ends_tiering
+                && !world.segment_objects(partition.log.topic_id()).is_empty()
+            {
+                self.purged.insert(topic);
+            }
             for _ in 0..2 {
                 while world.has_tier && tiering::take_one_turn(&partition, io).await.unwrap() {}
                 for leaving in leaving::all(&world.broker().host()) {
@@ -206,6 +223,7 @@ impl Operator {
             self.oracles[topic].note_cut(cut.log(id, index).unwrap().resume(0).offsets);
         }
         self.has_cut = true;
+        self.purged.clear();
     }
 
     async fn delete_records(&mut self, topic: usize, part: u8) {
@@ -235,7 +253,7 @@ impl Operator {
             self.put_back(&disk, "log").await;
             self.events.insert("an emptied disk returned");
         } else {
-            self.world.consent_and_restore().await;
+            host.replicas.consent_to_restore(false);
             self.old_disk = Some(disk);
             self.lose_disk("records outlived their disk");
         }
@@ -263,8 +281,10 @@ impl Operator {
             .file
             .retain(|line| !line.starts_with("log.retention.ms"));
         self.world.file.push("log.retention.ms=-1");
-        self.command(&["rebuild", "--from", &self.world.store_url()])
-            .await;
+        let url = self.world.store_url();
+        let mut words = vec!["rebuild", "--from", &url];
+        words.extend((!self.purged.is_empty()).then_some("--accept-loss"));
+        self.command(&words).await;
         (self.old_disk, self.old_metadata) = (None, None);
         self.world.start().await;
         self.lose_disk("records outlived a rebuild");

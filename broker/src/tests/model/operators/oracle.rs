@@ -28,7 +28,7 @@ pub(super) struct Rules {
     pub(super) is_tiered: bool,
     retention_ms: i64,
     /// Whether the topic's own settings turn tiering off.
-    ends_tiering: bool,
+    pub(super) ends_tiering: bool,
     is_confirmed: bool,
 }
 

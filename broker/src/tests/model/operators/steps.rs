@@ -12,7 +12,7 @@ pub(super) const USED: [usize; 3] = [COMPACTED, TIERED, APPEND_TIME];
 /// Settings with their new values. `None` deletes a setting.
 pub(super) type Changes = &'static [(&'static str, Option<&'static str>)];
 
-const CONFIRM: (&str, Option<&str>) = ("remote.log.delete.on.disable", Some("true"));
+pub(super) const CONFIRM: (&str, Option<&str>) = ("remote.log.delete.on.disable", Some("true"));
 
 const ON_TOPICS: [Changes; 12] = [
     &[("remote.storage.enable", Some("false"))],
