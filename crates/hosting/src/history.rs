@@ -1,5 +1,6 @@
 //! The background work that protects history: the second clock, and the undo window.
 
+mod empty_holds;
 mod hiding;
 mod purging;
 mod time_checks;
@@ -17,7 +18,8 @@ pub fn start(host: &Host, metadata: &Metadata, shutdown: &Shutdown) {
     let source = time_checks::Source::of(host, metadata, &tier);
     let (host, metadata, shutdown) = (host.clone(), metadata.clone(), shutdown.clone());
     host.tasks.clone().spawn("protect history", async move {
-        let work = futures::future::join4(
+        let work = futures::future::join5(
+            empty_holds::run(&host, &metadata, &tier),
             time_checks::run(&host, source),
             hiding::run(&host, &metadata),
             purging::end_windows(&host, &metadata),

@@ -66,7 +66,11 @@ impl TopicSettings {
         // A single replica has no other log to wait for.
         let may_lose_them = self.topic.remote_log_delete_on_disable && !is_replicated;
         let read_only = self.read_only.as_ref();
-        let read_only = read_only.filter(|_| depends_on_bucket && !may_lose_them);
+        // Only a tiered log can hide the records of its chain, and show them again.
+        let is_held = |it: &TopicConfig| {
+            self.hold.is_some() && !self.ends_tiering && it.remote_storage_enable
+        };
+        let read_only = read_only.filter(|it| (depends_on_bucket || is_held(it)) && !may_lose_them);
         read_only.unwrap_or(&self.topic)
     }
 

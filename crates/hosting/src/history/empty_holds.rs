@@ -1,0 +1,78 @@
+//! Ends the undo window of a lowered retention at once if the topic has nothing in the bucket and
+//! uploads nothing. The window would only delay the retention on the disks.
+
+use std::collections::HashSet;
+use std::time::Duration;
+
+use futures::{StreamExt, TryStreamExt, stream};
+use strandline_config::{Overrides, TopicConfig, TopicKind};
+use strandline_metadata::{Image, Metadata, TopicImage, Undo, UndoKey};
+use strandline_tiering::{Leadership, RemotePartitionId, RemoteTier, TieringError};
+
+use crate::host::Host;
+
+const RETRY_DELAY: Duration = Duration::from_secs(2);
+const PARALLEL: usize = 16;
+
+pub(super) async fn run(host: &Host, metadata: &Metadata, tier: &RemoteTier) {
+    let (mut checked, mut images) = (HashSet::new(), metadata.subscribe());
+    loop {
+        let image = images.borrow_and_update().clone();
+        let is_in_charge = image.cluster().balancer() == Some(host.replicas.neighbours().node_id);
+        let holds = image
+            .undo()
+            .holds()
+            .map(|it| it.record)
+            .filter(|it| is_in_charge && !it.window.is_purging);
+        let holds: HashSet<_> = holds.map(|it| (it.topic_id, it.window.since_ms)).collect();
+        checked.retain(|it| holds.contains(it));
+        for hold @ (id, _) in holds.difference(&checked).copied().collect::<Vec<_>>() {
+            let is_empty = match image.topics().by_id(id) {
+                Some(topic) if !is_tiered(host, &image, topic) => {
+                    has_no_segments(tier, topic).await
+                }
+                _ => Ok(false),
+            };
+            let is_done = match is_empty {
+                Ok(true) => metadata
+                    .undo(Undo::Purge(vec![UndoKey::Retention(id)]))
+                    .await
+                    .is_ok(),
+                Ok(false) => true,
+                Err(_) => break,
+            };
+            checked.extend(is_done.then_some(hold));
+        }
+        if checked.len() < holds.len() {
+            host.clock.sleep(RETRY_DELAY).await;
+        } else if images.changed().await.is_err() {
+            return;
+        }
+    }
+}
+
+fn is_tiered(host: &Host, image: &Image, topic: &TopicImage) -> bool {
+    let none = Overrides::new();
+    let overrides = image.configs().topic(topic.name()).map_or(&none, |it| it);
+    TopicConfig::resolve_stored(overrides, &host.config.get(), TopicKind::User)
+        .0
+        .remote_storage_enable
+}
+
+async fn has_no_segments(tier: &RemoteTier, topic: &TopicImage) -> Result<bool, TieringError> {
+    let ends = stream::iter((0..).take(topic.partitions().len())).map(|partition| async move {
+        let id = RemotePartitionId {
+            topic_id: topic.id(),
+            topic: topic.name().to_string(),
+            partition,
+        };
+        Ok(tier
+            .open_partition(id, Leadership::default())
+            .await?
+            .view()
+            .end_offset())
+    });
+    ends.buffer_unordered(PARALLEL)
+        .try_all(|end| std::future::ready(end.is_none()))
+        .await
+}
