@@ -22,6 +22,9 @@ _strandline() {
             strandline,copy-bucket)
                 cmd="strandline__subcmd__copy__subcmd__bucket"
                 ;;
+            strandline,cut)
+                cmd="strandline__subcmd__cut"
+                ;;
             strandline,drain)
                 cmd="strandline__subcmd__drain"
                 ;;
@@ -37,6 +40,9 @@ _strandline() {
             strandline,rebuild)
                 cmd="strandline__subcmd__rebuild"
                 ;;
+            strandline,restore)
+                cmd="strandline__subcmd__restore"
+                ;;
             strandline,server)
                 cmd="strandline__subcmd__server"
                 ;;
@@ -45,6 +51,9 @@ _strandline() {
                 ;;
             strandline,tier)
                 cmd="strandline__subcmd__tier"
+                ;;
+            strandline,undelete)
+                cmd="strandline__subcmd__undelete"
                 ;;
             strandline,undrain)
                 cmd="strandline__subcmd__undrain"
@@ -57,6 +66,9 @@ _strandline() {
                 ;;
             strandline__subcmd__help,copy-bucket)
                 cmd="strandline__subcmd__help__subcmd__copy__subcmd__bucket"
+                ;;
+            strandline__subcmd__help,cut)
+                cmd="strandline__subcmd__help__subcmd__cut"
                 ;;
             strandline__subcmd__help,drain)
                 cmd="strandline__subcmd__help__subcmd__drain"
@@ -73,6 +85,9 @@ _strandline() {
             strandline__subcmd__help,rebuild)
                 cmd="strandline__subcmd__help__subcmd__rebuild"
                 ;;
+            strandline__subcmd__help,restore)
+                cmd="strandline__subcmd__help__subcmd__restore"
+                ;;
             strandline__subcmd__help,server)
                 cmd="strandline__subcmd__help__subcmd__server"
                 ;;
@@ -81,6 +96,9 @@ _strandline() {
                 ;;
             strandline__subcmd__help,tier)
                 cmd="strandline__subcmd__help__subcmd__tier"
+                ;;
+            strandline__subcmd__help,undelete)
+                cmd="strandline__subcmd__help__subcmd__undelete"
                 ;;
             strandline__subcmd__help,undrain)
                 cmd="strandline__subcmd__help__subcmd__undrain"
@@ -110,7 +128,7 @@ _strandline() {
 
     case "${cmd}" in
         strandline)
-            opts="-h -V --config --set --help --version server settings copy-bucket rebuild verify tier drain undrain balance format metadata help"
+            opts="-h -V --config --set --help --version server settings copy-bucket rebuild verify tier drain undrain balance undelete restore cut format metadata help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 1 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -179,6 +197,32 @@ _strandline() {
             COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
             return 0
             ;;
+        strandline__subcmd__cut)
+            opts="-h --list --purge --bootstrap-server --command-config --json --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --purge)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --bootstrap-server)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
         strandline__subcmd__drain)
             opts="-h --check --no-wait --timeout --bootstrap-server --command-config --json --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
@@ -236,7 +280,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__help)
-            opts="server settings copy-bucket rebuild verify tier drain undrain balance format metadata help"
+            opts="server settings copy-bucket rebuild verify tier drain undrain balance undelete restore cut format metadata help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -264,6 +308,20 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__help__subcmd__copy__subcmd__bucket)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__help__subcmd__cut)
             opts=""
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
@@ -361,6 +419,20 @@ _strandline() {
             COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
             return 0
             ;;
+        strandline__subcmd__help__subcmd__restore)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
         strandline__subcmd__help__subcmd__server)
             opts=""
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
@@ -390,6 +462,20 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__help__subcmd__tier)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__help__subcmd__undelete)
             opts=""
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
@@ -510,7 +596,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__rebuild)
-            opts="-h --from --as-copy --cluster --brokers --accept-loss --config --set --help"
+            opts="-h --from --as-copy --cluster --brokers --cut --accept-loss --config --set --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -528,11 +614,41 @@ _strandline() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
+                --cut)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
                 --config)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
                 --set)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__restore)
+            opts="-h --dry-run --accept-loss --no-wait --timeout --bootstrap-server --command-config --json --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --timeout)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --bootstrap-server)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --command-config)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -595,6 +711,36 @@ _strandline() {
                     return 0
                     ;;
                 --set)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__undelete)
+            opts="-h --restore --as --purge --id --bootstrap-server --command-config --json --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --as)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --id)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --bootstrap-server)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --command-config)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
