@@ -194,7 +194,7 @@ impl ReplicaManager {
         let mut next = HostedTopic::clone(&topic);
         next.partitions
             .insert(id.partition, Ok(Arc::clone(&partition)));
-        index.by_name.insert(id.topic.clone(), Arc::new(next));
+        index.by_name.insert(id.topic, Arc::new(next));
         self.index.store(Arc::new(index));
         Some(partition)
     }
