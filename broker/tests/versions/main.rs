@@ -186,7 +186,7 @@ fn api_versions() {
             // A range that starts at 0 is only sent to clients that accept it.
             assert_eq!(
                 response.supported_features.len(),
-                3 * usize::from(version >= 4)
+                4 * usize::from(version >= 4)
             );
         }
     }
