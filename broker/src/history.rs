@@ -5,5 +5,6 @@ pub(crate) mod calls;
 pub(crate) mod lines;
 pub(crate) mod listing;
 mod tasks;
+mod waiting;
 
 pub(crate) use tasks::start;

@@ -160,16 +160,21 @@ async fn serve(config: BrokerConfig, rebuild: Option<Rebuild>) -> Result<(), Ser
     let node = Node::new(&broker.config.get(), &broker.metadata, Some(&broker));
     http_state.set_node(&node);
     let failure = run_until_stopped(&broker, &node, &health, stop).await;
+    finish(&broker, &shutdown, failure.is_none()).await;
+    failure.map_or(Ok(()), Err)
+}
+
+/// Ends the background work, takes a standalone node's final cut, and closes the broker.
+async fn finish(broker: &Arc<Broker>, shutdown: &Shutdown, is_healthy: bool) {
     shutdown.cancel();
-    if failure.is_none() && !broker.config.get().is_in_cluster() {
+    if is_healthy && !broker.config.get().is_in_cluster() {
         // No connection remains, so the cut has every acknowledged record.
         broker.tasks.stop().await;
         export::take_final_cut(&broker.export, &broker.metadata, broker.peers()).await;
     }
-    close(&broker).await;
+    close(broker).await;
     data_log::summarise();
     tracing::info!("stopped");
-    failure.map_or(Ok(()), Err)
 }
 
 /// Serves until a stop signal or a fatal error, and then moves the leaderships to other brokers.

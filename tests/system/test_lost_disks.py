@@ -46,7 +46,7 @@ def test_emptied_logs_wait_until_one_command_restores_them(operate, size):
     written = fill(site)
     site.empty(part="log")
     await_waiting(site.start())
-    succeeded(site.command("restore"))
+    assert "the bucket lacks what was written after 20" in succeeded(site.command("restore"))
     assert_complete(site, written)
     assert min(site.write("recent", numbered("later"))) == max(written["recent"]) + 1
 

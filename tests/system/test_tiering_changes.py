@@ -34,6 +34,17 @@ def test_history_outlives_the_default_tiering_a_disk_and_the_cluster(operate):
     assert site.segment_objects() >= objects
 
 
+def test_exported_records_stay_when_compaction_ends_with_the_default_tiering_off(operate):
+    site = operate(1, {DEFAULT_TIERING: "false"}).start()
+    site.create("table", COMPACTED)
+    written = site.write("table", numbered("key"))
+    site.cut()
+    site.alter("table", {"cleanup.policy": None})
+    site.cut()
+    site.rebuild()
+    assert site.read("table") == written
+
+
 def test_history_outlives_brokers_without_a_cold_tier(operate):
     site = operate().start()
     history = site.history("orders", CONFIRMED)

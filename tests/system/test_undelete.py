@@ -13,7 +13,6 @@ from operated import COLD, COMPACTED, DAY_MS, WARM, eventually, numbered, succee
 
 WINDOW = "strandline.undo.window.ms"
 
-pytestmark = pytest.mark.expected_lines("the local copy is gone: continuing at the end of the bucket")
 
 
 def listed(site):

@@ -34,7 +34,7 @@ pub(crate) async fn take_final_cut(own: &Arc<Participant>, metadata: &Metadata, 
             return tracing::info!(
                 topics,
                 ?first,
-                "took a final cut: some records stay unexported, and are only on this node's disks"
+                "took a final cut: some records stay unexported"
             );
         }
         Ok(Err(error)) => error.to_string(),

@@ -113,9 +113,9 @@ pub(super) fn unexported(cut: &Cut, image: &Image) -> Vec<(String, String)> {
         let exported_end = log.pieces.last().map_or(0, |piece| piece.next_offset);
         let is_short = log.end_offset > log.log_start_offset.max(log.tiered_end).max(exported_end);
         match log.content {
-            _ if log.stale_since_ms.is_some() => {
-                Some("a partition has no leader, or its export has failed")
-            }
+            _ if log.stale_since_ms.is_some() => Some(
+                "a partition is offline (see 'strandline restore --dry-run'), or its export has failed",
+            ),
             Content::Nothing if is_short => Some("it is neither tiered nor compacted"),
             Content::OnlyTiered if is_short => Some(
                 "remote.log.copy.disable or strandline.recovery.untiered.enable keeps its newest records on the disks",

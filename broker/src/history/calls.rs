@@ -8,15 +8,15 @@ use futures::future::join_all;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use strandline_hosting::Obstacle;
 use strandline_hosting::tiering::leaving;
-use strandline_node::history_messages::{Refusal, Waiting};
+use strandline_node::history_messages::Refusal;
 use strandline_recovery::KeptCuts;
 use strandline_types::{BrokerId, TopicId};
 use strandline_wire::messages::DescribeLogDirsRequest;
 
 use crate::broker::Broker;
 use crate::cluster::peers::{Peers, SENDER_TAG};
+use crate::history::waiting;
 
 /// The field's tag, in requests and in responses.
 pub(crate) const CALL_TAG: i32 = 21_361;
@@ -118,7 +118,7 @@ pub(crate) async fn ask_exporter<T: DeserializeOwned>(
 pub(crate) async fn serve(broker: &Broker, call: Call) -> Result<Value, Refusal> {
     let replicas = &broker.replicas;
     Ok(match call {
-        Call::Waiting => json!(waiting(broker)),
+        Call::Waiting => json!(waiting::list(broker).await),
         Call::Consent { accepts_loss } => {
             let replicas = Arc::clone(replicas);
             let consent = broker
@@ -148,22 +148,6 @@ pub(crate) async fn serve(broker: &Broker, call: Call) -> Result<Value, Refusal>
             json!(counts.sum::<i64>())
         }
     })
-}
-
-fn waiting(broker: &Broker) -> Vec<Waiting> {
-    let all = broker.replicas.waiting_for_restore().into_iter();
-    let all = all.map(|(id, obstacle)| Waiting {
-        partition: id.to_string(),
-        is_blocked: matches!(obstacle, Obstacle::Loss(_)),
-        reason: match obstacle {
-            Obstacle::Consent => {
-                "its log is gone: it waits for an intact disk, or for 'strandline restore'"
-                    .to_owned()
-            }
-            Obstacle::Loss(why) | Obstacle::Other(why) => why,
-        },
-    });
-    all.collect()
 }
 
 async fn purge_cut(broker: &Broker, number: u64) -> Result<(), Refusal> {

@@ -68,8 +68,8 @@ fn decide(
         )),
         ([lost], None) if own_id.is_some() => Verdict::Refuse(lost.id.clone()),
         _ => Verdict::Wait(format!(
-            "the bucket holds cluster {}, which has shown no sign of life yet, and this node's directories are empty. To bring it back, stop the \
-             nodes and run 'strandline rebuild'. To start a new cluster beside it, give all nodes a new strandline.cluster.id",
+            "the bucket holds cluster {}, which shows no sign of life so far, and this node's directories are empty. To bring it back, stop the \
+             nodes and run 'strandline rebuild --from URL'. To start a new cluster beside it, give all nodes a new strandline.cluster.id",
             ids(silent)
         )),
     }
@@ -144,7 +144,7 @@ impl Gate {
             if silent.iter().any(|it| it.has_stopped) {
                 self.warn(&format!(
                 "the bucket holds cluster {}, which shows no sign of life, and this cluster is new. To bring the old one back, empty the \
-                 directories of all nodes and run 'strandline rebuild'. To keep the new one, set strandline.cluster.id={}",
+                 directories of all nodes and run 'strandline rebuild --from URL'. To keep the new one, set strandline.cluster.id={}",
                 ids(&silent),
                 metadata.cluster_id()
             ));

@@ -47,22 +47,15 @@ pub(super) async fn begin_run(
 ) -> Result<(Run, Doubts), ServerError> {
     let node_id = BrokerId(config.settings.node_id);
     let registered = metadata.image().cluster().broker(node_id).map(|b| b.epoch);
-    let in_bucket = bucket.as_ref().and_then(|(_, found)| found.last_run);
-    let bucket_epoch = in_bucket.map(|run| run.broker_epoch);
-    let last_epoch = registered.max(bucket_epoch);
-    let mut has_ended = in_bucket.is_some_and(|run| run.has_ended && last_epoch == bucket_epoch);
-    if let Some((tier, _)) = bucket
-        .as_ref()
-        .filter(|_| in_bucket.is_some() && !has_ended)
-    {
-        // A directory that lacks the end of its run counts as a snapshot of it.
-        has_ended = is_rolled_back(metadata, tier, log_dirs, node_id).await;
-    }
-    let seen_epoch = log_dirs.last_broker_epoch().max(bucket_epoch.unwrap_or(-1));
-    let previous = PreviousRun {
+    let previous = previous_run(metadata, (node_id, registered), log_dirs, bucket.as_ref()).await;
+    let PreviousRun {
         epoch: last_epoch,
         has_ended,
-    };
+    } = previous;
+    let in_bucket = bucket.as_ref().and_then(|(_, found)| found.last_run);
+    let seen_epoch = log_dirs
+        .last_broker_epoch()
+        .max(in_bucket.map_or(-1, |run| run.broker_epoch));
     let has_instance_disks = config.strandline.instance_disks_enable;
     let doubts = Doubts::assess(
         log_dirs,
@@ -121,6 +114,26 @@ pub(super) async fn begin_run(
         has_checked_bucket: bucket.is_some(),
     };
     Ok((run, doubts))
+}
+
+/// Combines the broker's last registration with the bucket's record of its last run.
+async fn previous_run(
+    metadata: &Metadata,
+    (node_id, registered): (BrokerId, Option<i64>),
+    dirs: &LogDirs,
+    bucket: Option<&(&RemoteTier, CheckedBucket)>,
+) -> PreviousRun {
+    let Some((tier, run)) = bucket.and_then(|(tier, found)| Some((tier, found.last_run?))) else {
+        return PreviousRun {
+            epoch: registered,
+            has_ended: false,
+        };
+    };
+    let epoch = registered.max(Some(run.broker_epoch));
+    // A directory that lacks the end of its run counts as a snapshot of it.
+    let has_ended = run.has_ended && epoch == Some(run.broker_epoch)
+        || is_rolled_back(metadata, tier, dirs, node_id).await;
+    PreviousRun { epoch, has_ended }
 }
 
 /// Compares the logs with the newest cut after a kill. A slow store does not hold up the start.

@@ -94,6 +94,9 @@ pub struct Waiting {
     pub is_blocked: bool,
     /// What the partition waits for.
     pub reason: String,
+    /// Set if only consent is missing: the time of the last cut that has the partition's records, or 0
+    /// if no cut has them.
+    pub recovery_point_ms: Option<i64>,
 }
 
 /// A cut that was just taken.

@@ -50,7 +50,8 @@ impl Layout {
         let missing_in_chain = non_empty(covered..resume);
         let (mut pieces, mut next) = (Vec::new(), resume);
         for piece in needed.clone() {
-            let has_hole = log.content != Content::Compacted && piece.base_offset > next;
+            // A log that is not tiered may be compacted, or have been.
+            let has_hole = log.content == Content::Untiered && piece.base_offset > next;
             if has_hole || is_lost(piece.object) {
                 break;
             }

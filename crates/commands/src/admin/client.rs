@@ -21,6 +21,7 @@ use strandline_wire::messages::{
 use strandline_wire::{ErrorCode, Request, StrBytes};
 
 use crate::admin::options::ConnectOptions;
+use crate::exit::print_error;
 
 /// How long the broker may wait for the controller, in ms.
 const CONTROLLER_TIMEOUT_MS: i32 = 10_000;
@@ -160,7 +161,7 @@ impl Client {
         (request, version, timeout): (&R, i16, Duration),
         read: impl Fn(R::Response) -> Attempt<T>,
     ) -> Result<T, AdminError> {
-        let started = self.clock.instant();
+        let (started, mut has_explained) = (self.clock.instant(), false);
         loop {
             let (first, count) = (self.current.get().unwrap_or(0), self.brokers.len());
             let (mut failures, mut has_responded) = (Vec::new(), false);
@@ -185,6 +186,15 @@ impl Client {
                     AdminError::Unreachable
                 };
                 return Err(error(failures.join("; ")));
+            }
+            if let Some(why) = failures
+                .first()
+                .filter(|_| has_responded && !std::mem::replace(&mut has_explained, true))
+            {
+                print_error(&format!(
+                    "retrying for up to {} s: {why}",
+                    RETRY_TIMEOUT.as_secs()
+                ));
             }
             self.clock.sleep(RETRY_BACKOFF).await;
         }

@@ -10,7 +10,7 @@ use crate::admin::options::RestoreOptions;
 use crate::admin::session::{output, watch, with_client};
 use crate::admin::status::Status;
 use crate::exit::Output;
-use crate::progress::count;
+use crate::progress::{count, time};
 
 /// The number of partitions that the text names for each reason.
 const MAX_NAMES: usize = 10;
@@ -23,27 +23,44 @@ struct RestoreStatus {
 }
 
 impl RestoreStatus {
-    fn of(partitions: Vec<Waiting>) -> Self {
-        let mut names = BTreeMap::<_, Vec<_>>::new();
-        for it in &partitions {
-            names
-                .entry(&it.reason)
-                .or_default()
-                .push(it.partition.as_str());
-        }
-        let line = |(reason, names): (&String, Vec<&str>)| match names.split_at_checked(MAX_NAMES) {
-            Some((first, [_, ..])) => format!(
-                "{} and {} more: {reason}",
-                first.join(", "),
-                names.len() - MAX_NAMES
-            ),
-            _ => format!("{}: {reason}", names.join(", ")),
-        };
+    fn of(mut partitions: Vec<Waiting>) -> Self {
+        // The many partitions of the internal topics must not hide the others.
+        partitions.sort_by_key(|it| it.partition.starts_with("__"));
+        let reasons = grouped(&partitions, |it| Some(it.reason.clone()));
         Self {
-            reasons: names.into_iter().map(line).collect(),
             partitions,
+            reasons,
         }
     }
+
+    /// Returns a line for each recovery point.
+    fn losses(&self) -> String {
+        let lines = grouped(&self.partitions, |it| match it.recovery_point_ms? {
+            0 => Some("no cut has its records, so only tiered ones return".to_owned()),
+            ms => Some(format!(
+                "the bucket lacks what was written after {}",
+                time(ms)
+            )),
+        });
+        lines.iter().flat_map(|line| ["\n  ", line]).collect()
+    }
+}
+
+/// Returns a line for each text, with the partitions that have it.
+fn grouped(partitions: &[Waiting], text_of: impl Fn(&Waiting) -> Option<String>) -> Vec<String> {
+    let mut names = BTreeMap::<_, Vec<_>>::new();
+    for (text, it) in partitions.iter().filter_map(|it| Some((text_of(it)?, it))) {
+        names.entry(text).or_default().push(it.partition.as_str());
+    }
+    let line = |(text, names): (String, Vec<&str>)| match names.split_at_checked(MAX_NAMES) {
+        Some((first, [_, ..])) => format!(
+            "{} and {} more: {text}",
+            first.join(", "),
+            names.len() - MAX_NAMES
+        ),
+        _ => format!("{}: {text}", names.join(", ")),
+    };
+    names.into_iter().map(line).collect()
 }
 
 impl Status for RestoreStatus {
@@ -85,7 +102,12 @@ pub(crate) fn restore(options: &RestoreOptions) -> Result<Output, AdminError> {
         };
         let before = query().await?;
         if options.dry_run {
-            return output(&options.connect, &before, before.line(), false);
+            return output(
+                &options.connect,
+                &before,
+                before.line() + &before.losses(),
+                false,
+            );
         }
         client
             .history::<()>(&Request::Restore {
@@ -94,7 +116,11 @@ pub(crate) fn restore(options: &RestoreOptions) -> Result<Output, AdminError> {
             .await?;
         let status = watch(query, (!options.wait.no_wait).then_some(&options.wait)).await?;
         let text = match (status.partitions.is_empty(), before.partitions.len()) {
-            (true, restored @ 1..) => format!("restored {}", count(restored as u64, "partition")),
+            (true, restored @ 1..) => format!(
+                "restored {}{}",
+                count(restored as u64, "partition"),
+                before.losses()
+            ),
             _ => status.line(),
         };
         output(

@@ -17,12 +17,19 @@ pub(crate) fn undelete(options: &UndeleteOptions) -> Result<Output, AdminError> 
         let mut entries: Vec<Undoable> = client
             .history(&Request::ListUndo(options.topic.clone()))
             .await?;
+        let named = entries.clone();
         entries.retain(|it| {
             options
                 .id
                 .as_ref()
                 .is_none_or(|id| [it.topic_id.to_string(), it.topic_id.0.to_string()].contains(id))
         });
+        if entries.is_empty() && !named.is_empty() {
+            return Err(AdminError::Refused(format!(
+                "no entry has this id: choose one of these\n{}",
+                list(&named)
+            )));
+        }
         if !options.restore && !options.purge {
             let text = if entries.is_empty() {
                 nothing(options)
@@ -54,7 +61,7 @@ fn nothing(options: &UndeleteOptions) -> String {
         .as_ref()
         .map_or_else(String::new, |name| format!(" of topic {name:?}"));
     format!(
-        "nothing{what} can be restored: the bucket keeps records only for strandline.undo.window.ms"
+        "nothing{what} can be restored: 'strandline undelete' lists the names, and an entry stays only for strandline.undo.window.ms"
     )
 }
 
@@ -82,13 +89,28 @@ async fn change(
             name: name.clone(),
         })
         .await?;
+    let offsets = offsets(entry);
     Ok(match entry.cause {
-        Cause::LoweredRetention => format!(
-            "topic {topic} has its earlier retention again, and {}",
-            offsets(entry)
+        Cause::LoweredRetention if has_no_records(entry) => format!(
+            "topic {topic} has at least its earlier retention again, and had lost no records"
         ),
-        _ => format!("topic {name} is restored with {}", offsets(entry)),
+        Cause::LoweredRetention => {
+            format!("topic {topic} has at least its earlier retention again, and {offsets}")
+        }
+        Cause::LoweredRetentionOfCompacted => format!(
+            "topic {name} is restored with {offsets}, as of the last cut before the change.\nTopic {topic} keeps its settings: correct its retention."
+        ),
+        Cause::Deletion => format!(
+            "topic {name} is restored with {offsets}.\nRecords after the last cut do not return, nor do the offsets of consumer groups: set those before the consumers start."
+        ),
     })
+}
+
+fn has_no_records(entry: &Undoable) -> bool {
+    entry
+        .offsets
+        .as_ref()
+        .is_some_and(|all| all.iter().all(std::ops::Range::is_empty))
 }
 
 fn list(entries: &[Undoable]) -> String {
@@ -102,6 +124,12 @@ fn list(entries: &[Undoable]) -> String {
         };
         let state = match it.is_purging {
             true => "being purged".to_owned(),
+            false if it.cause == Cause::LoweredRetention && has_no_records(it) => {
+                format!(
+                    "can be undone until {}, no records are removed yet",
+                    time(it.until_ms)
+                )
+            }
             false => format!("kept until {}, {}", time(it.until_ms), offsets(it)),
         };
         format!(

@@ -53,7 +53,15 @@ pub fn rebuild_at_start(config: BrokerConfig, cluster: Option<String>) -> Result
         run_in(target, config, &options)
     };
     rebuild()
-        .map(|output| print(&output.text))
+        .map(|output| {
+            print(
+                output
+                    .text
+                    .split(" Start it with")
+                    .next()
+                    .unwrap_or_default(),
+            )
+        })
         .map_err(|error| format_error(&error))
 }
 

@@ -217,9 +217,7 @@ impl Captured {
         let has_start = exported.start <= needed.max(log.local_log_start_offset());
         if matches!(next.content, Content::Nothing | Content::OnlyTiered) {
             // H-1: unless the topic says so, records that have reached the bucket stay there.
-            return is_same_log
-                && resume.content != Content::Compacted
-                && !self.partition.has_ended_tiering();
+            return is_same_log && !self.partition.has_ended_tiering();
         }
         if exported.is_empty() || next.content != resume.content || !is_same_log || !has_start {
             return false;

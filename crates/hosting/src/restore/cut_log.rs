@@ -124,7 +124,7 @@ impl CutLoad<'_> {
         };
         self.finish(&log).await?;
         let (from, to) = (end.offset, log.log_end_offset());
-        tracing::info!(partition = %id, from, to, in_cut = exported.end_offset, "continuing the log from the recovery catalogue");
+        tracing::info!(partition = %id, from, to, in_cut = exported.end_offset, start = log.log_start_offset(), "continuing the log from the recovery catalogue");
         Ok(log)
     }
 

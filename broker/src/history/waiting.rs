@@ -1,0 +1,67 @@
+//! Describes this broker's partitions that wait for a restore.
+
+use std::time::Duration;
+
+use strandline_hosting::Obstacle;
+use strandline_node::history_messages::Waiting;
+use strandline_recovery::{Content, Cut};
+use strandline_types::TopicPartition;
+
+use crate::broker::Broker;
+
+const CUT_WAIT: Duration = Duration::from_secs(3);
+
+pub(super) async fn list(broker: &Broker) -> Vec<Waiting> {
+    let all = broker.replicas.waiting_for_restore();
+    let cut = match all.iter().any(|it| it.1 == Obstacle::Consent) {
+        true => broker
+            .clock
+            .timeout(CUT_WAIT, newest_cut(broker))
+            .await
+            .ok()
+            .flatten(),
+        false => None,
+    };
+    let image = broker.metadata.image();
+    let recovery_point_ms = |id: &TopicPartition, (cut, confirmed_ms): &(Cut, i64)| {
+        let log = image
+            .topics()
+            .by_name(&id.topic)
+            .and_then(|topic| cut.log(topic.id(), id.partition));
+        let log = log.filter(|it| it.content != Content::Nothing);
+        log.map_or(0, |it| it.stale_since_ms.unwrap_or(*confirmed_ms))
+    };
+    let all = all.into_iter().map(|(id, obstacle)| Waiting {
+        partition: id.to_string(),
+        is_blocked: matches!(obstacle, Obstacle::Loss(_)),
+        recovery_point_ms: cut
+            .as_ref()
+            .filter(|_| obstacle == Obstacle::Consent)
+            .map(|it| recovery_point_ms(&id, it)),
+        reason: match obstacle {
+            Obstacle::Consent => {
+                "its log is gone: it waits for an intact disk, or for 'strandline restore'"
+                    .to_owned()
+            }
+            Obstacle::Loss(why) | Obstacle::Other(why) => why,
+        },
+    });
+    all.collect()
+}
+
+/// Returns the newest cut, and the last time at which it was current.
+async fn newest_cut(broker: &Broker) -> Option<(Cut, i64)> {
+    let catalogue = broker.export.catalogue()?;
+    let cut = catalogue
+        .read(catalogue.numbers().await.ok()?.pop()?)
+        .await
+        .ok()?;
+    let beat = catalogue
+        .heartbeat()
+        .await
+        .ok()?
+        .and_then(|it| it.0)
+        .filter(|it| it.cut == cut.number);
+    let confirmed_ms = beat.map_or(0, |it| it.confirmed_ms).max(cut.taken_ms);
+    Some((cut, confirmed_ms))
+}
