@@ -30,6 +30,7 @@ EXPECTED_WITHOUT_THE_STORE = (
     r"cannot delete expired objects",
     r"failed to read from the cold tier",
     r"starting without the object store",
+    r"cannot take a final cut",
     r"cannot use the object store yet",
     r"the partition is not restored from the bucket yet",
     r"cannot restart the follower's log yet",

@@ -248,7 +248,7 @@ def main():
                 print(f"     {len(story.creator.acknowledged)} topics were created", flush=True)
             with suite.check("a deposed leader returns a retriable error instead of a sequence error"):
                 deposed_leader(cluster, hosts)
-            brokers.check_log(suite, cluster, EXPECTED_AFTER_FAULTS)
+            brokers.check_log(suite, cluster, (*EXPECTED_AFTER_FAULTS, "disks that are empty or not mounted"))
     finally:
         hosts.close()
     suite.finish()

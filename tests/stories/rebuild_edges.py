@@ -26,7 +26,8 @@ from strandline import Strandline  # noqa: E402
 from table_readers import LocalTable  # noqa: E402
 
 INTERVAL = "strandline.recovery.interval.ms"
-SETTINGS = {INTERVAL: "200", "remote.log.manager.task.interval.ms": "50", "transaction.state.log.num.partitions": "2"}
+SETTINGS = {INTERVAL: "200", "remote.log.manager.task.interval.ms": "50", "transaction.state.log.num.partitions": "2",
+            "strandline.undo.window.ms": "0"}
 GROUPS = {"classic-readers": {"session.timeout.ms": 600000}, "new-readers": {"group.protocol": "consumer"}}
 AT_ONCE = {"strandline_tier_max_delay_ms": 1}
 
@@ -307,7 +308,7 @@ def table(check, stack):
         for count in range(1, 4):
             send(node, "plain", 1)
             LocalTable(site.bucket, "plain").await_offsets(list(range(count)))
-        node.terminate()
+        node.kill()
         wipe(node)
         require("was open, and is aborted" in Report(rebuild(node)).text, "no open transaction")
         wire.set_config(node.start().bootstrap, wire.BROKER, "", INTERVAL, "200")

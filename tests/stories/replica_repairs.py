@@ -19,6 +19,8 @@ from replicas import NODES, OFFSETS, SETTINGS, create, in_sync, partition, produ
 DAMAGE = b"DAMAGED!"
 EXPECTED = (
     "the new leader lacks committed records",  # after an unclean election
+    r"not a partition folder=\S+-stray",  # these records are set aside
+    "the log directories hold partitions that the metadata does not know",
     "damaged",  # the tests damage files
     "load a coordinator",
     "the log cannot be opened",

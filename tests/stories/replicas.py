@@ -12,6 +12,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 import brokers  # noqa: E402
 import load  # noqa: E402
 import wire  # noqa: E402
+from admin_commands import AdminCommands  # noqa: E402
 from broker import log_bytes  # noqa: E402
 from checks import Suite, equal, require, wait_until  # noqa: E402
 from cluster import EXPECTED_AFTER_FAULTS, EXPECTED_IN_A_CLUSTER, Cluster  # noqa: E402
@@ -166,6 +167,7 @@ def comes_back_from_the_bucket(cluster):
         cluster.kill(number)
         shutil.rmtree(node.log_dir())
     cluster.start()
+    equal(AdminCommands(cluster).run("restore").returncode, 0, "exit code of restore")
     in_sync(cluster, "kept")
     produce(cluster, "kept", 1, lambda _: [(None, "3000")])
     found = load.read_all(cluster, "kept", row=lambda m: (m.offset(), int(m.value())))
@@ -210,7 +212,8 @@ def main():
                             ("tiered records are restored after all replicas lose their logs", comes_back_from_the_bucket)):
             with suite.check(what):
                 check(cluster)
-        brokers.check_log(suite, cluster, (*EXPECTED_AFTER_FAULTS, "electing the replica with the longest log", "the bucket is ahead of the disk"))
+        after_lost_logs = ("electing the replica with the longest log", "the bucket is ahead of the disk", "disks that are empty or not mounted")
+        brokers.check_log(suite, cluster, (*EXPECTED_AFTER_FAULTS, *after_lost_logs))
     long_timeouts = dict.fromkeys(("offsets.commit.timeout.ms", "broker.session.timeout.ms", "replica.lag.time.max.ms"), "60000")
     settings = {**SETTINGS, **long_timeouts, "offsets.topic.replication.factor": "3"}
     with suite.story(), Cluster(4, settings, roles={**dict.fromkeys(NODES, "broker"), 4: "controller"}) as cluster:

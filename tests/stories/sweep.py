@@ -106,7 +106,7 @@ def require_first_sweep_only(requests):
 def interrupted_deletions(suite, s3):
     url = "s3://strandline/deletions"
     bucket = BucketCommands(s3.settings(url), s3.environment())
-    with FaultyStore(s3) as proxy, Cluster(3, {**proxy.settings(url), **SWEEPING}, env=s3.environment()) as cluster:
+    with FaultyStore(s3) as proxy, Cluster(3, {**proxy.settings(url), **SWEEPING, "strandline.undo.window.ms": "0"}, env=s3.environment()) as cluster:
         with suite.check("the brokers are killed while they delete two topics, before and after the tombstone", needed=True):
             cluster.assignment = (1, 2, 3)
             *_, kept = [FlightTopic(cluster, name).send(2).make_cold() for name in ("before", "after", "kept")]

@@ -206,7 +206,7 @@ def leader_changes(suite):
 
 def main():
     suite = Suite("tables")
-    with suite.story(), Strandline({**FAST_TIERING, "transaction.state.log.num.partitions": "1"}) as broker:
+    with suite.story(), Strandline({**FAST_TIERING, "strandline.undo.window.ms": "1000", "transaction.state.log.num.partitions": "1"}) as broker:
         for story in (columns, hostile_json, transactions, history, retention, tools):
             story(suite, broker)
     full_disk(suite)

@@ -18,6 +18,7 @@ import brokers  # noqa: E402
 import load  # noqa: E402
 import table_readers  # noqa: E402
 import wire  # noqa: E402
+from admin_commands import AdminCommands  # noqa: E402
 from checks import Suite, equal, require, wait_until  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from iceberg_catalog import CLIENT_SECRET, IcebergCatalog, attach  # noqa: E402
@@ -122,6 +123,19 @@ def maintain(suite, topic):
         topic.send(int(time.time() * 1000)).await_rows(first)
 
 
+def undelete(cluster, topic, client):
+    window = "strandline.undo.window.ms"
+    rows, files = topic.table().scan().to_arrow().num_rows, set(topic.stored("parquet"))
+    wire.set_config(cluster.bootstrap, wire.BROKER, "", window, "3600000")
+    equal(AdminCommands(cluster).run("cut").returncode, 0, "exit code of cut")
+    wire.delete_topic(cluster.bootstrap, topic.name)
+    wait_until(lambda: not client.table_exists(topic.identifier), "the drop of the table", LIMIT_S, 0.2)
+    equal(AdminCommands(cluster).run("undelete", topic.name, "--restore").returncode, 0, "exit code of undelete")
+    wait_until(lambda: topic.table().scan().to_arrow().num_rows == rows, "the rows", LIMIT_S, 0.2)
+    equal(files - set(topic.stored("parquet")), set(), "missing files")
+    wire.set_config(cluster.bootstrap, wire.BROKER, "", window, "1000")
+
+
 def main():
     options = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     options.add_argument("--catalog")
@@ -130,7 +144,7 @@ def main():
         settings = catalog.settings() if catalog else {"strandline.table.catalog.url": url, "strandline.table.catalog.commit.interval.ms": "200"}
         client, url = catalog.client() if catalog else RestCatalog("other", uri=url), url or catalog.url
         # A producer's request for metadata must not create the deleted topic again.
-        with Cluster(settings={**FAST_TIERING, **settings, "auto.create.topics.enable": "false"}) as cluster:
+        with Cluster(settings={**FAST_TIERING, **settings, "strandline.undo.window.ms": "1000", "auto.create.topics.enable": "false"}) as cluster:
             topic = Topic(cluster, client, "events.all")
             read_and_evolve(suite, topic, url)
             if catalog:
@@ -141,6 +155,8 @@ def main():
                     topic.set(FORMAT_VERSION, 3)
                     wait_until(lambda: topic.table().format_version == 3, "the upgrade", LIMIT_S, 0.2)
                     topic.send(int(time.time() * 1000)).await_rows(topic.count - 4 * PARTITIONS)
+            with suite.check("the files of a deleted topic stay for the undo window, and its table returns with it"):
+                undelete(cluster, topic, client)
             with suite.check("a recreated topic gets a new table, here in format version 3 with row ids"):
                 wire.delete_topic(cluster.bootstrap, topic.name)
                 wait_until(lambda: not client.table_exists(topic.identifier), "the drop of the table", LIMIT_S, 0.2)

@@ -67,6 +67,7 @@ pub struct IcebergTable {
     unchanged: HashMap<i32, (String, u64)>,
     /// The oldest snapshots at the last clean-up, and the versions that they have released.
     cleaned: (Vec<i64>, HashMap<i32, u64>),
+    kept: Vec<TopicId>,
 }
 
 impl IcebergTable {
@@ -80,7 +81,13 @@ impl IcebergTable {
             catalog,
             unchanged: HashMap::new(),
             cleaned: Default::default(),
+            kept: Vec::new(),
         }
+    }
+
+    /// Names the deleted topics that can still return. Dropping their table leaves its data.
+    pub fn keep_files_of(&mut self, topics: Vec<TopicId>) {
+        self.kept = topics;
     }
 
     /// Brings the table up to date with the published `states` of some partitions, and expires
@@ -148,7 +155,10 @@ impl IcebergTable {
             topic_id,
             ..self.locations.keys.clone()
         };
-        Ok(keys.delete_all(&self.lake.bucket).await?)
+        Ok(match self.kept.contains(&topic_id) {
+            true => keys.delete_catalog_files(&self.lake.bucket).await?,
+            false => keys.delete_all(&self.lake.bucket).await?,
+        })
     }
 
     /// Returns the topic of a table that this cluster has created.

@@ -40,6 +40,11 @@ impl TableKeys {
         Ok(())
     }
 
+    /// Deletes the files of an Iceberg catalogue that has dropped the table.
+    pub async fn delete_catalog_files(&self, bucket: &Bucket) -> Result<(), TieringError> {
+        delete_below(bucket, &format!("{}/metadata", self.prefix())).await
+    }
+
     /// Deletes all objects of a deleted topic's table, after the catalogue has dropped it.
     pub async fn delete_all(&self, bucket: &Bucket) -> Result<(), TieringError> {
         delete_below(bucket, &self.prefix()).await

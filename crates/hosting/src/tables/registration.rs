@@ -61,6 +61,7 @@ impl Registration {
             idle += 1;
             if inputs != settled || idle >= IDLE_INTERVALS {
                 let (is_deleted, now_ms) = (|id| self.is_deleted(id), self.host.clock.now_ms());
+                table.keep_files_of(self.kept());
                 match table.update(&states, settings, is_deleted, now_ms).await {
                     Ok(registered) => {
                         settled = inputs.filter(|_| !registered.has_old_snapshots);
@@ -77,6 +78,7 @@ impl Registration {
         }
         self.host.controller.has_newest_metadata().await;
         if self.is_deleted(self.keys.topic_id) {
+            table.keep_files_of(self.kept());
             self.unregister(&table).await;
         }
     }
@@ -122,6 +124,13 @@ impl Registration {
     fn is_deleted(&self, id: TopicId) -> bool {
         let image = self.metadata.image();
         image.topics().by_id(id).is_none() && image.topics().was_removed(id)
+    }
+
+    /// Returns the topics in their undo window. Their purge deletes their files.
+    fn kept(&self) -> Vec<TopicId> {
+        let image = self.metadata.image();
+        let kept = image.undo().topics().filter(|it| !it.window.is_purging);
+        kept.map(|it| it.topic_id).collect()
     }
 
     fn interval(&self) -> Duration {
