@@ -4,6 +4,7 @@ An action is a function of the `Stage`, a node id and a random number generator.
 """
 
 import contextlib
+import json
 import random
 import shutil
 import time
@@ -184,7 +185,10 @@ def lower_retention(stage: Stage, _: int, chance: random.Random) -> None:
     affected = [topic] if topic else list(TOPICS)
     for each in affected:
         oracle = stage.oracles[each]
-        stage.run("undelete", each, "--restore" if is_undone else "--purge")
+        # The end of a topic's compaction has an entry of its own.
+        for entry in json.loads(succeeded(stage.site.command("undelete", each, "--json"))):
+            if entry["cause"] == "lowered_retention":
+                stage.run("undelete", each, "--id", entry["topic_id"], "--restore" if is_undone else "--purge")
         if not is_undone or oracle.has_ended_tiering or oracle.bucket_end_offset < oracle.old_end_offset:
             oracle.allow_removal(oracle.old_end_offset)
     stage.alter(topic, {name: None})
