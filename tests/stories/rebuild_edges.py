@@ -14,6 +14,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 import load  # noqa: E402
 import quota_requests  # noqa: E402
 import wire  # noqa: E402
+from admin_commands import AdminCommands  # noqa: E402
 from bucket_commands import BucketCommands, says  # noqa: E402
 from checks import Suite, equal, require, wait_until  # noqa: E402
 from cluster import Cluster  # noqa: E402
@@ -59,11 +60,20 @@ def commit(node, group, topic, offset):
     consumer.close()
 
 
-def take_last_cut(site, node):
-    """The tick after this change takes the last cut for an hour."""
-    heartbeat = next(site.bucket.glob("recovery/*/heartbeat"))
+def terminate_without_cut(site, node):
+    """Stops the node cleanly, so that a rebuild need not wait, and takes its final cut back."""
+    catalogue, saved = site.bucket / "recovery", node.dir / "catalogue"
+    shutil.copytree(catalogue, saved)
+    node.terminate()
+    shutil.rmtree(catalogue)
+    shutil.move(saved, catalogue)
+
+
+def take_last_cut(node):
+    """Takes the last cut for an hour."""
     wire.set_config(node.bootstrap, wire.BROKER, "", INTERVAL, "3600000")
-    wait_until(lambda: int(heartbeat.read_text().split()[0]) > 3_600_000, "the last cut", LIMIT_S)
+    done = AdminCommands(node).run("cut")
+    require("has everything" in done.stdout, done.stdout + done.stderr)
     wait_until(lambda: node.metric("strandline_recovery_point_age_seconds") > 1, "the export to pause", LIMIT_S)
 
 
@@ -257,7 +267,7 @@ def older_than_the_chains(check, stack):
         transfer()
         wait_until(lambda: load.offset(node, "debits", 0, wire.LATEST) == 3, "the marker")
         await_tiered(node, "debits")
-        take_last_cut(site, node)
+        take_last_cut(node)
         transfer()
         [deletion] = admin.delete_records([TopicPartition("debits", 0, 2)]).values()
         deletion.result(LIMIT_S)
@@ -267,7 +277,7 @@ def older_than_the_chains(check, stack):
         ranges = site.commands.segments("debits")
         equal((ranges[0]["first_offset"], ranges[-1]["last_offset"]), (0, 2), "the chain")
     with check("a catalogue that is older than the chains is completed from them, and names the transactions that lost a part"):
-        node.terminate()
+        terminate_without_cut(site, node)
         node.settings["strandline.recovery.untiered.enable"] = "false"
         node.start()
         await_tiered(node, "debits")
@@ -279,7 +289,7 @@ def older_than_the_chains(check, stack):
             await_tiered(node, topic, index)
         wait_until(lambda: not site.commands.segments("doomed"), "the tombstone", LIMIT_S)
         expected = {topic: records(node, topic, count) for topic, count in (("later", 2), ("grown", 3), ("plain", 1), ("debits", 1))}
-        node.terminate()
+        terminate_without_cut(site, node)
         wipe(node)
         report = Report(rebuild(node))
         for text in ("topic doomed was deleted", "topic later is newer than the catalogue", "topic grown has grown", "transfers (producer", "may have lost a part: debits-0"):
@@ -302,13 +312,13 @@ def table(check, stack):
         producer.begin_transaction()
         send(node, "events", 2, producer=producer)
         await_cut(node)
-        take_last_cut(site, node)
+        take_last_cut(node)
         producer.commit_transaction(LIMIT_S)
         # This gives the other topic the time to tier and convert too much.
         for count in range(1, 4):
             send(node, "plain", 1)
             LocalTable(site.bucket, "plain").await_offsets(list(range(count)))
-        node.kill()
+        terminate_without_cut(site, node)
         wipe(node)
         require("was open, and is aborted" in Report(rebuild(node)).text, "no open transaction")
         wire.set_config(node.start().bootstrap, wire.BROKER, "", INTERVAL, "200")

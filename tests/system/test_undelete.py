@@ -14,7 +14,6 @@ from operated import COLD, COMPACTED, DAY_MS, WARM, eventually, numbered, succee
 WINDOW = "strandline.undo.window.ms"
 
 
-
 def listed(site):
     return json.loads(succeeded(site.command("undelete", "--json")))
 

@@ -155,10 +155,11 @@ impl IcebergTable {
             topic_id,
             ..self.locations.keys.clone()
         };
-        Ok(match self.kept.contains(&topic_id) {
+        match self.kept.contains(&topic_id) {
             true => keys.delete_catalog_files(&self.lake.bucket).await?,
             false => keys.delete_all(&self.lake.bucket).await?,
-        })
+        }
+        Ok(())
     }
 
     /// Returns the topic of a table that this cluster has created.
