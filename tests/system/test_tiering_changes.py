@@ -86,7 +86,8 @@ def test_the_end_of_tiering_is_accepted_if_the_disks_have_all_records(operate, e
     assert [site.read("warm", number) for number in site.nodes] == [written] * 3
 
 
-def test_a_replica_that_started_at_the_tiered_end_truncates_no_other(operate):
+@pytest.mark.parametrize("is_one_down", [False, True], ids=["all-up", "one-down"])
+def test_a_replica_that_started_at_the_tiered_end_truncates_no_other(operate, is_one_down):
     # A follower skips the tiered records only if its first fetch does not return them all.
     site = operate(3, {"replica.fetch.max.bytes": 512}).start()
     site.create("orders", WARM, [1, 2])
@@ -96,8 +97,12 @@ def test_a_replica_that_started_at_the_tiered_end_truncates_no_other(operate):
     site.await_tiered("orders")
     site.assign("orders", [1, 3, 2])
     assert min(int(path.stem) for path in site.nodes[3].log_files("orders")["orders-0"]) > 0
+    if is_one_down:
+        site.stop(2)
     site.alter("orders", {**COMPACTED, **CONFIRMED})
     eventually(lambda: not site.segment_objects(), "the deletion of the objects")
+    if is_one_down:
+        site.start(2).await_whole()
     site.edit_files({}, 1)
     site.assign("orders", [3, 1, 2])
     assert [site.read("orders", number) for number in site.nodes] == [written] * 3

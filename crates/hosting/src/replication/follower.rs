@@ -293,12 +293,13 @@ impl<'p> Follower<'p> {
         if hides_tiered || is_raised {
             self.partition.configure(None);
         }
-        // H-7: the leader has all records on its disk, and the bucket's copy is about to go.
+        // H-7: the leader has all records on its disk, and the bucket's copy is about to go. The copy
+        // does not wait for other replicas, or this log could join the ISR without its older records.
         if offsets.tiered_end == Some(0)
             && self.partition.log.depends_on_bucket()
             && self.partition.settings().ends_tiering
         {
-            damage::note(self.partition, position.leader_epoch, false);
+            damage::note(self.partition, position.leader_epoch, true);
         }
         let mut replica = self.partition.replica();
         // While tiering is disabled, the leader may be about to purge the records that it reports.
