@@ -43,6 +43,8 @@ fn system_arguments(arguments: &[String]) -> Result<Option<Vec<String>>, Failure
 fn run_crate_tests() -> Result<(), Failure> {
     step("tests of the crates", || {
         let mut tests = cargo_command(&["test", "--workspace", "--locked", "--no-fail-fast"]);
+        // Tests run commands in their own process, and those reject variables that name no setting.
+        tests.env_remove("STRANDLINE_TOOLS");
         program(tests.env("PROPTEST_RNG_SEED", proptest_seed()))
     })
 }
