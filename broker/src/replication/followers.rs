@@ -11,13 +11,13 @@ mod candidates;
 mod pauses;
 mod restart;
 mod session;
+mod slow_writes;
 
 use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use futures::future::join_all;
 use strandline_env::Shutdown;
 use strandline_hosting::replication::{damage, isr};
 use strandline_hosting::{
@@ -35,6 +35,7 @@ use crate::replication::followed::LeaderPartitions;
 use crate::replication::followers::candidates::Candidates;
 use crate::replication::followers::pauses::Pauses;
 use crate::replication::followers::session::{FetchSession, key};
+use crate::replication::followers::slow_writes::SlowWrites;
 
 /// The Fetch version that followers use. It has topic ids and a separate field for the replica
 /// state.
@@ -50,8 +51,8 @@ const RESTART_BACKOFF: Duration = Duration::from_secs(1);
 /// Initial backoff after a leader did not respond. It doubles up to `replica.fetch.backoff.ms`.
 const FIRST_BACKOFF: Duration = Duration::from_millis(20);
 
-/// How long to wait for a slow write before the other partitions continue fetching.
-const WRITE_WAIT: Duration = Duration::from_secs(1);
+/// The longest pause while no partition can be fetched.
+const IDLE_WAIT: Duration = Duration::from_secs(1);
 
 /// Minimum interval between log lines about the same leader.
 const REPEATED_LINE_INTERVAL_MS: i64 = 10_000;
@@ -91,6 +92,7 @@ struct Fetcher {
     session: FetchSession,
     candidates: Candidates,
     pauses: Pauses,
+    slow_writes: SlowWrites,
 }
 
 /// The result of applying the response for one partition.
@@ -114,6 +116,7 @@ impl Fetcher {
             session: FetchSession::default(),
             candidates: Candidates::default(),
             pauses: Pauses::default(),
+            slow_writes: SlowWrites::default(),
         }
     }
 
@@ -124,7 +127,7 @@ impl Fetcher {
             let next = self.update_positions();
             if self.session.is_empty() {
                 self.session.reset();
-                let pause = next.unwrap_or(WRITE_WAIT);
+                let pause = next.unwrap_or(IDLE_WAIT).min(IDLE_WAIT);
                 let _ = clock.timeout(pause, self.led.changed()).await;
                 continue;
             }
@@ -176,9 +179,10 @@ impl Fetcher {
         }
     }
 
-    /// Updates the session for the next fetch. Returns the time until the next pause ends.
+    /// Updates the session for the next fetch. Returns the time until a partition may return to it.
     fn update_positions(&mut self) -> Option<Duration> {
         let now = self.broker.clock.instant();
+        let next_check = self.slow_writes.next_check(now);
         if self.session.begin_request() {
             let led = self.led.partitions();
             self.candidates.replace(led.iter().map(|(it, _)| it));
@@ -193,7 +197,8 @@ impl Fetcher {
             let position = self.position_to_fetch(&partition, now);
             self.session.set(key(&partition), position);
         }
-        self.pauses.next_end().map(|end| end - now)
+        let next_end = self.pauses.next_end().map(|end| end - now);
+        next_end.into_iter().chain(next_check).min()
     }
 
     /// Returns the position to fetch from, or `None` if the partition must wait.
@@ -260,14 +265,7 @@ impl Fetcher {
                 }
             }
         }
-        let written = ends
-            .iter()
-            .map(|(partition, end)| Follower::of(partition).written_up_to(*end));
-        let _ = self
-            .broker
-            .clock
-            .timeout(WRITE_WAIT, join_all(written))
-            .await;
+        self.slow_writes.wait(ends, &self.broker.clock).await;
     }
 
     async fn apply_partition(

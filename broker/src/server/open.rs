@@ -125,7 +125,7 @@ pub(crate) async fn open(
         metrics,
         io: host.io,
         tasks: host.tasks,
-        cpu: pool("cpu", 2)?,
+        cpu: pool("cpu", 2, 2)?,
         slow_bucket: Throttle::new(REPEATED_LINE_INTERVAL_MS),
     });
     // Open the partitions before the first client is served.
@@ -156,7 +156,7 @@ impl Storage<'_> {
             tier,
             gate,
         } = self;
-        let (config, io) = (live.get(), pool("io", 4)?);
+        let (config, io) = (live.get(), pool("io", 4, 64)?);
         let node_id = BrokerId(config.settings.node_id);
         health.set(Phase::Starting(RECOVERING));
         let (bucket, (log_dirs, tail, broken)) = tokio::try_join!(
@@ -300,12 +300,12 @@ fn peers(host: &Host, metadata: &Metadata, tls: &Arc<TlsContexts>) -> Peers {
     Peers::new(&host.config, &host.controller, metadata, tls, &host.clock)
 }
 
-fn pool(name: &'static str, threads: usize) -> Result<Pool, ServerError> {
+fn pool(name: &'static str, threads: usize, max_threads: usize) -> Result<Pool, ServerError> {
     let options = PoolOptions {
         name,
         threads,
         queue: 1024,
         niceness: 0,
     };
-    Pool::start(&options).map_err(ServerError::Runtime)
+    Pool::start_growing(&options, max_threads).map_err(ServerError::Runtime)
 }

@@ -14,6 +14,7 @@ mod clock;
 pub mod freed_memory;
 pub mod huge_pages;
 mod machine;
+pub mod page_cache;
 mod panic;
 mod pools;
 mod random;

@@ -1,6 +1,7 @@
 //! Thread pools for work that would block the async workers: file I/O, compression and hashing.
 //!
-//! A pool has a fixed number of threads and a bounded queue. Callers wait while the queue is full.
+//! A pool has a bounded queue. Callers wait while the queue is full. A pool that may grow adds a
+//! thread if all its threads are stuck, for example on one slow disk.
 //! **Cancellation**: a queued job runs to completion even if the caller stops waiting. A panic in a
 //! job is logged and returned to the caller, and the thread keeps running.
 
@@ -10,11 +11,16 @@ use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::thread::JoinHandle;
+use std::time::{Duration, Instant};
 
 use parking_lot::{Condvar, Mutex};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 
+use crate::clock::Clock;
 use crate::panic::message;
+
+/// The threads count as stuck if all are busy, and none has started a job for this long.
+const STUCK_AFTER: Duration = Duration::from_millis(10);
 
 /// Settings of a pool.
 #[derive(Debug, Clone)]
@@ -55,6 +61,8 @@ pub struct Pool(Arc<Owner>);
 /// themselves hold only `shared`.
 struct Owner {
     name: &'static str,
+    niceness: i32,
+    max_threads: usize,
     room: Arc<Semaphore>,
     shared: Arc<Shared>,
     threads: Mutex<Vec<JoinHandle<()>>>,
@@ -63,11 +71,16 @@ struct Owner {
 struct Shared {
     queue: Mutex<Queue>,
     changed: Condvar,
+    /// Always the system clock, because a test clock does not show how long a thread is busy.
+    clock: Clock,
 }
 
 struct Queue {
     jobs: VecDeque<(Job, OwnedSemaphorePermit)>,
     is_open: bool,
+    /// Number of threads that run no job.
+    idle: usize,
+    last_start: Instant,
 }
 
 impl fmt::Debug for Pool {
@@ -81,29 +94,33 @@ impl fmt::Debug for Pool {
 impl Pool {
     /// Starts the threads. Fails if the system cannot create a thread.
     pub fn start(options: &PoolOptions) -> std::io::Result<Self> {
+        Self::start_growing(options, 0)
+    }
+
+    /// Like [`Pool::start`], but the pool grows up to `max_threads` while its threads are stuck.
+    pub fn start_growing(options: &PoolOptions, max_threads: usize) -> std::io::Result<Self> {
+        let clock = Clock::system();
         let shared = Arc::new(Shared {
             queue: Mutex::new(Queue {
                 jobs: VecDeque::new(),
                 is_open: true,
+                idle: 0,
+                last_start: clock.instant(),
             }),
             changed: Condvar::new(),
+            clock,
         });
         let threads = options.threads.max(1);
         let pool = Self(Arc::new(Owner {
             name: options.name,
-            room: Arc::new(Semaphore::new(threads + options.queue)),
+            niceness: options.niceness,
+            max_threads: max_threads.max(threads),
+            room: Arc::new(Semaphore::new(options.queue)),
             shared,
             threads: Mutex::new(Vec::new()),
         }));
-        for index in 0..threads {
-            let (shared, niceness) = (Arc::clone(&pool.0.shared), options.niceness);
-            let thread = std::thread::Builder::new()
-                .name(format!("{}-{index}", options.name))
-                .spawn(move || {
-                    lower_priority(niceness);
-                    shared.work();
-                })?;
-            pool.0.threads.lock().push(thread);
+        for _ in 0..threads {
+            pool.0.add_thread()?;
         }
         Ok(pool)
     }
@@ -127,10 +144,14 @@ impl Pool {
 
     async fn enqueue(&self, job: Job) -> Result<(), PoolError> {
         let permit = Arc::clone(&self.0.room).acquire_owned().await;
-        if permit.is_ok_and(|permit| self.0.shared.push(job, permit)) {
-            return Ok(());
+        let is_stuck = permit
+            .ok()
+            .and_then(|permit| self.0.shared.push(job, permit))
+            .ok_or(PoolError::Stopped(self.0.name))?;
+        if is_stuck && let Err(error) = self.0.add_thread() {
+            tracing::debug!(pool = self.0.name, %error, "cannot add a thread");
         }
-        Err(PoolError::Stopped(self.0.name))
+        Ok(())
     }
 
     /// Rejects new jobs, finishes the accepted jobs, and waits for the threads to exit. This
@@ -152,6 +173,23 @@ fn panicked(pool: &'static str, payload: &(dyn Any + Send)) -> PoolError {
 }
 
 impl Owner {
+    /// Starts a thread, unless the pool has its maximum.
+    fn add_thread(&self) -> std::io::Result<()> {
+        let mut threads = self.threads.lock();
+        if threads.len() < self.max_threads {
+            let (shared, niceness) = (Arc::clone(&self.shared), self.niceness);
+            let thread = std::thread::Builder::new()
+                .name(format!("{}-{}", self.name, threads.len()))
+                .spawn(move || {
+                    lower_priority(niceness);
+                    shared.work();
+                })?;
+            threads.push(thread);
+            self.room.add_permits(1);
+        }
+        Ok(())
+    }
+
     fn close(&self) {
         self.room.close();
         self.shared.queue.lock().is_open = false;
@@ -166,21 +204,26 @@ impl Drop for Owner {
 }
 
 impl Shared {
-    /// Queues a job. Returns `false` if the pool is stopped.
-    fn push(&self, job: Job, permit: OwnedSemaphorePermit) -> bool {
+    /// Queues a job, and returns whether the threads are stuck. Returns `None` if the pool is stopped.
+    fn push(&self, job: Job, permit: OwnedSemaphorePermit) -> Option<bool> {
         let mut queue = self.queue.lock();
         if !queue.is_open {
-            return false;
+            return None;
         }
         queue.jobs.push_back((job, permit));
+        let is_stuck = queue.idle == 0 && self.clock.since(queue.last_start) >= STUCK_AFTER;
+        if is_stuck {
+            queue.last_start = self.clock.instant();
+        }
         drop(queue);
         self.changed.notify_one();
-        true
+        Some(is_stuck)
     }
 
     fn work(&self) {
         loop {
             let mut queue = self.queue.lock();
+            queue.idle += 1;
             let (job, permit) = loop {
                 if let Some(job) = queue.jobs.pop_front() {
                     break job;
@@ -190,6 +233,8 @@ impl Shared {
                 }
                 self.changed.wait(&mut queue);
             };
+            queue.idle -= 1;
+            queue.last_start = self.clock.instant();
             drop(queue);
             job();
             drop(permit);
@@ -276,5 +321,34 @@ mod tests {
         let refused = waiting.await.is_err();
         assert_eq!(done.load(Ordering::SeqCst), if refused { 2 } else { 3 });
         assert_eq!(pool.run(|| 1).await, Err(PoolError::Stopped("test")));
+    }
+
+    #[tokio::test]
+    async fn a_growing_pool_runs_jobs_while_its_first_threads_are_stuck() {
+        let options = PoolOptions {
+            name: "test",
+            threads: 1,
+            queue: 4096,
+            niceness: 0,
+        };
+        let pool = Pool::start_growing(&options, 2).unwrap();
+        let (release, released) = std::sync::mpsc::channel::<()>();
+        let (start, started) = oneshot::channel();
+        let stuck = pool.run(move || {
+            start.send(()).unwrap();
+            released.recv().unwrap();
+        });
+        let other = async {
+            started.await.unwrap();
+            let attempt = || tokio::time::timeout(STUCK_AFTER, pool.run(|| ()));
+            let mut attempts = 0;
+            while attempt().await.is_err() {
+                attempts += 1;
+                assert!(attempts < 1000, "no thread was added");
+            }
+            release.send(()).unwrap();
+        };
+        tokio::join!(stuck, other).0.unwrap();
+        assert_eq!(pool.0.threads.lock().len(), 2);
     }
 }

@@ -20,6 +20,7 @@ use crate::error::{LogError, StorageFault};
 use crate::files::FileCache;
 use crate::janitor::Janitor;
 use crate::log::Log;
+use crate::pending::Pending;
 use crate::reserve::{DiskReserve, SPACE_RETRY};
 use crate::tail::TailBudget;
 use crate::vouching;
@@ -59,6 +60,7 @@ pub(crate) struct DirShared {
     pub(crate) tail: Arc<TailBudget>,
     pub(crate) janitor: Janitor,
     pub(crate) reserve: DiskReserve,
+    pub(crate) pending: Pending,
     /// Bytes appended and not yet written.
     pub(crate) backlog_bytes: AtomicUsize,
     /// The file system supports preallocation.
@@ -96,6 +98,7 @@ impl DirShared {
             janitor: Janitor::new(clock.clone()),
             clock,
             reserve,
+            pending: Pending::default(),
             backlog_bytes: AtomicUsize::new(0),
             can_preallocate: AtomicBool::new(true),
             logs: RwLock::default(),

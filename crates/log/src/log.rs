@@ -93,6 +93,8 @@ pub struct Log {
     is_log_start_known: AtomicBool,
     /// The recovery point checkpoint does not list this log yet.
     is_unlisted: AtomicBool,
+    /// The last write took long, so other logs do not wait for the next one.
+    is_slow: AtomicBool,
     hidden_start: HiddenStart,
     tombstones: Tombstones,
     names: Latest<DirEntries>,
@@ -147,6 +149,7 @@ impl Log {
             on_written: RwLock::new(None),
             is_log_start_known: AtomicBool::new(parts.is_log_start_known),
             is_unlisted: AtomicBool::new(true),
+            is_slow: AtomicBool::new(false),
             hidden_start: HiddenStart::new(parts.hidden_start),
             tombstones,
             me: me.clone(),
@@ -186,7 +189,7 @@ impl Log {
         &self.dir.path
     }
 
-    /// Sets or replaces the callback for written batches. The writer thread calls it in order, with
+    /// Sets or replaces the callback for written batches. The writers call it in order, with
     /// no locks held. It must not block.
     pub fn set_on_written(&self, on_written: OnWritten) {
         *self.on_written.write() = Some(Arc::new(on_written));

@@ -29,6 +29,7 @@ use crate::leader_epochs::LeaderEpochs;
 use crate::loader;
 use crate::log::{Log, LogParts, marked_name};
 use crate::offsets::LogOffsets;
+use crate::pending::Operation;
 use crate::producer_state::ProducerState;
 use crate::reserve::DiskReserve;
 use crate::segment::{Segment, SegmentFile};
@@ -39,7 +40,7 @@ pub use load::{FailedLog, LoadedLogs};
 
 use crate::janitor::{Janitor, Task};
 use crate::vouching::{self, LastRun};
-use crate::{meta_properties, partition_metadata, sys, writer};
+use crate::{meta_properties, partition_metadata, sys, writers};
 
 pub use moving::{LogMove, MoveProgress};
 pub use restore::RemoteStart;
@@ -87,7 +88,7 @@ impl LogDirOptions {
     }
 }
 
-/// An exclusively locked log directory with its writer thread and background thread. Dropping it
+/// An exclusively locked log directory with its writers and its background thread. Dropping it
 /// without [`LogDir::close`] is like a crash: the next startup runs recovery.
 pub struct LogDir {
     shared: Arc<DirShared>,
@@ -105,7 +106,7 @@ pub struct LogDir {
 }
 
 impl LogDir {
-    /// Opens or creates a log directory and starts its two threads.
+    /// Opens or creates a log directory and starts its threads.
     ///
     /// Fails on I/O errors, or if the directory is locked by another process, belongs to another
     /// cluster or node, or has partitions but no `meta.properties`.
@@ -142,7 +143,7 @@ impl LogDir {
             _lock: lock,
         };
         let writer = Arc::clone(&shared);
-        dir.spawn("log-writer", move || writer::run(&writer))?;
+        dir.spawn("log-standby", move || writers::run(&writer))?;
         dir.spawn("log-janitor", move || {
             // Without this thread, nothing would be flushed or removed.
             let run = AssertUnwindSafe(|| Janitor::run(&shared));
@@ -159,6 +160,10 @@ impl LogDir {
         let thread = thread.map_err(|e| LogError::io("start a thread for", self.path(), e))?;
         self.threads.lock().push(thread);
         Ok(())
+    }
+
+    pub(crate) fn shared(&self) -> &DirShared {
+        &self.shared
     }
 
     /// Returns the directory.
@@ -286,6 +291,7 @@ impl LogDir {
         self.shared.check_running()?;
         self.shared.write_stale_checkpoints()?;
         let folder: Arc<Path> = self.path().join(partition.to_string()).into();
+        let _running = self.shared.pending.begin(Operation::Write);
         // Hold the lock so that two threads cannot create the same log.
         let mut logs = self.shared.logs.write();
         match sys::create_dir(&folder) {
@@ -359,6 +365,7 @@ impl LogDir {
     /// retries the write. Any other error takes the directory offline.
     pub fn checkpoint(&self) -> Result<(), LogError> {
         self.shared.check_running()?;
+        let _running = self.shared.pending.begin(Operation::Flush);
         self.shared.write_checkpoints().inspect_err(|error| {
             self.shared.release_reserve_if_full(error);
             if !error.is_transient() {
@@ -449,6 +456,10 @@ impl LogDir {
 
     fn stop(&self) {
         self.shared.stop();
+        // A callback of a writer may be dropping the directory, and the standby waits for all writers.
+        if writers::is_writer_of(&self.shared) {
+            return;
+        }
         let me = std::thread::current().id();
         for thread in std::mem::take(&mut *self.threads.lock()) {
             // A thread cannot join itself, and one of its callbacks may be dropping the directory.

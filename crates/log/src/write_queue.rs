@@ -1,4 +1,4 @@
-//! The queue that decides which log a directory's writer serves next (L-27).
+//! The queue that decides which log a directory's writers serve next (L-27).
 //!
 //! A log that was idle (a *new* log) has priority over logs that already had a turn, so a small
 //! producer does not wait for a large one. To prevent starvation, at most [`MAX_NEW_IN_A_ROW`] new
@@ -7,6 +7,8 @@
 //! Waking the writer costs more than writing an offset commit. While commits arrive concurrently,
 //! the idle writer therefore *lingers*: commits do not wake it for up to [`LINGER`]. Any other
 //! append wakes it at once.
+
+mod crew;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -18,17 +20,30 @@ use strandline_types::CONSUMER_OFFSETS_TOPIC;
 
 use crate::log::Log;
 use crate::reserve::SPACE_RETRY;
+use crew::{Crew, LONG_TURN, Wake};
 
 /// Maximum consecutive turns for new logs while other logs are waiting.
 const MAX_NEW_IN_A_ROW: usize = 16;
 /// How long the idle writer collects offset commits.
 const LINGER: Duration = Duration::from_micros(400);
 
+/// After a turn of this length, the log's next turn is expected to be long too.
+const SLOW_TURN: Duration = Duration::from_millis(20);
+
 /// Logs with pending writes. Each log appears at most once, which bounds the queue.
 pub(crate) struct WriteQueue {
     clock: Clock,
     inner: Mutex<Queued<Arc<Log>>>,
+    /// Wakes an idle writer.
     ready: Condvar,
+    /// Wakes the standby.
+    standby: Condvar,
+}
+
+/// A writer's exclusive use of one log.
+pub(crate) struct Turn {
+    pub(crate) log: Arc<Log>,
+    began: Instant,
 }
 
 struct Queued<T> {
@@ -45,6 +60,7 @@ struct Queued<T> {
     commits: usize,
     is_lingering: bool,
     is_stopped: bool,
+    crew: Crew,
 }
 
 impl<T> Default for Queued<T> {
@@ -58,11 +74,16 @@ impl<T> Default for Queued<T> {
             commits: 0,
             is_lingering: false,
             is_stopped: false,
+            crew: Crew::default(),
         }
     }
 }
 
 impl<T> Queued<T> {
+    fn is_empty(&self) -> bool {
+        self.new.is_empty() && self.requeued.is_empty()
+    }
+
     fn pop(&mut self) -> Option<T> {
         if self.new_in_a_row < MAX_NEW_IN_A_ROW
             && let Some(log) = self.new.pop_front()
@@ -98,15 +119,41 @@ impl WriteQueue {
             clock,
             inner: Mutex::default(),
             ready: Condvar::new(),
+            standby: Condvar::new(),
         }
     }
 
     /// Adds a log that was not waiting.
     pub(crate) fn push(&self, log: Arc<Log>) {
         let is_commit = stores_commits(&log);
-        if self.inner.lock().push(log, is_commit) {
-            self.ready.notify_one();
+        let mut inner = self.inner.lock();
+        if inner.push(log, is_commit) {
+            let wake = self.call(&mut inner);
+            drop(inner);
+            self.wake(wake);
         }
+    }
+
+    fn call(&self, inner: &mut Queued<Arc<Log>>) -> Wake {
+        match inner.is_empty() {
+            true => Wake::Nothing,
+            false => inner.crew.call(|| self.clock.instant()),
+        }
+    }
+
+    fn wake(&self, wake: Wake) {
+        match wake {
+            Wake::Nothing => false,
+            Wake::Writer => self.ready.notify_one(),
+            Wake::Standby => self.standby.notify_one(),
+        };
+    }
+
+    /// Lets other logs pass, because the writer of `log` is about to wait for the disk.
+    pub(crate) fn let_others_pass(&self, log: &Log) {
+        let mut inner = self.inner.lock();
+        inner.crew.release(log.number());
+        self.wake(self.call(&mut inner));
     }
 
     /// Records that the writer has written `batches` batches to `log`.
@@ -116,7 +163,7 @@ impl WriteQueue {
         }
     }
 
-    /// Requeues a log after its turn. Only the writer may call this, because it wakes no thread.
+    /// Requeues a log at the end of its turn. Only its writer may call this, because it wakes no thread.
     pub(crate) fn requeue(&self, log: Arc<Log>) {
         self.inner.lock().requeued.push_back(log);
     }
@@ -129,39 +176,92 @@ impl WriteQueue {
         inner.retry_at.get_or_insert(until);
     }
 
-    /// Waits for the next log. Returns `None` after [`WriteQueue::stop`].
-    pub(crate) fn pop(&self) -> Option<Arc<Log>> {
+    /// Ends the writer's last turn, and waits for its next one. Returns `None` if the writer must end.
+    pub(crate) fn next_turn(&self, last: Option<Turn>) -> Option<Turn> {
+        let mut now = self.clock.instant();
+        // This drops the log before the wait, and outside the lock.
+        let last = last.map(|Turn { log, began }| {
+            log.set_slow(now.saturating_duration_since(began) >= SLOW_TURN);
+            log.number()
+        });
         let mut inner = self.inner.lock();
-        loop {
-            if inner.is_stopped {
-                return None;
+        match last {
+            Some(log) => inner.crew.release(log),
+            None => inner.crew.is_called = false,
+        }
+        while !inner.is_stopped {
+            let log = self.take(&mut inner, now);
+            self.wake(self.call(&mut inner));
+            if let Some(log) = log {
+                return Some(Turn { log, began: now });
             }
-            if inner.retry_at.is_some_and(|at| at <= self.clock.instant()) {
-                inner.retry_at = None;
-                let delayed = std::mem::take(&mut inner.delayed);
-                inner.requeued.extend(delayed);
-            }
-            if let Some(log) = inner.pop() {
-                return Some(log);
+            if inner.retry_at.is_none() && inner.crew.retire() {
+                break;
             }
             let until = match inner.start_lingering() {
-                true => Some(self.clock.after(LINGER)),
+                true => Some(now + LINGER),
                 false => inner.retry_at,
             };
+            inner.crew.idle += 1;
             match until {
                 None => self.ready.wait(&mut inner),
                 Some(at) => {
                     self.clock.wait_until(&self.ready, &mut inner, at);
                 }
             }
-            inner.is_lingering = false;
+            inner.crew.idle -= 1;
+            (inner.is_lingering, inner.crew.is_called) = (false, false);
+            now = self.clock.instant();
         }
+        None
     }
 
-    /// Returns the number of waiting logs.
+    /// Takes the next log, unless another writer will soon be free for it.
+    fn take(&self, inner: &mut Queued<Arc<Log>>, now: Instant) -> Option<Arc<Log>> {
+        if inner.retry_at.take_if(|at| *at <= now).is_some() {
+            inner.requeued.extend(inner.delayed.drain(..));
+        }
+        if !inner.crew.may_start(|| self.clock.instant()) {
+            return None;
+        }
+        let log = inner.pop()?;
+        if !log.is_slow() {
+            inner.crew.start_short(log.number(), now);
+        }
+        Some(log)
+    }
+
+    /// Checks on turns that delay other logs, until a new writer is needed. Returns `false` after
+    /// [`WriteQueue::stop`].
+    pub(crate) fn wait_for_vacancy(&self) -> bool {
+        let mut inner = self.inner.lock();
+        while !inner.is_stopped {
+            if std::mem::take(&mut inner.crew.has_vacancy) {
+                return true;
+            }
+            if !inner.crew.is_watching {
+                self.standby.wait(&mut inner);
+                continue;
+            }
+            let until = self.clock.after(LONG_TURN);
+            self.clock.wait_until(&self.standby, &mut inner, until);
+            inner.crew.is_watching = false;
+            self.wake(self.call(&mut inner));
+        }
+        false
+    }
+
+    /// Records that a new writer could not be started.
+    pub(crate) fn cancel_writer(&self) {
+        let crew = &mut self.inner.lock().crew;
+        crew.writers -= 1;
+        (crew.is_called, crew.is_watching) = (false, true);
+    }
+
+    /// Returns the number of logs that wait or are being written.
     pub(crate) fn len(&self) -> usize {
         let inner = self.inner.lock();
-        inner.new.len() + inner.requeued.len()
+        inner.new.len() + inner.requeued.len() + inner.crew.writers - inner.crew.idle
     }
 
     pub(crate) fn stop(&self) {
@@ -171,6 +271,7 @@ impl WriteQueue {
         inner.requeued.clear();
         inner.delayed.clear();
         self.ready.notify_all();
+        self.standby.notify_all();
     }
 }
 

@@ -1,4 +1,7 @@
-//! The writer thread of a log directory: grouped writes, indexes, rolls and flushes (L-1, L-27).
+//! A writer of a log directory: grouped writes, rolls and flushes (L-1, L-27).
+//!
+//! A log has at most one writer at a time. Before a step that often waits for the disk, that writer
+//! lets the other logs pass.
 //!
 //! **Retries**: on a full disk, the writer retries a log's pending items in order until there is
 //! space. In the meantime, pending batches are not acknowledged and new batches are rejected. A
@@ -16,11 +19,12 @@ use strandline_types::Offset;
 
 use crate::dir::DirShared;
 use crate::error::LogError;
-use crate::index::{Index, IndexBytes, IndexEntry};
+use crate::index_files::{seal_files, write_indexes};
 use crate::janitor::Task;
 use crate::leader_epochs;
 use crate::log::{Log, RollItem, Status, WriteItem};
-use crate::segment::{Segment, SegmentFile};
+use crate::pending::Operation;
+use crate::segment::SegmentFile;
 use crate::sys;
 
 /// Maximum batches per vectored write. Each batch needs two buffers.
@@ -42,14 +46,15 @@ const PREALLOCATE_MIN_BYTES: u64 = 64 * 1024;
 const PREALLOCATE_MIN_BYTES_PER_S: u64 = 16_000_000;
 const PREALLOCATE_MAX_BYTES: u64 = 32 * 1024 * 1024;
 
-/// Serves logs until the queue is stopped.
+/// Serves logs until the queue no longer needs this writer.
 pub(crate) fn run(dir: &Arc<DirShared>) {
-    let mut items = Vec::new();
-    while let Some(log) = dir.queue.pop() {
+    let (mut items, mut last) = (Vec::new(), None);
+    while let Some(turn) = dir.queue.next_turn(last.take()) {
+        let (log, _running) = (&last.insert(turn).log, dir.pending.begin(Operation::Write));
         if dir.reserve.is_full() {
             dir.reserve.refresh();
         }
-        let done = catch_unwind(AssertUnwindSafe(|| serve(dir, &log, &mut items)));
+        let done = catch_unwind(AssertUnwindSafe(|| serve(dir, log, &mut items)));
         let failed = match done {
             Ok(Ok(())) => None,
             Ok(Err(error)) => Some(error),
@@ -125,6 +130,7 @@ fn write_items(
         && let Some(item) = rest.first()
     {
         if !matches!(item, WriteItem::Batch(_)) {
+            dir.queue.let_others_pass(log);
             dir.with_handles(|| write_item(dir, log, item))?;
             *done += 1;
             continue;
@@ -276,7 +282,7 @@ fn write_group(
     };
     let size: usize = group.iter().map(|b| b.size_in_bytes()).sum();
     let file = dir.with_handles(|| log.open_file(target.base, SegmentFile::Log, true))?;
-    preallocate(dir, &file, &mut target, size as u64);
+    preallocate(dir, log, &file, &mut target, size as u64);
     let pieces = group
         .iter()
         .flat_map(|b| [IoSlice::new(b.head()), IoSlice::new(b.body())]);
@@ -299,7 +305,7 @@ fn write_group(
 
 /// Preallocates blocks for a growing segment. Ignores errors, because the write reports any real
 /// problem.
-fn preallocate(dir: &DirShared, file: &File, target: &mut Target, size: u64) {
+fn preallocate(dir: &DirShared, log: &Log, file: &File, target: &mut Target, size: u64) {
     let end = target.position + size;
     let is_slow = target.bytes_per_s < PREALLOCATE_MIN_BYTES_PER_S;
     if end <= target.preallocated_to
@@ -314,6 +320,7 @@ fn preallocate(dir: &DirShared, file: &File, target: &mut Target, size: u64) {
         .position
         .clamp(PREALLOCATE_MIN_BYTES, PREALLOCATE_MAX_BYTES);
     let to = (end + step).min(target.segment_bytes.max(end));
+    dir.queue.let_others_pass(log);
     match sys::preallocate(file, from, to - from) {
         Ok(()) => target.preallocated_to = to,
         Err(e)
@@ -339,6 +346,7 @@ fn flush_if_due(
     if end - log.recovery_point() < target.flush_messages {
         return Ok(false);
     }
+    dir.queue.let_others_pass(log);
     if log.recovery_point() < target.base {
         match log.flush_as_writer(target.base) {
             // The thread that closes or deletes the log decides whether to flush it.
@@ -402,76 +410,6 @@ fn publish_write(
         }
         other => other,
     }
-}
-
-/// Writes a segment's buffered index entries below `end`.
-pub(crate) fn write_indexes(log: &Log, base: Offset, end: Offset) -> Result<(), LogError> {
-    let limit = u32::try_from(end.saturating_sub(base)).unwrap_or(u32::MAX);
-    let (offsets, times) = {
-        let mut state = log.lock_state();
-        let Some(segment) = state.segments.at_mut(base) else {
-            return Ok(());
-        };
-        (
-            segment
-                .offset_index
-                .encode_buffered(|e| e.relative_offset < limit),
-            segment
-                .time_index
-                .encode_buffered(|e| e.relative_offset < limit),
-        )
-    };
-    write_index(log, base, SegmentFile::OffsetIndex, &offsets, |s| {
-        &mut s.offset_index
-    })?;
-    write_index(log, base, SegmentFile::TimeIndex, &times, |s| {
-        &mut s.time_index
-    })
-}
-
-fn write_index<E: IndexEntry>(
-    log: &Log,
-    base: Offset,
-    kind: SegmentFile,
-    entries: &IndexBytes,
-    index: impl FnOnce(&mut Segment) -> &mut Index<E>,
-) -> Result<(), LogError> {
-    let file = log.open_file(base, kind, true)?;
-    sys::write_all_at(&file, &entries.bytes, entries.position)
-        .map_err(|e| LogError::io("write", kind.path(log.folder(), base), e))?;
-    if let Some(segment) = log.lock_state().segments.at_mut(base) {
-        index(segment).written(entries.count);
-    }
-    Ok(())
-}
-
-/// Completes the indexes of a segment. [`Log::release_preallocated`] releases its preallocated blocks
-/// later, because waiting for the device here would stall all logs in the directory.
-pub(crate) fn seal_files(log: &Log, base: Offset) -> Result<(), LogError> {
-    write_indexes(log, base, Offset::MAX)?;
-    let (offset_bytes, time_bytes) = {
-        let mut state = log.lock_state();
-        let Some(segment) = state.segments.at_mut(base) else {
-            return Ok(());
-        };
-        (
-            segment.offset_index.encode_buffered(|_| false).end(),
-            segment.time_index.encode_buffered(|_| false).end(),
-        )
-    };
-    let sizes = [
-        (SegmentFile::OffsetIndex, offset_bytes),
-        (SegmentFile::TimeIndex, time_bytes),
-    ];
-    for (kind, size) in sizes {
-        let file = log.open_file(base, kind, true)?;
-        let trim = || match file.metadata()?.len() {
-            len if len == size => Ok(()),
-            _ => sys::set_len(&file, size),
-        };
-        trim().map_err(|e| LogError::io("trim", kind.path(log.folder(), base), e))?;
-    }
-    Ok(())
 }
 
 fn roll_files(dir: &DirShared, log: &Arc<Log>, roll: &RollItem) -> Result<(), LogError> {

@@ -13,6 +13,7 @@ mod model;
 mod moving;
 mod recovery;
 mod rules;
+mod slow_files;
 mod support;
 mod times;
 mod transactions;

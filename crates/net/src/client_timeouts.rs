@@ -105,7 +105,7 @@ pub(crate) struct IdleTimer(Option<Pin<Box<dyn Future<Output = ()> + Send + Sync
 /// Applies the idle and stall timeouts while waiting for a client's socket.
 #[derive(Debug)]
 pub(crate) struct ClientTimeouts<'c> {
-    clock: &'c Clock,
+    pub(crate) clock: &'c Clock,
     /// `connections.max.idle.ms`, or `None` for no limit.
     idle: Option<Duration>,
     memory: &'c RequestMemory,

@@ -119,7 +119,7 @@ impl Logins {
             let is_last = reply.is_last;
             let frame = reply.delayed(network.clock.clone()).await;
             queue.push(vec![Part::Bytes(frame)], Vec::new(), &network.memory);
-            queue.flush(transport, &timeouts).await.ok()?;
+            queue.flush(transport, &timeouts, &network.io).await.ok()?;
             if is_last {
                 return None;
             }

@@ -1,10 +1,16 @@
 //! Writes responses to a socket with vectored writes and `sendfile`; nothing is concatenated.
 //!
+//! File ranges arrive in the page cache, so `sendfile` does not wait for the disk. The kernel may
+//! evict them while a client reads slowly, so the I/O pool then loads each piece again.
+//!
 //! With TLS, the writer encrypts and sends one piece at a time instead.
 
 use std::collections::VecDeque;
 use std::io::{self, IoSlice};
+use std::sync::Arc;
+use std::time::Duration;
 
+use strandline_env::{Pool, page_cache};
 use tokio::io::Interest;
 use tokio::net::TcpStream;
 
@@ -22,6 +28,9 @@ const MAX_SENDFILE_BYTES: usize = 1 << 20;
 /// megabytes, and copying them at once would delay the other connections of the thread.
 const MAX_PLAIN_BYTES: usize = 64 << 10;
 
+/// File ranges may have left the page cache after the writer has waited this long for a client.
+const EVICTION_TIME: Duration = Duration::from_millis(500);
+
 /// Response parts waiting to be written to the socket.
 #[derive(Debug, Default)]
 pub(crate) struct PartQueue {
@@ -31,6 +40,8 @@ pub(crate) struct PartQueue {
     bytes: usize,
     /// The memory reserved for the parts.
     shares: Vec<Share>,
+    /// Whether the last flush was slow. The next response has waited for it.
+    was_slow: bool,
 }
 
 fn part_len(part: &Part) -> usize {
@@ -38,6 +49,28 @@ fn part_len(part: &Part) -> usize {
         Part::Bytes(bytes) => bytes.len(),
         Part::Batch(batch) => batch.size_in_bytes(),
         Part::File(slice) => slice.len,
+    }
+}
+
+/// Sends the next piece of a range without waiting for the socket. `reload` loads the piece first.
+async fn send_file(
+    socket: &TcpStream,
+    range: &FileRange,
+    sent: usize,
+    reload: Option<&Pool>,
+) -> io::Result<usize> {
+    let position = range.position + sent as u64;
+    let len = (range.len - sent).min(MAX_SENDFILE_BYTES);
+    if let Some(io) = reload {
+        let file = Arc::clone(&range.file);
+        // The box keeps this rare state out of every connection's task.
+        let loaded = Box::pin(io.run(move || page_cache::load(&file, position, len)));
+        loaded.await.map_err(io::Error::other)??;
+    }
+    let send = || rustix::fs::sendfile(socket, &*range.file, Some(&mut { position }), len);
+    match socket.try_io(Interest::WRITABLE, || Ok(send()?))? {
+        0 => Err(io::ErrorKind::UnexpectedEof.into()),
+        sent => Ok(sent),
     }
 }
 
@@ -73,6 +106,7 @@ impl PartQueue {
         &mut self,
         transport: &Transport,
         timeouts: &ClientTimeouts<'_>,
+        io: &Pool,
     ) -> io::Result<()> {
         let socket = &transport.socket;
         if let Some(tls) = &transport.tls {
@@ -82,24 +116,12 @@ impl PartQueue {
         // The client's progress is tracked only from the first write that would block.
         let mut progress: Option<Progress> = None;
         let mut yields = YieldCounter::default();
+        let (is_late, mut waited) = (self.was_slow, Duration::ZERO);
         while let Some(first) = self.parts.front() {
             let is_plain = matches!(first, Part::Bytes(_));
-            let sent = if let Part::File(slice) = first {
-                let position = slice.position + self.sent as u64;
-                let left = (slice.len - self.sent).min(MAX_SENDFILE_BYTES);
-                let attempt = socket.try_io(Interest::WRITABLE, || {
-                    let mut at = position;
-                    Ok(rustix::fs::sendfile(
-                        socket,
-                        &*slice.file,
-                        Some(&mut at),
-                        left,
-                    )?)
-                });
-                if matches!(attempt, Ok(0)) {
-                    return Err(io::ErrorKind::UnexpectedEof.into());
-                }
-                attempt
+            let sent = if let Part::File(range) = first {
+                let reload = (is_late || waited >= EVICTION_TIME).then_some(io);
+                send_file(socket, range, self.sent, reload).await
             } else if let (Part::Bytes(bytes), 1) = (first, self.parts.len()) {
                 // This system call is cheaper than a vectored write.
                 socket.try_write(&bytes[self.sent..bytes.len().min(self.sent + MAX_PLAIN_BYTES)])
@@ -123,12 +145,15 @@ impl PartQueue {
                 Err(e) if e.kind() == io::ErrorKind::WouldBlock => {
                     let progress = progress.get_or_insert_with(|| timeouts.progress());
                     let has_share = !self.shares.is_empty();
+                    let began = timeouts.clock.instant();
                     timeouts.writable(socket, progress, has_share).await?;
+                    waited += timeouts.clock.since(began);
                 }
                 Err(e) if e.kind() == io::ErrorKind::Interrupted => {}
                 Err(e) => return Err(e),
             }
         }
+        self.was_slow = waited >= EVICTION_TIME;
         self.shares.clear();
         Ok(())
     }
@@ -306,7 +331,15 @@ mod tests {
         });
         let clock = Clock::system();
         let timeouts = ClientTimeouts::new(&clock, None, &memory, &in_flight);
-        queue.flush(&server, &timeouts).await.unwrap();
+        let io = Pool::start(&strandline_env::PoolOptions {
+            name: "io",
+            threads: 1,
+            queue: 1,
+            niceness: 0,
+        });
+        // The ranges then also take the path that loads them again.
+        queue.was_slow = true;
+        queue.flush(&server, &timeouts, &io.unwrap()).await.unwrap();
         assert_eq!((queue.len(), memory.used_bytes()), (0, 0));
         drop(server);
         assert!(reader.await.unwrap() == expected, "the bytes differ");

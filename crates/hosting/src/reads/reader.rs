@@ -6,7 +6,7 @@
 //!
 //! Rules: F-9, F-10, F-20 … F-23, F-26, F-60 … F-66.
 
-use strandline_log::{EpochEnd, LogError, LogRead};
+use strandline_log::{DiskWatch, EpochEnd, LogError, LogRead};
 use strandline_tiering::{RemoteRead, TieringError};
 use strandline_types::{IsolationLevel, LeaderEpoch, Offset};
 
@@ -170,13 +170,11 @@ impl<'p> Reader<'p> {
         min_one: bool,
         may_hold: bool,
     ) -> Result<LogRead, PartitionError> {
-        let read = if may_hold {
-            self.partition.log.read(offset, max_bytes, upper, min_one)
-        } else {
-            self.partition
-                .log
-                .read_from_files(offset, max_bytes, upper, min_one)
-        };
+        let log = &self.partition.log;
+        let read = DiskWatch::of_log(log).read_to_send(|| match may_hold {
+            true => log.read(offset, max_bytes, upper, min_one),
+            false => log.read_from_files(offset, max_bytes, upper, min_one),
+        });
         read.map_err(read_error)
     }
 

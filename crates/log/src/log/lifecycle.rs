@@ -11,7 +11,7 @@ use super::{Log, LogState, Status};
 use crate::error::LogError;
 use crate::janitor::Task;
 use crate::segment::{SegmentFile, SegmentId};
-use crate::{producer_snapshot, sys, writer};
+use crate::{index_files, producer_snapshot, sys};
 
 pub(crate) const MAX_FILE_NAME: usize = 255;
 
@@ -250,7 +250,7 @@ impl Log {
             )
         };
         let base = segment.base_offset;
-        writer::seal_files(self, base)?;
+        index_files::seal_files(self, base)?;
         let file = self.open_segment_file(segment, SegmentFile::Log)?;
         self.release_preallocated(segment, &file)?;
         let path = SegmentFile::ProducerSnapshot.path(&self.folder, end);

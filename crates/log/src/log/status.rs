@@ -81,7 +81,15 @@ impl Log {
         self.state.lock().queue.bytes
     }
 
-    /// Returns the number of logs in the directory that are waiting for the writer.
+    pub(crate) fn is_slow(&self) -> bool {
+        self.is_slow.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_slow(&self, is_slow: bool) {
+        self.is_slow.store(is_slow, Ordering::Relaxed);
+    }
+
+    /// Returns the number of logs in the directory that have pending writes.
     pub fn dir_pending_logs(&self) -> usize {
         self.dir.queue.len()
     }

@@ -59,7 +59,7 @@ pub(super) async fn write_responses(
                 Outcome::Response(parts, shares) => queue.push(parts, shares, &network.memory),
                 Outcome::NoResponse => {}
                 Outcome::Close(why) => {
-                    queue.flush(transport, timeouts).await?;
+                    queue.flush(transport, timeouts, &network.io).await?;
                     return Err(CloseReason::ClosedByHandler(why));
                 }
             }
@@ -80,7 +80,7 @@ pub(super) async fn write_responses(
         }
         drop(weight);
         // The idle timeout fires only if the client reads nothing, not if it reads slowly.
-        queue.flush(transport, timeouts).await?;
+        queue.flush(transport, timeouts, &network.io).await?;
         in_flight.complete(completed);
     }
 }

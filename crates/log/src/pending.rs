@@ -1,0 +1,102 @@
+//! Tracks the disk operations in progress, to find a disk that hangs.
+//!
+//! The time here advances only when the observer says so. A pause of the whole process therefore
+//! does not look like a hanging disk, and an operation needs no clock.
+
+use parking_lot::Mutex;
+
+/// A flush waits for all dirty pages of the file system, so it counts only after this time, in ms.
+const FLUSH_GRACE_MS: i64 = 60_000;
+/// A read is stuck after this time, in ms.
+const STUCK_READ_MS: i64 = 5_000;
+/// Further reads fail while this many are stuck, so that one disk cannot take all I/O threads.
+const MAX_STUCK_READS: usize = 8;
+
+/// The kind of an operation.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Operation {
+    Read,
+    Write,
+    Flush,
+}
+
+/// The operations in progress in one log directory.
+#[derive(Debug, Default)]
+pub(crate) struct Pending(Mutex<State>);
+
+#[derive(Debug, Default)]
+struct State {
+    now_ms: i64,
+    /// Each operation, and the time from which it counts. There is at most one per thread.
+    running: Vec<(Operation, i64)>,
+}
+
+/// An operation in progress. Dropping this ends it.
+#[derive(Debug)]
+pub(crate) struct Running<'p>(&'p Pending, (Operation, i64));
+
+impl Pending {
+    pub(crate) fn begin(&self, operation: Operation) -> Running<'_> {
+        let mut state = self.0.lock();
+        let grace_ms = i64::from(operation == Operation::Flush) * FLUSH_GRACE_MS;
+        let entry = (operation, state.now_ms + grace_ms);
+        state.running.push(entry);
+        Running(self, entry)
+    }
+
+    /// Advances the time, and returns how long the oldest operation has been running, in ms.
+    pub(crate) fn advance(&self, elapsed_ms: i64) -> i64 {
+        let mut state = self.0.lock();
+        state.now_ms += elapsed_ms;
+        let ages = state.running.iter().map(|(_, since)| state.now_ms - since);
+        ages.max().unwrap_or(0).max(0)
+    }
+
+    pub(crate) fn are_reads_stuck(&self) -> bool {
+        let state = self.0.lock();
+        let reads = state.running.iter().filter(|it| it.0 == Operation::Read);
+        let stuck = reads.filter(|(_, since)| state.now_ms - since >= STUCK_READ_MS);
+        stuck.count() >= MAX_STUCK_READS
+    }
+}
+
+impl Drop for Running<'_> {
+    fn drop(&mut self) {
+        let running = &mut self.0.0.lock().running;
+        if let Some(at) = running.iter().position(|it| *it == self.1) {
+            running.swap_remove(at);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_oldest_operation_counts_and_a_flush_only_after_its_grace() {
+        let pending = Pending::default();
+        let _flush = pending.begin(Operation::Flush);
+        let old = pending.begin(Operation::Write);
+        assert_eq!(pending.advance(300), 300);
+        let new = pending.begin(Operation::Read);
+        assert_eq!(pending.advance(100), 400);
+        drop(old);
+        assert_eq!(pending.advance(0), 100);
+        drop(new);
+        assert_eq!(pending.advance(0), 0);
+        assert_eq!(pending.advance(FLUSH_GRACE_MS), 400);
+    }
+
+    #[test]
+    fn reads_are_stuck_only_if_many_have_waited_long() {
+        let pending = Pending::default();
+        let begin = |_| pending.begin(Operation::Read);
+        let mut reads: Vec<_> = (0..MAX_STUCK_READS).map(begin).collect();
+        assert!(!pending.are_reads_stuck());
+        pending.advance(STUCK_READ_MS);
+        assert!(pending.are_reads_stuck());
+        reads.pop();
+        assert!(!pending.are_reads_stuck());
+    }
+}

@@ -1,0 +1,43 @@
+//! The threads that write a directory's logs. The standby starts a writer whenever the queue needs
+//! one. `write_queue/crew.rs` decides when that is.
+
+use std::cell::Cell;
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::dir::DirShared;
+use crate::writer;
+
+/// Pause after a thread could not be started.
+const START_RETRY: Duration = Duration::from_millis(100);
+
+thread_local! {
+    /// The address of the directory that this thread writes, or 0.
+    static WRITES: Cell<usize> = const { Cell::new(0) };
+}
+
+/// Runs the standby until the queue is stopped and all writers have ended.
+pub(crate) fn run(dir: &Arc<DirShared>) {
+    std::thread::scope(|scope| {
+        let mut is_logged = false;
+        while dir.queue.wait_for_vacancy() {
+            let writer = std::thread::Builder::new().name("log-writer".into());
+            let started = writer.spawn_scoped(scope, || {
+                WRITES.set(Arc::as_ptr(dir).addr());
+                writer::run(dir);
+            });
+            if let Err(error) = started {
+                if !std::mem::replace(&mut is_logged, true) {
+                    tracing::error!(dir = %dir.path.display(), %error, "cannot start a writer thread: appends may wait; raise the limit of processes");
+                }
+                strandline_env::Clock::system().block_for(START_RETRY);
+                dir.queue.cancel_writer();
+            }
+        }
+    });
+}
+
+/// Returns `true` if the calling thread is a writer of `dir`.
+pub(crate) fn is_writer_of(dir: &Arc<DirShared>) -> bool {
+    WRITES.get() == Arc::as_ptr(dir).addr()
+}
