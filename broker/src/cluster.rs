@@ -8,3 +8,4 @@ pub(crate) mod departures;
 pub(crate) mod heartbeat;
 pub(crate) mod leader_balance;
 pub(crate) mod peers;
+pub(crate) mod siblings;

@@ -1,6 +1,6 @@
 //! Exports the recovery catalogue; see `docs/formats/recovery-catalogue.md`.
 //!
-//! The live broker with the lowest id is the exporter. It takes each cut together with all brokers.
+//! The healthiest live broker with the lowest id is the exporter. It takes each cut together with all brokers.
 
 mod capture;
 mod exporter;

@@ -37,6 +37,7 @@ use strandline_tiering::LastRun;
 use tokio::net::TcpListener;
 
 use crate::broker::Broker;
+use crate::cluster::siblings::Questions;
 use crate::export;
 use crate::history;
 use crate::observability::health::{Health, Node, Phase};
@@ -231,6 +232,12 @@ fn start_tasks(broker: &Arc<Broker>, registry: &MetricsRegistry, shutdown: &Shut
     history::start(broker, shutdown);
     tier::start_tiering(&broker.host(), &broker.metadata, registry, shutdown);
     bucket_survey::start(&broker.host(), &broker.metadata, shutdown);
+    let questions = Questions {
+        quick: broker.peers(),
+        slow: broker.peers(),
+        metadata: broker.metadata.clone(),
+    };
+    strandline_hosting::health::start(&broker.host(), Arc::new(questions), shutdown);
     disk_watermark::start(&broker.host(), shutdown);
     housekeeping::start(broker, shutdown);
     followers::start(broker, shutdown);

@@ -34,6 +34,7 @@ impl Delta {
             Record::BrokerDrain(record) => image.cluster.drain(record)?,
             Record::Balance(record) => image.balance_request = record.request,
             Record::BrokerRetention(record) => image.cluster.set_retention(record)?,
+            Record::BrokerHealth(record) => image.cluster.set_health(record)?,
             Record::KeptTopic(record) => image.undo.keep(record),
             Record::RetentionHold(record) => image.undo.set_hold(*record),
             Record::HideRecords(record) => image.undo.hide(record),

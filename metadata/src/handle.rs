@@ -1,5 +1,6 @@
 //! The `Metadata` handle, through which the broker reads the image and sends controller requests.
 
+mod health;
 mod history;
 mod membership;
 

@@ -37,6 +37,7 @@ pub use controller::balancing::{BalancerStep, PlannedMove};
 pub use controller::cluster::BrokerRegistration;
 pub use controller::configs::{AlterConfigs, ConfigAlteration, ConfigChange, ConfigOp, altered};
 pub use controller::features::FeatureUpdate;
+pub use controller::health::HandOver;
 pub use controller::partitions::{AlterPartition, Election, ElectionResult, ReplicaEnd};
 pub use controller::producer_ids::{PRODUCER_ID_BLOCK_SIZE, ProducerIdBlock};
 pub use controller::quotas::{AlterQuotas, QuotaAlteration};
@@ -64,7 +65,7 @@ pub use rebuild::{
     REBUILD_MARKER, create_from_image, decode_records, encode_records, has_unfinished_rebuild,
     new_cluster_id,
 };
-pub use record::{BalanceRecord, BrokerDrainRecord};
+pub use record::{BalanceRecord, BrokerDrainRecord, BrokerHealth, BrokerHealthRecord};
 pub use record::{
     BrokerLeadershipsRecord, BrokerRegistrationChangeRecord, BucketRecord, ConfigRecord,
     ConfigResource, ConfigResourceType, FeatureLevelRecord, GenerationRecord,

@@ -48,7 +48,7 @@ pub(crate) struct Observer {
     published: Published,
     /// The newest leader that any voter has reported.
     leader: watch::Sender<Option<KnownLeader>>,
-    store: Mutex<ImageStore>,
+    store: Arc<Mutex<ImageStore>>,
     request_timeout: Duration,
 }
 
@@ -75,7 +75,7 @@ impl Observer {
             voters,
             published: Published::new(Arc::new(image)),
             leader: watch::Sender::new(None),
-            store: Mutex::new(store),
+            store: Arc::new(Mutex::new(store)),
             request_timeout,
         });
         let (puller, until) = (Arc::clone(&observer), shutdown.clone());
@@ -208,21 +208,24 @@ impl Observer {
         };
         let image = Arc::new(image);
         self.published.publish(Arc::clone(&image));
-        self.save(&image, ENTRIES_PER_SNAPSHOT).await;
-        true
-    }
-
-    /// Writes the image to disk if it is at least `entries` entries ahead of the stored image.
-    async fn save(&self, image: &Arc<Image>, entries: i64) {
-        let mut store = self.store.lock().await;
-        if let Err(error) = store.save(image, entries).await {
-            tracing::warn!(%error, "cannot write the metadata image to disk; the next startup will fetch the missing entries from the voters");
+        // A hanging disk must not stop the pulls.
+        if let Ok(mut store) = Arc::clone(&self.store).try_lock_owned() {
+            let saved = async move { save(&mut store, &image, ENTRIES_PER_SNAPSHOT).await };
+            drop(strandline_env::spawn("save the metadata", saved));
         }
+        true
     }
 
     /// Writes the newest image to the disk.
     pub(crate) async fn shutdown(&self) {
-        self.save(&self.image(), 1).await;
+        save(&mut *self.store.lock().await, &self.image(), 1).await;
+    }
+}
+
+/// Writes the image to disk if it is at least `entries` entries ahead of the stored image.
+async fn save(store: &mut ImageStore, image: &Arc<Image>, entries: i64) {
+    if let Err(error) = store.save(image, entries).await {
+        tracing::warn!(%error, "cannot write the metadata image to disk; the next startup will fetch the missing entries from the voters");
     }
 }
 

@@ -18,6 +18,7 @@ pub(crate) mod retry;
 mod returning;
 mod service;
 mod sessions;
+mod stalled;
 mod start;
 mod upkeep;
 
@@ -109,7 +110,11 @@ impl Quorum {
         loop {
             let leadership = self.node.leadership();
             let response = match &leadership {
-                Leadership::Here(_) => self.decide(request.clone()).await,
+                Leadership::Here(_) => {
+                    let (pending, clock) = (self.decide(request.clone()), &self.peers.clock);
+                    // A stalled raft node neither commits the request nor fails it.
+                    unless_replaced(&request, pending, self.node.replaced_in_stall(), clock).await
+                }
                 Leadership::At(address) => {
                     let pending = call_leader(&self.peers, address, &request, self.request_timeout);
                     let replaced = self.node.leadership_changed(&leadership);

@@ -10,6 +10,7 @@ mod pull;
 mod receiver;
 mod recover;
 mod snapshot;
+mod stall;
 mod state;
 mod state_machine;
 mod types;

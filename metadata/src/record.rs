@@ -5,6 +5,7 @@
 //! `record/encoding.rs` and `docs/formats/metadata-log.md`.
 
 mod encoding;
+mod health;
 mod history;
 mod kinds;
 mod levels;
@@ -19,6 +20,7 @@ use uuid::Uuid;
 use strandline_types::BrokerList;
 
 pub(crate) use encoding::{decode_records, encode_record, encode_records};
+pub use health::{BrokerHealth, BrokerHealthRecord};
 pub use history::{
     BrokerRetentionRecord, HideRecordsRecord, KeptTopicRecord, RetentionHoldRecord, UndoKey,
     UndoWindow,
@@ -408,6 +410,8 @@ pub enum Record {
     Balance(BalanceRecord),
     /// Registers a broker's default retention.
     BrokerRetention(BrokerRetentionRecord),
+    /// See [`BrokerHealthRecord`].
+    BrokerHealth(Box<BrokerHealthRecord>),
     /// Keeps a deleted topic.
     KeptTopic(Box<KeptTopicRecord>),
     /// Keeps the records that a lowered retention removes.

@@ -13,6 +13,7 @@ use crate::controller::balancing::{self, BalancerStep};
 use crate::controller::cluster::{self, BrokerRegistration};
 use crate::controller::configs::{self, AlterConfigs};
 use crate::controller::features::{self, FeatureUpdate};
+use crate::controller::health::{self, HandOver};
 use crate::controller::partitions::{self, AlterPartition, Election, ElectionResult, ReplicaEnd};
 use crate::controller::producer_ids::{self, ProducerIdBlock};
 use crate::controller::quotas::{self, AlterQuotas};
@@ -25,8 +26,8 @@ use crate::controller::{ConfigValidator, Decision, drains, scram, throttles};
 use crate::error::RequestError;
 use crate::image::Image;
 use crate::record::{
-    BrokerRetentionRecord, BucketRecord, FeatureLevelRecord, Listener, METADATA_VERSION, Record,
-    UserScramCredentialRecord,
+    BrokerHealthRecord, BrokerRetentionRecord, BucketRecord, FeatureLevelRecord, Listener,
+    METADATA_VERSION, Record, UserScramCredentialRecord,
 };
 
 /// A request to the controller.
@@ -94,6 +95,7 @@ macro_rules! requests {
                         decision.map(|(records, reply)| (records, AnyReply::$name(reply)))
                     })*
                 };
+                let decision = health::relieve(image, validator, decision);
                 let decision = undo::keep(image, validator, throttles::lift(image, decision));
                 features::gate(image, decision)
             }
@@ -206,6 +208,10 @@ requests! {
         };
     AlterScram(AlterScram) -> Vec<Result<(), RequestError>>, false,
         |request, image, _validator| scram::alter(image, &request.changes);
+    ReportHealth(BrokerHealthRecord) -> (), true,
+        |request, image, _validator| health::report(image, request);
+    HandOver(HandOver) -> bool, true,
+        |request, image, _validator| health::hand_over(image, request);
     SetRetention(BrokerRetentionRecord) -> (), true,
         |request, image, _validator| cluster::set_retention(image, request);
     Undo(Undo) -> (), false, |request, image, _validator| undo::decide(image, request);

@@ -9,7 +9,9 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use strandline_env::{Background, Task};
-use strandline_hosting::{Captured, CommitHold, ExportError, ExportSource, Host, LedPartition};
+use strandline_hosting::{
+    Captured, CommitHold, ExportError, ExportSource, Host, LedPartition, health,
+};
 use strandline_node::history_messages::{Refusal, TakenCut};
 use strandline_recovery::{Catalogue, KeptCuts, Packer, RecoveryError, Resume};
 use strandline_telemetry::MetricsRegistry;
@@ -21,6 +23,8 @@ use crate::export::metrics::ExportMetrics;
 
 /// The longest time that a cut may delay transactions.
 const MAX_HOLD: Duration = Duration::from_secs(1);
+/// The longest time that an unhealthy broker may take for its uploads.
+const UNHEALTHY_WRITE: Duration = Duration::from_secs(3);
 /// The longest time that a cut may take, and delay compaction.
 pub(super) const MAX_ATTEMPT: Duration = Duration::from_secs(6 * 3600);
 
@@ -126,10 +130,22 @@ impl Participant {
                 self.capture(id, |topic| !earlier.contains(&topic))?;
             }
             Step::Release => return self.release(id),
-            Step::Write { cut, logs } => return self.write(id, cut, logs).await,
+            Step::Write { cut, logs } => {
+                return tokio::select! {
+                    response = self.write(id, cut, logs) => response,
+                    why = self.stuck() => Err(why),
+                };
+            }
             Step::End { recovery_point_ms } => self.end(id, recovery_point_ms),
         }
         Ok(Reply::default())
+    }
+
+    /// Waits until an upload may never end, because it would delay the cut for all brokers.
+    async fn stuck(&self) -> String {
+        self.host.clock.sleep(UNHEALTHY_WRITE).await;
+        health::until_stuck(&self.host).await;
+        "the broker is unhealthy".to_owned()
     }
 
     fn with<T>(&self, id: u64, step: impl FnOnce(&mut Attempt) -> T) -> Result<T, String> {

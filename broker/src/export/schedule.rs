@@ -131,7 +131,7 @@ impl Schedule<'_> {
             Ok(_) => return self.failed(&"the bucket's id is missing or wrong", Tick::Done),
             Err(error) => return self.failed(&error, Tick::Done),
         };
-        if image.cluster().alive_ids().into_iter().min() != Some(self.brokers.node_id) {
+        if image.cluster().exporter() != Some(self.brokers.node_id) {
             self.newest = None;
             self.brokers.own.metrics.kept_cuts.set(0);
             // The exporter may be the only broker that cannot reach the store.

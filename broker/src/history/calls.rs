@@ -104,13 +104,7 @@ pub(crate) async fn ask_exporter<T: DeserializeOwned>(
     broker: &Broker,
     call: Call,
 ) -> Result<T, Refusal> {
-    let id = broker
-        .metadata
-        .image()
-        .cluster()
-        .alive_ids()
-        .into_iter()
-        .min();
+    let id = broker.metadata.image().cluster().exporter();
     ask(broker, &broker.peers(), id.unwrap_or(broker.node_id), call).await
 }
 

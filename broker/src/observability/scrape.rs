@@ -5,6 +5,7 @@
 
 mod cluster;
 mod groups;
+mod health;
 mod history;
 mod lag;
 mod partitions;
@@ -139,6 +140,7 @@ impl Scraper {
         process::write_disks(&mut page, &self.directories);
         if let Some(node) = node {
             cluster::write(&mut page, node);
+            health::write(&mut page, node);
         }
         if let Some(broker) = broker {
             requests::write(&mut page, broker, &self.runtime, window);

@@ -23,6 +23,9 @@ const SPACE_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// Delay before retrying a log that could not be created.
 const LOG_RETRY: Duration = Duration::from_secs(10);
 
+/// How long an image may wait for the disk before newer images end their leaderships without it.
+const SLOW_APPLY: Duration = Duration::from_millis(250);
+
 /// Applies each new image until shutdown. Applies the newest image again periodically if a log
 /// could not be created.
 pub(crate) fn follow(broker: &Arc<Broker>, applied: watch::Sender<i64>, shutdown: &Shutdown) {
@@ -81,7 +84,11 @@ pub(crate) async fn apply_image(
         }
         replicas.apply(&image)
     };
-    let mut change = match broker.io.run(apply).await {
+    let result = tokio::select! {
+        result = broker.io.run(apply) => result,
+        never = resign_superseded(broker) => never,
+    };
+    let mut change = match result {
         Ok(change) => change,
         Err(PoolError::Stopped(_)) => return,
         Err(PoolError::Panicked { message, .. }) => {
@@ -111,6 +118,15 @@ pub(crate) async fn apply_image(
         reconfigure(broker).await;
     }
     applied.send_replace(offset);
+}
+
+/// Ends the leaderships that have moved, while a hanging disk delays an image. Never returns.
+async fn resign_superseded<T>(broker: &Broker) -> T {
+    loop {
+        broker.clock.sleep(SLOW_APPLY).await;
+        let image = broker.metadata.image();
+        move_coordinators(broker, &image, &broker.replicas.resign_superseded(&image));
+    }
 }
 
 /// Loads and unloads coordinators after changes of leadership and topic deletions.

@@ -19,6 +19,7 @@ use object_store::{GetRange, ObjectStore, ObjectStoreExt, PutMode, PutPayload};
 use parking_lot::Mutex;
 use strandline_env::{Background, Clock};
 
+use crate::activity::{Activity, Counters};
 use crate::body;
 use crate::buffers::BufferPool;
 use crate::error::{BucketError, BucketErrorKind, Outcome};
@@ -82,6 +83,7 @@ pub struct Bucket {
     pub(crate) writes: InFlight,
     /// Tests of the store must not wait for other requests, or a busy store would count as down.
     pub(crate) probes: InFlight,
+    pub(crate) activity: Counters,
     pub(crate) multipart_concurrency: usize,
     pub(crate) buffers: BufferPool,
     pub(crate) clock: Clock,
@@ -98,6 +100,11 @@ impl fmt::Debug for Bucket {
 }
 
 impl Bucket {
+    /// Returns how the store has responded so far.
+    pub fn activity(&self) -> Activity {
+        self.activity.read()
+    }
+
     /// Returns the URL that the bucket was opened with.
     pub fn url(&self) -> &str {
         &self.url
@@ -399,13 +406,14 @@ impl Bucket {
                 &self.reads
             };
             let slot = in_flight.acquire().await;
-            let started = self.clock.instant();
+            let (started, counted) = (self.clock.instant(), self.activity.begin());
             // Connections are pooled, so a small request may open one that later carries bulk data.
             let response = self.background.attach(attempt());
             let response = self.clock.timeout(policy.request_timeout, response);
             let (response, took) = (response.await, self.clock.since(started));
             let error = match response {
                 Ok(Ok(bytes)) => {
+                    counted.end(None);
                     slot.succeeded(bytes, policy.request_timeout);
                     self.metrics.observe(op, key, "ok", bytes, took);
                     return Ok(());
@@ -416,6 +424,7 @@ impl Bucket {
                     BucketError::new(op, key, BucketErrorKind::Timeout, text)
                 }
             };
+            counted.end(Some(error.kind()));
             match error.kind() {
                 BucketErrorKind::Timeout | BucketErrorKind::Throttled => slot.overloaded(),
                 _ => drop(slot),

@@ -7,6 +7,7 @@
     allow(clippy::disallowed_methods, reason = "tests may use the real time")
 )]
 
+mod activity;
 mod body;
 mod browse;
 mod bucket;
@@ -34,6 +35,7 @@ pub mod testing;
 mod transport;
 mod unfinished;
 
+pub use activity::Activity;
 pub use browse::Children;
 pub use bucket::{Bucket, ObjectInfo, ObjectPage, RangeRead};
 pub use environment::Environment;

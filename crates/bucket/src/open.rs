@@ -16,6 +16,7 @@ use object_store::path::Path;
 use parking_lot::Mutex;
 use prometheus_client::registry::Registry;
 
+use crate::activity::Counters;
 use crate::bucket::Bucket;
 use crate::buffers::BufferPool;
 use crate::in_flight::InFlight;
@@ -126,6 +127,7 @@ impl Bucket {
             retry: options.retry,
             metrics: BucketMetrics::register(registry),
             reads: InFlight::new(options.max_concurrent_reads, options.clock.clone()),
+            activity: Counters::default(),
             probes: InFlight::new(2, options.clock.clone()),
             writes: InFlight::new(options.max_concurrent_writes, options.clock.clone()),
             multipart_concurrency: options.multipart_concurrency.max(1),

@@ -43,7 +43,12 @@ impl<'p> Appender<'p> {
     /// Waits until another batch may be appended. This limits the bytes that are accepted but not
     /// yet written.
     pub async fn wait_for_room(self) {
-        self.partition.room.wait(&self.partition.log).await;
+        // The disk of a deposed leader may never make room.
+        let is_deposed = || self.partition.term_epoch().is_none();
+        self.partition
+            .room
+            .wait(&self.partition.log, is_deposed)
+            .await;
     }
 
     /// Appends a validated batch without waiting for the write. See [`Appender::acknowledged`].

@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use strandline_env::Clock;
 use strandline_metadata::{
-    AlterConfigs, AlterPartition, AlterQuotas, CreateTopics, CreatedTopic, DeletedTopic, Election,
-    ElectionResult, Metadata, NewPartitions, Reassign, ReplicaEnd, RequestError, TopicRef,
+    AlterConfigs, AlterPartition, AlterQuotas, BrokerHealth, BrokerHealthRecord, CreateTopics,
+    CreatedTopic, DeletedTopic, Election, ElectionResult, Metadata, NewPartitions, Reassign,
+    ReplicaEnd, RequestError, TopicRef,
 };
 use strandline_types::{BrokerId, TopicId};
 use tokio::sync::watch;
@@ -83,6 +84,22 @@ impl Controller {
         let (id, epoch) = (self.node_id, self.broker_epoch);
         let altered = self.metadata.alter_partitions(id, epoch, partitions);
         self.await_applied(DEFAULT_TIMEOUT, altered).await
+    }
+
+    /// Returns this broker's health according to the newest metadata.
+    pub(crate) fn reported_health(&self) -> Option<BrokerHealth> {
+        let image = self.metadata.image();
+        Some(image.cluster().broker(self.node_id)?.health.clone())
+    }
+
+    /// Reports this broker's health. Does not wait for the partitions, whose disk may hang.
+    pub(crate) async fn report_health(&self, health: BrokerHealth) -> Result<(), RequestError> {
+        let report = BrokerHealthRecord {
+            broker_id: self.node_id,
+            broker_epoch: self.broker_epoch,
+            health,
+        };
+        self.metadata.report_health(report).await
     }
 
     /// Returns the cluster's bucket according to the metadata.

@@ -7,7 +7,7 @@
 //! - [`replication`] copies records between brokers, and [`tiering`] moves them to the bucket.
 //! - The export ([`Captured`]) and the tables ([`TableScheduler`]) see only a [`LedPartition`].
 //! - [`restore_task`] fills lost logs from the bucket, and [`history`] runs the undo window.
-//! - [`disks`] places, moves and compacts the logs.
+//! - [`disks`] places, moves and compacts the logs, and [`health`] reports bad disks and a lost bucket.
 //!
 //! Callers map this crate's errors to Kafka error codes.
 #![cfg_attr(
@@ -19,6 +19,7 @@ mod appender;
 mod controller;
 pub mod disks;
 mod export;
+pub mod health;
 pub mod history;
 mod host;
 mod led_partition;

@@ -28,7 +28,7 @@ use strandline_metadata::PartitionImage;
 use strandline_partition::tiering::Progress;
 use strandline_partition::{Assignment, Ended, Members, Role, StopReason};
 use strandline_replication::LeaderContext;
-use strandline_types::{LeaderEpoch, Offset, TopicId, TopicPartition};
+use strandline_types::{BrokerId, LeaderEpoch, Offset, TopicId, TopicPartition};
 
 use crate::partition::append_room::AppendRoom;
 use crate::partition::chain::Chain;
@@ -99,8 +99,8 @@ impl Partition {
         partition
     }
 
-    /// Leads or follows, as the metadata says.
-    pub(crate) fn assign(&self, image: &PartitionImage) {
+    /// Leads or follows, as the metadata says. Returns `true` if a new role has begun.
+    pub(crate) fn assign(&self, image: &PartitionImage) -> bool {
         let is_unclean = image.unclean_epoch().is_some();
         self.is_after_unclean_election
             .store(is_unclean, Ordering::Relaxed);
@@ -112,11 +112,38 @@ impl Partition {
             self.replica()
                 .assign(assignment(image), log, self.clock.monotonic_ms())
         };
-        if let Some(Ended(waiters)) = ended {
-            Wait::end_all(waiters, Err(CommitError::NotLeader));
+        let is_new = ended.is_some();
+        if let Some(ended) = ended {
+            self.release(ended, CommitError::NotLeader);
         }
         self.note_end_of_tiering();
         self.commit_written();
+        is_new
+    }
+
+    /// Ends a term that is older than `epoch`, and returns `true` if it did. Never waits for the disk.
+    pub(crate) fn resign_before(&self, epoch: LeaderEpoch) -> bool {
+        let Some(changing) = self.role_changes.try_lock() else {
+            return false;
+        };
+        let mut replica = self.replica();
+        if replica.term().is_none_or(|term| term.epoch() >= epoch) {
+            return false;
+        }
+        let ended = replica.stop(
+            StopReason::Left,
+            &mut FencedLog(&self.log, &self.neighbours),
+        );
+        drop((replica, changing));
+        self.release(ended, CommitError::NotLeader);
+        true
+    }
+
+    /// Ends all waits for a role that is over.
+    fn release(&self, Ended(waiters): Ended<Wait>, error: CommitError) {
+        Wait::end_all(waiters, Err(error));
+        self.room.notify_progress();
+        self.watchers.wake();
     }
 
     /// Stops leading or following. Waiting requests fail with NOT_LEADER_OR_FOLLOWER.
@@ -135,15 +162,14 @@ impl Partition {
     }
 
     fn stop_for(&self, reason: StopReason, error: CommitError) {
-        let Ended(waiters) = {
+        let ended = {
             let (_changing, log) = (
                 self.keep_role(),
                 &mut FencedLog(&self.log, &self.neighbours),
             );
             self.replica().stop(reason, log)
         };
-        Wait::end_all(waiters, Err(error));
-        self.watchers.wake();
+        self.release(ended, error);
     }
 
     /// Delays changes of role. The caller may wait for the disk in the meantime.
@@ -220,6 +246,13 @@ impl Partition {
     /// Returns the replicas according to the metadata.
     pub fn members(&self) -> Members {
         self.replica().members().clone()
+    }
+
+    /// Returns the live members of the ISR other than this broker.
+    pub(crate) fn others_in_sync(&self) -> Vec<BrokerId> {
+        let (members, mut others) = (self.members(), self.neighbours.others());
+        others.retain(|id| members.in_sync.contains(id));
+        others
     }
 
     /// Returns `true` if the partition has more than one replica.
@@ -327,7 +360,7 @@ impl Partition {
             min_isr: self.min_in_sync(),
             max_lag_ms: self.neighbours.max_lag_ms(),
             now_ms: self.clock.monotonic_ms(),
-            may_join: &|id, epoch| self.neighbours.may_join(id, epoch),
+            may_join: &|id, epoch| self.neighbours.may_join(id, epoch, self.identity()),
         })
     }
 

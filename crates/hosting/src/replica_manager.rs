@@ -345,8 +345,9 @@ impl ReplicaManager {
                 Some(partition) => {
                     partition.configure(Some(Arc::clone(&config)));
                     let is_newer = partition.leader_epoch() != p.leader_epoch;
-                    partition.assign(p);
-                    if led.is_none() {
+                    // The term may have ended early: see `resign_superseded`.
+                    if partition.assign(p) || led.is_none() {
+                        applied.resigned.extend(led.cloned());
                         applied.started.push(Arc::clone(partition));
                     } else if is_newer {
                         applied.reelected.push(Arc::clone(partition));

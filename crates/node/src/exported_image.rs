@@ -34,6 +34,7 @@ pub fn encode(image: &Image, is_encrypted: bool) -> Vec<u8> {
         Record::RegisterBroker(_)
         | Record::BrokerRegistrationChange(_)
         | Record::BrokerDrain(_)
+        | Record::BrokerHealth(_)
         | Record::BrokerRetention(_)
         | Record::Balance(_) => false,
         Record::Config(it) if it.resource.kind == ConfigResourceType::Broker => {

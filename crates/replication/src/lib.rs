@@ -25,5 +25,5 @@ pub use follower::{
     truncation_offset,
 };
 pub use leader::{IsrProposal, LeaderContext, LeaderState, ReplicaFetch, must_confirm_leadership};
-pub use partition::{AlterError, CancelError, LogEnd, PartitionState, Reassignment};
+pub use partition::{AlterError, CancelError, Fitness, LogEnd, PartitionState, Reassignment};
 pub use quota::CopyQuota;

@@ -1,10 +1,12 @@
 //! The controller's decisions about a partition's leader, ISR and eligible replicas. Rules: R-8,
 //!
 
+mod health;
 mod reassignment;
 
 use strandline_types::{BrokerId, BrokerList, LeaderEpoch, Offset};
 
+pub use health::Fitness;
 pub use reassignment::CancelError;
 
 /// The controller's view of a partition's replicas.

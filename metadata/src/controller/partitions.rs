@@ -163,10 +163,6 @@ pub(crate) fn alter(
             "broker {leader} is fenced or shutting down"
         )));
     }
-    let may_join = |id: BrokerId, epoch: i64| {
-        let broker = image.cluster().broker(id);
-        broker.is_some_and(|broker| broker.is_alive() && broker.epoch == epoch)
-    };
     let mut records = Vec::new();
     let accept = |proposal: &AlterPartition| {
         let topic = image.topics().by_id(proposal.topic_id)?;
@@ -176,6 +172,10 @@ pub(crate) fn alter(
             return None;
         }
         let state = partition.state();
+        let may_join = |id: BrokerId, epoch: i64| {
+            let broker = image.cluster().broker(id);
+            broker.is_some_and(|it| it.may_join(epoch, (topic.id(), proposal.partition)))
+        };
         let next = state.altered(leader, &proposal.members, proposal.commits, may_join);
         if let Err(AlterError::Malformed) = next {
             tracing::error!(topic = %topic.name(), ?proposal, "rejected an invalid ISR proposed by the partition leader");
@@ -331,10 +331,12 @@ pub(crate) fn elect(
             return ElectionResult::Unknown;
         };
         let state = partition.state();
+        let fitness = |id| image.cluster().fitness(id, (topic.id(), index));
+        let is_as_fit = |id| fitness(id) >= state.leader.and_then(fitness);
         let (has_wanted, next) = match election {
             Election::Preferred => (
                 state.leader == state.replicas.first().copied(),
-                state.elect_preferred(may_lead),
+                state.elect_preferred(|id| may_lead(id) && is_as_fit(id)),
             ),
             Election::Unclean => (
                 state.leader.is_some_and(may_lead),

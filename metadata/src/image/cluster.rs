@@ -3,13 +3,15 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use strandline_types::{BrokerId, Retention};
+use strandline_replication::Fitness;
+use strandline_types::{BrokerId, Retention, TopicId};
 use uuid::Uuid;
 
 use crate::error::ReplayError;
 use crate::record::{
-    BrokerDrainRecord, BrokerRegistrationChangeRecord, BrokerRetentionRecord, Listener, Record,
-    RegisterBrokerRecord, SupportedFeature, UnregisterBrokerRecord,
+    BrokerDrainRecord, BrokerHealth, BrokerHealthRecord, BrokerRegistrationChangeRecord,
+    BrokerRetentionRecord, Listener, Record, RegisterBrokerRecord, SupportedFeature,
+    UnregisterBrokerRecord,
 };
 
 /// A registered broker.
@@ -35,6 +37,8 @@ pub struct BrokerImage {
     pub is_draining: bool,
     /// The default retention in the broker's own settings. A new registration keeps this.
     pub retention: Option<Retention>,
+    /// The faults that the broker has reported in this epoch.
+    pub health: BrokerHealth,
     /// The `directory.id` of each log directory.
     pub log_dirs: Vec<Uuid>,
     /// The feature levels that the broker supports.
@@ -50,6 +54,13 @@ impl BrokerImage {
     /// Returns `true` if the broker is neither fenced nor shutting down, so it may lead partitions.
     pub fn is_alive(&self) -> bool {
         !self.fenced && !self.in_controlled_shutdown
+    }
+
+    /// Returns `true` if the broker may join a partition's ISR after a fetch with this broker epoch.
+    pub fn may_join(&self, epoch: i64, partition: (TopicId, i32)) -> bool {
+        self.is_alive()
+            && self.epoch == epoch
+            && self.health.fitness(partition) > Fitness::Unwritable
     }
 }
 
@@ -100,13 +111,37 @@ impl ClusterImage {
         first.map(|broker| broker.id)
     }
 
+    /// Returns the broker that takes the cuts and surveys the bucket: the healthiest live broker with
+    /// the lowest id.
+    pub fn exporter(&self) -> Option<BrokerId> {
+        let alive = self.brokers().filter(|broker| broker.is_alive());
+        let best = alive.min_by_key(|it| (it.health.has_no_bucket, it.health.has_bad_disk()));
+        best.map(|broker| broker.id)
+    }
+
+    /// Returns the live brokers that have reported a fault.
+    pub fn unhealthy(&self) -> impl Iterator<Item = &Arc<BrokerImage>> {
+        let alive = self.brokers().filter(|broker| broker.is_alive());
+        alive.filter(|broker| !broker.health.is_healthy())
+    }
+
+    /// Returns what a broker can do for a partition, or `None` if it may not lead.
+    pub fn fitness(&self, id: BrokerId, partition: (TopicId, i32)) -> Option<Fitness> {
+        let broker = self.broker(id).filter(|broker| broker.is_alive())?;
+        Some(broker.health.fitness(partition))
+    }
+
     /// Returns `true` if both images share the same broker map. Compares only pointers.
     pub(crate) fn is_same(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.brokers, &other.brokers)
     }
 
     pub(crate) fn register(&mut self, record: &RegisterBrokerRecord) {
+        let same_run = self
+            .broker(record.broker_id)
+            .filter(|it| it.epoch == record.broker_epoch);
         let broker = BrokerImage {
+            health: same_run.map(|it| it.health.clone()).unwrap_or_default(),
             id: record.broker_id,
             epoch: record.broker_epoch,
             incarnation_id: record.incarnation_id,
@@ -176,6 +211,17 @@ impl ClusterImage {
         Ok(())
     }
 
+    pub(crate) fn set_health(&mut self, record: &BrokerHealthRecord) -> Result<(), ReplayError> {
+        let broker = Arc::make_mut(&mut self.brokers)
+            .get_mut(&record.broker_id)
+            .ok_or(ReplayError::UnknownBroker {
+                record: "BrokerHealthRecord",
+                broker_id: record.broker_id.0,
+            })?;
+        Arc::make_mut(broker).health = record.health.clone();
+        Ok(())
+    }
+
     pub(crate) fn records(&self, each: &mut impl FnMut(Record)) {
         for broker in self.brokers.values() {
             each(Record::RegisterBroker(RegisterBrokerRecord {
@@ -193,6 +239,13 @@ impl ClusterImage {
                     broker_id: broker.id,
                     retention,
                 }));
+            }
+            if !broker.health.is_healthy() {
+                each(Record::BrokerHealth(Box::new(BrokerHealthRecord {
+                    broker_id: broker.id,
+                    broker_epoch: broker.epoch,
+                    health: broker.health.clone(),
+                })));
             }
             if broker.is_draining {
                 each(Record::BrokerDrain(BrokerDrainRecord {

@@ -66,6 +66,9 @@ pub(crate) struct Status {
     /// The voter's time, in ms since the Unix epoch.
     #[serde(default)]
     pub(crate) now_ms: Option<i64>,
+    /// Whether the voter is waiting for its disk.
+    #[serde(default)]
+    pub(crate) is_stalled: bool,
 }
 
 /// The response to [`Call::Join`].

@@ -17,6 +17,7 @@ use crate::quorum::Quorum;
 use crate::quorum::joiner::Joiner;
 use crate::quorum::options::StartOptions;
 use crate::quorum::service::ControllerService;
+use crate::quorum::stalled;
 use crate::quorum::upkeep::{correct_address, stop_if_superseded};
 
 /// Maximum size of a message between nodes: the largest log entry plus room for framing.
@@ -169,5 +170,10 @@ fn spawn_background_tasks(
     let others: Vec<_> = joiner.others().cloned().collect();
     tasks.spawn("look for a newer quorum", async move {
         until.run_until(stop_if_superseded(&voter, &others)).await;
+    });
+    let (voter, until) = (Arc::clone(quorum), shutdown.clone());
+    let others: Vec<_> = joiner.others().cloned().collect();
+    tasks.spawn("watch the metadata disk", async move {
+        until.run_until(stalled::watch(&voter, &others)).await;
     });
 }

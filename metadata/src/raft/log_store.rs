@@ -103,6 +103,11 @@ impl LogStore {
         state.index.last().or(state.purged).map(|id| id.index)
     }
 
+    /// See [`Wal::write_in_progress`].
+    pub(crate) fn write_in_progress(&self) -> Option<u64> {
+        self.shared.wal.write_in_progress()
+    }
+
     /// Returns the total size of the entries appended since the log was opened.
     pub(crate) fn appended_bytes(&self) -> u64 {
         self.shared.state.lock().appended_bytes

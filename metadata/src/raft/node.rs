@@ -20,6 +20,7 @@ use crate::raft::log_store::{LogStore, LogStoreOptions};
 use crate::raft::network::VoterNetwork;
 use crate::raft::receiver::Receiver;
 use crate::raft::snapshot::SnapshotStore;
+use crate::raft::stall::Stall;
 use crate::raft::state_machine::{Published, StateMachine};
 use crate::raft::types::{LeaderId, RecordBatch, TypeConfig};
 use crate::record::{Record, encode_records};
@@ -74,6 +75,7 @@ pub(crate) struct RaftNode {
     pub(super) peers: Peers,
     pub(super) store: LogStore,
     published: Published,
+    pub(crate) stall: Stall,
     receiver: Receiver,
     snapshotted_bytes: std::sync::atomic::AtomicU64,
     /// Held during a change of the members. Raft refuses a second one, as when two nodes join at once.
@@ -114,6 +116,7 @@ impl RaftNode {
                 peers,
                 store,
                 published,
+                stall: Stall::default(),
                 snapshotted_bytes: std::sync::atomic::AtomicU64::new(0),
                 member_changes: tokio::sync::Mutex::default(),
             })
@@ -177,7 +180,22 @@ impl RaftNode {
         self.peers.address_of(&node.addr)
     }
 
-    /// Returns the latest applied image.
+    /// Returns the latest image that came from this node's own log.
+    pub(super) fn applied_image(&self) -> Arc<Image> {
+        self.published.applied()
+    }
+
+    /// Publishes a committed image from another voter.
+    pub(crate) fn publish_pulled(&self, image: Arc<Image>) {
+        self.published.advance(image);
+    }
+
+    /// Returns a number that identifies the log's write in progress, if there is one.
+    pub(crate) fn write_in_progress(&self) -> Option<u64> {
+        self.store.write_in_progress()
+    }
+
+    /// Returns the latest committed image that this node has.
     pub(crate) fn image(&self) -> Arc<Image> {
         self.published.image()
     }
@@ -194,6 +212,28 @@ impl RaftNode {
 
     /// Returns this node's view of the current leader.
     pub(crate) fn leadership(&self) -> Leadership {
+        self.missed_leader()
+            .map_or_else(|| self.raft_leadership(), Leadership::At)
+    }
+
+    /// Returns the address of a leader that raft has missed during a stall.
+    fn missed_leader(&self) -> Option<String> {
+        let metrics = self.raft.metrics();
+        let known = metrics.borrow_watched();
+        self.stall
+            .newer_leader(known.current_term, known.current_leader.is_some())
+    }
+
+    /// Waits until other voters report a leader that raft has missed during a stall.
+    pub(crate) fn replaced_in_stall(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async {
+            let mut reported = self.stall.leader.subscribe();
+            while self.missed_leader().is_none() && reported.changed().await.is_ok() {}
+        })
+    }
+
+    /// Returns the leader in raft's current term.
+    pub(super) fn raft_leadership(&self) -> Leadership {
         let metrics = self.raft.metrics().borrow_watched().clone();
         let Some(leader) = metrics.current_leader else {
             return Leadership::Unknown;
@@ -225,9 +265,13 @@ impl RaftNode {
     /// Waits until [`Self::leadership`] differs from `known`.
     pub(crate) fn leadership_changed<'a>(&'a self, known: &'a Leadership) -> BoxFuture<'a, ()> {
         Box::pin(async move {
-            let mut metrics = self.raft.metrics();
+            let (mut metrics, mut reported) = (self.raft.metrics(), self.stall.leader.subscribe());
             while self.leadership() == *known {
-                if metrics.changed().await.is_err() {
+                let has_stopped = tokio::select! {
+                    changed = metrics.changed() => changed.is_err(),
+                    _ = reported.changed() => false,
+                };
+                if has_stopped {
                     // The node has stopped. `Self::stopped` reports the reason.
                     std::future::pending::<()>().await;
                 }

@@ -42,9 +42,9 @@ pub(crate) fn pull_request(image: &Image) -> Bytes {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct KnownLeader {
     /// How many times the quorum was recovered from a surviving voter.
-    generation: u64,
+    pub(crate) generation: u64,
     /// The leader's raft term.
-    term: u64,
+    pub(crate) term: u64,
     /// The `host:port` of the leader's controller listener.
     pub(crate) address: String,
 }
@@ -137,17 +137,20 @@ impl RaftNode {
             let mut from = Reader::new(&request);
             let (after, generation) = (from.varint()?, from.uvarint()?);
             let mut images = self.subscribe();
-            let has_changed =
-                |image: &Arc<Image>| image.offset() > after || image.generation() != generation;
+            let has_changed = |_: &Arc<Image>| {
+                let image = self.applied_image();
+                image.offset() > after || image.generation() != generation
+            };
             let _ = self
                 .peers
                 .clock
                 .timeout(PULL_WAIT, images.wait_for(has_changed))
                 .await;
-            let image = self.image();
+            // The log may differ from the committed entries after the applied ones.
+            let image = self.applied_image();
             let mut out = Writer::default();
             out.opt_str(
-                match self.leadership() {
+                match self.raft_leadership() {
                     Leadership::Here(_) => self.own_address(),
                     Leadership::At(address) => Some(address),
                     Leadership::Unknown => None,

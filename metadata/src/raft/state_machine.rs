@@ -26,6 +26,8 @@ type Snapshot = openraft::type_config::alias::SnapshotOf<TypeConfig, SnapshotFil
 #[derive(Debug, Clone)]
 pub(crate) struct Published {
     current: Arc<ArcSwap<Image>>,
+    /// The latest image that came from this node's own log. It is older than `current` after a stall.
+    applied: Arc<ArcSwap<Image>>,
     watch: watch::Sender<Arc<Image>>,
 }
 
@@ -33,6 +35,7 @@ impl Published {
     pub(crate) fn new(image: Arc<Image>) -> Self {
         let watch = watch::Sender::new(Arc::clone(&image));
         Self {
+            applied: Arc::new(ArcSwap::new(Arc::clone(&image))),
             current: Arc::new(ArcSwap::new(image)),
             watch,
         }
@@ -46,9 +49,26 @@ impl Published {
         self.watch.subscribe()
     }
 
+    pub(crate) fn applied(&self) -> Arc<Image> {
+        self.applied.load_full()
+    }
+
     pub(crate) fn publish(&self, image: Arc<Image>) {
-        self.current.store(Arc::clone(&image));
-        self.watch.send_replace(image);
+        self.applied.store(Arc::clone(&image));
+        self.advance(image);
+    }
+
+    /// Publishes a committed image, unless a later one of its generation is published.
+    pub(crate) fn advance(&self, image: Arc<Image>) {
+        self.watch.send_if_modified(|current| {
+            let is_older =
+                current.generation() == image.generation() && current.offset() > image.offset();
+            if !is_older {
+                self.current.store(Arc::clone(&image));
+                *current = image;
+            }
+            !is_older
+        });
     }
 }
 

@@ -6,6 +6,7 @@
 //! make this node's image differ from the rest of the cluster.
 
 mod acl;
+mod health;
 mod history;
 mod partition;
 mod quota;
@@ -15,10 +16,10 @@ use strandline_types::{BrokerId, SecurityProtocol, TopicId, TopicName};
 
 use crate::codec::{DecodeError, Reader, Writer};
 use crate::record::kinds::{
-    ACL, BALANCE, BROKER_CHANGE, BROKER_DRAIN, BROKER_LEADERSHIPS, BROKER_RETENTION, BUCKET,
-    CLIENT_QUOTA, CONFIG, END_UNDO, FEATURE_LEVEL, GENERATION, HIDE_RECORDS, KEPT_TOPIC, KINDS,
-    Kind, PARTITION, PARTITION_CHANGE, PRODUCER_IDS, REGISTER_BROKER, REMOVE_ACL, REMOVE_TOPIC,
-    RETENTION_HOLD, TOPIC, UNREGISTER_BROKER, USER_SCRAM_CREDENTIAL, kind_of,
+    ACL, BALANCE, BROKER_CHANGE, BROKER_DRAIN, BROKER_HEALTH, BROKER_LEADERSHIPS, BROKER_RETENTION,
+    BUCKET, CLIENT_QUOTA, CONFIG, END_UNDO, FEATURE_LEVEL, GENERATION, HIDE_RECORDS, KEPT_TOPIC,
+    KINDS, Kind, PARTITION, PARTITION_CHANGE, PRODUCER_IDS, REGISTER_BROKER, REMOVE_ACL,
+    REMOVE_TOPIC, RETENTION_HOLD, TOPIC, UNREGISTER_BROKER, USER_SCRAM_CREDENTIAL, kind_of,
 };
 use crate::record::{
     BalanceRecord, BrokerDrainRecord, BrokerLeadershipsRecord, BrokerRegistrationChangeRecord,
@@ -128,6 +129,7 @@ fn encode_fields(record: &Record, out: &mut Writer) {
             out.bool(it.is_draining);
         }
         Record::Balance(it) => out.varint(it.request.unwrap_or(-1)),
+        Record::BrokerHealth(it) => health::encode(it, out),
         Record::BrokerRetention(it) => history::encode_default(it, out),
         Record::KeptTopic(it) => history::encode_topic(it, out),
         Record::RetentionHold(it) => history::encode_hold(it, out),
@@ -195,6 +197,7 @@ fn decode_fields(kind: &Kind, version: u64, from: &mut Reader<'_>) -> Result<Rec
             broker_epoch: from.varint()?,
             next_producer_id: from.varint()?,
         }),
+        id if id == BROKER_HEALTH.id => Record::BrokerHealth(Box::new(health::decode(from)?)),
         id if id == BROKER_RETENTION.id => Record::BrokerRetention(history::decode_default(from)?),
         id if id == KEPT_TOPIC.id => Record::KeptTopic(history::decode_topic(from)?.into()),
         id if id == RETENTION_HOLD.id => Record::RetentionHold(history::decode_hold(from)?),

@@ -165,7 +165,14 @@ pub(super) const END_UNDO: Kind = Kind {
     name: "EndUndoRecord",
 };
 
-pub(super) const KINDS: [Kind; 24] = [
+pub(super) const BROKER_HEALTH: Kind = Kind {
+    id: 1010,
+    newest: 0,
+    level: HISTORY_LEVEL,
+    name: "BrokerHealthRecord",
+};
+
+pub(super) const KINDS: [Kind; 25] = [
     REGISTER_BROKER,
     UNREGISTER_BROKER,
     TOPIC,
@@ -190,6 +197,7 @@ pub(super) const KINDS: [Kind; 24] = [
     RETENTION_HOLD,
     HIDE_RECORDS,
     END_UNDO,
+    BROKER_HEALTH,
 ];
 
 pub(super) fn kind_of(record: &Record) -> Kind {
@@ -218,5 +226,6 @@ pub(super) fn kind_of(record: &Record) -> Kind {
         Record::RetentionHold(_) => RETENTION_HOLD,
         Record::HideRecords(_) => HIDE_RECORDS,
         Record::EndUndo(_) => END_UNDO,
+        Record::BrokerHealth(_) => BROKER_HEALTH,
     }
 }

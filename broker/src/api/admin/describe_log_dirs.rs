@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, HashSet};
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use strandline_balancer::messages::{self, BALANCER_TAG};
+use strandline_hosting::health;
 use strandline_hosting::tiering::lag;
 use strandline_log::LogDir;
 use strandline_net::Slot;
@@ -17,6 +18,7 @@ use strandline_wire::{ErrorCode, WireError, add_cordoned, decode_request};
 
 use crate::api::context::{RequestContext, respond_with, text};
 use crate::api::security::gates::Gate;
+use crate::cluster::siblings::HEALTH_TAG;
 use crate::export::messages::EXPORT_TAG;
 use crate::history::calls::{self, CALL_TAG};
 use crate::observability::gauges::signed;
@@ -43,7 +45,7 @@ pub(crate) fn start(context: RequestContext, body: Bytes) -> Result<Slot, WireEr
     }))
 }
 
-/// Executes a step of a cut or a call about history, if the request carries one.
+/// Executes a step of a cut, a call about history or a question about health, if the request carries one.
 async fn serve_broker(
     context: &RequestContext,
     request: &DescribeLogDirsRequest,
@@ -51,7 +53,8 @@ async fn serve_broker(
     let fields = &request.unknown_tagged_fields;
     let (tag, field) = fields
         .get_key_value(&EXPORT_TAG)
-        .or_else(|| fields.get_key_value(&CALL_TAG))?;
+        .or_else(|| fields.get_key_value(&CALL_TAG))
+        .or_else(|| fields.get_key_value(&HEALTH_TAG))?;
     let is_broker = matches!(context.sender(fields), Ok(Some(_)));
     let field = is_broker
         .then_some(field)
@@ -59,6 +62,10 @@ async fn serve_broker(
     let encoded = match *tag {
         EXPORT_TAG => serde_json::to_vec(&match decode(field) {
             Ok(step) => context.broker.export.handle(step).await,
+            Err(why) => Err(why),
+        }),
+        HEALTH_TAG => serde_json::to_vec(&match decode(field) {
+            Ok(question) => Ok(health::answer(&context.broker.host(), question).await),
             Err(why) => Err(why),
         }),
         _ => serde_json::to_vec(&match decode(field) {

@@ -34,7 +34,10 @@ impl Snapshot {
             id: broker.id,
             rack: broker.rack.clone(),
             is_alive: broker.is_alive(),
-            placement: match (broker.is_draining, image.is_cordoned(broker.id)) {
+            placement: match (
+                broker.is_draining,
+                image.is_cordoned(broker.id) || !broker.health.is_healthy(),
+            ) {
                 (true, _) => Placement::Draining,
                 (false, true) => Placement::Cordoned,
                 (false, false) => Placement::Open,

@@ -12,12 +12,15 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use strandline_log::{
-    FailedLog, LoadedLogs, Log, LogConfig, LogDir, LogDirOptions, LogError, Strays,
+    DiskWatch, FailedLog, LoadedLogs, Log, LogConfig, LogDir, LogDirOptions, LogError, Strays,
 };
 use strandline_types::{TopicId, TopicPartition};
 use tokio::sync::Notify;
 
 use crate::disks::requested_moves::RequestedMoves;
+
+/// New logs avoid a directory in which an operation has taken this long, in ms.
+const STUCK_MS: i64 = 2000;
 
 /// An error that prevents the broker from using its log directories.
 #[derive(Debug, thiserror::Error)]
@@ -244,7 +247,14 @@ impl LogDirs {
         let least = online.min_by_key(|dir| {
             let is_cordoned = self.cordoned.lock().iter().any(|it| it == dir.path());
             let is_other = preferred.as_deref() != Some(dir.path());
-            (dir.is_full(), is_cordoned, is_other, dir.log_count())
+            let is_stuck = DiskWatch::of(dir).count(0) >= STUCK_MS;
+            (
+                is_stuck,
+                dir.is_full(),
+                is_cordoned,
+                is_other,
+                dir.log_count(),
+            )
         });
         least.ok_or_else(|| {
             let fault = self.open.iter().find_map(|dir| dir.fault());

@@ -32,8 +32,8 @@ pub(crate) struct AppendRoom {
 }
 
 impl AppendRoom {
-    /// Waits until the log has room for another batch or goes offline.
-    pub(crate) async fn wait(&self, log: &Log) {
+    /// Waits until the log has room for another batch or goes offline, or until `is_over`.
+    pub(crate) async fn wait(&self, log: &Log, is_over: impl Fn() -> bool) {
         if self.waiting.load(Ordering::Relaxed) == 0 && has_room(log) {
             return;
         }
@@ -43,14 +43,14 @@ impl AppendRoom {
             // Register before checking, so that a write in between is not missed.
             let mut progress = std::pin::pin!(self.progress.notified());
             progress.as_mut().enable();
-            if has_room(log) || log.is_offline() {
+            if has_room(log) || log.is_offline() || is_over() {
                 return;
             }
             progress.await;
         }
     }
 
-    /// Wakes the waiting requests. Call this after a write completes or fails.
+    /// Wakes the waiting requests. Call this after a write completes or fails, or a role ends.
     pub(crate) fn notify_progress(&self) {
         self.progress.notify_waiters();
     }

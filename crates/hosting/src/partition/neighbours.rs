@@ -8,10 +8,11 @@ use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32};
 use arc_swap::ArcSwap;
 use strandline_config::LiveConfig;
 use strandline_metadata::ClusterImage;
-use strandline_types::BrokerId;
+use strandline_types::{BrokerId, TopicId};
 use tokio::sync::Notify;
 
 use crate::disks::doubts::Doubts;
+use crate::health::state::HealthState;
 use crate::partition::client_load::ClientLoad;
 use crate::second_clock::SecondClock;
 
@@ -39,6 +40,7 @@ pub(crate) struct Neighbours {
     pub(crate) tiering_may_end: Notify,
     pub(crate) second_clock: SecondClock,
     pub(crate) doubts: Doubts,
+    pub(crate) health: HealthState,
     /// Whether records were set aside since the strays were last counted.
     pub(crate) has_new_strays: AtomicBool,
 }
@@ -63,6 +65,7 @@ impl Neighbours {
             tiering_may_end: Notify::new(),
             second_clock: SecondClock::default(),
             doubts,
+            health: HealthState::default(),
             has_new_strays: AtomicBool::new(false),
         }
     }
@@ -71,21 +74,28 @@ impl Neighbours {
         self.cluster.store(Arc::new(cluster.clone()));
     }
 
-    /// Returns `true` if the broker is alive with this epoch and is not shutting down.
-    pub(crate) fn may_join(&self, id: BrokerId, epoch: i64) -> bool {
+    /// Returns `true` if the broker is alive with this epoch, and can write the partition.
+    pub(crate) fn may_join(&self, id: BrokerId, epoch: i64, partition: (TopicId, i32)) -> bool {
         let cluster = self.cluster.load();
         let broker = cluster.broker(id);
-        broker.is_some_and(|broker| broker.is_alive() && broker.epoch == epoch)
+        broker.is_some_and(|broker| broker.may_join(epoch, partition))
+    }
+
+    /// Returns the other live brokers.
+    pub(crate) fn others(&self) -> Vec<BrokerId> {
+        let mut alive = self.cluster.load().alive_ids();
+        alive.retain(|id| *id != self.node_id);
+        alive
     }
 
     pub(crate) fn is_alive(&self, id: BrokerId) -> bool {
         self.cluster.load().is_alive(id)
     }
 
-    /// Returns `true` if the broker is alive and in this rack.
+    /// Returns `true` if the broker is alive, in this rack, and able to read the bucket.
     pub(crate) fn is_in_rack(&self, id: BrokerId, rack: &str) -> bool {
         let cluster = self.cluster.load();
-        let broker = cluster.broker(id);
+        let broker = cluster.broker(id).filter(|it| !it.health.has_no_bucket);
         broker.is_some_and(|broker| broker.is_alive() && broker.rack.as_deref() == Some(rack))
     }
 

@@ -11,6 +11,25 @@ use crate::partition::{Partition, PartitionError};
 use crate::replica_manager::{Applied, HostedTopic, Index, ReplicaManager, Stopped};
 
 impl ReplicaManager {
+    /// Ends the terms that are over in `image`, while [`ReplicaManager::apply`] waits for a disk with
+    /// an older image. Producers then move to the new leaders. Never waits for a disk itself.
+    pub fn resign_superseded(&self, image: &Image) -> Applied {
+        let mut resigned = self.led_and_replicated();
+        resigned.retain(|partition| {
+            let (topic_id, index) = partition.identity();
+            let now = image
+                .topics()
+                .by_id(topic_id)
+                .and_then(|it| it.partition(index));
+            let moved = now.filter(|it| it.leader != Some(self.node_id));
+            moved.is_some_and(|it| partition.resign_before(it.leader_epoch))
+        });
+        Applied {
+            resigned,
+            ..Applied::default()
+        }
+    }
+
     /// Removes topics that were deleted or recreated with a new id. Call this before creating
     /// partitions, because a new topic may reuse the name.
     pub(super) fn remove_gone(&self, image: &Image, old: &Index, applied: &mut Applied) {

@@ -40,8 +40,8 @@ async fn run(host: &Host, metadata: &Metadata, tier: &RemoteTier) {
         if !surveys.is_due(interval_ms, 0, now) || tier.is_locked() {
             continue;
         }
-        let lowest = metadata.image().cluster().alive_ids().into_iter().min();
-        let result = if lowest == Some(host.replicas.neighbours().node_id) {
+        let exporter = metadata.image().cluster().exporter();
+        let result = if exporter == Some(host.replicas.neighbours().node_id) {
             survey(host, metadata, tier).await
         } else {
             tier.metrics().unknown_partitions.set(0);

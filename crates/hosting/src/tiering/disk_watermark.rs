@@ -1,14 +1,15 @@
-//! Keeps tiered partitions from filling the disks while the object store is down.
+//! Keeps tiered partitions from filling the disks while the object store is down or too slow.
 //!
 //! Above the watermark, the broker takes these steps until one of them is enough:
 //!
 //! 1. It deletes local copies of tiered segments.
-//! 2. If the store is down, it deletes un-tiered segments of topics with the policy `drop`.
+//! 2. It deletes un-tiered segments of topics with the policy `drop`, if the store is down or their
+//!    uploads do not keep up. It keeps those that another in-sync replica can upload.
 //! 3. If the store is down, the other tiered partitions refuse new records. If it is up, only
 //!    those refuse whose uploads fail with a permanent error, or do not keep up.
 //!
-//! The store is down if two test writes fail. Followers upload nothing, so they cannot find out in
-//! another way. `docs/formats/bucket-protocol.md` describes the crash safety of step 2.
+//! `health/store.rs` tests the store. `docs/formats/bucket-protocol.md` describes the crash safety of
+//! step 2.
 
 mod backlogs;
 mod plan;
@@ -23,30 +24,24 @@ use strandline_log::LogDir;
 use strandline_tiering::RemoteTier;
 use strandline_types::TopicId;
 
+use crate::health::state::Store;
 use crate::host::Host;
 use crate::partition::Partition;
 use crate::tiering::disk_watermark::backlogs::Backlogs;
 use crate::tiering::{local_retention, outage, snapshot};
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// A test write fails if it takes longer.
-const TEST_TIMEOUT: Duration = Duration::from_secs(10);
-/// Pause after a successful test write.
-const TEST_INTERVAL: Duration = Duration::from_secs(4);
+/// A backlog may last this long before it counts, in ms.
+const GRACE_MS: i64 = 30_000;
+/// The same for dropping, once the disk is halfway from its watermark to full.
+const URGENT_GRACE_MS: i64 = 5_000;
 
 struct Watermark {
     host: Host,
     tier: Arc<RemoteTier>,
-    store: Mutex<Store>,
     backlogs: Mutex<Backlogs<(TopicId, i32)>>,
-}
-
-/// The result of the last test of the store.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Store {
-    Untested,
-    Up,
-    Down,
+    /// The same for the partitions with the policy `drop`.
+    droppable: Mutex<Backlogs<(TopicId, i32)>>,
 }
 
 /// Starts watching the disks if the cold tier is enabled.
@@ -57,16 +52,12 @@ pub fn start(host: &Host, shutdown: &Shutdown) {
     let watermark = Arc::new(Watermark {
         host: host.clone(),
         tier,
-        store: Mutex::new(Store::Untested),
         backlogs: Mutex::default(),
+        droppable: Mutex::default(),
     });
     let shutdown = shutdown.clone();
     host.tasks.spawn("watch the disk watermark", async move {
-        tokio::select! {
-            () = shutdown.cancelled() => {}
-            () = watermark.watch_disks() => {}
-            () = watermark.watch_store() => {}
-        }
+        shutdown.run_until(watermark.watch_disks()).await;
     });
 }
 
@@ -82,31 +73,6 @@ impl Watermark {
             let this = Arc::clone(self);
             // The pool logs a panic.
             let _ = self.host.io.run(move || this.check()).await;
-        }
-    }
-
-    async fn watch_store(&self) {
-        let (clock, mut is_down) = (&self.host.clock, false);
-        loop {
-            clock.sleep(CHECK_INTERVAL).await;
-            if is_down || self.is_exceeded().load(Ordering::Relaxed) {
-                // One failure may only mean that this process was stalled.
-                let test = || self.tier.accepts_uploads(TEST_TIMEOUT);
-                let was_down = is_down;
-                is_down = !test().await && (was_down || !test().await);
-                if was_down && !is_down {
-                    // Their next attempt shows whether the outage was the only cause.
-                    for p in self.host.replicas.led() {
-                        p.with_progress(p.leader_epoch(), |it| it.has_failed_for_good = false);
-                    }
-                }
-                *self.store.lock() = if is_down { Store::Down } else { Store::Up };
-                if !is_down {
-                    clock.sleep(TEST_INTERVAL).await;
-                }
-            } else {
-                *self.store.lock() = Store::Untested;
-            }
         }
     }
 
@@ -134,10 +100,22 @@ impl Watermark {
         });
         self.is_exceeded()
             .store(!above.is_empty(), Ordering::Relaxed);
-        let store = *self.store.lock();
+        let store = *self.host.replicas.neighbours().health.store.lock();
+        let earlier = std::mem::take(&mut *self.droppable.lock());
+        if !earlier.is_empty() {
+            // A backlog keeps its age below the watermark, or each drop would start a new grace period.
+            let is_below = |dir: &&Arc<LogDir>| above.iter().all(|it| it.0.path() != dir.path());
+            for dir in self.host.log_dirs.all().iter().filter(is_below) {
+                self.too_slow(&self.tiered_partitions(dir), &earlier, dir, percent);
+            }
+        }
         above.retain(|(dir, partitions)| match store {
             Store::Untested => false,
-            Store::Up => true,
+            Store::Up => {
+                let slow = self.too_slow(partitions, &earlier, dir, percent);
+                self.drop_untiered(&slow, dir.bytes_above(percent));
+                true
+            }
             Store::Down => !self.drop_untiered(partitions, dir.bytes_above(percent)),
         });
         let exceeded: Vec<_> = above.iter().map(|(dir, _)| dir.path()).collect();
@@ -160,15 +138,35 @@ impl Watermark {
         }
     }
 
+    /// Returns the partitions with the policy `drop` whose uploads do not keep up.
+    fn too_slow(
+        &self,
+        partitions: &[Arc<Partition>],
+        earlier: &Backlogs<(TopicId, i32)>,
+        dir: &LogDir,
+        percent: u64,
+    ) -> Vec<Arc<Partition>> {
+        let is_urgent = dir.is_full() || !dir.has_room_for(0, percent.midpoint(100));
+        let grace_ms = if is_urgent { URGENT_GRACE_MS } else { GRACE_MS };
+        let (mut backlogs, now_ms) = (self.droppable.lock(), self.host.clock.monotonic_ms());
+        let slow = partitions.iter().filter(|p| {
+            let backlog = (p.identity(), outage::backlog_bytes(p));
+            outage::has_drop_policy(p) && backlogs.is_lasting(earlier, backlog, now_ms, grace_ms)
+        });
+        slow.cloned().collect()
+    }
+
     /// Returns `true` if it dropped at least `bytes`.
     fn drop_untiered(&self, partitions: &[Arc<Partition>], bytes: u64) -> bool {
+        let partitions = partitions.iter().filter(|p| !outage::has_other_uploader(p));
+        let partitions: Vec<_> = partitions.collect();
         let droppable: Vec<_> = partitions
             .iter()
             .map(|p| outage::droppable_segments(p))
             .collect();
         let plan = plan::oldest_first(&droppable, bytes).into_iter();
         let dropped: u64 = plan
-            .map(|(at, end)| outage::drop_below(&partitions[at], end))
+            .map(|(at, end)| outage::drop_below(partitions[at], end))
             .sum();
         self.tier.metrics().dropped_bytes.inc_by(dropped);
         if dropped < bytes {
@@ -191,13 +189,11 @@ impl Watermark {
             let mut only_grows = || match store {
                 Store::Down => !outage::can_drop_enough(&p),
                 Store::Untested | Store::Up => {
+                    // The policy `drop` promises that producers continue.
+                    let counts = p.term_epoch().is_some() && !outage::has_drop_policy(&p);
+                    let backlog = (p.identity(), outage::backlog_bytes(&p));
                     outage::is_stuck(&p)
-                        || backlogs.is_lasting(
-                            &earlier,
-                            p.identity(),
-                            outage::backlog_bytes(&p),
-                            now_ms,
-                        )
+                        || counts && backlogs.is_lasting(&earlier, backlog, now_ms, GRACE_MS)
                 }
             };
             let refuses =

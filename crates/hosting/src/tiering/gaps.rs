@@ -2,10 +2,13 @@
 
 use std::ops::Range;
 
+use futures::future::join_all;
+use strandline_metadata::HandOver;
 use strandline_partition::tiering as plan;
 use strandline_tiering::{EpochStart, RemotePartition, TieringError};
 use strandline_types::{LeaderEpoch, Offset};
 
+use crate::health::{Answer, AskError, Question};
 use crate::partition::Partition;
 use crate::tiering::{outage, snapshot};
 
@@ -52,11 +55,63 @@ pub(super) async fn record_dropped(
     else {
         return Ok(());
     };
+    if !is_final(partition, from..to, epoch).await {
+        // This ends the turn quietly. If the broker still leads, it gets another turn.
+        return Err(TieringError::LeadershipOver { epoch });
+    }
     tracing::error!(
         partition = %partition.id, from, to,
         "recording a gap: these records are neither on the disk nor in the manifest, and consumers will skip them"
     );
     record(partition, remote, from..to, epoch).await
+}
+
+/// Returns `true` if no in-sync replica can upload records of the gap. Otherwise gives the
+/// leadership to the replica that has most of them.
+async fn is_final(partition: &Partition, gap: Range<Offset>, epoch: LeaderEpoch) -> bool {
+    let (others, (topic_id, index)) = (partition.others_in_sync(), partition.identity());
+    let Some(siblings) = partition.neighbours.health.siblings.get() else {
+        return others.is_empty();
+    };
+    let ask = async |id| {
+        (
+            siblings
+                .ask(id, Question::LocalStart(topic_id, index))
+                .await,
+            id,
+        )
+    };
+    let mut starts = Vec::new();
+    for (answer, id) in join_all(others.into_iter().map(ask)).await {
+        match answer {
+            Ok(Answer::LocalStart(Some(start))) => starts.push((start, id)),
+            Ok(_) | Err(AskError::Unsupported) => {}
+            Err(AskError::Silent) => return false,
+        }
+    }
+    starts.sort_unstable();
+    // While all replicas keep dropping, one of them always has a little more than the leader.
+    let is_first = partition.with_progress(epoch, |it| !it.has_recorded_gap) == Some(true);
+    starts.retain(|(start, _)| *start <= gap.start || is_first && *start < gap.end);
+    for (_, successor) in starts {
+        let request = HandOver {
+            partition: (topic_id, index),
+            leader_epoch: epoch,
+            successor,
+        };
+        match siblings.hand_over(request).await {
+            Ok(false) => continue,
+            Ok(true) => {
+                tracing::info!(partition = %partition.id, %successor, "another replica takes over, because it has records that this broker has dropped")
+            }
+            Err(error) => {
+                tracing::debug!(partition = %partition.id, %error, "cannot hand over yet")
+            }
+        }
+        return false;
+    }
+    partition.with_progress(epoch, |it| it.has_recorded_gap = true);
+    true
 }
 
 pub(super) async fn record(

@@ -22,20 +22,16 @@ pub fn is_stuck(partition: &Partition) -> bool {
         .is_some_and(|it| it.tiering.is_contested || it.tiering.has_failed_for_good)
 }
 
-/// Returns the size of the sealed segments that this leader could upload now. Returns 0 with the
-/// policy `drop`, which promises that producers continue.
+/// Returns the size of the sealed segments that the leader could upload now.
 pub fn backlog_bytes(partition: &Partition) -> u64 {
     let (log, from) = (&partition.log, tiered_end(partition));
     let (settings, untiered) = (snapshot::settings(partition), snapshot::untiered(log, from));
-    if partition.term_epoch().is_none()
-        || has_drop_policy(partition)
-        || !plan::is_segment_due(
-            &settings,
-            &untiered,
-            log.is_disk_full(),
-            partition.clock.now_ms(),
-        )
-    {
+    if !plan::is_segment_due(
+        &settings,
+        &untiered,
+        log.is_disk_full(),
+        partition.clock.now_ms(),
+    ) {
         return 0;
     }
     let stable = sealed_below(partition, log.offsets().last_stable);
@@ -62,7 +58,7 @@ pub fn drop_below(partition: &Partition, end: Offset) -> u64 {
     if to > from {
         tracing::error!(
             partition = %partition.id, from, to, bytes,
-            "dropped records before their upload, because the object store is down and the disk is above its watermark"
+            "dropped records before their upload, because the object store is down or too slow, and the disk is above its watermark"
         );
     }
     bytes
@@ -116,6 +112,12 @@ fn droppable_end(partition: &Partition) -> Option<Offset> {
         aborts_end,
         last_stable,
     )
+}
+
+/// Returns `true` if another in-sync replica may be able to upload the records.
+pub(super) fn has_other_uploader(partition: &Partition) -> bool {
+    let (health, others) = (&partition.neighbours.health, partition.others_in_sync());
+    others.into_iter().any(|id| health.may_upload_instead(id))
 }
 
 pub(super) fn has_drop_policy(partition: &Partition) -> bool {

@@ -33,6 +33,8 @@ pub struct Progress {
     pub is_contested: bool,
     /// Whether the last turn failed with an error that a retry does not repair.
     pub has_failed_for_good: bool,
+    /// Whether this leader has found that no other replica has the records of a gap.
+    pub has_recorded_gap: bool,
     pub(crate) next_expiry_ms: i64,
     pub(crate) has_expiry_failed: bool,
     waiting: Waiting,

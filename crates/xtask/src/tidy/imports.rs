@@ -62,6 +62,7 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 29] = [
             "coordinator",
             "replication",
             "partition",
+            "bucket",
             "tiering",
             "lake",
             "recovery",

@@ -22,7 +22,7 @@ pub(crate) fn auto_replicas(
         .brokers()
         .filter(|it| !image.is_cordoned(it.id));
     let must_use_all = is_internal_topic(topic) && open.count() < factor;
-    let (mut brokers, offline): (Vec<_>, Vec<_>) = image
+    let (brokers, offline): (Vec<_>, Vec<_>) = image
         .cluster()
         .brokers()
         .filter(|broker| must_use_all || !image.is_cordoned(broker.id))
@@ -35,10 +35,12 @@ pub(crate) fn auto_replicas(
         let text = format!("no broker is alive{besides}");
         return Err(RequestError::InvalidReplicationFactor(text));
     }
-    // If too few brokers are alive, place the remaining replicas on offline brokers. These replicas
-    // catch up when their brokers return.
+    // If too few brokers are healthy, place the remaining replicas on unhealthy and then on offline
+    // brokers. These replicas catch up when their brokers return.
+    let (mut brokers, unhealthy): (Vec<_>, Vec<_>) =
+        brokers.into_iter().partition(|it| it.health.is_healthy());
     let missing = factor.saturating_sub(brokers.len());
-    brokers.extend(offline.into_iter().take(missing));
+    brokers.extend(unhealthy.into_iter().chain(offline).take(missing));
     brokers.sort_unstable_by_key(|broker| broker.id);
     let candidates = brokers
         .iter()

@@ -61,6 +61,8 @@ struct Shared {
     queue: Mutex<Queue>,
     wake: Condvar,
     written: AtomicU64,
+    /// Counts the starts and the ends of groups of jobs, so it is odd during a group.
+    steps: AtomicU64,
     /// Always the system clock, because advancing a test clock does not free disk space.
     clock: Clock,
 }
@@ -123,6 +125,7 @@ impl Wal {
             }),
             wake: Condvar::new(),
             written: AtomicU64::new(synced),
+            steps: AtomicU64::default(),
             clock: Clock::system(),
         });
         file.sync_all().map_err(OpenError::io("sync", dir))?;
@@ -186,6 +189,11 @@ impl Wal {
         self.shared.written.load(Ordering::Acquire)
     }
 
+    /// Returns a number that identifies the group of jobs in progress, if there is one.
+    pub(crate) fn write_in_progress(&self) -> Option<u64> {
+        Some(self.shared.steps.load(Ordering::Relaxed)).filter(|steps| steps % 2 == 1)
+    }
+
     /// Finishes the queued jobs, syncs the log, and blocks until the thread exits.
     pub(crate) fn stop(&self) {
         self.shared.queue.lock().stopped = true;
@@ -221,7 +229,9 @@ fn run(shared: &Shared, writer: &mut Writer) {
             jobs.into_iter().for_each(|job| fail(job, error));
             continue;
         }
+        shared.steps.fetch_add(1, Ordering::Relaxed);
         failure = writer.run_group(jobs, shared).err();
+        shared.steps.fetch_add(1, Ordering::Relaxed);
         if let Some(error) = &failure {
             tracing::error!(%error, dir = %writer.dir.display(), "cannot write the metadata log: all further writes fail; check the disk and restart this node");
         }

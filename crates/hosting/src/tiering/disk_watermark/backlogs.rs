@@ -3,9 +3,6 @@
 use std::collections::HashMap;
 use std::hash::Hash;
 
-/// A backlog may last this long before it counts.
-const GRACE_MS: i64 = 30_000;
-
 /// When each backlog was first seen, and its size at that time.
 #[derive(Debug)]
 pub(super) struct Backlogs<K>(HashMap<K, (i64, u64)>);
@@ -17,15 +14,25 @@ impl<K> Default for Backlogs<K> {
 }
 
 impl<K: Eq + Hash> Backlogs<K> {
-    /// Records a backlog's size. Returns `true` if it has lasted too long without shrinking.
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Records a backlog's size. Returns `true` if it has outlasted `grace_ms` without shrinking.
     /// `earlier` is the result of the previous check.
-    pub(super) fn is_lasting(&mut self, earlier: &Self, key: K, bytes: u64, now_ms: i64) -> bool {
+    pub(super) fn is_lasting(
+        &mut self,
+        earlier: &Self,
+        (key, bytes): (K, u64),
+        now_ms: i64,
+        grace_ms: i64,
+    ) -> bool {
         if bytes == 0 {
             return false;
         }
         let (since_ms, first_bytes) = earlier.0.get(&key).copied().unwrap_or((now_ms, bytes));
         self.0.insert(key, (since_ms, first_bytes));
-        now_ms - since_ms > GRACE_MS && bytes >= first_bytes
+        now_ms - since_ms > grace_ms && bytes >= first_bytes
     }
 }
 
@@ -46,7 +53,8 @@ mod tests {
             (135, 50, false),
         ] {
             let earlier = std::mem::take(&mut backlogs);
-            let is_lasting = backlogs.is_lasting(&earlier, "partition", bytes, now_s * 1000);
+            let is_lasting =
+                backlogs.is_lasting(&earlier, ("partition", bytes), now_s * 1000, 30_000);
             assert_eq!(is_lasting, expected, "at {now_s} s");
         }
     }

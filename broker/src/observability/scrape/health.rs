@@ -1,0 +1,41 @@
+//! The metrics of the faults that make a node give up its work.
+
+use strandline_hosting::health;
+use strandline_telemetry::{Labels, Page};
+
+use crate::observability::health::Node;
+
+pub(super) fn write(page: &mut Page, node: &Node) {
+    page.gauge(
+        &["strandline_unhealthy_brokers"],
+        "Brokers whose partitions the controller keeps on healthier replicas",
+        node.metadata.image().cluster().unhealthy().count(),
+    );
+    page.gauge(
+        &["strandline_metadata_log_hanging"],
+        "1 if this voter cannot write its metadata log",
+        u8::from(node.metadata.is_log_hanging()),
+    );
+    let Some(broker) = &node.broker else { return };
+    let verdict = health::verdict(&broker.host());
+    let faults = [
+        ("disk_full", verdict.is_disk_full()),
+        ("disk_hanging", verdict.is_disk_hanging()),
+        ("no_bucket", verdict.has_no_bucket),
+    ];
+    page.gauges(
+        &["strandline_broker_unhealthy"],
+        "1 if this broker has the fault",
+        faults.map(|(reason, is_on)| (Labels::of("reason", reason), u8::from(is_on))),
+    );
+    let of_dirs = verdict.dirs.iter().flat_map(|dir| {
+        let labels = |reason| Labels::of("directory", dir.path.display()).and("reason", reason);
+        [("disk_full", dir.is_full), ("disk_hanging", dir.is_hanging)]
+            .map(|(reason, is_on)| (labels(reason), u8::from(is_on)))
+    });
+    page.gauges(
+        &["strandline_log_directory_unhealthy"],
+        "1 if this log directory has the fault",
+        of_dirs,
+    );
+}

@@ -1,0 +1,68 @@
+//! Finds out whether this broker is unhealthy, and reports it to the controller. Rules: R-22.
+//!
+//! | fault | found by | confirmed by another broker that |
+//! |---|---|---|
+//! | a full or hanging disk | `disks.rs` | has a disk that works |
+//! | no bucket | `store.rs` | reaches the bucket |
+//!
+//! The broker reports only confirmed faults, so nothing moves if all brokers have the same one.
+
+mod disks;
+mod latch;
+mod report;
+pub(crate) mod state;
+mod store;
+mod survey;
+
+use std::sync::Arc;
+
+use strandline_env::Shutdown;
+
+use crate::host::Host;
+pub use state::{DirVerdict, Verdict};
+pub use survey::{Answer, AskError, Question, Siblings};
+
+/// Starts watching the disks and the store. `siblings` reaches the other brokers.
+pub fn start(host: &Host, siblings: Arc<dyn Siblings>, shutdown: &Shutdown) {
+    let state = &host.replicas.neighbours().health;
+    let _ = state.siblings.set(Arc::clone(&siblings));
+    let (of, shutdown) = (host.clone(), shutdown.clone());
+    host.tasks.spawn("watch the broker's health", async move {
+        tokio::select! {
+            () = shutdown.cancelled() => {}
+            () = disks::watch(&of) => {}
+            () = disks::probe(&of) => {}
+            () = store::watch(&of) => {}
+            () = store::compare(&of, &*siblings) => {}
+            () = report::run(&of, &*siblings) => {}
+        }
+    });
+}
+
+/// Returns this broker's faults.
+pub fn verdict(host: &Host) -> Verdict {
+    host.replicas.neighbours().health.verdict.borrow().clone()
+}
+
+/// Waits until this broker has a fault that can stop its uploads without an error.
+pub async fn until_stuck(host: &Host) {
+    let mut verdict = host.replicas.neighbours().health.verdict.subscribe();
+    let _ = verdict
+        .wait_for(|it| it.has_no_bucket || it.is_disk_hanging())
+        .await;
+}
+
+/// Answers another broker's question.
+pub async fn answer(host: &Host, question: Question) -> Answer {
+    match question {
+        Question::Disks => Answer::Disks {
+            can_write: disks::can_write(host).await,
+        },
+        Question::Store => store::answer(host).await,
+        Question::LocalStart(topic_id, index) => {
+            let partition = host.replicas.follower("", topic_id, index);
+            let online = partition.filter(|it| !it.log.is_offline());
+            Answer::LocalStart(online.map(|it| it.log.local_log_start_offset()))
+        }
+    }
+}

@@ -1,0 +1,103 @@
+//! Keeps the controller's record of this broker's health in line with the verdict.
+//!
+//! **Retries**: the task compares the verdict with the metadata again and again. That also corrects a
+//! report that arrives late.
+
+use std::time::Duration;
+
+use futures::stream::{FuturesUnordered, StreamExt};
+use strandline_metadata::{BrokerHealth, RequestError};
+use strandline_telemetry::Throttle;
+
+use crate::health::disks;
+use crate::health::state::Verdict;
+use crate::health::survey::{Answer, Question, Siblings};
+use crate::host::Host;
+
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// A report is repeated after this time, because the controller may have changed.
+const REPORT_TIMEOUT: Duration = Duration::from_secs(2);
+const REPEATED_LINE_INTERVAL_MS: i64 = 600_000;
+
+/// Reports until cancelled.
+pub(super) async fn run(host: &Host, siblings: &dyn Siblings) {
+    if !host.config.get().is_in_cluster() {
+        return std::future::pending().await;
+    }
+    let mut verdicts = host.replicas.neighbours().health.verdict.subscribe();
+    let (mut is_disk_confirmed, mut logged) = (false, Vec::new());
+    let refusals = Throttle::new(REPEATED_LINE_INTERVAL_MS);
+    loop {
+        let _ = host.clock.timeout(CHECK_INTERVAL, verdicts.changed()).await;
+        let verdict = verdicts.borrow_and_update().clone();
+        is_disk_confirmed = verdict.dirs.iter().any(|dir| dir.is_bad())
+            && (is_disk_confirmed || confirm_disk_fault(host, siblings).await);
+        let health = describe(host, &verdict, is_disk_confirmed);
+        log_change(&mut logged, &health);
+        if host.controller.reported_health().as_ref() == Some(&health) {
+            continue;
+        }
+        let reported = host.controller.report_health(health);
+        match host.clock.timeout(REPORT_TIMEOUT, reported).await {
+            Ok(Err(error @ RequestError::MetadataVersionTooLow { .. })) => {
+                if refusals.pass(host.clock.monotonic_ms()).is_some() {
+                    tracing::warn!(%error, "this unhealthy broker keeps its partitions: finish the upgrade with kafka-features, or stop the broker");
+                }
+            }
+            Ok(Ok(())) => {}
+            other => tracing::debug!(?other, "cannot report this broker's health yet"),
+        }
+    }
+}
+
+/// Returns `true` if another broker can write, and this one still cannot after that answer.
+async fn confirm_disk_fault(host: &Host, siblings: &dyn Siblings) -> bool {
+    let others = host.replicas.neighbours().others().into_iter();
+    let answers: FuturesUnordered<_> = others.map(|id| siblings.ask(id, Question::Disks)).collect();
+    let can_write = |it| async move { it == Ok(Answer::Disks { can_write: true }) };
+    answers.any(can_write).await && disks::has_fault_now(host)
+}
+
+fn describe(host: &Host, verdict: &Verdict, is_disk_confirmed: bool) -> BrokerHealth {
+    let has_good_disk = is_disk_confirmed && {
+        let mut dirs = host.log_dirs.all().iter().zip(&verdict.dirs);
+        dirs.any(|(dir, it)| !dir.is_offline() && !it.is_bad())
+    };
+    let on_bad_disks = has_good_disk.then(|| {
+        let is_bad = |path| verdict.dirs.iter().any(|it| it.is_bad() && it.path == path);
+        let partitions = host.replicas.led_and_followed();
+        let on_bad = partitions.iter().filter(|it| is_bad(it.log.log_dir()));
+        on_bad.map(|it| it.identity()).collect()
+    });
+    BrokerHealth {
+        is_disk_full: is_disk_confirmed && verdict.is_disk_full(),
+        is_disk_hanging: is_disk_confirmed && verdict.is_disk_hanging(),
+        has_no_bucket: verdict.has_no_bucket,
+        on_bad_disks,
+    }
+}
+
+fn log_change(logged: &mut Vec<&'static str>, health: &BrokerHealth) {
+    let reasons = [
+        (health.is_disk_full, "disk_full"),
+        (health.is_disk_hanging, "disk_hanging"),
+        (health.has_no_bucket, "no_bucket"),
+    ];
+    let reasons: Vec<_> = reasons.iter().filter(|it| it.0).map(|it| it.1).collect();
+    if reasons == *logged {
+        return;
+    }
+    let advice = match (health.has_bad_disk(), health.has_no_bucket) {
+        (true, _) => Some("check its disks"),
+        (false, true) => Some("check its network path and credentials for the object store"),
+        (false, false) => None,
+    };
+    match advice {
+        Some(advice) => tracing::error!(
+            reason = reasons.join(","),
+            "this broker is unhealthy: healthy in-sync replicas take over its partitions until the fault ends; {advice}"
+        ),
+        None => tracing::info!("this broker is healthy again"),
+    }
+    *logged = reasons;
+}

@@ -1,0 +1,116 @@
+//! This broker's health, as its tasks share it.
+
+use std::collections::HashMap;
+use std::path::PathBuf;
+use std::sync::{Arc, OnceLock};
+
+use parking_lot::Mutex;
+use strandline_types::BrokerId;
+use tokio::sync::watch;
+
+use crate::health::survey::{Answer, AskError, Siblings};
+
+/// A broker's faults. A fault stays here for a few seconds after its end.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Verdict {
+    /// Each open log directory.
+    pub dirs: Vec<DirVerdict>,
+    /// Whether this broker cannot use the bucket although another broker can.
+    pub has_no_bucket: bool,
+}
+
+/// The faults of one log directory.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct DirVerdict {
+    /// The directory.
+    pub path: PathBuf,
+    /// Whether its disk is full.
+    pub is_full: bool,
+    /// Whether an operation has exceeded `strandline.disk.timeout.ms`.
+    pub is_hanging: bool,
+}
+
+impl DirVerdict {
+    pub(crate) fn is_bad(&self) -> bool {
+        self.is_full || self.is_hanging
+    }
+}
+
+impl Verdict {
+    /// Returns `true` if the disk of a log directory is full.
+    pub fn is_disk_full(&self) -> bool {
+        self.dirs.iter().any(|dir| dir.is_full)
+    }
+
+    /// Returns `true` if the disk of a log directory hangs.
+    pub fn is_disk_hanging(&self) -> bool {
+        self.dirs.iter().any(|dir| dir.is_hanging)
+    }
+}
+
+/// The result of the last test of the store.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) enum Store {
+    /// No test is needed.
+    #[default]
+    Untested,
+    Up,
+    Down,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct HealthState {
+    pub(crate) verdict: watch::Sender<Verdict>,
+    pub(crate) store: Mutex<Store>,
+    /// The other brokers' latest answers about the store. Empty unless this broker needs them.
+    pub(crate) store_answers: Mutex<HashMap<BrokerId, Result<Answer, AskError>>>,
+    /// Unset until the broker serves.
+    pub(crate) siblings: OnceLock<Arc<dyn Siblings>>,
+}
+
+impl HealthState {
+    /// Returns `true` unless it is known that the broker cannot upload records in place of this one.
+    pub(crate) fn may_upload_instead(&self, broker: BrokerId) -> bool {
+        let answer = self.store_answers.lock().get(&broker).copied();
+        match answer {
+            // If the store is slow for both, a broker without room must drop records too.
+            Some(Ok(Answer::Store {
+                has_bucket,
+                has_room,
+            })) => has_bucket && (has_room || *self.store.lock() == Store::Down),
+            Some(Ok(_) | Err(AskError::Unsupported)) => false,
+            Some(Err(AskError::Silent)) | None => true,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_an_answer_rules_out_an_upload_by_another_broker() {
+        let may_upload = |own, answer: Option<Result<Answer, AskError>>| {
+            let state = HealthState::default();
+            *state.store.lock() = own;
+            state
+                .store_answers
+                .lock()
+                .extend(answer.map(|it| (BrokerId(2), it)));
+            state.may_upload_instead(BrokerId(2))
+        };
+        let says = |has_bucket, has_room| {
+            Some(Ok(Answer::Store {
+                has_bucket,
+                has_room,
+            }))
+        };
+        assert!(may_upload(Store::Down, None));
+        assert!(may_upload(Store::Down, Some(Err(AskError::Silent))));
+        assert!(may_upload(Store::Down, says(true, false)));
+        assert!(may_upload(Store::Up, says(true, true)));
+        assert!(!may_upload(Store::Up, says(true, false)));
+        assert!(!may_upload(Store::Down, says(false, true)));
+        assert!(!may_upload(Store::Down, Some(Err(AskError::Unsupported))));
+    }
+}

@@ -1,0 +1,178 @@
+//! Tests the object store after a sign of trouble, and compares the result with the other brokers'.
+//!
+//! A healthy broker below its disk watermark makes no test requests.
+
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use futures::stream::{FuturesUnordered, StreamExt};
+use strandline_bucket::Activity;
+
+use crate::health::latch::Latch;
+use crate::health::state::{Store, Verdict};
+use crate::health::survey::{Answer, Question, Siblings};
+use crate::host::Host;
+
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// A test fails if it takes longer.
+const TEST_TIMEOUT: Duration = Duration::from_secs(10);
+/// Pause after a successful test.
+const TEST_INTERVAL: Duration = Duration::from_secs(4);
+/// The store is silent if requests have waited for this many checks without any response.
+const SILENT_CHECKS: u32 = 5;
+/// A shorter loss of the bucket moves nothing, in ms.
+const MIN_OUTAGE_MS: i64 = 5_000;
+
+/// Notices failed requests and a silent store.
+#[derive(Debug, Default)]
+struct Signs {
+    last: Activity,
+    silent_checks: u32,
+}
+
+impl Signs {
+    /// Returns whether a request has failed since the last check, and whether the store is silent.
+    fn observe(&mut self, now: Activity) -> (bool, bool) {
+        let last = std::mem::replace(&mut self.last, now);
+        let is_waiting = now.waiting > 0 && now.served == last.served;
+        self.silent_checks = if is_waiting {
+            self.silent_checks + 1
+        } else {
+            0
+        };
+        (
+            now.failed > last.failed,
+            self.silent_checks >= SILENT_CHECKS,
+        )
+    }
+}
+
+async fn passes_test(host: &Host) -> bool {
+    match host.replicas.tier() {
+        Some(tier) => tier.accepts_uploads(TEST_TIMEOUT).await,
+        None => false,
+    }
+}
+
+fn is_above_watermark(host: &Host) -> bool {
+    let flag = &host.replicas.neighbours().is_above_watermark;
+    flag.load(Ordering::Relaxed)
+}
+
+/// Keeps the state of the store current. It is down if two tests fail. Runs until cancelled.
+pub(super) async fn watch(host: &Host) {
+    let Some(tier) = host.replicas.tier() else {
+        return std::future::pending().await;
+    };
+    let (neighbours, mut signs) = (host.replicas.neighbours(), Signs::default());
+    let store = &neighbours.health.store;
+    loop {
+        host.clock.sleep(CHECK_INTERVAL).await;
+        let (has_failed, is_silent) = signs.observe(tier.bucket().activity());
+        // A broker locks the bucket until it has checked it, which may be after its start.
+        let has_sign = has_failed || is_silent || tier.is_locked();
+        let was_down = *store.lock() == Store::Down;
+        let is_needed = is_above_watermark(host) || has_sign && !neighbours.others().is_empty();
+        if !was_down && !is_needed {
+            *store.lock() = Store::Untested;
+            continue;
+        }
+        // One failure may only mean that this process was stalled.
+        let is_down =
+            !passes_test(host).await && (was_down || is_silent || !passes_test(host).await);
+        if was_down && !is_down {
+            // Their next attempt shows whether the outage was the only cause.
+            for p in host.replicas.led() {
+                p.with_progress(p.leader_epoch(), |it| it.has_failed_for_good = false);
+            }
+        }
+        *store.lock() = if is_down { Store::Down } else { Store::Up };
+        if !is_down {
+            host.clock.sleep(TEST_INTERVAL).await;
+        }
+    }
+}
+
+/// Tells another broker whether this one can upload.
+pub(super) async fn answer(host: &Host) -> Answer {
+    let store = *host.replicas.neighbours().health.store.lock();
+    Answer::Store {
+        has_bucket: store != Store::Down && passes_test(host).await,
+        has_room: !is_above_watermark(host),
+    }
+}
+
+/// Decides whether only this broker has lost the bucket. Runs until cancelled.
+pub(super) async fn compare(host: &Host, siblings: &dyn Siblings) {
+    let health = &host.replicas.neighbours().health;
+    let (mut latch, mut is_alone, mut down_since_ms) = (Latch::default(), false, None);
+    let judge = |latch: &mut Latch, is_alone| {
+        let is_on = latch.observe(is_alone, host.clock.monotonic_ms());
+        let set = |it: &mut Verdict| std::mem::replace(&mut it.has_no_bucket, is_on) != is_on;
+        health.verdict.send_if_modified(set);
+    };
+    let mut next_survey = host.clock.instant();
+    loop {
+        host.clock.sleep(CHECK_INTERVAL).await;
+        let (is_down, now_ms) = (
+            *health.store.lock() == Store::Down,
+            host.clock.monotonic_ms(),
+        );
+        down_since_ms = is_down.then(|| down_since_ms.unwrap_or(now_ms));
+        is_alone &= is_down;
+        judge(&mut latch, is_alone);
+        if !is_down && !is_above_watermark(host) {
+            health.store_answers.lock().clear();
+        } else if host.clock.instant() >= next_survey {
+            let is_lasting = down_since_ms.is_some_and(|it| now_ms - it >= MIN_OUTAGE_MS);
+            let has_other = survey(host, siblings).await;
+            // The store may have returned for all brokers, so test it again after their answers.
+            is_alone = has_other && (is_alone || is_lasting && !passes_test(host).await);
+            judge(&mut latch, is_alone);
+            next_survey = host.clock.after(TEST_INTERVAL);
+        }
+    }
+}
+
+/// Asks all other brokers. Returns `true` if one of them reaches the bucket.
+async fn survey(host: &Host, siblings: &dyn Siblings) -> bool {
+    let neighbours = host.replicas.neighbours();
+    let ask = async |id| (id, siblings.ask(id, Question::Store).await);
+    let mut answers: FuturesUnordered<_> = neighbours.others().into_iter().map(ask).collect();
+    let mut has_other = false;
+    while let Some((id, answer)) = answers.next().await {
+        has_other |= matches!(
+            answer,
+            Ok(Answer::Store {
+                has_bucket: true,
+                ..
+            })
+        );
+        neighbours.health.store_answers.lock().insert(id, answer);
+    }
+    has_other
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_store_is_silent_only_if_no_waiting_request_is_served() {
+        let mut signs = Signs::default();
+        let mut observe = |served, failed, waiting| {
+            signs.observe(Activity {
+                served,
+                failed,
+                waiting,
+            })
+        };
+        for served in 1..20 {
+            assert_eq!(observe(served, 0, 3), (false, false));
+            assert_eq!(observe(served, 0, 0), (false, false));
+        }
+        assert_eq!(observe(20, 1, 1), (true, false));
+        let checks = (1..20).find(|_| observe(20, 1, 1) == (false, true));
+        assert_eq!(checks, Some(SILENT_CHECKS));
+    }
+}

@@ -1,0 +1,58 @@
+//! The questions that a broker asks the others before it acts on a fault of its own.
+
+use std::fmt;
+
+use futures::future::BoxFuture;
+use serde::{Deserialize, Serialize};
+use strandline_metadata::{HandOver, RequestError};
+use strandline_types::{BrokerId, Offset, TopicId};
+
+/// A question to another broker.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Question {
+    /// Whether it has a disk that works.
+    Disks,
+    /// Whether it reaches the bucket. The answer may need a test of the store.
+    Store,
+    /// The first offset on its disk of a partition that it follows.
+    LocalStart(TopicId, i32),
+}
+
+/// The answer to a [`Question`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Answer {
+    /// See [`Question::Disks`].
+    Disks {
+        /// Whether a log directory is neither full nor slow to respond.
+        can_write: bool,
+    },
+    /// See [`Question::Store`].
+    Store {
+        /// Whether the store has just passed a test.
+        has_bucket: bool,
+        /// Whether its disks are below their watermark.
+        has_room: bool,
+    },
+    /// See [`Question::LocalStart`]. `None` if it has no such log.
+    LocalStart(Option<Offset>),
+}
+
+/// Why a broker gave no answer.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum AskError {
+    /// Its version does not know the question.
+    Unsupported,
+    /// It did not respond in time.
+    Silent,
+}
+
+/// The other nodes of the cluster.
+pub trait Siblings: Send + Sync + fmt::Debug {
+    /// Asks one broker.
+    fn ask(&self, broker: BrokerId, question: Question) -> BoxFuture<'_, Result<Answer, AskError>>;
+
+    /// Asks the controller to move a leadership. Returns `false` if the successor cannot take it.
+    fn hand_over(&self, request: HandOver) -> BoxFuture<'_, Result<bool, RequestError>>;
+}

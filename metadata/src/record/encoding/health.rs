@@ -1,0 +1,42 @@
+//! Encodes the record of a broker's health.
+
+use strandline_types::{BrokerId, TopicId};
+
+use crate::codec::{DecodeError, Reader, Writer};
+use crate::record::{BrokerHealth, BrokerHealthRecord};
+
+pub(super) fn encode(it: &BrokerHealthRecord, out: &mut Writer) {
+    out.varint(it.broker_id.0.into());
+    out.varint(it.broker_epoch);
+    out.bool(it.health.is_disk_full);
+    out.bool(it.health.is_disk_hanging);
+    out.bool(it.health.has_no_bucket);
+    out.bool(it.health.on_bad_disks.is_some());
+    if let Some(partitions) = &it.health.on_bad_disks {
+        out.len(partitions.len());
+        for (topic_id, index) in partitions {
+            out.uuid(topic_id.0);
+            out.varint((*index).into());
+        }
+    }
+}
+
+pub(super) fn decode(from: &mut Reader<'_>) -> Result<BrokerHealthRecord, DecodeError> {
+    Ok(BrokerHealthRecord {
+        broker_id: BrokerId(from.i32()?),
+        broker_epoch: from.varint()?,
+        health: BrokerHealth {
+            is_disk_full: from.bool()?,
+            is_disk_hanging: from.bool()?,
+            has_no_bucket: from.bool()?,
+            on_bad_disks: match from.bool()? {
+                false => None,
+                true => Some(
+                    (0..from.count()?)
+                        .map(|_| Ok((TopicId(from.uuid()?), from.i32()?)))
+                        .collect::<Result<_, DecodeError>>()?,
+                ),
+            },
+        },
+    })
+}
