@@ -82,6 +82,20 @@ groups:
         annotations:
           summary: "A disk of {{ $labels.instance }} is full and rejects records"
           runbook_url: docs/operations/alerts.md#strandlinediskfull
+      - alert: StrandlineBrokerUnhealthy
+        expr: strandline_broker_unhealthy{job="strandline"} > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is unhealthy: {{ $labels.reason }}"
+          runbook_url: docs/operations/alerts.md#strandlinebrokerunhealthy
+      - alert: StrandlineMetadataLogHanging
+        expr: strandline_metadata_log_hanging{job="strandline"} > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot write its metadata log"
+          runbook_url: docs/operations/alerts.md#strandlinemetadataloghanging
       - alert: StrandlineDiskFailed
         expr: strandline_offline_log_directories{job="strandline"} > 0
         labels: {severity: critical}

@@ -154,6 +154,33 @@ tests:
             exp_annotations:
               summary: A disk of a is full and rejects records
               runbook_url: docs/operations/alerts.md#strandlinediskfull
+  - name: "BrokerUnhealthy: one fault lasts"
+    interval: 1m
+    input_series:
+      - {series: 'strandline_broker_unhealthy{job="strandline",instance="a",reason="no_bucket"}', values: 0 1x5}
+      - {series: 'strandline_broker_unhealthy{job="strandline",instance="a",reason="disk_hanging"}', values: 0 1 0x4}
+    alert_rule_test:
+      - {alertname: StrandlineBrokerUnhealthy, eval_time: 1m}
+      - alertname: StrandlineBrokerUnhealthy
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {job: strandline, severity: warning, instance: a, reason: no_bucket}
+            exp_annotations:
+              summary: "a is unhealthy: no_bucket"
+              runbook_url: docs/operations/alerts.md#strandlinebrokerunhealthy
+  - name: "MetadataLogHanging: the hang lasts"
+    interval: 1m
+    input_series:
+      - {series: 'strandline_metadata_log_hanging{job="strandline",instance="a"}', values: 0 1x5}
+    alert_rule_test:
+      - {alertname: StrandlineMetadataLogHanging, eval_time: 1m}
+      - alertname: StrandlineMetadataLogHanging
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {job: strandline, severity: warning, instance: a}
+            exp_annotations:
+              summary: a cannot write its metadata log
+              runbook_url: docs/operations/alerts.md#strandlinemetadataloghanging
   - name: "DiskFailed: fires at once"
     interval: 1m
     input_series:

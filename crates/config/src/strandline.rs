@@ -120,8 +120,8 @@ settings! {
     "Number of partitions whose tables the broker works on at the same time. Each needs up to twice `strandline.table.file.bytes` plus 100 MiB of memory. A batch that is larger after decompression needs several times its size, and may have up to 256 MiB."
     table_workers: usize = long("strandline.table.workers", "2").between(1, 64);
     "A log directory counts as hanging after one read or write has taken this long, in ms. Its partitions then move to healthy in-sync replicas."
-        disk_timeout_ms: i64 = long("strandline.disk.timeout.ms", "8000").at_least(1000).dynamic();
-        "Disk usage above which the broker deletes local copies of tiered records. If that is not enough and the object store is down, `strandline.tier.outage.policy` applies. 100 disables both."
+    disk_timeout_ms: i64 = long("strandline.disk.timeout.ms", "8000").at_least(1000).dynamic();
+    "Disk usage above which the broker deletes local copies of tiered records. If that is not enough and the object store is down or too slow, `strandline.tier.outage.policy` applies. 100 disables both."
     disk_watermark_percent: u64 = long("strandline.disk.watermark.percent", "90").between(1, 100).dynamic();
     "Whether the cluster balances replicas and leaders by itself. Drains and `strandline balance` work without it."
     balancer_enable: bool = boolean("strandline.balancer.enable", "false").dynamic();

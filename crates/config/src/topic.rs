@@ -145,7 +145,7 @@ settings! {
     strandline_table_value: TableValue = one_of("strandline.table.value", "bytes", TableValue::NAMES);
     "Maximum time before a record is uploaded to the bucket, in ms. With 0, records are uploaded only after their segment is rolled."
     strandline_tier_max_delay_ms: i64 = long("strandline.tier.max.delay.ms", "3600000").at_least(0).inherits(&[same("strandline.tier.max.delay.ms")]);
-    "What happens if the object store is down and the disk is above `strandline.disk.watermark.percent`. `refuse` rejects new records. `drop` deletes the oldest un-tiered records, although they were acknowledged."
+    "What happens if the object store is down or too slow, and the disk is above `strandline.disk.watermark.percent`. `refuse` rejects new records. `drop` deletes the oldest un-tiered records, although they were acknowledged, unless another replica can upload them."
     strandline_tier_outage_policy: OutagePolicy = one_of("strandline.tier.outage.policy", "refuse", &["refuse", "drop"]).inherits(&[same("strandline.tier.outage.policy")]);
     "Storage class to which old segment objects of at least 128 KiB move. These classes charge for reads and for a minimum storage time."
     strandline_tier_storage_class: String = string("strandline.tier.storage.class", "none").check(storage_class::ALLOWED, storage_class::is_known).inherits(&[same("strandline.tier.storage.class")]);

@@ -28,6 +28,8 @@ pub struct Controller {
     token: Uuid,
     /// Offset of the newest metadata image applied to this broker's partitions.
     applied: watch::Receiver<i64>,
+    /// Whether a disk hangs, so that an image may never be applied.
+    pub(crate) is_disk_hanging: watch::Sender<bool>,
     clock: Clock,
 }
 
@@ -47,6 +49,7 @@ impl Controller {
             broker_epoch,
             token,
             applied,
+            is_disk_hanging: watch::Sender::new(false),
             clock,
         }
     }
@@ -121,7 +124,7 @@ impl Controller {
         timeout: Duration,
     ) -> Result<Vec<(String, i32, ElectionResult)>, RequestError> {
         let elected = self.metadata.elect_leaders(election, partitions);
-        self.await_applied(timeout, elected).await
+        self.await_for_client(timeout, elected).await
     }
 
     /// Begins or cancels reassignments; see [`Metadata::reassign`].
@@ -130,7 +133,7 @@ impl Controller {
         request: Reassign,
         timeout: Duration,
     ) -> Result<Vec<Result<(), RequestError>>, RequestError> {
-        self.await_applied(timeout, self.metadata.reassign(request))
+        self.await_for_client(timeout, self.metadata.reassign(request))
             .await
     }
 
@@ -160,7 +163,7 @@ impl Controller {
         request: CreateTopics,
         timeout: Duration,
     ) -> Result<PerTopic<CreatedTopic>, RequestError> {
-        self.await_applied(timeout, self.metadata.create_topics(request))
+        self.await_for_client(timeout, self.metadata.create_topics(request))
             .await
     }
 
@@ -170,7 +173,7 @@ impl Controller {
         topics: Vec<TopicRef>,
         timeout: Duration,
     ) -> Result<PerTopic<DeletedTopic>, RequestError> {
-        self.await_applied(timeout, self.metadata.delete_topics(topics))
+        self.await_for_client(timeout, self.metadata.delete_topics(topics))
             .await
     }
 
@@ -181,7 +184,7 @@ impl Controller {
         validate_only: bool,
         timeout: Duration,
     ) -> Result<PerTopic<()>, RequestError> {
-        self.await_applied(
+        self.await_for_client(
             timeout,
             self.metadata.create_partitions(topics, validate_only),
         )
@@ -190,13 +193,13 @@ impl Controller {
 
     /// Changes configs; see [`Metadata::alter_configs`].
     pub async fn alter_configs(&self, request: AlterConfigs) -> Result<PerTopic<()>, RequestError> {
-        self.await_applied(DEFAULT_TIMEOUT, self.metadata.alter_configs(request))
+        self.await_for_client(DEFAULT_TIMEOUT, self.metadata.alter_configs(request))
             .await
     }
 
     /// Changes client quotas; see [`Metadata::alter_quotas`].
     pub async fn alter_quotas(&self, request: AlterQuotas) -> Result<PerTopic<()>, RequestError> {
-        self.await_applied(DEFAULT_TIMEOUT, self.metadata.alter_quotas(request))
+        self.await_for_client(DEFAULT_TIMEOUT, self.metadata.alter_quotas(request))
             .await
     }
 
@@ -208,6 +211,17 @@ impl Controller {
         self.await_applied(DEFAULT_TIMEOUT, raised).await
     }
 
+    /// Like [`Controller::await_applied`], but does not let a client wait for a hanging disk.
+    async fn await_for_client<T>(
+        &self,
+        timeout: Duration,
+        change: impl Future<Output = Result<T, RequestError>>,
+    ) -> Result<T, RequestError> {
+        let mut is_hanging = self.is_disk_hanging.subscribe();
+        let hangs = async move { drop(is_hanging.wait_for(|it| *it).await) };
+        self.await_applied_unless(timeout, change, hangs).await
+    }
+
     /// Waits until a metadata change is committed and applied to the local partitions, so the
     /// client's next request sees it (D-15). A timeout returns an error but does not cancel the
     /// change.
@@ -216,12 +230,25 @@ impl Controller {
         timeout: Duration,
         change: impl Future<Output = Result<T, RequestError>>,
     ) -> Result<T, RequestError> {
+        self.await_applied_unless(timeout, change, std::future::pending())
+            .await
+    }
+
+    async fn await_applied_unless<T>(
+        &self,
+        timeout: Duration,
+        change: impl Future<Output = Result<T, RequestError>>,
+        is_enough: impl Future<Output = ()>,
+    ) -> Result<T, RequestError> {
         let outcome = async {
             let value = change.await?;
             let target = self.metadata.image().offset();
             let mut applied = self.applied.clone();
-            // An error means that the broker is stopping.
-            let _ = applied.wait_for(|offset| *offset >= target).await;
+            tokio::select! {
+                // An error means that the broker is stopping.
+                _ = applied.wait_for(|offset| *offset >= target) => {}
+                () = is_enough => {}
+            }
             Ok(value)
         };
         // A timeout of 0 means "do not wait", but the change must still be started.

@@ -236,6 +236,7 @@ impl ReplicaManager {
             next.by_name.insert(topic.name().clone(), hosted);
         }
         self.index.store(Arc::new(next));
+        self.neighbours.health.note_image();
         let restored = {
             let mut restoring = self.restoring.lock();
             restoring.is_first_time = false;

@@ -147,6 +147,7 @@ mod tests {
             has_quorum: false,
             last_entry: None,
             now_ms: None,
+            is_stalled: false,
             voters: voters().iter().map(ToString::to_string).collect(),
             leader: None,
         }

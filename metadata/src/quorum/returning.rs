@@ -112,6 +112,7 @@ mod tests {
             has_quorum: true,
             last_entry: None,
             now_ms: None,
+            is_stalled: false,
             voters: Vec::new(),
             leader: None,
         };

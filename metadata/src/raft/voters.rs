@@ -221,14 +221,14 @@ impl RaftNode {
             if self.raft.trigger().transfer_leader(next).await.is_err() {
                 return;
             }
-            let wait = self.raft.wait(Some(HAND_OVER_TIMEOUT));
-            let succeeded =
-                |m: &RaftMetrics<TypeConfig>| m.current_leader.is_some_and(|leader| leader != m.id);
-            if wait
-                .metrics(succeeded, "another voter leads")
-                .await
-                .is_err()
-            {
+            // Raft's own state shows no successor while the disk hangs.
+            let succeeded = async {
+                while let known @ (Leadership::Here(_) | Leadership::Unknown) = self.leadership() {
+                    self.leadership_changed(&known).await;
+                }
+            };
+            let succeeded = self.peers.clock.timeout(HAND_OVER_TIMEOUT, succeeded);
+            if succeeded.await.is_err() {
                 tracing::warn!("no other voter took over the metadata quorum in time");
             }
         })

@@ -49,6 +49,8 @@ pub(super) async fn watch(host: &Host) {
         if verdict.borrow().dirs != found {
             log_hangs(&verdict.borrow().dirs, &found, timeout_ms);
             verdict.send_modify(|verdict| verdict.dirs = found);
+            let is_hanging = verdict.borrow().is_disk_hanging();
+            host.controller.is_disk_hanging.send_replace(is_hanging);
         }
     }
 }

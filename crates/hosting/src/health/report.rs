@@ -59,7 +59,8 @@ async fn confirm_disk_fault(host: &Host, siblings: &dyn Siblings) -> bool {
 }
 
 fn describe(host: &Host, verdict: &Verdict, is_disk_confirmed: bool) -> BrokerHealth {
-    let has_good_disk = is_disk_confirmed && {
+    let is_stuck = verdict.is_disk_hanging() && host.replicas.neighbours().health.is_image_stuck();
+    let has_good_disk = is_disk_confirmed && !is_stuck && {
         let mut dirs = host.log_dirs.all().iter().zip(&verdict.dirs);
         dirs.any(|(dir, it)| !dir.is_offline() && !it.is_bad())
     };

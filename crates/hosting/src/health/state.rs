@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 use std::path::PathBuf;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
@@ -9,6 +10,9 @@ use strandline_types::BrokerId;
 use tokio::sync::watch;
 
 use crate::health::survey::{Answer, AskError, Siblings};
+
+/// The broker checks on a delayed image four times a second.
+const STUCK_IMAGE_CHECKS: u32 = 12;
 
 /// A broker's faults. A fault stays here for a few seconds after its end.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -64,11 +68,23 @@ pub(crate) struct HealthState {
     pub(crate) store: Mutex<Store>,
     /// The other brokers' latest answers about the store. Empty unless this broker needs them.
     pub(crate) store_answers: Mutex<HashMap<BrokerId, Result<Answer, AskError>>>,
+    /// How many checks have found the current image still waiting for a disk.
+    pub(crate) delayed_images: AtomicU32,
     /// Unset until the broker serves.
     pub(crate) siblings: OnceLock<Arc<dyn Siblings>>,
 }
 
 impl HealthState {
+    /// Records that the partitions have followed an image.
+    pub(crate) fn note_image(&self) {
+        self.delayed_images.store(0, Ordering::Relaxed);
+    }
+
+    /// Returns `true` if no partition can take a new role, because an image has waited for seconds.
+    pub(crate) fn is_image_stuck(&self) -> bool {
+        self.delayed_images.load(Ordering::Relaxed) >= STUCK_IMAGE_CHECKS
+    }
+
     /// Returns `true` unless it is known that the broker cannot upload records in place of this one.
     pub(crate) fn may_upload_instead(&self, broker: BrokerId) -> bool {
         let answer = self.store_answers.lock().get(&broker).copied();

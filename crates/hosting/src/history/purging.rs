@@ -1,6 +1,6 @@
 //! Ends undo windows, and deletes their records from the bucket.
 //!
-//! The live broker with the lowest id does this for the cluster. **Crash safety**: an entry is marked
+//! The exporter does this for the cluster. **Crash safety**: an entry is marked
 //! as purging before the first deletion, and leaves the metadata after the last one.
 
 use std::collections::HashMap;
@@ -42,7 +42,7 @@ fn is_over(window: UndoWindow, seen: Seen, monotonic_ms: i64, confirmed_ms: Opti
 }
 
 fn is_in_charge(host: &Host, image: &Image) -> bool {
-    image.cluster().balancer() == Some(host.replicas.neighbours().node_id)
+    image.cluster().exporter() == Some(host.replicas.neighbours().node_id)
 }
 
 fn topic_of(image: &Image, key: UndoKey) -> (TopicId, String) {

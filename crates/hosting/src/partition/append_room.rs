@@ -120,11 +120,11 @@ mod tests {
         for _ in 0..40 {
             large.append_as_leader(megabyte(), 0, 0).unwrap();
         }
-        let mut first = std::pin::pin!(rooms[0].wait(&large));
-        let mut second = std::pin::pin!(rooms[0].wait(&large));
+        let mut first = std::pin::pin!(rooms[0].wait(&large, || false));
+        let mut second = std::pin::pin!(rooms[0].wait(&large, || false));
         assert!(first.as_mut().now_or_never().is_none());
         assert!(second.as_mut().now_or_never().is_none());
-        assert!(rooms[1].wait(&small).now_or_never().is_some());
+        assert!(rooms[1].wait(&small, || false).now_or_never().is_some());
         drop(resume);
         let both = async { tokio::join!(first, second) };
         let timeout = std::time::Duration::from_secs(30);

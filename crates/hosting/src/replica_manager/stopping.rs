@@ -2,6 +2,7 @@
 //! R-18, S-24, X-58.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use strandline_metadata::{Image, PartitionImage, TopicImage};
 use strandline_partition::ChainHandle;
@@ -14,13 +15,13 @@ impl ReplicaManager {
     /// Ends the terms that are over in `image`, while [`ReplicaManager::apply`] waits for a disk with
     /// an older image. Producers then move to the new leaders. Never waits for a disk itself.
     pub fn resign_superseded(&self, image: &Image) -> Applied {
+        let delays = &self.neighbours.health.delayed_images;
+        delays.fetch_add(1, Ordering::Relaxed);
         let mut resigned = self.led_and_replicated();
         resigned.retain(|partition| {
             let (topic_id, index) = partition.identity();
-            let now = image
-                .topics()
-                .by_id(topic_id)
-                .and_then(|it| it.partition(index));
+            let topic = image.topics().by_id(topic_id);
+            let now = topic.and_then(|it| it.partition(index));
             let moved = now.filter(|it| it.leader != Some(self.node_id));
             moved.is_some_and(|it| partition.resign_before(it.leader_epoch))
         });

@@ -1,6 +1,6 @@
 //! Looks for partitions in the bucket that no broker leads, once per sweep interval.
 //!
-//! The live broker with the lowest id does this for the cluster. It deletes a partition only if the
+//! The exporter does this for the cluster. It deletes a partition only if the
 //! metadata lists its topic as deleted, and its undo window is over. It only reports the others, because the metadata may come
 //! from an old backup. Two brokers can safely do this at the same time.
 

@@ -6,7 +6,7 @@
 //! | deleted from the bucket | they are below the log start, too old or too many | `expire` |
 //! | | the topic's own settings end its tiering, and no replica needs the bucket | `purge` |
 //! | deleted from the disk | they are in the bucket, and past the local retention or the disk's watermark | `delete_local` |
-//! | deleted from the disk before their upload | the store is down, the disk is above its watermark, and the policy is `drop` | [`droppable_end`] |
+//! | deleted from the disk before their upload | the store is down or too slow, the disk is above its watermark, and the policy is `drop` | [`droppable_end`] |
 //!
 //! A step carries limits. The log and the chain round them to whole segments. Followers and the
 //! disk watermark delete local copies outside a turn, below the tiered end that their role knows.
