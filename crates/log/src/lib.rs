@@ -13,6 +13,7 @@ mod checkpoint;
 mod cleaner;
 mod config;
 mod dir;
+mod dir_options;
 mod disk_watch;
 mod error;
 mod fetch;

@@ -19,11 +19,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
 
 use parking_lot::Mutex;
-use strandline_env::Clock;
-use strandline_types::{BrokerId, TopicId, TopicPartition};
+use strandline_types::{TopicId, TopicPartition};
 
 use crate::config::LogConfig;
 use crate::dir::{DirShared, OnOffline};
+pub use crate::dir_options::LogDirOptions;
 use crate::error::{LogError, StorageFault};
 use crate::leader_epochs::LeaderEpochs;
 use crate::loader;
@@ -52,41 +52,6 @@ const MAX_LOST_PRODUCER_IDS: i64 = 1 << 36;
 /// Maximum number of changed logs that a clean shutdown flushes file by file. Above this it flushes
 /// the whole file system at once, because each file flush costs a device round trip.
 const MAX_INDIVIDUAL_FLUSHES: usize = 4;
-
-/// Options for opening a log directory.
-#[derive(Debug, Clone)]
-pub struct LogDirOptions {
-    /// The cluster id. A directory of another cluster is rejected.
-    pub cluster_id: String,
-    /// The id of this node. A directory of another node is rejected.
-    pub node_id: BrokerId,
-    /// Memory for the newest batches, shared by all directories of the broker.
-    pub tail: Arc<TailBudget>,
-    /// Threads that load and recover logs at start.
-    pub recovery_threads: usize,
-    /// Maximum number of cached segment and index file handles.
-    pub open_files: usize,
-    /// Space reserved for recovering from a full disk. See [`DiskReserve`].
-    pub reserve_bytes: u64,
-    /// Clock for the timers of the directory's threads.
-    pub clock: Clock,
-}
-
-impl LogDirOptions {
-    /// Creates options with default thread and file counts and no disk reserve.
-    pub fn new(cluster_id: &str, node_id: BrokerId, tail: Arc<TailBudget>) -> Self {
-        let recovery_threads = std::thread::available_parallelism().map_or(2, |n| n.get());
-        Self {
-            cluster_id: cluster_id.to_owned(),
-            node_id,
-            tail,
-            recovery_threads,
-            open_files: 256,
-            reserve_bytes: 0,
-            clock: Clock::system(),
-        }
-    }
-}
 
 /// An exclusively locked log directory with its writers and its background thread. Dropping it
 /// without [`LogDir::close`] is like a crash: the next startup runs recovery.
@@ -505,7 +470,7 @@ pub struct Strays {
 
 #[cfg(test)]
 mod tests {
-    use strandline_types::{Offset, TopicName};
+    use strandline_types::{BrokerId, Offset, TopicName};
 
     use super::*;
     use crate::tests::batches::BatchSpec;

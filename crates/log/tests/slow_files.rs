@@ -36,7 +36,7 @@ fn stuck_writers_delay_no_other_log_and_count_as_a_hang() {
     (0..STUCK_LOGS).for_each(|_| arrive());
 
     let other = create(STUCK_LOGS);
-    other.set_on_written(Box::new(move |_| drop(reached.send(()))));
+    other.set_on_written(Box::new(move |_| reached.send(()).unwrap()));
     for end in 1..50 {
         append(&other);
         arrive();

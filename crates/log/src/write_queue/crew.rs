@@ -2,7 +2,7 @@
 //!
 //! One writer is enough while its turns are short, and it costs the fewest wake-ups. So a writer
 //! may start a turn only if all other turns are *long*: they have lasted for [`LONG_TURN`], or are
-//! expected to wait for the disk. While logs wait behind a short turn, the standby checks on it.
+//! expected to wait for the disk. While logs wait for a short turn, the standby checks on it.
 
 use std::time::{Duration, Instant};
 
