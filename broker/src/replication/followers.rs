@@ -8,6 +8,7 @@
 //! shows whether the logs diverge. Stale responses are ignored.
 
 mod candidates;
+mod disk_steps;
 mod pauses;
 mod restart;
 mod session;
@@ -33,6 +34,7 @@ use crate::broker::Broker;
 use crate::cluster::peers::{Peers, SENDER_TAG};
 use crate::replication::followed::LeaderPartitions;
 use crate::replication::followers::candidates::Candidates;
+use crate::replication::followers::disk_steps::{DiskSteps, STEP_WAIT};
 use crate::replication::followers::pauses::Pauses;
 use crate::replication::followers::session::{FetchSession, key};
 use crate::replication::followers::slow_writes::SlowWrites;
@@ -93,6 +95,7 @@ struct Fetcher {
     candidates: Candidates,
     pauses: Pauses,
     slow_writes: SlowWrites,
+    disk_steps: DiskSteps,
 }
 
 /// The result of applying the response for one partition.
@@ -117,6 +120,7 @@ impl Fetcher {
             candidates: Candidates::default(),
             pauses: Pauses::default(),
             slow_writes: SlowWrites::default(),
+            disk_steps: DiskSteps::default(),
         }
     }
 
@@ -193,6 +197,11 @@ impl Fetcher {
         for key in self.pauses.expire(now) {
             self.candidates.mark(key);
         }
+        for (key, error) in self.disk_steps.take_failures() {
+            if let Some(partition) = self.candidates.get(&key) {
+                self.failed(&partition, &error);
+            }
+        }
         for partition in self.candidates.take_due(self.broker.clock.monotonic_ms()) {
             let position = self.position_to_fetch(&partition, now);
             self.session.set(key(&partition), position);
@@ -207,6 +216,10 @@ impl Fetcher {
         partition: &Arc<Partition>,
         now: Instant,
     ) -> Option<FollowerPosition> {
+        if self.disk_steps.has(&key(partition)) {
+            self.pauses.add(partition, now + STEP_WAIT);
+            return None;
+        }
         let position = Follower::of(partition).position();
         if self.pauses.has(partition) {
             return None;
@@ -249,12 +262,14 @@ impl Fetcher {
         for topic in response.responses {
             for data in topic.partitions {
                 let key = (topic.topic_id, data.partition_index);
-                let Some((partition, position)) =
-                    self.candidates.get(&key).zip(self.session.position(&key))
+                let Some((partition, position)) = self
+                    .candidates
+                    .get(&key)
+                    .zip(self.session.position(&key).copied())
                 else {
                     continue;
                 };
-                let outcome = self.apply_partition(&partition, position, data).await;
+                let outcome = self.apply_partition(&partition, &position, data).await;
                 self.candidates.mark(key);
                 match outcome {
                     Outcome::Done => {}
@@ -269,7 +284,7 @@ impl Fetcher {
     }
 
     async fn apply_partition(
-        &self,
+        &mut self,
         partition: &Arc<Partition>,
         position: &FollowerPosition,
         data: PartitionData,
@@ -345,15 +360,22 @@ impl Fetcher {
 
     /// Runs a step that blocks on the disk.
     async fn on_disk(
-        &self,
+        &mut self,
         partition: &Arc<Partition>,
         step: impl FnOnce(Follower<'_>) -> Result<(), LogError> + Send + 'static,
     ) -> Outcome {
-        let of = Arc::clone(partition);
-        match self.broker.io.run(move || step(Follower::of(&of))).await {
-            Ok(Ok(())) => Outcome::Done,
-            Ok(Err(error)) => self.failed(partition, &error),
-            Err(error) => self.failed(partition, &error),
+        let (of, io) = (Arc::clone(partition), self.broker.io.clone());
+        let step = Box::pin(async move {
+            let result = io.run(move || step(Follower::of(&of))).await;
+            result
+                .map_err(|e| e.to_string())?
+                .map_err(|e| e.to_string())
+        });
+        let place = (key(partition), partition.log.log_dir());
+        match self.disk_steps.run(place, step, &self.broker.clock).await {
+            Some(Ok(())) => Outcome::Done,
+            Some(Err(error)) => self.failed(partition, &error),
+            None => Outcome::Wait(STEP_WAIT),
         }
     }
 
