@@ -15,8 +15,6 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use bytes::Bytes;
-use parking_lot::Mutex;
-use strandline_metadata::TopicDecisions;
 use strandline_net::{ClientConnection, Outcome, Service, Slot};
 use strandline_wire::{Api, ErrorCode, RequestHeader, WireError, decode_fetch, decode_request};
 
@@ -54,7 +52,7 @@ use crate::security::quotas::{Meter, QuotaSession};
 pub(crate) struct Session {
     produce: ProduceSession,
     quotas: QuotaSession,
-    decisions: Arc<Mutex<TopicDecisions>>,
+    shared: Arc<context::ConnectionState>,
 }
 
 impl Service for Broker {
@@ -76,7 +74,7 @@ impl Service for Broker {
                 .quotas
                 .meter(&self.quotas, &client.principal, &header),
             header,
-            decisions: Arc::clone(&session.decisions),
+            shared: Arc::clone(&session.shared),
         };
         let slot = match context.meter.clone() {
             None => start(context, &mut session.produce, body).await?,

@@ -13,6 +13,7 @@ use strandline_telemetry::Throttle;
 use strandline_types::{BrokerId, TopicPartition};
 
 use crate::cluster::balancer::Balancer;
+use crate::cluster::contacts::Contacts;
 use crate::cluster::departures::Departures;
 use crate::cluster::peers::Peers;
 use crate::coordinators::settings;
@@ -56,6 +57,7 @@ pub(crate) struct Broker {
     pub(crate) balancer: Arc<Balancer>,
     pub(crate) export: Arc<Participant>,
     pub(crate) followed: Followed,
+    pub(crate) contacts: Arc<Contacts>,
     pub(crate) departures: Departures,
     pub(crate) sessions: FetchSessions,
     pub(crate) quotas: Arc<Quotas>,

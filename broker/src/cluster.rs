@@ -4,6 +4,7 @@
 pub(crate) mod auto_create;
 pub(crate) mod balancer;
 pub(crate) mod configs;
+pub(crate) mod contacts;
 pub(crate) mod departures;
 pub(crate) mod heartbeat;
 pub(crate) mod leader_balance;

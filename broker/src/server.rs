@@ -235,6 +235,8 @@ fn start_tasks(broker: &Arc<Broker>, registry: &MetricsRegistry, shutdown: &Shut
     let questions = Questions {
         quick: broker.peers(),
         slow: broker.peers(),
+        pings: broker.peers(),
+        contacts: Arc::clone(&broker.contacts),
         metadata: broker.metadata.clone(),
     };
     strandline_hosting::health::start(&broker.host(), Arc::new(questions), shutdown);

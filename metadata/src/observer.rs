@@ -34,6 +34,9 @@ use crate::requests::{AnyReply, AnyRequest, CatchUp, Request};
 /// Timeout for a pull, including the time that the voter waits for new entries.
 const PULL_TIMEOUT: Duration = Duration::from_secs(5).saturating_add(PULL_WAIT);
 
+/// A voter that takes longer to connect is skipped, so that it does not delay the metadata.
+const CONNECT_WAIT: Duration = Duration::from_millis(50);
+
 /// Backoff before retrying when no leader is available.
 const RETRY_BACKOFF: Duration = Duration::from_millis(100);
 
@@ -185,9 +188,14 @@ impl Observer {
     async fn pull_from(&self, address: &str, has_leader: &mut bool) -> bool {
         let image = self.image();
         let request = pull_request(&image);
-        let Ok(response) = self.peers.client(address).call(request, PULL_TIMEOUT).await else {
+        let client = self.peers.client(address);
+        if !client.connects_within(CONNECT_WAIT).await {
+            return false;
+        }
+        let Ok(response) = client.call(request, PULL_TIMEOUT).await else {
             return false;
         };
+        self.peers.doubt(address);
         let pulled = match apply_pull_response(&response, &image) {
             Ok(pulled) => pulled,
             Err(error) => {
@@ -238,6 +246,7 @@ async fn find_cluster(peers: &Peers, voters: &[VoterAddress]) -> String {
             if let Some(id) = status.and_then(|status| status.cluster_id) {
                 return id;
             }
+            peers.doubt(&voter.address);
         }
         tracing::debug!("no voter of the metadata quorum has responded yet");
         peers.clock.sleep(RETRY_BACKOFF).await;

@@ -1,13 +1,18 @@
 //! A pool of connections to other nodes' controller listeners, with one shared connection per
-//! address.
+//! address. Rules: R-24.
+//!
+//! A name can lead to the wrong node, as when two pods swap their addresses. A voter refuses such a
+//! connection. An observer can use any voter, so it only opens the connection again.
 
 use std::collections::HashMap;
 use std::fmt;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
+use bytes::Bytes;
 use parking_lot::Mutex;
 use strandline_env::Clock;
-use strandline_peer::{PeerClient, PeerOptions};
+use strandline_peer::{PeerClient, PeerError, PeerOptions};
 use strandline_types::VoterAddress;
 
 /// First byte of a raft message. See `raft/messages.rs`.
@@ -17,7 +22,19 @@ pub(crate) const CONTROL: u8 = 2;
 /// First byte of an observer's pull request. See `raft/pull.rs`.
 pub(crate) const PULL: u8 = 4;
 /// The only byte of a ping. The response is empty.
-pub(crate) const PING: u8 = 3;
+const PING: u8 = 3;
+
+/// A doubtful connection is replaced at most this often.
+const RECONNECT_INTERVAL: Duration = Duration::from_secs(2);
+
+/// The clients and their creation times, by address and expected node.
+type Clients = HashMap<(String, Option<i32>), (PeerClient, Instant)>;
+
+/// Checks that messages travel in both directions. Connects first if necessary.
+pub(crate) async fn ping(client: &PeerClient, timeout: Duration) -> Result<(), PeerError> {
+    let response = client.call(Bytes::from_static(&[PING]), timeout);
+    response.await.map(drop)
+}
 
 /// Connections to other nodes. Clones share them.
 #[derive(Clone)]
@@ -27,7 +44,8 @@ pub(crate) struct Peers {
     voters: Arc<[VoterAddress]>,
     /// The clock for timeouts of calls to other nodes.
     pub(crate) clock: Clock,
-    clients: Arc<Mutex<HashMap<String, PeerClient>>>,
+    is_voter: bool,
+    clients: Arc<Mutex<Clients>>,
 }
 
 impl fmt::Debug for Peers {
@@ -38,7 +56,9 @@ impl fmt::Debug for Peers {
 
 impl Peers {
     pub(crate) fn new(options: PeerOptions, voters: &[VoterAddress], clock: Clock) -> Self {
+        let own = (options.identity)().node_id;
         Self {
+            is_voter: voters.iter().any(|voter| voter.node_id.0 == own),
             options,
             voters: voters.into(),
             clock,
@@ -60,12 +80,43 @@ impl Peers {
         Some(in_settings.unwrap_or(&member).address.clone())
     }
 
+    /// Returns the client for a quorum member. See [`Peers::address_of`].
+    pub(crate) fn client_of(&self, member: &str) -> Option<PeerClient> {
+        let node_id = member.parse::<VoterAddress>().ok()?.node_id;
+        Some(self.pooled(&self.address_of(member)?, Some(node_id.0)))
+    }
+
     /// Returns the client for `address`. It connects on first use.
     pub(crate) fn client(&self, address: &str) -> PeerClient {
+        self.pooled(address, self.voter_at(address).filter(|_| self.is_voter))
+    }
+
+    /// Lets the next call resolve the name again, unless the connection has reached the node that
+    /// the settings list at this address.
+    pub(crate) fn doubt(&self, address: &str) {
+        let (mut clients, key) = (self.clients.lock(), (address.to_owned(), None));
+        if let Some((client, created)) = clients.get(&key)
+            && let Some(found) = client.peer()
+            && Some(found.node_id) != self.voter_at(address)
+            && self.clock.since(*created) >= RECONNECT_INTERVAL
+        {
+            tracing::info!(address, %found, "controller.quorum.voters does not list this node at this address: resolving the name again");
+            clients.remove(&key);
+        }
+    }
+
+    fn voter_at(&self, address: &str) -> Option<i32> {
+        let voter = self.voters.iter().find(|voter| voter.address == address);
+        voter.map(|voter| voter.node_id.0)
+    }
+
+    fn pooled(&self, address: &str, node_id: Option<i32>) -> PeerClient {
+        let create = || {
+            let client = PeerClient::for_node(address.to_owned(), node_id, self.options.clone());
+            (client, self.clock.instant())
+        };
         let mut clients = self.clients.lock();
-        let client = clients.entry(address.to_owned());
-        let client =
-            client.or_insert_with(|| PeerClient::new(address.to_owned(), self.options.clone()));
-        client.clone()
+        let entry = clients.entry((address.to_owned(), node_id));
+        entry.or_insert_with(create).0.clone()
     }
 }

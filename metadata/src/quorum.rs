@@ -33,7 +33,7 @@ use tokio::sync::Mutex;
 
 use crate::controller::ConfigValidator;
 use crate::error::RequestError;
-use crate::peers::Peers;
+use crate::peers::{Peers, ping};
 use crate::quorum::messages::{Call, decode_json, encode, encode_response};
 use crate::quorum::sessions::Sessions;
 use crate::raft::{Leadership, QuorumState, RaftNode};
@@ -111,7 +111,14 @@ impl Quorum {
             let leadership = self.node.leadership();
             let response = match &leadership {
                 Leadership::Here(_) => {
-                    let (pending, clock) = (self.decide(request.clone()), &self.peers.clock);
+                    let pending = async {
+                        // The lease would hide from the local broker when it was cut off.
+                        if matches!(request, AnyRequest::Heartbeat(_)) {
+                            self.node.confirm_leadership(Some(Duration::ZERO)).await?;
+                        }
+                        self.decide(request.clone()).await
+                    };
+                    let clock = &self.peers.clock;
                     // A stalled raft node neither commits the request nor fails it.
                     unless_replaced(&request, pending, self.node.replaced_in_stall(), clock).await
                 }
@@ -248,7 +255,7 @@ impl Quorum {
                 decided => {
                     // A deposed leader may have decided on a stale image. A commit would detect
                     // that, but there is nothing to commit, so confirm the leadership explicitly.
-                    quorum.node.confirm_leadership().await?;
+                    quorum.node.confirm_leadership(None).await?;
                     decided.map(|(_, reply)| reply)
                 }
             };
@@ -311,12 +318,20 @@ pub(crate) async fn call_leader(
 ) -> Result<Answer<AnyReply>, RequestError> {
     let unavailable = |error: &dyn std::fmt::Display| RequestError::Unavailable(error.to_string());
     let call = encode(&Call::Ask(request.clone())).map_err(|error| unavailable(&error))?;
-    match peers.client(address).call(call, timeout).await {
+    let client = peers.client(address);
+    // A broker that can send but not receive must not extend its session.
+    if matches!(request, AnyRequest::Heartbeat(_)) && ping(&client, timeout).await.is_err() {
+        return Err(RequestError::NotController);
+    }
+    match client.call(call, timeout).await {
         Ok(response) => match request.decode_answer(&response) {
             Ok(Answer {
                 result: Err(RequestError::NotController),
                 ..
-            }) => Err(RequestError::NotController),
+            }) => {
+                peers.doubt(address);
+                Err(RequestError::NotController)
+            }
             Ok(response) => Ok(response),
             Err(error) => Err(unavailable(&error)),
         },

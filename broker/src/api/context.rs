@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -24,8 +25,16 @@ pub(crate) struct RequestContext {
     pub(crate) header: RequestHeader,
     /// `None` if no quota applies to the request.
     pub(crate) meter: Option<Arc<Meter>>,
-    /// Shared by the requests of one connection, whose principal never changes.
-    pub(super) decisions: Arc<Mutex<TopicDecisions>>,
+    pub(super) shared: Arc<ConnectionState>,
+}
+
+/// The state that the requests of one connection share.
+#[derive(Debug, Default)]
+pub(super) struct ConnectionState {
+    /// A connection's principal never changes.
+    pub(super) decisions: Mutex<TopicDecisions>,
+    /// Whether a produce request has met a stranded partition.
+    pub(super) was_turned_away: AtomicBool,
 }
 
 impl RequestContext {
@@ -67,6 +76,7 @@ impl RequestContext {
                     if let Some(meter) = &self.meter {
                         meter.exempt_connection();
                     }
+                    self.broker.contacts.note_request(sender.broker_id);
                     return Ok(Some(sender));
                 }
                 Some(_) => "its broker epoch or token is not the registered one",

@@ -12,6 +12,9 @@ use crate::broker::Broker;
 /// Minimum interval between log lines about failed heartbeats.
 const REPEATED_LINE_INTERVAL_MS: i64 = 10_000;
 
+/// A controller's session runs from its last raft message, so its broker needs that time too.
+const CONTROLLER_INTERVAL: Duration = Duration::from_millis(500);
+
 /// Sends heartbeats until shutdown. A standalone node sends none.
 pub(crate) fn start(broker: &Arc<Broker>, shutdown: &Shutdown) {
     let config = broker.config.get();
@@ -24,7 +27,8 @@ pub(crate) fn start(broker: &Arc<Broker>, shutdown: &Shutdown) {
     broker.tasks.clone().spawn("send heartbeats", async move {
         let failures = Throttle::new(REPEATED_LINE_INTERVAL_MS);
         loop {
-            if let Err(error) = broker.controller.heartbeat().await
+            let result = broker.controller.heartbeat().await;
+            if let Err(error) = result.map(|()| broker.contacts.note_heartbeat())
                 && let Some(suppressed) = failures.pass(broker.clock.monotonic_ms())
             {
                 tracing::warn!(%error, suppressed, "a heartbeat to the controller failed: this broker will be fenced if the failures continue");
@@ -34,6 +38,10 @@ pub(crate) fn start(broker: &Arc<Broker>, shutdown: &Shutdown) {
             {
                 tracing::debug!(%error, "the controller did not learn of the changed listeners yet");
             }
+            let interval = match broker.metadata.is_controller() {
+                true => interval.min(CONTROLLER_INTERVAL),
+                false => interval,
+            };
             if shutdown.run_until(broker.clock.sleep(interval)).await.is_none() {
                 return;
             }

@@ -139,14 +139,8 @@ impl Peers {
             return Ok(Arc::clone(client));
         }
         let name = format!("strandline-{}", self.me.lock().broker_id);
-        let client = Arc::new(BrokerClient::new(
-            host.clone(),
-            *port,
-            name,
-            tls,
-            login,
-            self.clock.clone(),
-        ));
+        let client = BrokerClient::new(host.clone(), *port, name, tls, login, self.clock.clone());
+        let client = Arc::new(client.for_node(self.metadata.cluster_id(), id.0));
         clients.insert(id, (Arc::clone(&client), config));
         Ok(client)
     }

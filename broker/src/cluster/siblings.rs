@@ -1,6 +1,7 @@
 //! Carries a broker's questions about the others' health. They travel as JSON in a tagged field of
 //! DescribeLogDirs; see `docs/formats/broker-requests.md`.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
@@ -9,6 +10,7 @@ use strandline_metadata::{HandOver, Metadata, RequestError};
 use strandline_types::BrokerId;
 use strandline_wire::messages::DescribeLogDirsRequest;
 
+use crate::cluster::contacts::Contacts;
 use crate::cluster::peers::{Peers, SENDER_TAG};
 
 /// The field's tag, in requests and in responses.
@@ -25,6 +27,9 @@ pub(crate) struct Questions {
     pub(crate) quick: Peers,
     /// For [`Question::Store`], which would delay the other answers.
     pub(crate) slow: Peers,
+    /// For [`Question::Ping`], because two brokers may wait for each other's call.
+    pub(crate) pings: Peers,
+    pub(crate) contacts: Arc<Contacts>,
     pub(crate) metadata: Metadata,
 }
 
@@ -33,7 +38,10 @@ impl Siblings for Questions {
         Box::pin(async move {
             let (peers, timeout) = match question {
                 Question::Store => (&self.slow, STORE_TIMEOUT),
-                Question::Disks | Question::LocalStart(..) => (&self.quick, TIMEOUT),
+                Question::Ping => (&self.pings, TIMEOUT / 2),
+                Question::Disks | Question::LocalStart(..) | Question::CallBack(_) => {
+                    (&self.quick, TIMEOUT)
+                }
             };
             let field = serde_json::to_vec(&question).map_err(|_| AskError::Unsupported)?;
             let request = DescribeLogDirsRequest::default()
@@ -51,6 +59,10 @@ impl Siblings for Questions {
                 .map_err(|_| AskError::Unsupported)?
                 .map_err(|_| AskError::Silent)
         })
+    }
+
+    fn is_silent(&self, broker: BrokerId) -> bool {
+        self.contacts.is_silent(broker)
     }
 
     fn hand_over(&self, request: HandOver) -> BoxFuture<'_, Result<bool, RequestError>> {

@@ -18,6 +18,7 @@ use tokio::sync::watch;
 
 use crate::broker::Broker;
 use crate::cluster::balancer::Balancer;
+use crate::cluster::contacts::Contacts;
 use crate::cluster::departures::Departures;
 use crate::cluster::heartbeat;
 use crate::cluster::peers::{Peers, RequestOrder};
@@ -95,6 +96,7 @@ pub(crate) async fn open(
     let ids = Arc::new(ProducerIds::new(node_id, &host));
     let (groups, markers, transactions) = coordinators(&host, &metadata, &ids, &security, shutdown);
     let broker = Arc::new(Broker {
+        contacts: contacts(&host),
         started: host.clock.instant(),
         quotas: Quotas::new(registry, &host.clock),
         balancer: Balancer::new(&host, &metadata, &security.tls),
@@ -298,6 +300,16 @@ fn coordinators(
 /// separate sets, so that a slow marker write cannot block a producer.
 fn peers(host: &Host, metadata: &Metadata, tls: &Arc<TlsContexts>) -> Peers {
     Peers::new(&host.config, &host.controller, metadata, tls, &host.clock)
+}
+
+fn contacts(host: &Host) -> Arc<Contacts> {
+    let settings = &host.config.get().settings;
+    Arc::new(Contacts::new(
+        BrokerId(settings.node_id),
+        settings.broker_session_timeout_ms.into(),
+        settings.replica_fetch_wait_max_ms.into(),
+        host.clock.clone(),
+    ))
 }
 
 fn pool(name: &'static str, threads: usize, max_threads: usize) -> Result<Pool, ServerError> {

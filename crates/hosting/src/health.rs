@@ -4,11 +4,13 @@
 //! |---|---|---|
 //! | a full or hanging disk | `disks.rs` | has a disk that works |
 //! | no bucket | `store.rs` | reaches the bucket |
+//! | unreachable | `network.rs` | responds, but cannot call back |
 //!
 //! The broker reports only confirmed faults, so nothing moves if all brokers have the same one.
 
 mod disks;
 mod latch;
+mod network;
 mod report;
 pub(crate) mod state;
 mod store;
@@ -22,7 +24,7 @@ use crate::host::Host;
 pub use state::{DirVerdict, Verdict};
 pub use survey::{Answer, AskError, Question, Siblings};
 
-/// Starts watching the disks and the store. `siblings` reaches the other brokers.
+/// Starts watching the disks, the store and the network. `siblings` reaches the other brokers.
 pub fn start(host: &Host, siblings: Arc<dyn Siblings>, shutdown: &Shutdown) {
     let state = &host.replicas.neighbours().health;
     let _ = state.siblings.set(Arc::clone(&siblings));
@@ -34,6 +36,7 @@ pub fn start(host: &Host, siblings: Arc<dyn Siblings>, shutdown: &Shutdown) {
             () = disks::probe(&of) => {}
             () = store::watch(&of) => {}
             () = store::compare(&of, &*siblings) => {}
+            () = network::watch(&of, &*siblings) => {}
             () = report::run(&of, &*siblings) => {}
         }
     });
@@ -59,6 +62,8 @@ pub async fn answer(host: &Host, question: Question) -> Answer {
             can_write: disks::can_write(host).await,
         },
         Question::Store => store::answer(host).await,
+        Question::CallBack(broker) => Answer::Reached(network::reaches(host, broker).await),
+        Question::Ping => Answer::Reached(true),
         Question::LocalStart(topic_id, index) => {
             let partition = host.replicas.follower("", topic_id, index);
             let online = partition.filter(|it| !it.log.is_offline());

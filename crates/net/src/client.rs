@@ -1,4 +1,4 @@
-//! Calls another broker over the Kafka protocol. Rules: W-1, W-2, W-5.
+//! Calls another broker over the Kafka protocol. Rules: W-1, W-2, W-5, R-24.
 //!
 //! All calls to one address share a connection, which is opened on first use and after a failure.
 //! A new connection also replaces one whose SASL session is about to expire.
@@ -13,6 +13,7 @@ mod connection;
 mod error;
 
 use std::fmt;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI32, Ordering};
 use std::time::{Duration, Instant};
@@ -20,7 +21,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use strandline_env::Clock;
 use strandline_security::{ClientTls, NodeLogin, TlsContext};
-use strandline_wire::{Request, decode_response, encode_request};
+use strandline_wire::{Request, decode_response, encode_node_check, encode_request, is_other_node};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::sync::Mutex;
@@ -50,6 +51,8 @@ pub struct BrokerClient {
     tls: Option<Tls>,
     /// `None` for a listener without SASL.
     login: Option<NodeLogin>,
+    /// The cluster id and node id of the broker that must respond at the address.
+    node: Option<(String, i32)>,
     clock: Clock,
     last_id: AtomicI32,
     /// The latest connection, which may have ended. The lock is held while reconnecting.
@@ -72,6 +75,7 @@ impl BrokerClient {
             client_id,
             tls: tls.map(Tls::Node),
             login,
+            node: None,
             clock,
             last_id: AtomicI32::new(0),
             connection: Mutex::default(),
@@ -82,6 +86,13 @@ impl BrokerClient {
     #[must_use]
     pub fn with_client_tls(mut self, tls: Option<ClientTls>) -> Self {
         self.tls = tls.map(Tls::Command);
+        self
+    }
+
+    /// Closes a connection that reaches another broker, so that the next call resolves the name again.
+    #[must_use]
+    pub fn for_node(mut self, cluster_id: &str, node_id: i32) -> Self {
+        self.node = Some((cluster_id.to_owned(), node_id));
         self
     }
 
@@ -192,8 +203,30 @@ impl BrokerClient {
                 (Connection::start(tokio::io::split(stream), peer), until)
             }
         };
+        Box::pin(self.check_node(&connection.0, peer)).await?;
         tracing::debug!(%peer, "connected to a broker");
         Ok(connection)
+    }
+
+    async fn check_node(&self, connection: &Connection, peer: SocketAddr) -> std::io::Result<()> {
+        let Some((cluster_id, node_id)) = &self.node else {
+            return Ok(());
+        };
+        let id = self.last_id.fetch_add(1, Ordering::Relaxed);
+        let frame = encode_node_check(id, &self.client_id, (cluster_id, *node_id));
+        let sent = connection
+            .send(id, frame.map_err(std::io::Error::other)?)
+            .await;
+        let response = sent
+            .ok_or(std::io::ErrorKind::ConnectionReset)?
+            .wait()
+            .await;
+        if is_other_node(&response.map_err(std::io::Error::other)?) {
+            return Err(std::io::Error::other(format!(
+                "{peer} is not broker {node_id} of this cluster; if this lasts, check the name service and advertised.listeners"
+            )));
+        }
+        Ok(())
     }
 
     /// Logs in if the listener uses SASL. Returns when half of the session will be over.

@@ -32,6 +32,8 @@ pub struct PeerClient(Arc<Client>);
 
 struct Client {
     address: String,
+    /// The node that must respond at the address, if the caller knows it.
+    node_id: Option<i32>,
     options: PeerOptions,
     state: Mutex<State>,
     refusals: Throttle,
@@ -52,8 +54,14 @@ impl PeerClient {
     /// Creates a client for `address` (`host:port`). Each connection attempt resolves the address
     /// again.
     pub fn new(address: String, options: PeerOptions) -> Self {
+        Self::for_node(address, None, options)
+    }
+
+    /// Like [`PeerClient::new`], but closes a connection that reaches another node than `node_id`.
+    pub fn for_node(address: String, node_id: Option<i32>, options: PeerOptions) -> Self {
         Self(Arc::new(Client {
             address,
+            node_id,
             refusals: Throttle::new(options.clock.clone()),
             options,
             state: Mutex::default(),
@@ -77,6 +85,12 @@ impl PeerClient {
             Err(_) if is_sent => Err(PeerError::Lost(format!("timed out after {timeout:?}"))),
             Err(_) => Err(PeerError::Timeout),
         }
+    }
+
+    /// Returns `true` if there is a connection within `timeout`. The attempt continues afterwards.
+    pub async fn connects_within(&self, timeout: Duration) -> bool {
+        let connected = self.0.options.clock.timeout(timeout, self.connection());
+        matches!(connected.await, Ok(Ok(_)))
     }
 
     /// Returns the other node's identity from the latest successful handshake.
@@ -169,7 +183,13 @@ impl Client {
                 Some(encryption) => encryption.connect(self.host(), socket).await?,
             };
             let agreement = handshake::initiate(&mut socket, &self.options).await?;
-            Ok((socket, agreement))
+            let found = agreement.peer.node_id;
+            match self.node_id.filter(|expected| *expected != found) {
+                None => Ok((socket, agreement)),
+                Some(expected) => Err(HandshakeError::Refused(format!(
+                    "found node {found} instead of node {expected}; if this lasts, check the name service and controller.quorum.voters"
+                ))),
+            }
         };
         match self.options.clock.timeout(limit, handshake).await {
             Ok(Ok((socket, agreement))) => {

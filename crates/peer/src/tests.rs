@@ -333,3 +333,20 @@ async fn timeout_before_sending_returns_timeout_error() {
     let error = client.call("a".into(), Duration::from_millis(10)).await;
     assert_eq!(error, Err(PeerError::Timeout));
 }
+
+//
+#[tokio::test]
+async fn a_connection_to_the_wrong_node_is_closed_before_any_request() {
+    let mut server = Server::start(options(2, None)).await;
+    let address = server.address.to_string();
+    let client = |id| PeerClient::for_node(address.clone(), Some(id), options(1, None));
+    let wrong = client(3);
+    for _ in 0..2 {
+        let error = wrong.call("hello".into(), LONG).await.unwrap_err();
+        assert!(error.to_string().contains("node 2 instead of node 3"));
+        assert!(!error.may_have_happened());
+        assert_eq!(server.events.recv().await.unwrap(), "admit 1");
+        assert_eq!(server.events.recv().await.unwrap(), "disconnected 1");
+    }
+    assert_eq!(client(2).call("hello".into(), LONG).await.unwrap(), "hello");
+}

@@ -13,6 +13,7 @@ mod fetch_response;
 mod frame;
 mod header;
 mod newer;
+mod node_check;
 mod response;
 mod response_errors;
 mod throttle_time;
@@ -32,6 +33,7 @@ pub use header::{RequestHeader, parse_header};
 pub use kafka_protocol::messages;
 pub use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Request, StrBytes};
 pub use newer::{IntendedNode, add_cordoned, intended_node};
+pub use node_check::{encode_node_check, is_other_node};
 pub use response::{
     decode_fetch, decode_produce, decode_request, encode_response, encode_response_with_header,
 };

@@ -115,7 +115,7 @@ impl ClusterImage {
     /// the lowest id.
     pub fn exporter(&self) -> Option<BrokerId> {
         let alive = self.brokers().filter(|broker| broker.is_alive());
-        let best = alive.min_by_key(|it| (it.health.has_no_bucket, it.health.has_bad_disk()));
+        let best = alive.min_by_key(|it| (it.health.has_no_bucket, !it.health.is_healthy()));
         best.map(|broker| broker.id)
     }
 

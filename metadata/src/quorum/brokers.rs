@@ -4,9 +4,13 @@
 //! the operating system refuses new connections. An unresponsive broker is fenced after
 //! `broker.session.timeout.ms`. A new controller probes every broker, because it has not seen
 //! earlier disconnects.
+//!
+//! The fault may be the controller's own. It therefore fences only while it has a majority, and steps
+//! down if most voters cannot call it.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -16,7 +20,7 @@ use strandline_types::{BrokerId, VoterAddress};
 
 use crate::image::BrokerImage;
 use crate::quorum::Quorum;
-use crate::quorum::sessions::CHECK_INTERVAL;
+use crate::quorum::sessions::{CHECK_INTERVAL, is_isolation};
 use crate::raft::Leadership;
 use crate::record::Listener;
 use crate::requests::{FenceBroker, Request};
@@ -26,6 +30,9 @@ const PROBE_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// Interval between probes of a broker that may have exited. Probing stops at its next heartbeat.
 const PROBE_INTERVAL: Duration = Duration::from_millis(50);
+
+/// A voter pings its controller several times within this time. It exceeds the controller's lease.
+const VOTER_SILENCE: Duration = Duration::from_millis(2500);
 
 impl Quorum {
     /// Fences dead brokers whenever this node is the controller. Runs until cancelled.
@@ -48,7 +55,7 @@ impl Quorum {
     async fn fence_dead_brokers(self: &Arc<Self>, own: BrokerId, timeout: Duration) {
         let clock = &self.peers.clock;
         let since = clock.instant();
-        *self.sessions.predecessor.lock() = self.predecessor();
+        self.sessions.begin_term(self.predecessor(), since, timeout);
         let others = || {
             let image = self.node.image();
             let unfenced = image.cluster().unfenced_brokers();
@@ -56,16 +63,28 @@ impl Quorum {
             others.cloned().collect::<Vec<_>>()
         };
         let silent = async {
-            let mut confirmed = since;
+            let (mut confirmed, mut steady_since) = (since, since);
             loop {
                 clock.sleep(timeout.min(CHECK_INTERVAL)).await;
-                if self.node.confirm_leadership().await.is_err() {
+                if self.node.confirm_leadership(None).await.is_err() {
                     continue;
                 }
                 let previous = std::mem::replace(&mut confirmed, clock.instant());
+                if is_isolation(&(previous..confirmed)) {
+                    steady_since = confirmed;
+                }
                 for broker in others() {
                     self.sessions.extend(broker.id, since, previous..confirmed);
-                    if confirmed > self.sessions.last_heard(broker.id, since) + timeout {
+                    let heard = self.sessions.last_heard(broker.id, since);
+                    if confirmed > heard + timeout / 2
+                        && self.is_unreachable(own, steady_since..confirmed)
+                    {
+                        tracing::warn!(
+                            "most voters cannot connect to this controller: another voter takes over; check the firewall and the name service"
+                        );
+                        self.node.hand_over().await;
+                        steady_since = clock.instant();
+                    } else if confirmed > heard + timeout {
                         self.fence(&broker, "no heartbeat within broker.session.timeout.ms")
                             .await;
                     }
@@ -99,6 +118,19 @@ impl Quorum {
         join(ended, silent).await;
     }
 
+    /// Returns `true` if a majority of the voters has stopped calling this node, although it has led
+    /// throughout `steady`.
+    fn is_unreachable(&self, own: BrokerId, steady: Range<Instant>) -> bool {
+        let mut voters = self.node.voters();
+        voters.retain(|voter| voter.votes);
+        let addresses = voters
+            .iter()
+            .filter_map(|it| it.address.parse::<VoterAddress>().ok());
+        let is_silent = |id| self.sessions.last_call(id, steady.start) + VOTER_SILENCE < steady.end;
+        let silent = addresses.filter(|it| it.node_id != own && is_silent(it.node_id));
+        2 * silent.count() > voters.len()
+    }
+
     /// Returns the previous controller and the time of its last message.
     fn predecessor(&self) -> Option<(BrokerId, Instant)> {
         let (raft_id, heard) = self.node.last_leader()?;
@@ -111,7 +143,15 @@ impl Quorum {
     /// Probes the brokers and fences each broker whose process has exited.
     async fn fence_exited(self: &Arc<Self>, brokers: Vec<Arc<BrokerImage>>) {
         join_all(brokers.iter().map(async |broker| {
-            if self.has_exited(broker).await {
+            // A firewall that cuts this node off may refuse connections too, and may open at any time.
+            if self.has_exited(broker).await
+                && self
+                    .node
+                    .confirm_leadership(Some(Duration::ZERO))
+                    .await
+                    .is_ok()
+                && self.has_exited(broker).await
+            {
                 self.fence(broker, "its process has ended").await;
             }
         }))

@@ -46,14 +46,6 @@ pub(crate) fn next_step(
             .iter()
             .filter_map(|(voter, status)| Some((voter, status.as_ref()?)))
     };
-    for (voter, status) in responses() {
-        if status.node_id != voter.node_id.0 {
-            return Step::Conflict(format!(
-                "found node {} at {}, but controller.quorum.voters expects node {}",
-                status.node_id, voter.address, voter.node_id
-            ));
-        }
-    }
     let mut members = responses()
         .filter(|(_, status)| status.has_quorum)
         .peekable();

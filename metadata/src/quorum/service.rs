@@ -257,7 +257,11 @@ impl PeerService for ControllerService {
         }
     }
 
-    fn call(&self, _peer: NodeIdentity, request: Bytes) -> BoxFuture<'static, Bytes> {
+    fn call(&self, peer: NodeIdentity, request: Bytes) -> BoxFuture<'static, Bytes> {
+        if let Some(quorum) = &*self.0.quorum.borrow() {
+            let now = self.0.peers.clock.instant();
+            quorum.sessions.record_call(BrokerId(peer.node_id), now);
+        }
         let service = self.clone();
         Box::pin(async move { Bytes::from(service.handle(request).await) })
     }

@@ -1,6 +1,6 @@
 //! The controller's record of its last contact with each broker. Rule: R-16.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::ops::Range;
 use std::time::{Duration, Instant};
 
@@ -15,6 +15,13 @@ use crate::requests::{AnyRequest, Heartbeat};
 
 /// Interval between checks for expired sessions.
 pub(super) const CHECK_INTERVAL: Duration = Duration::from_millis(250);
+
+/// The controller was cut off or frozen if it could not confirm its leadership for this long.
+const ISOLATION: Duration = Duration::from_secs(1);
+
+/// An election follows the old controller's last message within this time. An older message says
+/// nothing about that node, because this one has been cut off or has led since.
+const MAX_ELECTION: Duration = Duration::from_secs(5);
 
 /// A broker's latest heartbeat or registration.
 #[derive(Debug, Clone, Copy)]
@@ -33,17 +40,49 @@ pub(crate) struct Sessions {
     contacts: Mutex<HashMap<BrokerId, LastContact>>,
     /// The previous controller and the time of its last message. That node's broker session timeout
     /// runs from this time and not from the election.
-    pub(super) predecessor: Mutex<Option<(BrokerId, Instant)>>,
+    predecessor: Mutex<Option<(BrokerId, Instant)>>,
     /// Nodes whose last connection ended.
     pub(super) disconnected: Mutex<Vec<BrokerId>>,
     pub(super) on_disconnect: Notify,
     /// The new start time of each session timeout that [`Sessions::extend`] has postponed.
     extended: Mutex<HashMap<BrokerId, Instant>>,
+    /// The brokers that got a whole new session after their last contact.
+    renewed: Mutex<HashSet<BrokerId>>,
+    /// The time of each node's last message.
+    calls: Mutex<HashMap<BrokerId, Instant>>,
     /// Each broker's epoch and the log ends that it reported for leaderless partitions.
     ends: Mutex<HashMap<BrokerId, (i64, Vec<ReplicaEnd>)>>,
 }
 
 impl Sessions {
+    /// Begins a controller's term at `since`. `predecessor` is the last controller that this node
+    /// heard, and the time of that message. It keeps at least half of its session `timeout`.
+    pub(super) fn begin_term(
+        &self,
+        predecessor: Option<(BrokerId, Instant)>,
+        since: Instant,
+        timeout: Duration,
+    ) {
+        self.renewed.lock().clear();
+        *self.predecessor.lock() = predecessor.and_then(|(id, heard)| {
+            let silence = since.saturating_duration_since(heard);
+            (silence <= MAX_ELECTION).then(|| (id, heard + silence.saturating_sub(timeout / 2)))
+        });
+    }
+
+    /// Records any message from a node.
+    pub(super) fn record_call(&self, id: BrokerId, now: Instant) {
+        self.calls.lock().insert(id, now);
+    }
+
+    /// Returns the time of a node's last message, or `since` if that is later.
+    pub(super) fn last_call(&self, id: BrokerId, since: Instant) -> Instant {
+        self.calls
+            .lock()
+            .get(&id)
+            .map_or(since, |at| since.max(*at))
+    }
+
     /// Records a heartbeat or registration as contact with the broker. For a [`ReportLogEnds`]
     /// request, stores the log ends and attaches the log ends of all brokers to the request.
     pub(crate) fn observe_request(&self, request: &mut AnyRequest, image: &Image, now: Instant) {
@@ -79,6 +118,7 @@ impl Sessions {
             registrant,
         };
         self.contacts.lock().insert(id, heard);
+        self.renewed.lock().remove(&id);
     }
 
     pub(super) fn was_heard_after(&self, id: BrokerId, moment: Instant) -> bool {
@@ -124,15 +164,22 @@ impl Sessions {
     /// Postpones a broker's session timeout if the controller itself was frozen or cut off, and so
     /// could not receive heartbeats.
     ///
-    /// `gap` is the time between two confirmations of the controller's leadership. At most two
-    /// check intervals of it count towards the timeout. Some time always counts, so that even a
-    /// slow controller eventually fences dead brokers.
+    /// `gap` is the time between two confirmations of the controller's leadership. After the first
+    /// long gap, the broker gets a whole session, because its connection needs time to recover. Of
+    /// any other gap, two check intervals count, so that even a slow controller fences dead brokers.
     pub(super) fn extend(&self, id: BrokerId, since: Instant, gap: Range<Instant>) {
-        if let Some(excess) = (gap.end - gap.start).checked_sub(2 * CHECK_INTERVAL) {
+        if is_isolation(&gap) && self.renewed.lock().insert(id) {
+            self.extended.lock().insert(id, gap.end);
+        } else if let Some(excess) = (gap.end - gap.start).checked_sub(2 * CHECK_INTERVAL) {
             let start = gap.end.min(self.last_heard(id, since) + excess);
             self.extended.lock().insert(id, start);
         }
     }
+}
+
+/// Returns `true` if the time between two confirmations of the leadership was unusually long.
+pub(super) fn is_isolation(gap: &Range<Instant>) -> bool {
+    gap.end - gap.start >= ISOLATION
 }
 
 #[cfg(test)]
@@ -177,7 +224,24 @@ mod tests {
         sessions.extend(id, start, start..start + CHECK_INTERVAL);
         assert_eq!(sessions.last_heard(id, start), start);
         sessions.extend(id, start, at(1)..at(11));
+        assert_eq!(sessions.last_heard(id, start), at(11));
         sessions.extend(id, start, at(11)..at(21));
-        assert_eq!(sessions.last_heard(id, start), at(19));
+        sessions.extend(id, start, at(21)..at(31));
+        assert_eq!(sessions.last_heard(id, start), at(30));
+        sessions.record_contact(id, None, at(32));
+        sessions.extend(id, start, at(35)..at(45));
+        assert_eq!(sessions.last_heard(id, start), at(45));
+    }
+
+    //
+    #[test]
+    fn an_old_message_does_not_shorten_the_session_of_a_former_controller() {
+        let (sessions, id) = (Sessions::default(), BrokerId(1));
+        let start = strandline_env::Clock::manual(0).0.instant();
+        let at = |seconds| start + Duration::from_secs(seconds);
+        for (elected, timeout, began) in [(2, 9, 0), (3, 2, 2), (20, 9, 20)] {
+            sessions.begin_term(Some((id, start)), at(elected), Duration::from_secs(timeout));
+            assert_eq!(sessions.last_heard(id, at(elected)), at(began));
+        }
     }
 }

@@ -3,6 +3,7 @@
 //! Raft can neither accept entries nor learn of a new leader without the disk. The voter therefore
 //! pulls the committed entries like an observer. Its broker can then still send heartbeats, learn that
 //! it lost its leaderships, and give clients current metadata. A stalled controller also steps down.
+//! A voter also pulls while the controller cannot call it.
 //!
 //! **Consistency**: pulled entries reach only the published image, never the log or a snapshot.
 
@@ -19,20 +20,30 @@ use crate::raft::{Leadership, PULL_WAIT, apply_pull_response, pull_request};
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// The controller steps down after a write has taken this long.
 const STEP_DOWN_AFTER: Duration = Duration::from_secs(3);
+/// A voter pulls after this time without a message from a controller. An election takes less.
+const SILENCE: Duration = Duration::from_secs(3);
 const CALL_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Watches the metadata log's writer. Runs until cancelled.
 pub(super) async fn watch(quorum: &Quorum, others: &[VoterAddress]) {
     let (clock, stall) = (&quorum.peers.clock, &quorum.node.stall);
+    let mut last_led = None;
+    let mut must_pull = || {
+        if matches!(quorum.node.leadership(), Leadership::Here(_)) {
+            last_led = Some(clock.instant());
+        }
+        let heard = quorum.node.last_leader().map(|(_, at)| at).max(last_led);
+        stall.is_stalled() || heard.is_some_and(|at| clock.since(at) >= SILENCE)
+    };
     let bridge = async {
         loop {
             clock.sleep(CHECK_INTERVAL).await;
-            if !stall.is_stalled() {
+            if !must_pull() {
                 continue;
             }
             let pulls = join_all(others.iter().map(|voter| pull(quorum, &voter.address)));
             let has_ended = async {
-                while stall.is_stalled() {
+                while must_pull() {
                     clock.sleep(CHECK_INTERVAL).await;
                 }
             };

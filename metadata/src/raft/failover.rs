@@ -7,19 +7,21 @@
 
 use std::time::Duration;
 
-use bytes::Bytes;
 use futures::future::BoxFuture;
 use openraft::RaftMetrics;
 use openraft::async_runtime::WatchReceiver;
 use openraft::raft::TransferLeaderRequest;
 use strandline_peer::{PeerClient, Reachability};
 
-use crate::peers::PING;
+use crate::peers::ping;
 use crate::raft::RaftNode;
 use crate::raft::types::TypeConfig;
 
 /// Timeout for pinging or probing the leader.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The pings show the leader that other nodes can call it.
+const PING_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Delay before checking the leader again.
 const RECHECK_INTERVAL: Duration = Duration::from_millis(20);
@@ -81,23 +83,22 @@ impl RaftNode {
             .current_leader
             .filter(|leader| *leader != metrics.id)?;
         let node = metrics.membership_config.membership().get_node(&leader)?;
-        let address = self
-            .peers
-            .address_of(&node.addr)
-            .filter(|_| is_voter(metrics))?;
-        Some(self.peers.client(&address))
+        self.peers
+            .client_of(&node.addr)
+            .filter(|_| is_voter(metrics))
     }
 
     /// Watches the leader. Returns when the leader changes or needs to be checked again.
     async fn follow(&self, leader: &PeerClient, known: &RaftMetrics<TypeConfig>) {
         let ended = async {
-            // Opens the connection if there is none.
-            if leader
-                .call(Bytes::from_static(&[PING]), PROBE_TIMEOUT)
-                .await
-                .is_ok()
-            {
-                leader.disconnected().await;
+            while ping(leader, PROBE_TIMEOUT).await.is_ok() {
+                let ended = self
+                    .peers
+                    .clock
+                    .timeout(PING_INTERVAL, leader.disconnected());
+                if ended.await.is_ok() {
+                    break;
+                }
             }
             leader.probe(PROBE_TIMEOUT).await
         };

@@ -53,10 +53,7 @@ impl RaftNetworkFactory<TypeConfig> for VoterNetwork {
     async fn new_client(&mut self, target: u64, node: &BasicNode) -> VoterConnection {
         VoterConnection {
             target,
-            client: self
-                .peers
-                .address_of(&node.addr)
-                .map(|at| self.peers.client(&at)),
+            client: self.peers.client_of(&node.addr),
         }
     }
 }

@@ -329,10 +329,13 @@ impl RaftNode {
     }
 
     /// Confirms that a majority still accepts this node as the leader. Contacts the voters unless a
-    /// majority has responded recently.
-    pub(crate) fn confirm_leadership(&self) -> BoxFuture<'_, Result<(), RequestError>> {
-        Box::pin(async {
-            let option = LinearizerOption::new(None, true);
+    /// majority has responded within `max_age`, or by default within the lease.
+    pub(crate) fn confirm_leadership(
+        &self,
+        max_age: Option<std::time::Duration>,
+    ) -> BoxFuture<'_, Result<(), RequestError>> {
+        Box::pin(async move {
+            let option = LinearizerOption::new(max_age, true);
             let confirmed = self.raft.ensure_linearizable(option).await;
             confirmed.map(drop).map_err(|error| {
                 tracing::debug!(%error, "this node may no longer be the controller");

@@ -15,7 +15,9 @@ pub struct BrokerHealth {
     pub is_disk_hanging: bool,
     /// Whether the broker cannot use the bucket.
     pub has_no_bucket: bool,
-    /// The partitions on those disks, or `None` if the broker has no other disk.
+    /// Whether no other broker can connect to it.
+    pub is_unreachable: bool,
+    /// The partitions on its bad disks, or `None` if the broker has no other disk.
     pub on_bad_disks: Option<BTreeSet<(TopicId, i32)>>,
 }
 
@@ -33,7 +35,7 @@ pub struct BrokerHealthRecord {
 impl BrokerHealth {
     /// Returns `true` if the broker has no fault.
     pub fn is_healthy(&self) -> bool {
-        !self.has_bad_disk() && !self.has_no_bucket
+        !self.has_bad_disk() && !self.has_no_bucket && !self.is_unreachable
     }
 
     /// Returns `true` if a disk is full or hangs.
@@ -46,6 +48,8 @@ impl BrokerHealth {
         let listed = self.on_bad_disks.as_ref();
         if self.has_bad_disk() && listed.is_none_or(|it| it.contains(&partition)) {
             Fitness::Unwritable
+        } else if self.is_unreachable {
+            Fitness::Unreachable
         } else if self.has_no_bucket {
             Fitness::NoBucket
         } else {

@@ -1,4 +1,6 @@
-//! Metadata (3). Rules: A-20 ….
+//! Metadata (3). Rules: A-20 ….
+
+use std::sync::atomic::Ordering;
 
 use serde_json::json;
 use strandline_metadata::{Image, TopicImage};
@@ -180,8 +182,12 @@ fn topic_error(name: Option<WireTopicName>, id: TopicId, code: ErrorCode) -> Met
 
 fn describe(image: &Image, topic: &TopicImage, context: &RequestContext) -> MetadataResponseTopic {
     let version = context.version();
+    let was_turned_away = context.shared.was_turned_away.load(Ordering::Relaxed);
     let partitions = topic.partitions().iter().zip(0..).map(|(p, index)| {
-        let leader = p.leader.filter(|l| image.cluster().is_alive(*l));
+        let mut leader = p.leader.filter(|l| image.cluster().is_alive(*l));
+        if was_turned_away && leader == Some(context.broker.node_id) {
+            leader = context.broker.contacts.successor(&p.isr).or(leader);
+        }
         let (code, leader, epoch) = match leader {
             Some(l) => (ErrorCode::None, l.0, p.leader_epoch),
             // if the leader is unknown, the epoch is unknown too.

@@ -51,7 +51,9 @@ impl LeaderHints {
         };
         let partition = topic?.partition(index)?;
         let leader = partition.leader?;
-        if self.omits_this_broker && leader == context.broker.node_id {
+        if leader == context.broker.node_id
+            && (self.omits_this_broker || context.broker.contacts.has_session_expired())
+        {
             return None;
         }
         let broker = image.cluster().broker(leader);

@@ -7,6 +7,7 @@ mod job;
 mod leadership;
 mod response;
 mod retries;
+mod stranded;
 mod transaction;
 
 use std::sync::Arc;
@@ -254,6 +255,9 @@ async fn append(
     }
     if acks == RequiredAcks::All && !partition.has_enough_in_sync() {
         return failed(PartitionResult::error(ErrorCode::NotEnoughReplicas));
+    }
+    if acks == RequiredAcks::All && stranded::turns_away(context, &partition) {
+        return failed(PartitionResult::error(ErrorCode::NotLeaderOrFollower));
     }
     let batch = match checked {
         Ok(batch) => batch,

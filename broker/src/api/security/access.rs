@@ -67,6 +67,7 @@ impl RequestContext {
         };
         let decide = || Some(authorizer.operations(acls, self.requester(), topic()?));
         let allowed = self
+            .shared
             .decisions
             .lock()
             .get_or_decide(acls, (id, name), decide);

@@ -22,6 +22,7 @@ pub(super) fn write(page: &mut Page, node: &Node) {
         ("disk_full", verdict.is_disk_full()),
         ("disk_hanging", verdict.is_disk_hanging()),
         ("no_bucket", verdict.has_no_bucket),
+        ("unreachable", verdict.is_unreachable),
     ];
     page.gauges(
         &["strandline_broker_unhealthy"],

@@ -74,6 +74,7 @@ fn describe(host: &Host, verdict: &Verdict, is_disk_confirmed: bool) -> BrokerHe
         is_disk_full: is_disk_confirmed && verdict.is_disk_full(),
         is_disk_hanging: is_disk_confirmed && verdict.is_disk_hanging(),
         has_no_bucket: verdict.has_no_bucket,
+        is_unreachable: verdict.is_unreachable,
         on_bad_disks,
     }
 }
@@ -83,6 +84,7 @@ fn log_change(logged: &mut Vec<&'static str>, health: &BrokerHealth) {
         (health.is_disk_full, "disk_full"),
         (health.is_disk_hanging, "disk_hanging"),
         (health.has_no_bucket, "no_bucket"),
+        (health.is_unreachable, "unreachable"),
     ];
     let reasons: Vec<_> = reasons.iter().filter(|it| it.0).map(|it| it.1).collect();
     if reasons == *logged {
@@ -91,7 +93,9 @@ fn log_change(logged: &mut Vec<&'static str>, health: &BrokerHealth) {
     let advice = match (health.has_bad_disk(), health.has_no_bucket) {
         (true, _) => Some("check its disks"),
         (false, true) => Some("check its network path and credentials for the object store"),
-        (false, false) => None,
+        (false, false) => health
+            .is_unreachable
+            .then_some("check its firewall, its name and advertised.listeners"),
     };
     match advice {
         Some(advice) => tracing::error!(

@@ -21,6 +21,8 @@ pub struct Verdict {
     pub dirs: Vec<DirVerdict>,
     /// Whether this broker cannot use the bucket although another broker can.
     pub has_no_bucket: bool,
+    /// Whether the other brokers respond, but cannot connect to this one.
+    pub is_unreachable: bool,
 }
 
 /// The faults of one log directory.

@@ -17,6 +17,10 @@ pub enum Question {
     Store,
     /// The first offset on its disk of a partition that it follows.
     LocalStart(TopicId, i32),
+    /// Whether it can call this broker.
+    CallBack(BrokerId),
+    /// That call.
+    Ping,
 }
 
 /// The answer to a [`Question`].
@@ -37,6 +41,8 @@ pub enum Answer {
     },
     /// See [`Question::LocalStart`]. `None` if it has no such log.
     LocalStart(Option<Offset>),
+    /// See [`Question::CallBack`] and [`Question::Ping`].
+    Reached(bool),
 }
 
 /// Why a broker gave no answer.
@@ -52,6 +58,9 @@ pub enum AskError {
 pub trait Siblings: Send + Sync + fmt::Debug {
     /// Asks one broker.
     fn ask(&self, broker: BrokerId, question: Question) -> BoxFuture<'_, Result<Answer, AskError>>;
+
+    /// Returns `true` if the broker has sent no request for longer than a follower would.
+    fn is_silent(&self, broker: BrokerId) -> bool;
 
     /// Asks the controller to move a leadership. Returns `false` if the successor cannot take it.
     fn hand_over(&self, request: HandOver) -> BoxFuture<'_, Result<bool, RequestError>>;

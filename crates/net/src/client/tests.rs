@@ -144,3 +144,30 @@ async fn invalid_response_closes_the_connection() {
         assert!(matches!(call, Err(CallError::MaybeDone(_))), "{call:?}");
     }
 }
+
+//
+#[tokio::test]
+async fn only_the_intended_broker_gets_a_request() {
+    use strandline_wire::messages::ApiVersionsResponse;
+    use strandline_wire::{ErrorCode, intended_node};
+
+    let ((listener, client), cluster_id) = (peer().await, "c".repeat(200));
+    let client = client.for_node(&cluster_id, 7);
+    let greet = async |code: ErrorCode| {
+        let mut socket = accept(&listener).await;
+        let (header, body) = parse_header(read_frame(&mut socket).await).unwrap();
+        let node = intended_node(&header, body);
+        assert_eq!(node.cluster_id.unwrap(), cluster_id);
+        assert_eq!(node.node_id, Some(7));
+        let response = ApiVersionsResponse::default().with_error_code(code.code());
+        let frame = encode_response(&header, &response).unwrap();
+        socket.write_all(&frame).await.unwrap();
+        socket
+    };
+    let (mut wrong, result) = join(greet(ErrorCode::RebootstrapRequired), send(&client, "a")).await;
+    assert!(matches!(result, Err(CallError::NotSent(why)) if why.contains("is not broker 7")));
+    assert_eq!(wrong.read(&mut [0]).await.unwrap(), 0);
+
+    let older = async { respond_once(&mut greet(ErrorCode::UnsupportedVersion).await).await };
+    assert_eq!(join(older, send(&client, "ab")).await.1, Ok(2));
+}

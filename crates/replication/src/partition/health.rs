@@ -9,6 +9,8 @@ use crate::partition::PartitionState;
 pub enum Fitness {
     /// Its disk is full or hangs.
     Unwritable,
+    /// It can follow, but no follower can fetch from it.
+    Unreachable,
     /// It can follow, but cannot upload records or read the tiered ones.
     NoBucket,
     /// It can lead.
@@ -61,7 +63,7 @@ impl PartitionState {
 
 #[cfg(test)]
 mod tests {
-    use super::Fitness::{Healthy, NoBucket, Unwritable};
+    use super::Fitness::{Healthy, NoBucket, Unreachable, Unwritable};
     use super::*;
 
     /// Returns the leader, the ISR and the eligible replicas of a partition on brokers 0 to 2.
@@ -89,7 +91,11 @@ mod tests {
             of([NoBucket, NoBucket, Healthy]),
             Some((2, vec![0, 1, 2], vec![]))
         );
-        assert_eq!(of([Healthy, NoBucket, Healthy]), None);
+        assert_eq!(of([Healthy, NoBucket, Unreachable]), None);
+        assert_eq!(
+            of([Unreachable, NoBucket, NoBucket]),
+            Some((1, vec![0, 1, 2], vec![]))
+        );
         assert_eq!(
             of([Unwritable, Unwritable, NoBucket]),
             Some((2, vec![2], vec![1]))

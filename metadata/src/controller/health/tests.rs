@@ -16,12 +16,14 @@ const FULL: BrokerHealth = BrokerHealth {
     is_disk_full: true,
     is_disk_hanging: false,
     has_no_bucket: false,
+    is_unreachable: false,
     on_bad_disks: None,
 };
 const NO_BUCKET: BrokerHealth = BrokerHealth {
     is_disk_full: false,
     is_disk_hanging: false,
     has_no_bucket: true,
+    is_unreachable: false,
     on_bad_disks: None,
 };
 
@@ -209,7 +211,12 @@ fn the_stored_bytes_of_a_report_stay_as_they_are() {
             ..FULL
         },
     }))];
-    let sample = [&[1, 0xf2, 7, 0, 2, 10, 1, 0, 0, 1, 1][..], &[9; 16], &[6]].concat();
+    let sample = [
+        &[1, 0xf2, 7, 0, 2, 10, 1, 0, 0, 0, 1, 1][..],
+        &[9; 16],
+        &[6],
+    ]
+    .concat();
     assert_eq!(encode_records(&records), sample);
     assert_eq!(decode_records(&sample).unwrap(), records);
 }

@@ -400,6 +400,7 @@ mod tests {
 
     fn shared() -> Shared {
         Shared {
+            steps: AtomicU64::default(),
             queue: Mutex::new(Queue {
                 jobs: Vec::new(),
                 stopped: false,

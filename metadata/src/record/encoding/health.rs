@@ -11,6 +11,7 @@ pub(super) fn encode(it: &BrokerHealthRecord, out: &mut Writer) {
     out.bool(it.health.is_disk_full);
     out.bool(it.health.is_disk_hanging);
     out.bool(it.health.has_no_bucket);
+    out.bool(it.health.is_unreachable);
     out.bool(it.health.on_bad_disks.is_some());
     if let Some(partitions) = &it.health.on_bad_disks {
         out.len(partitions.len());
@@ -29,6 +30,7 @@ pub(super) fn decode(from: &mut Reader<'_>) -> Result<BrokerHealthRecord, Decode
             is_disk_full: from.bool()?,
             is_disk_hanging: from.bool()?,
             has_no_bucket: from.bool()?,
+            is_unreachable: from.bool()?,
             on_bad_disks: match from.bool()? {
                 false => None,
                 true => Some(

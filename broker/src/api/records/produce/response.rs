@@ -4,7 +4,7 @@
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
-use strandline_hosting::Appender;
+use strandline_hosting::{Appender, CommitError};
 use strandline_net::{Outcome, Slot};
 use strandline_types::{RequiredAcks, millis_or_zero};
 use strandline_wire::ErrorCode;
@@ -18,7 +18,7 @@ use uuid::Uuid;
 use crate::api::context::{RequestContext, respond, some_text, text};
 use crate::api::records::leader_hints::LeaderHints;
 use crate::api::records::produce::job::PartitionResult;
-use crate::broker::Broker;
+use crate::api::records::produce::stranded;
 use crate::error_codes;
 
 /// The topics of a request, in request order.
@@ -52,9 +52,14 @@ pub(super) fn finish(
         _ => millis_or_zero(timeout_ms),
     };
     // The timeout starts now, not when the earlier responses have been sent (P-80).
-    let deadline = context.broker.clock.after(timeout);
+    let now = context.broker.clock.instant();
+    let deadline = now + timeout;
+    let first_check = match acks {
+        RequiredAcks::All => now + timeout.min(stranded::FIRST_CHECK),
+        _ => deadline,
+    };
     Slot::pending(async move {
-        let results = acknowledge(results, acks, deadline, &context.broker).await;
+        let results = acknowledge(results, acks, (first_check, deadline), &context).await;
         respond(&context, response(&context, topics, results))
     })
 }
@@ -63,18 +68,22 @@ pub(super) fn finish(
 async fn acknowledge(
     mut results: Results,
     acks: RequiredAcks,
-    deadline: Instant,
-    broker: &Broker,
+    (first_check, deadline): (Instant, Instant),
+    context: &RequestContext,
 ) -> Results {
+    let broker = &context.broker;
     for (_, _, result) in &mut results {
         let Some((partition, appended)) = &result.appended else {
             continue;
         };
-        let left = deadline.saturating_duration_since(broker.clock.instant());
-        if let Err(e) = Appender::of(partition)
+        let left = first_check.saturating_duration_since(broker.clock.instant());
+        let mut outcome = Appender::of(partition)
             .acknowledged(appended, acks, left)
-            .await
-        {
+            .await;
+        if outcome == Err(CommitError::TimedOut) && acks == RequiredAcks::All {
+            outcome = Box::pin(stranded::wait(context, partition, appended, deadline)).await;
+        }
+        if let Err(e) = outcome {
             if !partition.log.is_deleted() {
                 broker.metrics.topics.produce_failed(&partition.id.topic);
             }

@@ -1,0 +1,65 @@
+//! Finds out that no other broker can connect to this one, although its own connections work.
+//!
+//! Such a broker keeps its session and can follow, but its followers cannot fetch.
+
+use std::time::Duration;
+
+use futures::future::join_all;
+use strandline_types::BrokerId;
+
+use crate::health::latch::Latch;
+use crate::health::state::Verdict;
+use crate::health::survey::{Answer, AskError, Question, Siblings};
+use crate::host::Host;
+
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
+/// Fewer failed rounds may only mean that this process was stalled.
+const MIN_FAILURES: u32 = 3;
+
+/// Keeps the verdict current. Runs until cancelled.
+pub(super) async fn watch(host: &Host, siblings: &dyn Siblings) {
+    if !host.config.get().is_in_cluster() {
+        return std::future::pending().await;
+    }
+    let neighbours = host.replicas.neighbours();
+    let (mut latch, mut failures) = (Latch::default(), 0_u32);
+    loop {
+        host.clock.sleep(CHECK_INTERVAL).await;
+        let others = neighbours.others();
+        let has_failed = others.iter().all(|id| siblings.is_silent(*id))
+            && (failures > 0 || has_followers(host))
+            && none_calls_back(neighbours.node_id, &others, siblings).await;
+        failures = if has_failed {
+            failures.saturating_add(1)
+        } else {
+            0
+        };
+        let is_on = latch.observe(failures >= MIN_FAILURES, host.clock.monotonic_ms());
+        let set = |it: &mut Verdict| std::mem::replace(&mut it.is_unreachable, is_on) != is_on;
+        neighbours.health.verdict.send_if_modified(set);
+    }
+}
+
+fn has_followers(host: &Host) -> bool {
+    !host.replicas.led_and_replicated().is_empty()
+}
+
+/// Returns `true` if a broker has tried to call back, and none has succeeded.
+async fn none_calls_back(me: BrokerId, others: &[BrokerId], siblings: &dyn Siblings) -> bool {
+    let answers = join_all(
+        others
+            .iter()
+            .map(|id| siblings.ask(*id, Question::CallBack(me))),
+    )
+    .await;
+    let has = |is_reached| answers.contains(&Ok(Answer::Reached(is_reached)));
+    has(false) && !has(true)
+}
+
+/// Returns `false` if a call to the broker fails.
+pub(super) async fn reaches(host: &Host, broker: BrokerId) -> bool {
+    match host.replicas.neighbours().health.siblings.get() {
+        Some(siblings) => siblings.ask(broker, Question::Ping).await != Err(AskError::Silent),
+        None => true,
+    }
+}
