@@ -67,5 +67,7 @@ class Hosts:
 
     def close(self):
         for number in self.numbers:
+            # Closing sockets keep a namespace and its cable alive, and the next network needs the name.
+            ip("link", "delete", self.cable(number), may_fail=True)
             ip("netns", "delete", self.host(number), may_fail=True)
         ip("link", "delete", self.name, may_fail=True)

@@ -4,7 +4,8 @@
     fault_histories.py --history '[[0.5, 4.0, "freeze", 2, 0]]'
     fault_histories.py --operators [--history '[["rebuild", 2, 0]]']
 
-A history is a schedule of faults. On failure, the test prints the seed and the history.
+A history is a schedule of faults. Afterwards one broker is unhealthy, and must hand over.
+On failure, the test prints the seed and the history.
 It then removes one fault at a time and prints the shortest history that still failed.
 With --operators, a history is a sequence of an operator's actions instead. See histories/operators.py.
 """
@@ -28,6 +29,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 from checks import Suite, require  # noqa: E402
 from cluster import Node  # noqa: E402
 from histories import operators  # noqa: E402
+from histories.availability import Availability  # noqa: E402
 from histories.faults import Fault, draw  # noqa: E402
 from histories.workload import Workload, copy_of  # noqa: E402
 from histories.world import World  # noqa: E402
@@ -49,8 +51,10 @@ def play(seed, history, store, keep, lanes, java_every):
         world = World(stack, store, {"log.flush.interval.messages": "1"} if all_lose_power else {})
         try:
             workload = Workload(world.cluster, with_java=seed % java_every == 0)
+            availability = Availability(world)
             world.play(history)
             recovery_s = world.await_recovery()
+            availability.check(seed)
             records = workload.verify(world.all_lost_power_at)
         except BaseException:
             for number, node in world.cluster.brokers.items() if keep else ():

@@ -101,8 +101,8 @@ def operate(expected_lines: list[str]) -> Iterator[Callable[..., Operated]]:
     sites: list[Operated] = []
     with contextlib.ExitStack() as stack:
 
-        def create(size: int = 3, settings: Settings | None = None) -> Operated:
-            sites.append(stack.enter_context(Operated(size, settings)))
+        def create(size: int = 3, settings: Settings | None = None, **layout: object) -> Operated:
+            sites.append(stack.enter_context(Operated(size, settings, **layout)))
             return sites[-1]
 
         yield create

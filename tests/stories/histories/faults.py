@@ -136,7 +136,9 @@ def full_disk(world, node, _):
 
 @fault
 def slow_disk(world, node, chance):
-    with repeated(lambda done: world.machines[node].disk.stall(lambda: done.wait(chance.uniform(0.2, 1.5))), 0.05):
+    """Stalls the disk again and again. Some stalls count as a hang."""
+    longest_s = chance.choice((1.5, 6))
+    with repeated(lambda done: world.machines[node].disk.stall(lambda: done.wait(chance.uniform(0.2, longest_s))), 0.05):
         yield
 
 

@@ -24,7 +24,7 @@ SETTINGS = {
     "offsets.topic.num.partitions": "2", "transaction.state.log.num.partitions": "2", "leader.imbalance.check.interval.seconds": "5",
     # The disk cache is off, so that replays meet the faults of the bucket.
     "log.segment.delete.delay.ms": "1000", "strandline.cache.disk.bytes": "0", "strandline.cluster.secret": "quiet", **RACK_AWARE,
-    "strandline.tier.sweep.interval.ms": "5000",
+    "strandline.tier.sweep.interval.ms": "5000", "strandline.disk.timeout.ms": "2000",
 }
 RECOVERY_S = 60
 
