@@ -34,7 +34,7 @@ def options(words):
     parser.add_argument("--prime-mib", type=int, help="free memory to touch before each measurement (3000 where the kernel\n"
                         "gives free memory back to a host, else 0; see docs/benchmarks/README.md)")
     parser.add_argument("--perf", type=Path, metavar="FOLDER", help="profile Strandline in each scenario (perf record, then text)")
-    parser.add_argument("--late", type=int, default=0, metavar="MS", help="latency-10mb: explain latencies above MS from the kernel trace (needs root)")
+    parser.add_argument("--late", type=int, default=0, metavar="MS", help="latency-10mb and mixed: explain latencies above MS from the kernel trace (needs root)")
     parser.add_argument("--set", action="append", default=[], metavar="NAME=VALUE", help="override a Strandline setting")
     parser.add_argument("--limit", type=int, help="timeout for the whole run in seconds (default: 14400, or 480 with --smoke)")
     return parser.parse_args(words)

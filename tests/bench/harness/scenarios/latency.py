@@ -66,8 +66,8 @@ def mixed(bench, broker):
         reader = clients.Load("consume", broker, bulk, limit, size=1024, partitions=PARTITIONS, messages=messages, **{"from": "end"})
         reader.wait_ready()
         writer = clients.Load("produce", broker, bulk, limit, size=1024, partitions=PARTITIONS, messages=messages, rate=sizes.mixed_rate)
-        driver = fixed_times(bench, broker, small, sizes.latency_rate // 10)
-        found = clients.checked(broker, small, PARTITIONS, before, driver)
+        found = traced(bench, broker, lambda **options: clients.checked(
+            broker, small, PARTITIONS, before, fixed_times(bench, broker, small, sizes.latency_rate // 10, **options)))
         sent, read = writer.result(), reader.result()
     for topic in (bulk, small):
         clients.delete(broker, topic)
