@@ -167,7 +167,9 @@ fn health_survives_a_snapshot_but_not_a_restart() {
     let loaded = Image::empty("cluster").after(&records).unwrap();
     assert_eq!(loaded.cluster(), image.cluster());
 
-    let (records, _) = cluster::register(&image, &registration(0, 77), &Validator).unwrap();
+    let mut request = registration(0, 77);
+    request.features[0].name = METADATA_VERSION.to_owned();
+    let (records, _) = cluster::register(&image, &request, &Validator).unwrap();
     let restarted = apply(&image, &records);
     assert_eq!(restarted.cluster().unhealthy().count(), 0);
     assert!(report(&restarted, &report_of(&image, 0, FULL)).is_err());
@@ -212,7 +214,7 @@ fn the_stored_bytes_of_a_report_stay_as_they_are() {
         },
     }))];
     let sample = [
-        &[1, 0xf2, 7, 0, 2, 10, 1, 0, 0, 0, 1, 1][..],
+        &[0xf2, 7, 0, 25, 2, 10, 1, 0, 0, 0, 1, 1][..],
         &[9; 16],
         &[6],
     ]
