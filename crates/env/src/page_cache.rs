@@ -5,6 +5,10 @@ use std::io;
 use std::os::unix::fs::FileExt;
 use std::sync::OnceLock;
 
+use rustix::fs::{Advice, fadvise};
+
+/// A range of this size probably belongs to a reader that is catching up.
+const SEQUENTIAL_BYTES: usize = 256 << 10;
 /// Size of one read where the kernel cannot discard the bytes.
 const READ_BYTES: usize = 64 << 10;
 
@@ -15,6 +19,10 @@ pub fn load(file: &File, position: u64, len: usize) -> io::Result<()> {
     static NULL: OnceLock<Option<File>> = OnceLock::new();
     let null = NULL.get_or_init(|| File::options().write(true).open("/dev/null").ok());
     let (mut at, end) = (position, position + len as u64);
+    if len >= SEQUENTIAL_BYTES {
+        // This hint doubles the kernel's read-ahead, so the disk works while the range is sent.
+        let _ = fadvise(file, 0, None, Advice::Sequential);
+    }
     while at < end {
         let left = usize::try_from(end - at).unwrap_or(len);
         let sent = null
@@ -37,7 +45,6 @@ pub fn load(file: &File, position: u64, len: usize) -> io::Result<()> {
 mod tests {
     use std::io::{IoSliceMut, Write};
 
-    use rustix::fs::{Advice, fadvise};
     use rustix::io::{Errno, ReadWriteFlags, preadv2};
 
     use super::*;
