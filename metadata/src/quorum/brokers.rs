@@ -10,7 +10,6 @@
 
 use std::collections::HashMap;
 use std::net::IpAddr;
-use std::ops::Range;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -62,35 +61,6 @@ impl Quorum {
             let others = unfenced.filter(|broker| broker.id != own);
             others.cloned().collect::<Vec<_>>()
         };
-        let silent = async {
-            let (mut confirmed, mut steady_since) = (since, since);
-            loop {
-                clock.sleep(timeout.min(CHECK_INTERVAL)).await;
-                if self.node.confirm_leadership(None).await.is_err() {
-                    continue;
-                }
-                let previous = std::mem::replace(&mut confirmed, clock.instant());
-                if is_isolation(&(previous..confirmed)) {
-                    steady_since = confirmed;
-                }
-                for broker in others() {
-                    self.sessions.extend(broker.id, since, previous..confirmed);
-                    let heard = self.sessions.last_heard(broker.id, since);
-                    if confirmed > heard + timeout / 2
-                        && self.is_unreachable(own, steady_since..confirmed)
-                    {
-                        tracing::warn!(
-                            "most voters cannot connect to this controller: another voter takes over; check the firewall and the name service"
-                        );
-                        self.node.hand_over().await;
-                        steady_since = clock.instant();
-                    } else if confirmed > heard + timeout {
-                        self.fence(&broker, "no heartbeat within broker.session.timeout.ms")
-                            .await;
-                    }
-                }
-            }
-        };
         let ended = async {
             let mut suspects = others()
                 .into_iter()
@@ -115,20 +85,59 @@ impl Quorum {
                 suspects.extend(lost.into_iter().map(|id| (id, clock.instant())));
             }
         };
-        join(ended, silent).await;
+        join(ended, self.fence_silent(own, since, timeout)).await;
     }
 
-    /// Returns `true` if a majority of the voters has stopped calling this node, although it has led
-    /// throughout `steady`.
-    fn is_unreachable(&self, own: BrokerId, steady: Range<Instant>) -> bool {
+    /// Fences brokers whose session has expired in the term that began at `since`. Runs until cancelled.
+    async fn fence_silent(self: &Arc<Self>, own: BrokerId, since: Instant, timeout: Duration) {
+        let clock = &self.peers.clock;
+        let (mut confirmed, mut steady_since) = (since, since);
+        loop {
+            clock.sleep(timeout.min(CHECK_INTERVAL)).await;
+            if self.node.confirm_leadership(None).await.is_err() {
+                continue;
+            }
+            let previous = std::mem::replace(&mut confirmed, clock.instant());
+            if is_isolation(&(previous..confirmed)) {
+                steady_since = confirmed;
+            }
+            let image = self.node.image();
+            for broker in image.cluster().brokers().filter(|it| it.id != own) {
+                self.sessions.extend(broker.id, since, previous..confirmed);
+                let heard = self.sessions.last_heard(broker.id, since);
+                let overdue = heard + timeout / 2;
+                if confirmed <= overdue {
+                    continue;
+                }
+                let reached = self.last_reached(own, since).unwrap_or(confirmed);
+                if reached.max(steady_since) + VOTER_SILENCE < confirmed {
+                    tracing::warn!(
+                        "most voters cannot connect to this controller: another voter takes over; check the firewall and the name service"
+                    );
+                    self.node.hand_over().await;
+                    steady_since = clock.instant();
+                } else if !broker.fenced && confirmed > heard + timeout && reached > overdue {
+                    self.fence(broker, "no heartbeat within broker.session.timeout.ms")
+                        .await;
+                }
+            }
+        }
+    }
+
+    /// Returns the time after which a majority of the voters has not called this node. Returns `None`
+    /// if the other voters form no majority.
+    fn last_reached(&self, own: BrokerId, since: Instant) -> Option<Instant> {
         let mut voters = self.node.voters();
         voters.retain(|voter| voter.votes);
         let addresses = voters
             .iter()
             .filter_map(|it| it.address.parse::<VoterAddress>().ok());
-        let is_silent = |id| self.sessions.last_call(id, steady.start) + VOTER_SILENCE < steady.end;
-        let silent = addresses.filter(|it| it.node_id != own && is_silent(it.node_id));
-        2 * silent.count() > voters.len()
+        let others = addresses.filter(|it| it.node_id != own);
+        let mut calls: Vec<_> = others
+            .map(|it| self.sessions.last_call(it.node_id, since))
+            .collect();
+        calls.sort_unstable();
+        calls.get(voters.len() / 2).copied()
     }
 
     /// Returns the previous controller and the time of its last message.

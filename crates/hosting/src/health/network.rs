@@ -1,7 +1,9 @@
 //! Finds out that no other broker can connect to this one, although its own connections work.
 //!
-//! Such a broker keeps its session and can follow, but its followers cannot fetch.
+//! Such a broker keeps its session and can follow, but its followers cannot fetch. It keeps them in
+//! the ISR during the check, or none could take over.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures::future::join_all;
@@ -15,6 +17,8 @@ use crate::host::Host;
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// Fewer failed rounds may only mean that this process was stalled.
 const MIN_FAILURES: u32 = 3;
+/// The ISRs may shrink after this many, because the cluster may be unable to move the leaderships.
+const MAX_HELD_FAILURES: u32 = 10;
 
 /// Keeps the verdict current. Runs until cancelled.
 pub(super) async fn watch(host: &Host, siblings: &dyn Siblings) {
@@ -23,17 +27,24 @@ pub(super) async fn watch(host: &Host, siblings: &dyn Siblings) {
     }
     let neighbours = host.replicas.neighbours();
     let (mut latch, mut failures) = (Latch::default(), 0_u32);
+    let (holds_isrs, mut was_silent) = (&neighbours.health.holds_isrs, false);
     loop {
         host.clock.sleep(CHECK_INTERVAL).await;
         let others = neighbours.others();
-        let has_failed = others.iter().all(|id| siblings.is_silent(*id))
-            && (failures > 0 || has_followers(host))
-            && none_calls_back(neighbours.node_id, &others, siblings).await;
+        let is_silent = others.iter().all(|id| siblings.is_silent(*id))
+            && (failures > 0 || has_followers(host));
+        holds_isrs.fetch_or(is_silent && !was_silent, Ordering::Relaxed);
+        was_silent = is_silent;
+        let has_failed = is_silent && none_calls_back(neighbours.node_id, &others, siblings).await;
         failures = if has_failed {
             failures.saturating_add(1)
         } else {
             0
         };
+        holds_isrs.store(
+            (1..MAX_HELD_FAILURES).contains(&failures),
+            Ordering::Relaxed,
+        );
         let is_on = latch.observe(failures >= MIN_FAILURES, host.clock.monotonic_ms());
         let set = |it: &mut Verdict| std::mem::replace(&mut it.is_unreachable, is_on) != is_on;
         neighbours.health.verdict.send_if_modified(set);

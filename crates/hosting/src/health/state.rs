@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
@@ -72,6 +72,8 @@ pub(crate) struct HealthState {
     pub(crate) store_answers: Mutex<HashMap<BrokerId, Result<Answer, AskError>>>,
     /// How many checks have found the current image still waiting for a disk.
     pub(crate) delayed_images: AtomicU32,
+    /// Whether the ISRs must stay, because this broker may be the cause of its followers' silence.
+    pub(crate) holds_isrs: AtomicBool,
     /// Unset until the broker serves.
     pub(crate) siblings: OnceLock<Arc<dyn Siblings>>,
 }

@@ -171,6 +171,9 @@ async fn work(host: &Host) {
             next_report = host.clock.after(CHECK_INTERVAL);
         }
         host.clock.sleep(BATCH_DELAY).await;
+        if neighbours.health.holds_isrs.load(Ordering::Relaxed) {
+            continue;
+        }
         let mut partitions = Vec::new();
         let (mut proposals, mut lagging) = (Vec::new(), BTreeSet::new());
         for partition in host.replicas.led_and_replicated() {
