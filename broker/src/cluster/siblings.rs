@@ -39,9 +39,10 @@ impl Siblings for Questions {
             let (peers, timeout) = match question {
                 Question::Store => (&self.slow, STORE_TIMEOUT),
                 Question::Ping => (&self.pings, TIMEOUT / 2),
-                Question::Disks | Question::LocalStart(..) | Question::CallBack(_) => {
-                    (&self.quick, TIMEOUT)
-                }
+                Question::Disks
+                | Question::LocalStart(..)
+                | Question::TieredEnd { .. }
+                | Question::CallBack(_) => (&self.quick, TIMEOUT),
             };
             let field = serde_json::to_vec(&question).map_err(|_| AskError::Unsupported)?;
             let request = DescribeLogDirsRequest::default()

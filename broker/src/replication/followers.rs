@@ -9,6 +9,7 @@
 
 mod candidates;
 mod disk_steps;
+mod full_disks;
 mod pauses;
 mod restart;
 mod session;
@@ -78,7 +79,8 @@ pub(crate) fn start(broker: &Arc<Broker>, shutdown: &Shutdown) {
                 of.followed.new_leader().await;
             }
         };
-        let _: Option<()> = shutdown.run_until(follow).await;
+        let work = futures::future::join(follow, full_disks::free(&of));
+        let _: Option<((), ())> = shutdown.run_until(work).await;
     });
 }
 

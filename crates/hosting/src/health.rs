@@ -9,6 +9,7 @@
 //! The broker reports only confirmed faults, so nothing moves if all brokers have the same one.
 
 mod disks;
+mod full_follower;
 mod latch;
 mod network;
 mod report;
@@ -21,6 +22,7 @@ use std::sync::Arc;
 use strandline_env::Shutdown;
 
 use crate::host::Host;
+pub use full_follower::learn_tiered_end;
 pub use state::{DirVerdict, Verdict};
 pub use survey::{Answer, AskError, Question, Siblings};
 
@@ -63,6 +65,16 @@ pub async fn answer(host: &Host, question: Question) -> Answer {
         },
         Question::Store => store::answer(host).await,
         Question::CallBack(broker) => Answer::Reached(network::reaches(host, broker).await),
+        Question::TieredEnd {
+            partition: (topic_id, index),
+            leader_epoch,
+            committed,
+        } => {
+            let led = host.replicas.by_id(topic_id, index).ok();
+            Answer::TieredEnd(
+                led.and_then(|it| full_follower::answer(&it, leader_epoch, committed)),
+            )
+        }
         Question::Ping => Answer::Reached(true),
         Question::LocalStart(topic_id, index) => {
             let partition = host.replicas.follower("", topic_id, index);

@@ -5,7 +5,7 @@ use std::fmt;
 use futures::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 use strandline_metadata::{HandOver, RequestError};
-use strandline_types::{BrokerId, Offset, TopicId};
+use strandline_types::{BrokerId, LeaderEpoch, Offset, TopicId};
 
 /// A question to another broker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -17,6 +17,15 @@ pub enum Question {
     Store,
     /// The first offset on its disk of a partition that it follows.
     LocalStart(TopicId, i32),
+    /// The offset after the tiered records of a partition that it leads.
+    TieredEnd {
+        /// The topic and the partition's index.
+        partition: (TopicId, i32),
+        /// The epoch in which it leads.
+        leader_epoch: LeaderEpoch,
+        /// The epoch and the end of the follower's committed records, which its log must have too.
+        committed: Option<(LeaderEpoch, Offset)>,
+    },
     /// Whether it can call this broker.
     CallBack(BrokerId),
     /// That call.
@@ -41,6 +50,8 @@ pub enum Answer {
     },
     /// See [`Question::LocalStart`]. `None` if it has no such log.
     LocalStart(Option<Offset>),
+    /// See [`Question::TieredEnd`].
+    TieredEnd(Option<Offset>),
     /// See [`Question::CallBack`] and [`Question::Ping`].
     Reached(bool),
 }

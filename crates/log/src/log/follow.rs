@@ -25,6 +25,9 @@ use crate::segment::SegmentFile;
 use crate::stop_summary::StopSummary;
 use crate::sys;
 
+/// A truncation waits for this much free space, because it writes indexes and checkpoints.
+const TRUNCATION_BYTES: u64 = 256 << 10;
+
 /// Buffer size for reading batch headers.
 const WINDOW_BYTES: usize = 4096;
 
@@ -85,6 +88,9 @@ impl Log {
     /// Fails and leaves the log unchanged if `offset` is below the local log start offset, the disk
     /// is full, or a batch at that position is corrupt. I/O errors take the log directory offline.
     pub fn truncate_to(&self, offset: Offset) -> Result<Offset, LogError> {
+        // Another program may have taken the released reserve. A failure halfway would cost the directory.
+        let has_no_room =
+            crate::reserve::space(&self.dir.path).is_some_and(|(_, free)| free < TRUNCATION_BYTES);
         let _no_retention = self.retention_lock.lock();
         let _folder = {
             let mut state = self.state.lock();
@@ -106,7 +112,7 @@ impl Log {
                 s.status != Status::Open || s.queue.is_waiting_for_space || is_idle
             })?;
             self.check_open(&state)?;
-            if state.queue.is_waiting_for_space {
+            if state.queue.is_waiting_for_space || has_no_room {
                 return Err(LogError::DiskFull(Arc::clone(&self.dir.path)));
             }
             state.status = Status::Truncating;

@@ -1,0 +1,34 @@
+//! Frees the full disks of followers as their leaders upload the records. Rules: R-22.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use strandline_hosting::{Follower, health};
+
+use crate::broker::Broker;
+use crate::replication::followers::restart;
+
+const INTERVAL: Duration = Duration::from_secs(5);
+
+/// Runs until cancelled.
+pub(super) async fn free(broker: &Arc<Broker>) {
+    loop {
+        broker.clock.sleep(INTERVAL).await;
+        if !broker.log_dirs.all().iter().any(|dir| dir.is_full()) {
+            continue;
+        }
+        let mut silent = HashSet::new();
+        for partition in broker.replicas.led_and_followed() {
+            let leader = Follower::of(&partition).leader_to_follow().map(|it| it.0);
+            if !partition.log.is_disk_full() || silent.contains(&leader) {
+                continue;
+            }
+            match health::learn_tiered_end(&partition).await {
+                Ok(Some(position)) => restart::begin(broker, &partition, &position),
+                Ok(None) => {}
+                Err(_) => silent.extend([leader]),
+            }
+        }
+    }
+}
