@@ -171,8 +171,10 @@ class Workload:
         for (topic, partition), state in wire.partitions(cluster.bootstrap).items():
             if topic in (TOPIC, UNFLUSHED, "output"):
                 self.verify_copies(topic, partition, state.replicas)
-        lines = [line for line in cluster.complaints() if any(text in line for text in ANOMALIES)
-                 or "lacks committed records" in line and not (all_lost_power_at and UNFLUSHED in line)]
+        # After all brokers lost power, a replica cannot know which of its last records were committed, and sets them all aside. The
+        # checks above cover the acknowledged ones.
+        lines = [line for line in cluster.complaints()
+                 if (not all_lost_power_at if "lacks committed records" in line else any(text in line for text in ANOMALIES))]
         require(not lines, "\n".join(lines[:10]))
         return self.writer.sent + mover.count + len(self.unflushed.acknowledged)
 
