@@ -5,6 +5,7 @@ mod controller;
 mod controller_listener;
 pub(crate) mod error;
 mod formation;
+mod hanging_disks;
 pub(crate) mod housekeeping;
 mod logs;
 mod metadata;
@@ -136,7 +137,7 @@ async fn serve(config: BrokerConfig, rebuild: Option<Rebuild>) -> Result<(), Ser
             rebuild.run(config.clone(), &health).await?;
         }
         open(
-            config,
+            config.clone(),
             sockets_of,
             &registry,
             &health,
@@ -148,6 +149,7 @@ async fn serve(config: BrokerConfig, rebuild: Option<Rebuild>) -> Result<(), Ser
     };
     let broker = tokio::select! {
         broker = opened => broker?,
+        never = hanging_disks::log(&config, &clock) => never,
         () = &mut stop => {
             tracing::info!("stopped during startup");
             return Ok(());
@@ -173,7 +175,11 @@ async fn finish(broker: &Arc<Broker>, shutdown: &Shutdown, is_healthy: bool) {
         broker.tasks.stop().await;
         export::take_final_cut(&broker.export, &broker.metadata, broker.peers()).await;
     }
-    close(broker).await;
+    let config = broker.config.get();
+    tokio::select! {
+        () = close(broker) => {}
+        never = hanging_disks::log(&config, &broker.clock) => never,
+    }
     data_log::summarise();
     tracing::info!("stopped");
 }

@@ -65,7 +65,7 @@ impl Observer {
         (tasks, shutdown): (&Tasks, &Shutdown),
     ) -> Result<Arc<Self>, OpenError> {
         let cluster_id = find_cluster(&peers, &voters).await;
-        let directory = Arc::clone(directory);
+        let (own, directory) = (directory.node_id(), Arc::clone(directory));
         let opened = tokio::task::spawn_blocking(move || {
             directory.join(cluster_id.clone())?;
             ImageStore::open(directory.path(), &cluster_id)
@@ -87,6 +87,12 @@ impl Observer {
         });
         let caught_up = observer.submit_until_decided(CatchUp.into_any()).await;
         caught_up.map_err(|error| OpenError::Raft(error.to_string()))?;
+        let voters = observer.describe().await.voters;
+        if voters.iter().any(|voter| voter.node_id == Some(own)) {
+            tracing::warn!(
+                "the quorum counts on this node's vote, but its controller.quorum.voters does not list it: correct that setting, or remove the voter"
+            );
+        }
         Ok(observer)
     }
 

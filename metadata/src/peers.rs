@@ -41,7 +41,7 @@ pub(crate) async fn ping(client: &PeerClient, timeout: Duration) -> Result<(), P
 pub(crate) struct Peers {
     options: PeerOptions,
     /// `controller.quorum.voters`.
-    voters: Arc<[VoterAddress]>,
+    pub(crate) voters: Arc<[VoterAddress]>,
     /// The clock for timeouts of calls to other nodes.
     pub(crate) clock: Clock,
     is_voter: bool,

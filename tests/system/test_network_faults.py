@@ -24,7 +24,7 @@ def hosts():
 
 @pytest.mark.expected_lines("most voters cannot connect", "this broker is unhealthy")
 @pytest.mark.parametrize("how", ["both_ways", "incoming_connections", "refusing"])
-def test_producers_leave_a_controller_that_is_cut_off_and_no_other_broker_is_fenced(hosts, operate, how):
+def test_producers_leave_a_controller_that_is_cut_off_and_no_other_broker_is_fenced(hosts, operate, how, request):
     site = operate(4, DEFAULT_SESSION, hosts=hosts, roles=FOUR_BROKERS).start()
     sick = eventually(lambda: wire.controller(site.bootstrap), "a controller")
     replicas = [sick, sick % 3 + 1, 4]
@@ -32,13 +32,20 @@ def test_producers_leave_a_controller_that_is_cut_off_and_no_other_broker_is_fen
     # The client is connected only to the leader, and none of its own timeouts helps it.
     timeouts = {"request.timeout.ms": 300_000, "socket.timeout.ms": 300_000, "topic.metadata.refresh.interval.ms": HOUR_MS}
     producer = Producer({"bootstrap.servers": site.nodes[sick].bootstrap, "enable.idempotence": True, **timeouts})
+    # The client must not outlive the network of its brokers.
+    request.addfinalizer(producer.close)
+    request.addfinalizer(producer.purge)
     producer.produce("orders", b"before")
     assert producer.flush(LIMIT_S) == 0
     with ailments.cut_off(hosts, sick, how):
         producer.produce("orders", b"after")
         assert producer.flush(LIMIT_S) == 0
+        cuts = set(site.cluster.bucket.rglob("cuts/*"))
+        producer.produce("orders", b"exported")
+        eventually(lambda: set(site.cluster.bucket.rglob("cuts/*")) - cuts, "a new cut")
+        assert producer.flush(LIMIT_S) == 0
     site.await_whole()
-    assert site.read("orders", sick) == {0: (None, b"before"), 1: (None, b"after")}
+    assert site.read("orders", sick) == {0: (None, b"before"), 1: (None, b"after"), 2: (None, b"exported")}
     assert [line for line in site.cluster.logged("fenced a broker") if f"broker={sick} " not in line] == []
 
 
@@ -96,3 +103,16 @@ def test_nodes_that_swap_their_addresses_heal_when_the_names_follow(operate, tmp
         site.assign("orders", replicas)
         written |= site.write("orders", numbered("after"))
     assert site.read("orders", 4).items() >= written.items()
+
+
+@pytest.mark.expected_lines("the quorum counts on this node's vote")
+def test_a_voter_votes_again_after_a_start_with_a_typo_in_its_own_id(operate):
+    site = operate(3, {"process.roles": None}).start()
+    voters = site.nodes[3].settings["controller.quorum.voters"]
+    # The observer's image has the same term as the voter's log.
+    number = eventually(lambda: wire.controller(site.bootstrap), "a controller") % 3 + 1
+    site.edit_files({"controller.quorum.voters": voters.replace(f"{number}@", "7@")}, number)
+    site.await_line("the quorum counts on this node's vote")
+    site.create("orders")
+    site.edit_files({"controller.quorum.voters": voters}, number)
+    eventually(lambda: site.nodes[number].get("/readyz")[0] == 200, "the voter to catch up")

@@ -8,7 +8,7 @@ import pytest
 import wire
 from faulty_store import EXPECTED_WITHOUT_THE_STORE, HANG, FaultyStore
 from histories import ailments
-from operated import eventually, numbered
+from operated import WARM, eventually, numbered
 
 pytestmark = pytest.mark.expected_lines(
     "this broker is unhealthy", "the disk hangs", "cannot write its metadata log", "disk.* is full", "No space", "watermark",
@@ -94,6 +94,33 @@ def test_only_the_partitions_of_a_hanging_directory_move(operate, stack):
             site.write(topic, large())
         assert 1 not in site.partitions()[moves].isr
         assert site.partitions()[stays].leader == 1
+        response = site.call("InitProducerId", 2, {"TransactionalId": None}, site.nodes[1].bootstrap)
+        assert response["ErrorCode"] == 0
+        site.delete(moves)
+        eventually(lambda: site.partitions()[stays].leader != 1, "the hand-over after a blocked deletion")
+        eventually(lambda: site.nodes[1].get("/may-stop")[0] == 200, "the permission to stop")
+
+
+def test_a_voter_with_a_hanging_disk_lets_no_other_one_stop(operate, stack):
+    site = operate(3, SHORT_TIMEOUT)
+    disks = own_disks(stack, site)
+    site.start()
+    controller = eventually(lambda: wire.controller(site.bootstrap), "a controller")
+    sick, other = (number for number in site.nodes if number != controller)
+    with ailments.hanging(disks[sick]):
+        eventually(lambda: f"majority, waiting for node {sick}" in site.nodes[other].get("/may-stop")[1], "a refusal")
+    eventually(lambda: site.nodes[other].get("/may-stop")[0] == 200, "the permission to stop")
+
+
+def test_a_start_names_the_disk_that_delays_it(operate, stack):
+    site = operate(1, SHORT_TIMEOUT)
+    [disk] = mount(stack, site, [site.nodes[1].dir / "disk"])
+    site.nodes[1].settings["log.dirs"] = f"{disk.path}/log"
+    site.start().stop(1)
+    with ailments.hanging(disk):
+        site.spawn()
+        site.await_line("the disk hangs", f"{disk.path}/log")
+    eventually(site.nodes[1].ready, "the start")
 
 
 def test_nothing_moves_if_all_disks_hang(operate, stack):
@@ -128,6 +155,26 @@ def test_the_exporter_without_a_bucket_hands_over(s3, operate, stack, is_silent)
     eventually(lambda: any("/cuts/" in it.key for it in paths[2].seen(method="PUT", status=200)), "a cut of node 2")
     paths[1].heal()
     site.assign("orders", [1, 2, 3])
+
+
+@pytest.mark.parametrize("settings", [{"segment.bytes": 4 << 20}, WARM], ids=["sealed segments", "one segment"])
+def test_a_full_broker_frees_its_disk_when_its_successor_has_uploaded(s3, operate, stack, settings):
+    # The watermark would refuse records before the disk is full, and the disk is too small for a cache.
+    site = operate(3, {"strandline.disk.watermark.percent": 100, "strandline.cache.disk.bytes": 0})
+    [disk] = mount(stack, site, [site.disk(1)])
+    (disk.path / "other").write_bytes(bytes(80 << 20))
+    paths = own_paths_to(s3, stack, site)
+    site.start().create("orders", {**SAFE, **settings})
+    for path in paths.values():
+        path.down()
+    written = {}
+    while site.partitions()["orders"].leader == 1:
+        written |= site.write("orders", large())
+    written |= site.write("orders", numbered("after"))
+    for path in paths.values():
+        path.heal()
+    site.await_whole()
+    assert site.read("orders", 1).items() >= written.items()
 
 
 def test_drop_spares_records_that_another_replica_can_upload(s3, operate, stack):

@@ -282,9 +282,10 @@ impl RemoteTier {
     }
 
     /// Writes, reads and lists an empty object, to find out whether uploads can succeed.
-    pub async fn accepts_uploads(&self, timeout: Duration) -> bool {
+    /// Returns the reason if they cannot.
+    pub async fn test_uploads(&self, timeout: Duration) -> Result<(), String> {
         if self.is_locked() {
-            return false;
+            return Err("the check of the bucket at the start has not passed yet".to_owned());
         }
         let (bucket, before) = (self.bucket(), self.written_bytes());
         let test = async {
@@ -294,9 +295,10 @@ impl RemoteTier {
             bucket.list_page("probe", None).await
         };
         match bucket.clock().timeout(timeout, test).await {
-            Ok(result) => result.is_ok(),
+            Ok(result) => result.map(drop).map_err(|error| error.to_string()),
             // Uploads may saturate the network.
-            Err(_) => self.written_bytes() > before,
+            Err(_) if self.written_bytes() > before => Ok(()),
+            Err(_) => Err(format!("no test request succeeded within {timeout:?}")),
         }
     }
 

@@ -60,10 +60,12 @@ impl Brokers {
 
     pub(super) fn attempt(&self) -> Attempt<'_> {
         let image = self.metadata.image();
+        let unfenced = image.cluster().unfenced_brokers();
+        let members = unfenced.filter(|it| !it.health.is_unreachable || it.id == self.node_id);
         Attempt {
             brokers: self,
             id: strandline_env::random(),
-            members: image.cluster().unfenced_brokers().map(|it| it.id).collect(),
+            members: members.map(|it| it.id).collect(),
         }
     }
 }

@@ -156,7 +156,7 @@ impl Node {
         if let Some(broker) = &self.broker {
             // The controller rejects requests from a fenced broker, which has nothing to hand over.
             let is_alive = self.metadata.image().cluster().is_alive(self.id);
-            let is_current = broker.controller.has_newest_metadata();
+            let is_current = broker.controller.has_newest_image();
             has_controller = !is_alive
                 || matches!(
                     clock.timeout(CONTROLLER_TIMEOUT, is_current).await,
@@ -168,8 +168,11 @@ impl Node {
             reasons.add("the controller does not respond, so no other broker could take over");
         }
         if self.is_voter {
-            let quorum = self.metadata.describe_quorum().await;
-            stop_check::check_quorum(&quorum, self.id, &mut reasons);
+            let (quorum, stalled) = tokio::join!(
+                self.metadata.describe_quorum(),
+                self.metadata.stalled_voters()
+            );
+            stop_check::check_quorum(&quorum, &stalled, self.id, &mut reasons);
         }
         reasons
     }

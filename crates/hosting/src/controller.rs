@@ -75,7 +75,7 @@ impl Controller {
     /// possible.
     pub async fn begin_stop(&self, timeout: Duration) -> Result<(), RequestError> {
         let stop = self.metadata.begin_stop(self.node_id, self.broker_epoch);
-        self.await_applied(timeout, stop).await
+        self.await_for_client(timeout, stop).await
     }
 
     /// Requests ISR changes for partitions that this broker leads. Returns `false` for each
@@ -114,6 +114,15 @@ impl Controller {
     /// the controller does not respond.
     pub async fn has_newest_metadata(&self) -> bool {
         self.alter_partitions(Vec::new()).await.is_ok()
+    }
+
+    /// Like [`Controller::has_newest_metadata`], but does not wait for the partitions, whose disk may hang.
+    pub async fn has_newest_image(&self) -> bool {
+        let (id, epoch) = (self.node_id, self.broker_epoch);
+        self.metadata
+            .alter_partitions(id, epoch, Vec::new())
+            .await
+            .is_ok()
     }
 
     /// Elects leaders; see [`Metadata::elect_leaders`].

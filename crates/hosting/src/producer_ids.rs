@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
+use futures::future::join_all;
 use parking_lot::Mutex;
 use strandline_env::Clock;
 use strandline_metadata::{Metadata, ProducerIdBlock, RequestError};
@@ -35,6 +36,8 @@ fn stopping() -> RequestError {
 const IDS_PER_RUN: i64 = 1 << 32;
 /// Timeout for getting a block of ids, including time spent in the queue.
 const BLOCK_TIMEOUT: Duration = Duration::from_secs(30);
+/// Producers wait this long for a hanging disk. The metadata already has the block.
+const SAVE_WAIT: Duration = Duration::from_secs(1);
 
 impl ProducerIds {
     /// Creates the allocator for this run of the broker.
@@ -89,13 +92,22 @@ impl ProducerIds {
             let block = metadata
                 .allocate_producer_ids(self.node_id, self.broker_epoch, seen)
                 .await?;
-            let dirs = Arc::clone(&self.log_dirs);
-            let note = move || dirs.note_next_producer_id(block.first + block.count);
-            tokio::task::spawn_blocking(note)
-                .await
-                .map_err(|_| stopping())?;
+            self.save(block.first + block.count).await;
             *self.block.lock() = Some(block);
         }
+    }
+
+    /// Records in every online directory that the ids below `next` are allocated.
+    async fn save(&self, next: i64) {
+        let online = self.log_dirs.all().iter().filter(|dir| !dir.is_offline());
+        let saves = join_all(online.cloned().map(|dir| {
+            tokio::task::spawn_blocking(move || {
+                if let Err(error) = dir.note_next_producer_id(next) {
+                    tracing::warn!(dir = %dir.path().display(), %error, "cannot save the producer ids in use");
+                }
+            })
+        }));
+        let _ = self.clock.timeout(SAVE_WAIT, saves).await;
     }
 
     fn take(&self) -> Option<i64> {

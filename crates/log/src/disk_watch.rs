@@ -3,6 +3,7 @@
 use std::fs::File;
 use std::io;
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
+use std::path::Path;
 
 use rustix::fs::OFlags;
 
@@ -42,7 +43,12 @@ impl<'d> DiskWatch<'d> {
     /// nothing. Blocks. Real operations report any error.
     pub fn probe(self) {
         let _running = self.0.pending.begin(Operation::Write);
-        let path = self.0.path.join(meta_properties::FILE_NAME);
+        Self::probe_at(&self.0.path);
+    }
+
+    /// Like [`DiskWatch::probe`], for a log or metadata directory that need not be open.
+    pub fn probe_at(dir: &Path) {
+        let path = dir.join(meta_properties::FILE_NAME);
         // Even an empty write waits while the file system is frozen.
         let writable = File::options().write(true).open(&path);
         let _ = writable.and_then(|file| file.write_at(&[], 0));

@@ -27,6 +27,7 @@ mod log;
 mod log_dir;
 mod log_range;
 mod meta_properties;
+mod next_producer_id;
 mod offset_index;
 mod offsets;
 mod partition_metadata;

@@ -28,6 +28,7 @@ use crate::error::{LogError, StorageFault};
 use crate::leader_epochs::LeaderEpochs;
 use crate::loader;
 use crate::log::{Log, LogParts, marked_name};
+use crate::next_producer_id::NextProducerId;
 use crate::offsets::LogOffsets;
 use crate::pending::Operation;
 use crate::producer_state::ProducerState;
@@ -64,6 +65,7 @@ pub struct LogDir {
     /// The directory had partitions when it was opened.
     was_used: bool,
     last_run: Option<LastRun>,
+    next_producer_id: NextProducerId,
     is_closed: AtomicBool,
     strays: Mutex<Strays>,
     threads: Mutex<Vec<JoinHandle<()>>>,
@@ -102,6 +104,7 @@ impl LogDir {
             power_was_lost,
             was_used,
             last_run,
+            next_producer_id: NextProducerId::read(&shared.path),
             is_closed: AtomicBool::new(false),
             strays: Mutex::default(),
             threads: Mutex::default(),
@@ -186,7 +189,7 @@ impl LogDir {
     /// Returns the first unallocated producer id according to this directory. `known` is the value
     /// in the metadata.
     pub fn next_producer_id(&self, known: i64) -> i64 {
-        let noted = known.max(vouching::next_producer_id(self.path()));
+        let noted = known.max(self.next_producer_id.get());
         // Clients can send any id. Ignore ids far above the allocated range, because continuing
         // from such an id could exhaust the id space.
         let limit = noted.saturating_add(MAX_LOST_PRODUCER_IDS);
@@ -198,7 +201,7 @@ impl LogDir {
     /// Stores the next unallocated producer id, in case older metadata is restored later.
     pub fn note_next_producer_id(&self, next: i64) -> Result<(), LogError> {
         self.shared.check_running()?;
-        vouching::note_next_producer_id(self.path(), next)
+        self.next_producer_id.raise(next)
     }
 
     /// Returns true if the machine restarted without a clean shutdown, so unflushed data may be

@@ -17,7 +17,6 @@ use crate::{meta_properties, sys};
 
 const LAST_RUN: &str = "last-run";
 const STANDING: &str = "standing";
-const NEXT_PRODUCER_ID: &str = "next-producer-id";
 
 /// The contents of the `last-run` file.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -78,21 +77,6 @@ fn fingerprint(dir: &Path) -> Option<String> {
     let boot = meta_properties::boot_id()?;
     let (inode, seconds, nanos) = (marker.ino(), marker.ctime(), marker.ctime_nsec());
     Some(format!("{inode} {seconds}.{nanos:09}\n{boot}"))
-}
-
-/// Returns the last stored value of the next unallocated producer id, or 0 if there is none.
-pub(crate) fn next_producer_id(dir: &Path) -> i64 {
-    let text = fs::read_to_string(dir.join(NEXT_PRODUCER_ID)).ok();
-    text.and_then(|text| text.trim().parse().ok()).unwrap_or(0)
-}
-
-/// Stores the next unallocated producer id, in case older metadata is restored later.
-pub(crate) fn note_next_producer_id(dir: &Path, next: i64) -> Result<(), LogError> {
-    sys::replace_file(
-        &dir.join(NEXT_PRODUCER_ID),
-        next.to_string().as_bytes(),
-        false,
-    )
 }
 
 #[cfg(test)]

@@ -223,6 +223,8 @@ pub(crate) struct ImageStore {
     snapshots: Arc<SnapshotStore>,
     /// Generation and offset of the image on disk.
     stored: (u64, i64),
+    /// Whether the node has been a voter. An observer's image would keep it from voting again.
+    has_log: bool,
 }
 
 impl ImageStore {
@@ -235,6 +237,7 @@ impl ImageStore {
         let store = Self {
             snapshots: Arc::new(snapshots),
             stored: (image.generation(), image.offset()),
+            has_log: dir.join("log").is_dir(),
         };
         Ok((store, image))
     }
@@ -243,7 +246,9 @@ impl ImageStore {
     /// generation differs.
     pub(crate) async fn save(&mut self, image: &Arc<Image>, entries: i64) -> io::Result<()> {
         let (generation, offset) = self.stored;
-        if generation == image.generation() && image.offset() < offset.saturating_add(entries) {
+        if self.has_log
+            || generation == image.generation() && image.offset() < offset.saturating_add(entries)
+        {
             return Ok(());
         }
         let (snapshots, latest) = (Arc::clone(&self.snapshots), Arc::clone(image));

@@ -102,7 +102,7 @@ fn code(election: Election, elected: ElectionResult) -> (ErrorCode, Option<&'sta
         ),
         (ElectionResult::NotPossible, Election::Preferred) => (
             ErrorCode::PreferredLeaderNotAvailable,
-            Some("the preferred replica is not in sync, or its broker is unavailable"),
+            Some("the preferred replica is not in sync, or its broker is unavailable or unhealthy"),
         ),
         (ElectionResult::NotPossible, Election::Unclean) => (
             ErrorCode::EligibleLeadersNotAvailable,

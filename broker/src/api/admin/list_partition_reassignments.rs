@@ -28,7 +28,7 @@ pub(crate) async fn handle(
     let timeout = millis_or_zero(request.timeout_ms);
     let is_newest = broker
         .clock
-        .timeout(timeout, broker.controller.has_newest_metadata());
+        .timeout(timeout, broker.controller.has_newest_image());
     if !matches!(is_newest.await, Ok(true)) {
         return response
             .with_error_code(ErrorCode::RequestTimedOut.code())

@@ -169,7 +169,7 @@ impl Balancer {
         if let Some((_, is_down)) = last.filter(|(at, _)| clock.since(*at) < STORE_TEST_INTERVAL) {
             return is_down;
         }
-        let is_down = !tier.accepts_uploads(STORE_TIMEOUT).await;
+        let is_down = tier.test_uploads(STORE_TIMEOUT).await.is_err();
         *last = Some((clock.instant(), is_down));
         is_down
     }

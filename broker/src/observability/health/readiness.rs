@@ -37,6 +37,9 @@ pub(super) fn missing(
             }
         }
     }
+    if !missing.is_empty() && registered.is_some_and(|broker| broker.health.has_bad_disk()) {
+        missing.add("a disk of this broker is full or hangs");
+    }
     missing
 }
 

@@ -39,15 +39,22 @@ pub(super) fn check_replicas(
 }
 
 /// Adds a reason if the metadata quorum would lose its majority without the voter `me`.
-pub(super) fn check_quorum(quorum: &QuorumState, me: BrokerId, reasons: &mut Findings) {
+pub(super) fn check_quorum(
+    quorum: &QuorumState,
+    stalled: &[BrokerId],
+    me: BrokerId,
+    reasons: &mut Findings,
+) {
     if !is_from_leader(quorum) {
         return reasons.add("the metadata quorum has no leader that this node can reach");
     }
     let voters = quorum.voters.iter().filter(|voter| voter.votes);
     let others = voters.clone().filter(|voter| voter.node_id != Some(me));
     let needed = (voters.count() / 2 + 1).min(others.clone().count());
-    if others.clone().filter(|v| is_responsive(v)).count() < needed {
-        let absent = list(others.filter(|v| !is_responsive(v)).flat_map(|v| v.node_id));
+    let counts =
+        |v: &QuorumVoter| is_responsive(v) && !v.node_id.is_some_and(|id| stalled.contains(&id));
+    if others.clone().filter(|v| counts(v)).count() < needed {
+        let absent = list(others.filter(|v| !counts(v)).flat_map(|v| v.node_id));
         reasons.add(format!(
             "the metadata quorum would lose its majority, waiting for {absent}"
         ));

@@ -146,7 +146,7 @@ fn a_stop_does_not_wait_for_the_impossible() {
 fn a_stop_must_leave_a_majority_of_the_voters() {
     let may_stop = |silences: &[u64]| {
         let mut reasons = Findings::default();
-        stop_check::check_quorum(&quorum(silences), ME, &mut reasons);
+        stop_check::check_quorum(&quorum(silences), &[], ME, &mut reasons);
         reasons.is_empty()
     };
     assert!(may_stop(&[0, 0]));

@@ -293,15 +293,6 @@ impl LogDirs {
         ids.max().unwrap_or(known)
     }
 
-    /// Records in every online directory that the producer ids below `next` are allocated.
-    pub(crate) fn note_next_producer_id(&self, next: i64) {
-        for dir in self.open.iter().filter(|dir| !dir.is_offline()) {
-            if let Err(error) = dir.note_next_producer_id(next) {
-                tracing::warn!(dir = %dir.path().display(), %error, "cannot save the producer ids in use");
-            }
-        }
-    }
-
     /// Closes all directories and logs any errors.
     pub fn close(&self) {
         for dir in &self.open {

@@ -33,7 +33,7 @@ pub(super) async fn run(host: &Host, siblings: &dyn Siblings) {
         is_disk_confirmed = verdict.dirs.iter().any(|dir| dir.is_bad())
             && (is_disk_confirmed || confirm_disk_fault(host, siblings).await);
         let health = describe(host, &verdict, is_disk_confirmed);
-        log_change(&mut logged, &health);
+        log_change(host, &mut logged, &health);
         if host.controller.reported_health().as_ref() == Some(&health) {
             continue;
         }
@@ -79,7 +79,7 @@ fn describe(host: &Host, verdict: &Verdict, is_disk_confirmed: bool) -> BrokerHe
     }
 }
 
-fn log_change(logged: &mut Vec<&'static str>, health: &BrokerHealth) {
+fn log_change(host: &Host, logged: &mut Vec<&'static str>, health: &BrokerHealth) {
     let reasons = [
         (health.is_disk_full, "disk_full"),
         (health.is_disk_hanging, "disk_hanging"),
@@ -97,9 +97,11 @@ fn log_change(logged: &mut Vec<&'static str>, health: &BrokerHealth) {
             .is_unreachable
             .then_some("check its firewall, its name and advertised.listeners"),
     };
+    let store_error = host.replicas.neighbours().health.store_error.lock().clone();
     match advice {
         Some(advice) => tracing::error!(
             reason = reasons.join(","),
+            store_error = health.has_no_bucket.then_some(store_error),
             "this broker is unhealthy: healthy in-sync replicas take over its partitions until the fault ends; {advice}"
         ),
         None => tracing::info!("this broker is healthy again"),

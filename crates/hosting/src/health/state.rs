@@ -68,6 +68,8 @@ pub(crate) enum Store {
 pub(crate) struct HealthState {
     pub(crate) verdict: watch::Sender<Verdict>,
     pub(crate) store: Mutex<Store>,
+    /// Why the last failed test of the store failed.
+    pub(crate) store_error: Mutex<String>,
     /// The other brokers' latest answers about the store. Empty unless this broker needs them.
     pub(crate) store_answers: Mutex<HashMap<BrokerId, Result<Answer, AskError>>>,
     /// How many checks have found the current image still waiting for a disk.

@@ -48,10 +48,14 @@ impl Signs {
 }
 
 async fn passes_test(host: &Host) -> bool {
-    match host.replicas.tier() {
-        Some(tier) => tier.accepts_uploads(TEST_TIMEOUT).await,
-        None => false,
-    }
+    let Some(tier) = host.replicas.tier() else {
+        return false;
+    };
+    let Err(error) = tier.test_uploads(TEST_TIMEOUT).await else {
+        return true;
+    };
+    *host.replicas.neighbours().health.store_error.lock() = error;
+    false
 }
 
 fn is_above_watermark(host: &Host) -> bool {
