@@ -43,6 +43,8 @@ GOALS = (
     Goal("produce-1000p-paced", "cpu_s_per_gb", "≤", 1.05, "scenario:produce-6p-paced"),
     *_hot("catch-up-x1", 0.60, None, ("memory", 1.5)),
     *_hot("catch-up-x4", 0.40),
+    Goal("catch-up-disk", "mb_per_s", "≥", 1.0, "kafka"),
+    Goal("mixed", "p99_ms", "≤", 0.5, "kafka"),
     *_hot("tail-consume-x1", 0.60),
     *_hot("tail-consume-x4", 0.40),
     *_hot("tail-consume-x16", 0.30),
