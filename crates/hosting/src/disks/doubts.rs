@@ -9,7 +9,7 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 use strandline_log::{LogDir, LogError};
 use strandline_metadata::Image;
 use strandline_types::{BrokerId, TopicId, TopicPartition};
@@ -38,9 +38,10 @@ const NAMES: [(Doubt, &str); 4] = [
     (Doubt::Emptied, "emptied"),
 ];
 
-/// The doubts about this broker's replicas.
+/// The doubts about this broker's replicas. The second lock orders the writes, so that a hanging disk
+/// blocks no reader.
 #[derive(Debug, Default)]
-pub struct Doubts(Mutex<State>);
+pub struct Doubts(Mutex<State>, Mutex<()>);
 
 #[derive(Debug, Default)]
 struct State {
@@ -124,7 +125,7 @@ impl Doubts {
             (state.doubt, state.settled_in) = (Doubt::None, generation);
         }
         store(dirs, state.doubt, state.settled_in);
-        Self(Mutex::new(state))
+        Self(Mutex::new(state), Mutex::default())
     }
 
     pub(crate) fn exist(&self) -> bool {
@@ -172,21 +173,21 @@ impl Doubts {
 
     /// Stops waiting for absent disks. Blocks.
     pub(crate) fn consent(&self, dirs: &LogDirs, accepts_loss: bool) {
-        let mut state = self.0.lock();
+        let (_writing, mut state) = (self.1.lock(), self.0.lock());
         state.accepts_loss |= accepts_loss && state.doubt != Doubt::None;
         if state.doubt == Doubt::Emptied {
             state.doubt = Doubt::Returned;
-            store(dirs, state.doubt, state.settled_in);
+            store_unlocked(dirs, state);
         }
     }
 
     /// Doubts a replica whose log is about to be filled from the bucket. Blocks.
     pub(crate) fn add(&self, dirs: &LogDirs, key: Key) {
-        let mut state = self.0.lock();
+        let (_writing, mut state) = (self.1.lock(), self.0.lock());
         state.unsettled.insert(key);
         if state.doubt == Doubt::None {
             state.doubt = Doubt::Short;
-            store(dirs, state.doubt, state.settled_in);
+            store_unlocked(dirs, state);
         }
     }
 
@@ -199,7 +200,7 @@ impl Doubts {
         // The test takes the locks of partitions, whose holders may ask for doubts.
         let keys: Vec<_> = self.0.lock().unsettled.iter().copied().collect();
         let settled: HashSet<_> = keys.into_iter().filter(|key| is_settled(*key)).collect();
-        let mut state = self.0.lock();
+        let (_writing, mut state) = (self.1.lock(), self.0.lock());
         state.unsettled.retain(|key| !settled.contains(key));
         if state.unsettled.is_empty() && state.doubt != Doubt::None {
             let generation = state.generation;
@@ -208,7 +209,7 @@ impl Doubts {
                 generation,
                 ..State::default()
             };
-            store(dirs, Doubt::None, generation);
+            store_unlocked(dirs, state);
         }
     }
 }
@@ -257,6 +258,12 @@ fn write(dir: &LogDir, doubt: Doubt, generation: u64) -> Result<(), LogError> {
         true => Ok(()),
         false => dir.set_standing(&format!("{} {generation}", NAMES[doubt as usize].1)),
     }
+}
+
+fn store_unlocked(dirs: &LogDirs, state: MutexGuard<'_, State>) {
+    let (doubt, generation) = (state.doubt, state.settled_in);
+    drop(state);
+    store(dirs, doubt, generation);
 }
 
 fn store(dirs: &LogDirs, doubt: Doubt, generation: u64) {
