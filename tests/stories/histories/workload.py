@@ -171,10 +171,9 @@ class Workload:
         for (topic, partition), state in wire.partitions(cluster.bootstrap).items():
             if topic in (TOPIC, UNFLUSHED, "output"):
                 self.verify_copies(topic, partition, state.replicas)
-        # After all brokers lost power, a replica cannot know which of its last records were committed, and sets them all aside. The
-        # checks above cover the acknowledged ones.
-        lines = [line for line in cluster.complaints()
-                 if (not all_lost_power_at if "lacks committed records" in line else any(text in line for text in ANOMALIES))]
+        # After a power cut or a lost disk, a replica also sets uncommitted records aside. The checks above cover the acknowledged ones.
+        lines = [line for line in cluster.complaints() if any(text in line for text in ANOMALIES) and "is_certain=false" not in line
+                 and not ("lacks committed records" in line and all_lost_power_at and UNFLUSHED in line)]
         require(not lines, "\n".join(lines[:10]))
         return self.writer.sent + mover.count + len(self.unflushed.acknowledged)
 

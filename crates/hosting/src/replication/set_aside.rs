@@ -54,6 +54,7 @@ pub(super) fn before_truncation(
         report(
             partition,
             from..committed,
+            to < log.high_watermark(),
             leader,
             &log.copy_aside(from, to)?,
         );
@@ -90,13 +91,16 @@ pub(super) fn or_delete(
     if local.is_empty() || !is_lost {
         return log.delete();
     }
-    report(partition, local, leader, &log.set_aside()?);
+    let is_certain = local.start < log.high_watermark();
+    report(partition, local, is_certain, leader, &log.set_aside()?);
     Ok(())
 }
 
+/// `is_certain` says whether a removed record is below the high watermark.
 fn report(
     partition: &Partition,
     offsets: std::ops::Range<Offset>,
+    is_certain: bool,
     leader: BrokerId,
     folder: &Path,
 ) {
@@ -105,7 +109,7 @@ fn report(
         .has_new_strays
         .store(true, Ordering::Relaxed);
     tracing::error!(
-        partition = %partition.id, ?offsets, %leader, folder = %folder.display(),
+        partition = %partition.id, ?offsets, %leader, folder = %folder.display(), is_certain,
         "the new leader lacks committed records: they are set aside"
     );
 }
