@@ -35,7 +35,11 @@ def controller(cluster):
 @pytest.mark.expected_lines(*EXPECTED_AFTER_FAULTS)
 @pytest.mark.parametrize(("before", "after"), [("old", "new"), ("new", "old")])
 def test_two_versions_elect_replicate_and_send_snapshots(cluster, programs, before, after):
+    # The old version forms the cluster, because it cannot read a new cluster's feature level.
     for node in cluster.brokers.values():
+        node.program = programs["old"]
+    for node in cluster.start().brokers.values():
+        assert node.terminate(120) == 0
         node.program = programs[before]
     history = FlightTopic(cluster.start(), "history", 3).send(2).make_cold()
     for change in range(SNAPSHOT_ENTRIES):
