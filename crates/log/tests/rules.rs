@@ -644,7 +644,6 @@ fn large_backlog_does_not_delay_a_small_log() {
     small
         .append_as_leader(Spec::default().build(), 0, 0)
         .unwrap();
-    resume_large.send(()).unwrap();
     assert_eq!(written.recv().unwrap(), ("small", 1));
     drop((resume_large, resume_small));
     let rest: Vec<_> = (3..=9).map(|_| written.recv().unwrap()).collect();
