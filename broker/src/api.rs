@@ -3,6 +3,7 @@
 mod admin;
 mod cluster;
 mod context;
+mod delegated;
 mod groups;
 mod once;
 mod records;
@@ -15,6 +16,8 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use bytes::Bytes;
+use futures::future::BoxFuture;
+use strandline_console::{CallFailure, Caller};
 use strandline_net::{ClientConnection, Outcome, Service, Slot};
 use strandline_wire::{Api, ErrorCode, RequestHeader, WireError, decode_fetch, decode_request};
 
@@ -45,6 +48,7 @@ use crate::api::transactions::{
     init_producer_id, list_transactions, txn_offset_commit, write_txn_markers,
 };
 use crate::broker::Broker;
+use crate::cluster::envelope;
 use crate::security::quotas::{Meter, QuotaSession};
 
 /// The state that the handlers keep for each connection.
@@ -113,6 +117,23 @@ impl Service for Broker {
     fn connection_rate(&self, address: IpAddr) -> Option<f64> {
         self.quotas.connection_rate(address)
     }
+}
+
+/// Executes a request of the console as its user. Neither frame has a length prefix.
+pub(crate) fn execute_as(
+    broker: &Arc<Broker>,
+    caller: Caller,
+    frame: Bytes,
+) -> BoxFuture<'_, Result<Bytes, CallFailure>> {
+    Box::pin(async move {
+        let (context, body) = delegated::prepare(broker, caller, frame)?;
+        let session = &mut ProduceSession::default();
+        let slot = match context.meter.clone() {
+            None => start(context, session, body).await,
+            Some(meter) => start_metered(meter, context, session, body).await,
+        };
+        delegated::collect(broker, slot.map_err(envelope::failure)?.outcome().await).await
+    })
 }
 
 /// Starts a request to which a quota applies.
@@ -212,7 +233,7 @@ async fn start(
         Api::ElectLeaders => serve!(elect_leaders::handle, audited),
         Api::AlterPartitionReassignments => serve!(alter_partition_reassignments::handle, audited),
         Api::ListPartitionReassignments => serve!(list_partition_reassignments::handle),
-        Api::DescribeLogDirs => describe_log_dirs::start(context, body)?,
+        Api::DescribeLogDirs => describe_log_dirs::start(context, body, execute_as)?,
         Api::DescribeTopicPartitions => serve!(describe_topic_partitions::handle),
         Api::FindCoordinator => serve!(find_coordinator::handle),
         Api::JoinGroup => serve!(join_group::handle),

@@ -1,9 +1,10 @@
 //! The components of a running broker, shared by all requests.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 
 use strandline_config::LiveConfig;
+use strandline_console::Console;
 use strandline_env::{Clock, Pool, Tasks};
 use strandline_hosting::{CleanerThreads, Controller, Host, LogDirs, ProducerIds, ReplicaManager};
 use strandline_log::TailBudget;
@@ -23,7 +24,7 @@ use crate::fetch_session::FetchSessions;
 use crate::observability::metrics::BrokerMetrics;
 use crate::replication::followed::Followed;
 use crate::security::authorization::Authorization;
-use crate::security::quotas::Quotas;
+use crate::security::quotas::{ConsoleQuotas, Quotas};
 
 /// Timeout for topic creation that the broker itself starts. The client retries after a timeout.
 const INTERNAL_TIMEOUT: Duration = Duration::from_secs(10);
@@ -61,6 +62,9 @@ pub(crate) struct Broker {
     pub(crate) departures: Departures,
     pub(crate) sessions: FetchSessions,
     pub(crate) quotas: Arc<Quotas>,
+    pub(crate) console_quotas: ConsoleQuotas,
+    /// The console holds the broker.
+    pub(crate) console: OnceLock<Weak<Console>>,
     pub(crate) network: Arc<Network>,
     pub(crate) listeners: OpenListeners,
     pub(crate) metrics: Arc<BrokerMetrics>,

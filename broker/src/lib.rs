@@ -8,6 +8,7 @@ mod api;
 mod broker;
 pub mod cli;
 mod cluster;
+mod console;
 mod coordinators;
 mod error_codes;
 mod export;

@@ -5,4 +5,4 @@ pub(crate) mod gauges;
 pub(crate) mod health;
 pub(crate) mod http;
 pub(crate) mod metrics;
-mod scrape;
+pub(crate) mod scrape;

@@ -26,6 +26,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strandline_config::{BrokerConfig, HTTP_LISTENER};
+use strandline_console::Console;
 use strandline_env::{Clock, Shutdown, Tasks};
 use strandline_hosting::disks::log_moves;
 use strandline_hosting::replication::isr;
@@ -41,6 +42,7 @@ use tokio::net::TcpListener;
 
 use crate::broker::Broker;
 use crate::cluster::siblings::Questions;
+use crate::console;
 use crate::export;
 use crate::history;
 use crate::observability::health::{Health, Node, Phase};
@@ -158,9 +160,10 @@ async fn serve(config: BrokerConfig, rebuild: Option<Rebuild>) -> Result<(), Ser
         }
     };
     http_state.set_audit(&broker.authorization.audit);
-    start_tasks(&broker, &registry, &shutdown);
+    let console = start_tasks(&broker, &registry, &shutdown);
     broker.cleaner.start().map_err(ServerError::Runtime)?;
     broker.listeners.follow_settings(&broker, sockets).await;
+    http_state.console.fill(console);
     announce(&broker, &http_address, clock.since(started));
     let node = Node::new(&broker.config.get(), &broker.metadata, Some(&broker));
     http_state.set_node(&node);
@@ -235,7 +238,11 @@ async fn become_ready<T>(broker: &Broker, node: &Node, health: &Health) -> T {
     std::future::pending().await
 }
 
-fn start_tasks(broker: &Arc<Broker>, registry: &MetricsRegistry, shutdown: &Shutdown) {
+fn start_tasks(
+    broker: &Arc<Broker>,
+    registry: &MetricsRegistry,
+    shutdown: &Shutdown,
+) -> Arc<Console> {
     broker.host().expect_cut();
     history::start(broker, shutdown);
     tier::start_tiering(&broker.host(), &broker.metadata, registry, shutdown);
@@ -258,6 +265,7 @@ fn start_tasks(broker: &Arc<Broker>, registry: &MetricsRegistry, shutdown: &Shut
     isr::start(&broker.host(), shutdown);
     restore_task::start(&broker.host(), shutdown);
     log_moves::start(&broker.host(), shutdown);
+    console::start(broker, shutdown)
 }
 
 /// Exports the recovery catalogue. Returns only if the cluster was rebuilt on other nodes.

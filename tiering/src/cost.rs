@@ -30,7 +30,7 @@ struct Labels {
 /// The cost metrics of a broker.
 #[derive(Debug, Default)]
 pub(crate) struct Costs {
-    prices: Prices,
+    pub(crate) prices: Prices,
     state: Mutex<State>,
     requests: Family<Labels, Counter>,
     bytes: Family<Labels, Counter>,
@@ -43,6 +43,16 @@ struct State {
     topics: HashMap<TopicId, (String, usize)>,
     /// The operations that may have series.
     ops: HashSet<&'static str>,
+    fees: HashMap<Option<TopicId>, Fees>,
+}
+
+/// The fees of a topic's requests since the broker's start.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Fees {
+    /// For all requests.
+    pub total: f64,
+    /// For GET requests.
+    pub reads: f64,
 }
 
 /// Attributes requests to a topic until it is dropped.
@@ -76,6 +86,10 @@ impl Costs {
         Arc::new(costs)
     }
 
+    pub(crate) fn fees(&self) -> HashMap<Option<TopicId>, Fees> {
+        self.state.lock().fees.clone()
+    }
+
     pub(crate) fn open(self: &Arc<Self>, topic_id: TopicId, name: &str) -> Account {
         let topics = &mut self.state.lock().topics;
         topics.entry(topic_id).or_insert((name.to_owned(), 0)).1 += 1;
@@ -96,6 +110,12 @@ impl RequestObserver for Costs {
             topic: topic.map_or(NO_TOPIC, |(name, _)| name).to_owned(),
             op: op.label(),
         };
+        let owner = topic.and(topic_id);
+        let fees = state.fees.entry(owner).or_default();
+        fees.total += price;
+        if op == Op::Get {
+            fees.reads += price;
+        }
         self.requests.get_or_create(&labels).inc();
         self.money.get_or_create(&labels).inc_by(price);
         if bytes > 0 {
@@ -114,6 +134,7 @@ impl Drop for Account {
             state.topics.insert(self.topic_id, (topic, accounts - 1));
             return;
         }
+        state.fees.remove(&Some(self.topic_id));
         // A recreated topic continues the series.
         if state.topics.values().any(|(name, _)| *name == topic) {
             return;

@@ -33,6 +33,7 @@ mod wire;
 
 pub use bucket_id::BucketIdentity;
 pub use copy::{CopyError, CopyProgress, copy_bucket};
+pub use cost::Fees;
 pub use error::TieringError;
 pub use expire::{ExpireRequest, ExpireWithUpload, Expired};
 pub use inspect::{

@@ -25,8 +25,13 @@ impl Prices {
     }
 
     /// Returns the price of storing one byte for a month.
-    pub(crate) fn byte_month(&self) -> f64 {
+    pub fn byte_month(&self) -> f64 {
         self.get("storage.per.gib.month") / GIB
+    }
+
+    /// Returns the price of one byte on a broker's disk for a month.
+    pub fn disk_byte_month(&self) -> f64 {
+        self.get("disk.per.gib.month") / GIB
     }
 
     fn get(&self, name: &str) -> f64 {

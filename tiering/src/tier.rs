@@ -1,5 +1,6 @@
 //! The cold tier of a broker: its settings, and the opening of partitions.
 
+use std::collections::HashMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -8,10 +9,10 @@ use std::time::Duration;
 use prometheus_client::registry::Registry;
 use strandline_bucket::{Bucket, Op, SINGLE_PUT_BYTES, StoreKind};
 use strandline_env::{Background, random_uuid};
-use strandline_types::BrokerId;
+use strandline_types::{BrokerId, TopicId};
 use tokio::sync::Semaphore;
 
-use crate::cost::Costs;
+use crate::cost::{Costs, Fees};
 use crate::error::TieringError;
 use crate::key::{self, PartitionKeys};
 use crate::leadership::Leadership;
@@ -211,7 +212,7 @@ impl RemoteTier {
     /// Opens the tier without sending a request or allocating the caches. Registers the metrics in
     /// `registry` under their full names. Fails if the cluster id is not valid in a key.
     pub fn open(options: RemoteTierOptions, registry: &mut Registry) -> Result<Self, TieringError> {
-        PartitionKeys::new(&options.cluster_id, strandline_types::TopicId::ZERO, 0)?;
+        PartitionKeys::new(&options.cluster_id, TopicId::ZERO, 0)?;
         let metrics = TieringMetrics::register(registry, &options.prices);
         let costs = Costs::register(options.prices.clone(), registry);
         options.bucket.metrics().set_observer(costs.clone());
@@ -324,6 +325,16 @@ impl RemoteTier {
     /// Returns the tier's metrics.
     pub fn metrics(&self) -> &TieringMetrics {
         &self.shared.fetcher.metrics
+    }
+
+    /// Returns the price list.
+    pub fn prices(&self) -> &Prices {
+        &self.shared.costs.prices
+    }
+
+    /// Returns the fees of each open topic. `None` stands for all other requests.
+    pub fn fees(&self) -> HashMap<Option<TopicId>, Fees> {
+        self.shared.costs.fees()
     }
 
     /// The id of the cluster whose objects this tier holds.

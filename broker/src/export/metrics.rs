@@ -15,6 +15,7 @@ use strandline_telemetry::MetricsRegistry;
 pub(super) struct ExportMetrics {
     /// The start of this process, until it takes part in a cut.
     pub(super) recovery_point_ms: Arc<AtomicI64>,
+    pub(super) started_ms: i64,
     pub(super) cuts: Counter,
     pub(super) failures: Counter,
     pub(super) bytes: Counter,
@@ -35,7 +36,8 @@ impl ExportMetrics {
         config: &Arc<LiveConfig>,
         clock: &Clock,
     ) -> Self {
-        let recovery_point_ms = Arc::new(AtomicI64::new(clock.now_ms()));
+        let started_ms = clock.now_ms();
+        let recovery_point_ms = Arc::new(AtomicI64::new(started_ms));
         registry.register_collector(Box::new(Age {
             recovery_point_ms: Arc::clone(&recovery_point_ms),
             config: Arc::clone(config),
@@ -44,6 +46,7 @@ impl ExportMetrics {
         let counter = |name, help| registry.register(name, help, Counter::default());
         Self {
             recovery_point_ms,
+started_ms,
             cuts: counter(
                 "strandline_recovery_cuts",
                 "Cuts that this broker has committed to the recovery catalogue",

@@ -8,6 +8,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use strandline_console::Recovery;
 use strandline_env::{Background, Task};
 use strandline_hosting::{Captured, CommitHold, ExportSource, Host, LedPartition, health};
 use strandline_node::history_messages::{Refusal, TakenCut};
@@ -250,6 +251,14 @@ impl Participant {
         let exported = complete.map(|(id, index, _)| (*id, *index)).collect();
         self.with(id, |attempt| attempt.exported = Some(exported))?;
         Ok(reply)
+    }
+
+    pub(crate) fn recovery(&self) -> Recovery {
+        Recovery {
+            point_ms: Some(self.metrics.recovery_point_ms())
+                .filter(|it| *it != self.metrics.started_ms),
+            kept_cuts: self.metrics.kept_cuts.get(),
+        }
     }
 
     fn end(&self, id: u64, recovery_point_ms: Option<i64>) {

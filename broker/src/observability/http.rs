@@ -1,10 +1,9 @@
-//! The HTTP endpoints for metrics and health checks. No other module uses axum.
+//! The HTTP server, with the endpoints for metrics and health checks. The console adds its own routes.
 
 mod access;
 mod health;
 mod listener;
 
-use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -15,6 +14,7 @@ use axum::routing::get;
 use axum::serve::ListenerExt as _;
 use axum::{Extension, Router};
 use strandline_config::BrokerConfig;
+use strandline_console::{Connection, Mount};
 use strandline_env::{Clock, Shutdown};
 use strandline_security::{AuditLog, TlsContext};
 use strandline_telemetry::MetricsRegistry;
@@ -32,6 +32,7 @@ use crate::observability::scrape::{Scraper, Skip};
 pub(crate) struct HttpState {
     metrics: MetricsRegistry,
     pub(crate) health: Health,
+    pub(crate) console: Mount,
     node: Arc<OnceLock<Arc<Node>>>,
     audit: Arc<OnceLock<AuditLog>>,
     scraper: Arc<Scraper>,
@@ -48,6 +49,7 @@ impl HttpState {
             stop_checks: Arc::new(StopChecks::new(&health, clock)),
             metrics,
             health,
+            console: Mount::new(config.settings.is_broker()),
             node: Arc::default(),
             audit: Arc::default(),
         }
@@ -83,9 +85,10 @@ pub(crate) async fn serve(
         .route("/livez", get(|| async { "ok\n" }))
         .route("/readyz", get(readyz))
         .route("/may-stop", get(may_stop))
+        .with_state(state.clone())
+        .merge(state.console.router())
         .layer(axum::middleware::from_fn_with_state(access, access::check))
-        .with_state(state)
-        .into_make_service_with_connect_info::<SocketAddr>();
+        .into_make_service_with_connect_info::<Connection>();
     let stop = async move { shutdown.cancelled().await };
     let tls = tls.map(|context| Handshakes {
         context,

@@ -11,6 +11,7 @@ use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
+use strandline_console::Replays;
 use strandline_hosting::CleanerMetrics;
 use strandline_telemetry::MetricsRegistry;
 
@@ -31,6 +32,7 @@ pub(crate) struct BrokerMetrics {
     pub(crate) disk_throttle_seconds: Counter<f64>,
     pub(crate) cold: ColdMetrics,
     pub(crate) cold_clients: ColdClients,
+    pub(crate) replays: Arc<Replays>,
     pub(crate) replication: ReplicationMetrics,
     pub(crate) sizes: SizeMetrics,
     pub(crate) cleaner: Arc<CleanerMetrics>,
@@ -49,6 +51,7 @@ impl BrokerMetrics {
             ),
             cold: ColdMetrics::register(registry),
             cold_clients: ColdClients::default(),
+            replays: Arc::default(),
             replication: ReplicationMetrics::register(registry),
             sizes: SizeMetrics::register(registry),
             cleaner: Arc::new(CleanerMetrics::register(registry)),

@@ -8,7 +8,7 @@ pub(super) mod detail;
 mod groups;
 mod health;
 mod history;
-mod lag;
+pub(crate) mod lag;
 mod partitions;
 mod process;
 mod requests;

@@ -5,6 +5,7 @@
 //! throttle time, and mutes the connection. Without any quota, a request costs one atomic load.
 
 mod accounts;
+mod console;
 pub(crate) mod hosts;
 mod members;
 mod meter;
@@ -12,5 +13,6 @@ mod remote;
 mod session;
 
 pub(crate) use accounts::Quotas;
+pub(crate) use console::ConsoleQuotas;
 pub(crate) use meter::Meter;
 pub(crate) use session::QuotaSession;

@@ -102,6 +102,8 @@ pub(crate) async fn open(
         contacts: contacts(&host),
         started: host.clock.instant(),
         quotas: Quotas::new(registry, &host.clock),
+        console_quotas: Default::default(),
+        console: Default::default(),
         balancer: Balancer::new(&host, &metadata, &security.tls),
         export: Participant::new(&host, &cluster_id, registry),
         cleaner: CleanerThreads::new(host.clone(), Arc::clone(&metrics.cleaner)),

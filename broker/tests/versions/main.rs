@@ -177,6 +177,7 @@ fn api_versions() {
                 finalized,
                 [
                     ("group.version", 1, 1),
+                    ("strandline.console.version", 1, 1),
                     ("strandline.defaults.version", 1, 1),
                     ("strandline.metadata.version", 2, 2),
                     ("transaction.version", 2, 2)

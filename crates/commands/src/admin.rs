@@ -8,7 +8,6 @@ mod cut;
 mod kafka;
 mod manage;
 mod options;
-pub(crate) mod printable;
 mod records;
 mod replicas;
 mod restore;

@@ -10,9 +10,9 @@ use parking_lot::Mutex;
 use strandline_bucket::doctor::{Finding, Status, examine};
 use strandline_config::BrokerConfig;
 use strandline_env::Clock;
+use strandline_node::text::printable;
 use strandline_node::{bucket_options, stop_signal};
 
-use crate::admin::printable;
 use crate::exit::{EXIT_USAGE, Output, finish};
 use crate::settings::{ServerArgs, load};
 

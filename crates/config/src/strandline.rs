@@ -1,9 +1,9 @@
 //! The table of Strandline-specific settings (`strandline.*`).
 
-use crate::def::{boolean, derived, long, one_of, optional, string};
+use crate::def::{boolean, derived, list, long, one_of, optional, string};
 use crate::storage_class;
 use crate::table::settings;
-use crate::value::ConfigType::{Long, Password, String as Text};
+use crate::value::ConfigType::{Boolean, Long, Password, String as Text};
 use crate::value::{LogLineFormat, OutagePolicy, ProduceCheck, Secret};
 
 settings! {
@@ -13,11 +13,11 @@ settings! {
 
     "Parent of the `log`, `metadata`, `cache` and `bucket` directories, unless they are configured separately."
     data_dir: String = string("strandline.data.dir", "./data").check("STRING, not empty", is_not_empty);
-    "Address of the HTTP endpoints for metrics and health, as `host:port`. An empty value disables HTTP."
+    "Address of the HTTP endpoints for metrics, health and the console, as `host:port`. An empty value disables HTTP."
     http_listener: String = string("strandline.http.listener", "127.0.0.1:9644").check("`host:port`, or empty for no HTTP", crate::listeners::is_host_port_or_empty);
     "Whether the HTTP listener uses TLS. It has the `ssl.*` settings of a listener with the name `HTTP`."
     http_ssl_enable: bool = boolean("strandline.http.ssl.enable", "false");
-    "Bearer token for the HTTP listener. If a token or a password is set, only `/livez`, `/readyz` and `/may-stop` need no login."
+    "Bearer token for the HTTP listener. If a token or a password is set, only `/livez`, `/readyz` and `/may-stop` need no login. It does not apply to the console."
     http_token: Option<Secret> = optional("strandline.http.token", Password).check("PASSWORD, printable ASCII without spaces", is_token);
     "User name of the basic login for the HTTP listener."
     http_username: String = string("strandline.http.username", "admin").check("STRING, not empty", is_not_empty);
@@ -25,6 +25,14 @@ settings! {
     http_password: Option<Secret> = optional("strandline.http.password", Password).check("PASSWORD, not empty", is_not_empty);
     "Whether `/metrics` needs no login, even if the HTTP listener has a token or a password."
     http_metrics_public: bool = boolean("strandline.http.metrics.public", "false");
+    "Whether the HTTP listener serves the console and its API. If not set, it does so only in a new cluster whose listeners are all on loopback, and that has no logins, client certificates or authorizer."
+    console_enable: Option<bool> = optional("strandline.console.enable", Boolean);
+    "Whether the console and its API refuse all changes. If not set, they allow changes only if all listeners are on loopback, and there are no logins, client certificates or authorizer."
+    console_read_only: Option<bool> = optional("strandline.console.read.only", Boolean);
+    "Further host names under which browsers reach the console, such as that of a load balancer. It always accepts `localhost`, IP addresses and the hosts of this broker's listeners."
+    console_hosts: Vec<String> = list("strandline.console.hosts", "");
+    "The Kafka listener whose users sign in to the console. If it has no logins, every visitor is `User:ANONYMOUS`. If not set, the console chooses a listener with logins, and prefers one that brokers do not use."
+    console_listener_name: Option<String> = optional("strandline.console.listener.name", Text).check("STRING, not empty", is_not_empty);
     "The finest level at which `/metrics` reports, unless a scrape has the parameter `detail`."
     metrics_detail: String = one_of("strandline.metrics.detail", "partition", &["partition", "topic"]);
     "How long a node delays its stop after SIGTERM while `/may-stop` refuses, in ms. A second signal ends the wait. Give the supervisor a longer timeout."

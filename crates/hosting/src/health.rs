@@ -50,6 +50,11 @@ pub fn verdict(host: &Host) -> Verdict {
     host.replicas.neighbours().health.verdict.borrow().clone()
 }
 
+/// Returns `true` if the last tests of the store have failed. A single broker with enough disk space runs none.
+pub fn is_store_down(host: &Host) -> bool {
+    *host.replicas.neighbours().health.store.lock() == state::Store::Down
+}
+
 /// Waits until this broker has a fault that can stop its uploads without an error.
 pub async fn until_stuck(host: &Host) {
     let mut verdict = host.replicas.neighbours().health.verdict.subscribe();

@@ -107,6 +107,11 @@ impl OpenListeners {
             .map(|open| open.advertised.clone())
     }
 
+    /// Returns the mechanisms and users of an open SASL listener.
+    pub fn sasl(&self, name: &str) -> Option<Arc<SaslContext>> {
+        Some(self.all.lock().get(name)?.phases.sasl.as_ref()?.context())
+    }
+
     /// Opens and closes listeners to match the settings. `bound` holds sockets that are already
     /// bound. A listener that cannot be opened is logged and skipped, because a bad dynamic setting
     /// must not keep the broker from running.

@@ -14,6 +14,10 @@ const GROUP_VERSION: &str = "group.version";
 /// Says which defaults the cluster was created with. Level 1 has an undo window and cheap tiering.
 pub const DEFAULTS_VERSION: &str = "strandline.defaults.version";
 
+/// Level 1 lets a local cluster without logins serve the console by default. It is separate from the
+/// other defaults, so that adopting those exposes no records.
+pub const CONSOLE_VERSION: &str = "strandline.console.version";
+
 /// Fails with an explanation for the client if consumer groups are disabled.
 pub fn require_consumer_groups(image: &Image, config: &BrokerConfig) -> Result<(), &'static str> {
     if !config.consumer_groups.are_allowed() {
@@ -39,9 +43,14 @@ pub struct Supported {
 }
 
 /// All supported features, sorted by name.
-pub const SUPPORTED: [Supported; 4] = [
+pub const SUPPORTED: [Supported; 5] = [
     Supported {
         name: GROUP_VERSION,
+        min: 0,
+        max: 1,
+    },
+    Supported {
+        name: CONSOLE_VERSION,
         min: 0,
         max: 1,
     },

@@ -1,7 +1,8 @@
 //! The code that a running node and the operator's commands share.
 //!
-//! Both must reach the same bucket, support the same features, and read the metadata in the same way.
+//! Both must reach the same bucket, support the same features, and read the metadata and the records in the same way.
 
+pub mod cursor;
 mod dynamic;
 pub mod exported_image;
 pub mod features;
@@ -10,6 +11,7 @@ pub mod history_messages;
 pub mod place;
 mod signal;
 mod store;
+pub mod text;
 
 pub use dynamic::dynamic_configs;
 pub use foreign_directories::{ForeignDirectory, check_directories};

@@ -210,7 +210,8 @@ impl AuditLog {
         self.record_attempt(actor, Some("SSL"), reason);
     }
 
-    fn record_attempt(&self, actor: Actor<'_>, mechanism: Option<&str>, reason: Option<&str>) {
+    /// Records a login, or the reason why it has failed.
+    pub fn record_attempt(&self, actor: Actor<'_>, mechanism: Option<&str>, reason: Option<&str>) {
         match reason {
             None => self.record(AuditEvent::Login, actor, || json!({"mechanism": mechanism})),
             Some(reason) => {

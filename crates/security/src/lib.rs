@@ -24,6 +24,7 @@ pub use quota::ledger::Ledger;
 pub use sasl::client::{ClientExchange, NodeLogin};
 pub use sasl::context::SaslContext;
 pub use sasl::error::{LoginError, SaslError};
+pub use sasl::grant::Grant;
 pub use sasl::jwt::TokenValidator;
 pub use sasl::metrics::SaslMetrics;
 pub use sasl::scram::{credential_of_password, credential_of_salted, salt_password};

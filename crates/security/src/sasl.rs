@@ -3,6 +3,7 @@
 pub(crate) mod client;
 pub(crate) mod context;
 pub(crate) mod error;
+pub(crate) mod grant;
 mod jaas;
 mod jwks;
 pub(crate) mod jwt;

@@ -1,4 +1,4 @@
-//! Static checks: formatting, `tidy`, clippy, ruff and mypy.
+//! Static checks: formatting, `tidy`, clippy, ruff, mypy, and those of the console's page.
 
 use std::process::Command;
 
@@ -15,6 +15,7 @@ pub(crate) fn quick() -> Result<(), Failure> {
 pub(crate) fn run() -> Result<(), Failure> {
     quick()?;
     python()?;
+    console()?;
     step("lints", || {
         let arguments = ["clippy", "--workspace", "--all-targets", "--locked"];
         cargo(&[&arguments[..], &["--", "-D", "warnings"]].concat())
@@ -41,6 +42,20 @@ pub(crate) fn python() -> Result<(), Failure> {
             name.ends_with(".py") && !name.starts_with("test_")
         });
         program(python_tool("mypy").args(sources))
+    })
+}
+
+/// Runs prettier, eslint and tsc, and checks that the committed build matches its sources.
+pub(crate) fn console() -> Result<(), Failure> {
+    install_tools(&["--console"])?;
+    step("the console's page", || {
+        program(Command::new("npm").args([
+            "--prefix",
+            "crates/console/web",
+            "run",
+            "--silent",
+            "check",
+        ]))
     })
 }
 

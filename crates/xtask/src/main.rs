@@ -26,7 +26,7 @@ usage: cargo xtask <command>
   system [--long] [ARGS]         runs only those system tests
   cluster [--fresh]              runs three brokers and an S3 server on this machine until Ctrl-C
   ci                             runs what CI adds to `test`: checks, audit, budgets, system tests
-  checks                         checks formatting, then runs tidy, ruff, mypy and clippy
+  checks                         checks formatting, then runs tidy, ruff, mypy, eslint, tsc and clippy
   audit                          checks the licenses, sources and known vulnerabilities of the dependencies
   tidy                           checks the project's style rules; see CONTRIBUTING.md
   fuzz [SECONDS]                 runs every fuzz target for SECONDS (default: 60)
@@ -70,6 +70,7 @@ fn ci() -> Result<(), Failure> {
     checks::quick()?;
     run::install_tools(&[])?;
     checks::python()?;
+    checks::console()?;
     run::step("clippy", fuzz::lint_with_tests)?;
     run::step("audit of the dependencies", audit::offline)?;
     run::step("instruction budgets", || budgets::run(&[]))?;

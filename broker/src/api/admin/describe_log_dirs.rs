@@ -17,7 +17,9 @@ use strandline_wire::messages::describe_log_dirs_response::{
 use strandline_wire::{ErrorCode, WireError, add_cordoned, decode_request};
 
 use crate::api::context::{RequestContext, respond_with, text};
+use crate::api::delegated::{self, Execute};
 use crate::api::security::gates::Gate;
+use crate::cluster::envelope::ENVELOPE_TAG;
 use crate::cluster::siblings::HEALTH_TAG;
 use crate::export::messages::EXPORT_TAG;
 use crate::history::calls::{self, CALL_TAG};
@@ -26,11 +28,18 @@ use crate::observability::gauges::signed;
 /// The name under which the tiered bytes are listed.
 const REMOTE_DIR: &str = "remote://bucket";
 
-pub(crate) fn start(context: RequestContext, body: Bytes) -> Result<Slot, WireError> {
+pub(crate) fn start(
+    context: RequestContext,
+    body: Bytes,
+    execute: Execute,
+) -> Result<Slot, WireError> {
     let request: DescribeLogDirsRequest = decode_request(&context.header, body)?;
     Ok(Slot::pending(async move {
         let response = match request.denial(&context) {
             Some(denial) => denial,
+            None if request.unknown_tagged_fields.contains_key(&ENVELOPE_TAG) => {
+                delegated::serve(&context, &request, execute).await
+            }
             None => handle(&context, request).await,
         };
         let broker = &context.broker;

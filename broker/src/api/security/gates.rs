@@ -15,6 +15,7 @@ use strandline_wire::{ErrorCode, Request};
 use crate::api::context::RequestContext;
 use crate::api::refusals::Refusal;
 use crate::api::security::access::DENIED;
+use crate::cluster::envelope::ENVELOPE_TAG;
 use crate::export::messages::EXPORT_TAG;
 use crate::history::calls::CALL_TAG;
 
@@ -139,13 +140,13 @@ fn add_offsets(context: &RequestContext, id: &str, group: &str) -> Result<(), Er
     context.require(Read, Resource::group(group))
 }
 
-/// Only brokers ask for the disk usage that the balancer needs, for a step of a cut, or about history.
+/// Only brokers ask for the disk usage that the balancer needs, for a step of a cut, about history, or for the console.
 fn describe_log_dirs(
     context: &RequestContext,
     request: &m::DescribeLogDirsRequest,
 ) -> Result<(), ErrorCode> {
     let has = |tag| request.unknown_tagged_fields.contains_key(tag);
-    match has(&BALANCER_TAG) || has(&EXPORT_TAG) || has(&CALL_TAG) {
+    match has(&BALANCER_TAG) || has(&EXPORT_TAG) || has(&CALL_TAG) || has(&ENVELOPE_TAG) {
         true => context.require(ClusterAction, CLUSTER),
         false => context.require(Describe, CLUSTER),
     }

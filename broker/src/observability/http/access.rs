@@ -1,4 +1,5 @@
 //! Requires a login for every HTTP path except the health checks and, optionally, the metrics.
+//! The console has logins of its own.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
@@ -10,6 +11,7 @@ use axum::response::{AppendHeaders, IntoResponse, Response};
 use prometheus_client::metrics::counter::Counter;
 use serde_json::json;
 use strandline_config::{HTTP_LISTENER, StrandlineSettings};
+use strandline_console::Connection;
 use strandline_security::{Actor, AuditEvent, AuditLog, HttpLogin};
 use strandline_telemetry::MetricsRegistry;
 
@@ -62,10 +64,13 @@ impl Access {
 /// Passes a request on if it may be served, and otherwise responds with status 401.
 pub(super) async fn check(
     State(access): State<Arc<Access>>,
-    ConnectInfo(peer): ConnectInfo<SocketAddr>,
+    ConnectInfo(Connection { peer, .. }): ConnectInfo<Connection>,
     mut request: Request,
     next: Next,
 ) -> Response {
+    if strandline_console::serves(request.uri().path()) {
+        return next.run(request).await;
+    }
     let is_public = match request.uri().path() {
         "/livez" | "/readyz" | "/may-stop" => true,
         "/metrics" => access.has_public_metrics,

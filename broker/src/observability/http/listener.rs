@@ -5,7 +5,6 @@
 
 use std::collections::VecDeque;
 use std::io;
-use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
@@ -16,10 +15,12 @@ use futures::FutureExt as _;
 use futures::channel::oneshot;
 use futures::future::{BoxFuture, TryMaybeDone, try_maybe_done};
 use rustix::process::{Resource, getrlimit};
+use strandline_console::Connection as Client;
 use strandline_env::Clock;
 use strandline_metadata::PeerStream;
 use strandline_net::tls;
 use strandline_security::{AuditLog, TlsContext};
+use strandline_types::Principal;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::{TcpListener, TcpStream};
 
@@ -64,9 +65,9 @@ impl HttpListener {
 
 impl Listener for HttpListener {
     type Io = Connection;
-    type Addr = SocketAddr;
+    type Addr = Client;
 
-    async fn accept(&mut self) -> (Connection, SocketAddr) {
+    async fn accept(&mut self) -> (Connection, Client) {
         let (socket, peer) = Listener::accept(&mut self.socket).await;
         self.open.retain(|handle| !handle.abort.is_canceled());
         while self.open.len() >= max_connections()
@@ -77,16 +78,23 @@ impl Listener for HttpListener {
         }
         let ((abort, aborted), (sender, closed)) = (oneshot::channel(), oneshot::channel());
         self.open.push_back(Handle { abort, closed });
+        let client = Client {
+            peer,
+            certificate: Arc::default(),
+        };
         let connection = Connection {
-            stream: try_maybe_done(open(socket, self.tls.clone()).boxed()),
+            stream: try_maybe_done(open(socket, self.tls.clone(), client.clone()).boxed()),
             aborted,
             _closed: sender,
         };
-        (connection, peer)
+        (connection, client)
     }
 
-    fn local_addr(&self) -> io::Result<SocketAddr> {
-        self.socket.local_addr()
+    fn local_addr(&self) -> io::Result<Client> {
+        Ok(Client {
+            peer: self.socket.local_addr()?,
+            certificate: Arc::default(),
+        })
     }
 }
 
@@ -96,7 +104,9 @@ fn max_connections() -> usize {
     (descriptors / 16).clamp(4, 256) as usize
 }
 
-async fn open(socket: TcpStream, tls: Option<Handshakes>) -> io::Result<Stream> {
+async fn open(socket: TcpStream, tls: Option<Handshakes>, client: Client) -> io::Result<Stream> {
+    // A scan sends small chunks, which must not wait for an acknowledgement.
+    socket.set_nodelay(true)?;
     let Some(tls) = tls else {
         return Ok(Box::new(socket));
     };
@@ -104,7 +114,11 @@ async fn open(socket: TcpStream, tls: Option<Handshakes>) -> io::Result<Stream> 
     let audit = AuditLog::default();
     let handshake = tls::accept(&tls.context, socket, &audit);
     let accepted = tls.clock.timeout(tls.timeout, handshake).await;
-    Ok(Box::new(accepted.map_err(|_| io::ErrorKind::TimedOut)??.0))
+    let (stream, principal) = accepted.map_err(|_| io::ErrorKind::TimedOut)??;
+    if principal != Principal::anonymous() {
+        client.certificate.get_or_init(|| principal);
+    }
+    Ok(Box::new(stream))
 }
 
 impl Connection {

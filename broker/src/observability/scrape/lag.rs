@@ -29,34 +29,34 @@ const MAX_AGE: Duration = Duration::from_secs(600);
 
 /// A group that this broker coordinates.
 #[derive(Debug)]
-pub(super) struct Group {
-    pub(super) id: Arc<str>,
-    pub(super) state: GroupState,
-    pub(super) is_consumer_group: bool,
-    pub(super) members: usize,
+pub(crate) struct Group {
+    pub(crate) id: Arc<str>,
+    pub(crate) state: GroupState,
+    pub(crate) is_consumer_group: bool,
+    pub(crate) members: usize,
     /// Sorted by topic.
-    pub(super) positions: Vec<Position>,
+    pub(crate) positions: Vec<Position>,
     /// The number of committed offsets that did not fit into the page.
-    pub(super) omitted: usize,
+    pub(crate) omitted: usize,
 }
 
 /// The progress of a group in one partition.
 #[derive(Debug)]
-pub(super) struct Position {
-    pub(super) topic: Arc<str>,
-    pub(super) partition: i32,
-    pub(super) committed: Offset,
+pub(crate) struct Position {
+    pub(crate) topic: Arc<str>,
+    pub(crate) partition: i32,
+    pub(crate) committed: Offset,
     high_watermark: Option<Offset>,
     first_unread: FirstUnread,
 }
 
 impl Position {
     /// Returns the lag in offsets, as Kafka's tools compute it.
-    pub(super) fn lag(&self) -> Option<i64> {
+    pub(crate) fn lag(&self) -> Option<i64> {
         Some((self.high_watermark? - self.committed).max(0))
     }
 
-    pub(super) fn lag_ms(&self, now_ms: i64) -> Option<i64> {
+    pub(crate) fn lag_ms(&self, now_ms: i64) -> Option<i64> {
         match self.first_unread {
             FirstUnread::At(timestamp) => Some(now_ms.saturating_sub(timestamp).max(0)),
             FirstUnread::Nothing => Some(0),
@@ -90,13 +90,13 @@ impl Report {
 
 /// The connections and the results that one scrape leaves to the next.
 #[derive(Debug)]
-pub(super) struct LagReader {
+pub(crate) struct LagReader {
     peers: Peers,
     reports: HashMap<Place, Report>,
 }
 
 impl LagReader {
-    pub(super) fn new(broker: &Broker) -> Self {
+    pub(crate) fn new(broker: &Broker) -> Self {
         let (config, tls) = (&broker.config, &broker.network.tls);
         Self {
             peers: Peers::new(
@@ -112,30 +112,44 @@ impl LagReader {
 
     pub(super) async fn read(&mut self, broker: &Broker, detail: Detail) -> Vec<Group> {
         // Read the offsets before the high watermarks, so that no offset is ahead.
-        let (mut groups, image) = (broker.groups.summaries(), broker.metadata.image());
+        let mut groups = broker.groups.summaries();
         let max_bytes = match detail {
             Detail::Partition => limits::max_bytes(broker.config.get().strandline.memory_bytes),
             // The offsets get no series of their own.
             Detail::Topic => limits::MAX_BYTES,
         };
         let omitted = limits::apply(&mut groups, max_bytes);
+        let mut groups = self.add_lag(broker, groups).await;
+        groups
+            .iter_mut()
+            .zip(omitted)
+            .for_each(|(group, count)| group.omitted = count);
+        groups
+    }
+
+    pub(crate) async fn add_lag(
+        &mut self,
+        broker: &Broker,
+        groups: Vec<GroupSummary>,
+    ) -> Vec<Group> {
+        let image = broker.metadata.image();
         let calls = questions(&image, &groups).into_iter().map(|(id, wanted)| {
             let peers = &self.peers;
             self.ask(Leader { broker, peers, id }, wanted)
         });
         self.reports = join_all(calls).await.into_iter().flatten().collect();
-        let group = |(group, omitted): (GroupSummary, usize)| {
+        let group = |group: GroupSummary| {
             let offsets = group.offsets.into_iter();
             Group {
                 id: group.id,
                 state: group.state,
                 is_consumer_group: group.is_consumer_group,
                 members: group.members,
-                omitted,
+                omitted: 0,
                 positions: offsets.filter_map(|at| self.position(&image, at)).collect(),
             }
         };
-        groups.into_iter().zip(omitted).map(group).collect()
+        groups.into_iter().map(group).collect()
     }
 
     fn position(

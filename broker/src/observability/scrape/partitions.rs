@@ -11,11 +11,6 @@ use crate::broker::Broker;
 use crate::observability::health::{LocalLog, local_log};
 use crate::observability::scrape::detail::Detail;
 
-/// Time for an upload that starts when `strandline.tier.max.delay.ms` ends.
-const UPLOAD_SLACK_MS: i64 = 60_000;
-/// A delay of a day must not hide uploads that fail.
-const MAX_FAILING_MS: i64 = 3_600_000;
-
 type Labelled = (Labels, Arc<Partition>);
 
 pub(super) fn write(page: &mut Page, broker: &Broker, detail: Detail) {
@@ -162,15 +157,9 @@ fn write_offsets(page: &mut Page, led: &[Labelled]) {
 fn write_tier_lag(page: &mut Page, led: &[Labelled], detail: Detail, now_ms: i64) {
     let (mut lags, mut overdue) = (Vec::new(), 0);
     for (labels, partition) in led {
-        let config = partition.config();
-        if config.remote_storage_enable {
-            let (lag, delay_ms) = (
-                lag::tier_lag(partition, now_ms),
-                config.strandline_tier_max_delay_ms,
-            );
-            let limit_ms = delay_ms.saturating_add(delay_ms.max(UPLOAD_SLACK_MS));
-            let is_failing = lag.bytes > 0 && lag::failing_ms(partition) > MAX_FAILING_MS;
-            overdue += usize::from(delay_ms > 0 && lag.age_ms > limit_ms || is_failing);
+        if partition.config().remote_storage_enable {
+            let lag = lag::tier_lag(partition, now_ms);
+            overdue += usize::from(lag::is_overdue(partition, lag));
             lags.push((labels, lag));
         }
     }

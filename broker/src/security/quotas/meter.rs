@@ -108,8 +108,12 @@ impl Meter {
         }
         let began = self.clock().instant();
         let result = work();
-        self.state.lock().busy += self.clock().since(began);
+        self.add_time(self.clock().since(began));
         result
+    }
+
+    pub(super) fn add_time(&self, busy: Duration) {
+        self.state.lock().busy += busy;
     }
 
     /// Completes a pending request. A request that was pipelined after a throttled one first waits.

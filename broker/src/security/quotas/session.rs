@@ -26,14 +26,24 @@ impl QuotaSession {
         principal: &Principal,
         header: &RequestHeader,
     ) -> Option<Arc<Meter>> {
+        let client_id = header.client_id.as_deref().unwrap_or_default();
+        self.meter_of(quotas, principal, header.api.api, client_id)
+    }
+
+    pub(super) fn meter_of(
+        &mut self,
+        quotas: &Arc<Quotas>,
+        principal: &Principal,
+        api: Api,
+        client_id: &str,
+    ) -> Option<Arc<Meter>> {
         let rules = quotas.rules()?;
         // The first ApiVersions may precede the login, so its user is unknown.
-        let is_greeting = self.pauses.is_none() && header.api.api == Api::ApiVersions;
+        let is_greeting = self.pauses.is_none() && api == Api::ApiVersions;
         let pauses = self.pauses.get_or_insert_default();
         if is_greeting || pauses.is_broker() {
             return None;
         }
-        let client_id = header.client_id.as_deref().unwrap_or_default();
         self.accounts
             .take_if(|known| !known.are_for(&rules, client_id));
         let look_up = || Arc::new(Accounts::new(quotas, rules, principal.name(), client_id));

@@ -14,6 +14,7 @@ use strandline_config::{ClientConfig, HostPort, Sources};
 use strandline_env::Clock;
 use strandline_net::{BrokerClient, CallError};
 use strandline_node::history_messages::{self, HISTORY_TAG, Refusal, UNKNOWN_REQUEST};
+use strandline_node::text::printable;
 use strandline_security::{ClientTls, NodeLogin};
 use strandline_wire::messages::{
     AlterPartitionReassignmentsRequest, CreateTopicsRequest, CreateTopicsResponse,
@@ -22,7 +23,6 @@ use strandline_wire::messages::{
 use strandline_wire::{ErrorCode, Request, StrBytes};
 
 use crate::admin::options::ConnectOptions;
-use crate::admin::printable;
 use crate::exit::print_error;
 
 /// How long the broker may wait for the controller, in ms.

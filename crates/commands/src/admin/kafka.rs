@@ -2,6 +2,5 @@
 
 pub(super) mod codes;
 pub(super) mod offsets;
-pub(super) mod position;
 pub(super) mod router;
 mod versions;

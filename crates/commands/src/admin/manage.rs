@@ -6,7 +6,6 @@ pub(super) mod configs;
 mod group_state;
 pub(super) mod groups;
 mod listing;
-mod setting;
 pub(super) mod topics;
 mod upload;
 pub(super) mod users;

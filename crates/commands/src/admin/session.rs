@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use serde::Serialize;
 use strandline_env::Clock;
+use strandline_node::text::printable;
 
 use crate::admin::client::{AdminError, Client};
 use crate::admin::options::{ConnectOptions, WaitOptions};
-use crate::admin::printable;
 use crate::admin::status::Status;
 use crate::exit::Output;
 

@@ -4,6 +4,11 @@ use strandline_types::Offset;
 
 use crate::partition::Partition;
 
+/// Time for an upload that starts when `strandline.tier.max.delay.ms` ends.
+const UPLOAD_SLACK_MS: i64 = 60_000;
+/// A delay of a day must not hide uploads that fail.
+const MAX_FAILING_MS: i64 = 3_600_000;
+
 /// The size and age of a partition's un-tiered records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct TierLag {
@@ -24,6 +29,13 @@ pub fn tier_lag(partition: &Partition, now_ms: i64) -> TierLag {
         bytes,
         age_ms: since_ms.map_or(0, |at| now_ms.saturating_sub(at).max(0)),
     }
+}
+
+/// Returns `true` if the records have waited twice their delay, or if uploads have failed for an hour.
+pub fn is_overdue(partition: &Partition, lag: TierLag) -> bool {
+    let delay_ms = partition.config().strandline_tier_max_delay_ms;
+    let limit_ms = delay_ms.saturating_add(delay_ms.max(UPLOAD_SLACK_MS));
+    delay_ms > 0 && lag.age_ms > limit_ms || lag.bytes > 0 && failing_ms(partition) > MAX_FAILING_MS
 }
 
 /// Returns for how long all tiering work has failed, in ms.

@@ -35,6 +35,10 @@ pub struct SegmentStatus {
     pub first_append_ms: i64,
     /// Whether it contains the marker of an aborted transaction.
     pub has_aborts: bool,
+    /// The maximum timestamp of its first batch, or -1.
+    pub first_timestamp: i64,
+    /// The timestamp from which retention measures its age.
+    pub largest_timestamp: i64,
 }
 
 impl Log {
@@ -48,6 +52,8 @@ impl Log {
                 bytes: segment.size,
                 first_append_ms: segment.first_append_ms,
                 has_aborts: segment.has_aborts,
+                first_timestamp: segment.first_timestamp,
+                largest_timestamp: segment.largest_timestamp(),
             })
             .collect()
     }

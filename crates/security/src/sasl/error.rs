@@ -28,7 +28,7 @@ pub enum LoginError {
 
 impl LoginError {
     /// Returns the value of the metric label `reason`.
-    pub(crate) fn reason(self) -> &'static str {
+    pub fn reason(self) -> &'static str {
         match self {
             Self::Mechanism => "mechanism",
             Self::UnexpectedRequest => "unexpected_request",

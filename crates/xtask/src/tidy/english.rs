@@ -7,8 +7,8 @@ const GLOSSARY: &str = "docs/GLOSSARY.md";
 /// The heading of the glossary's last section.
 const HEADING: &str = "## Words to avoid";
 /// Extensions of the files to check.
-const EXTENSIONS: [&str; 10] = [
-    "rs", "md", "py", "java", "go", "js", "c", "sh", "toml", "service",
+const EXTENSIONS: [&str; 12] = [
+    "rs", "md", "py", "java", "go", "js", "ts", "tsx", "c", "sh", "toml", "service",
 ];
 /// This file is not checked, because its tests use the words.
 const EXEMPT_PATH: &str = "crates/xtask/src/tidy/english.rs";

@@ -9,7 +9,7 @@ use crate::tidy::finding::Finding;
 const MAX_CODE_LINES: usize = 500;
 /// Maximum lines of a `lib.rs`, which holds only docs, modules and re-exports.
 const MAX_LIB_LINES: usize = 100;
-const SKIPPED: [&str; 5] = ["target", ".git", ".tools", "node_modules", "data"];
+const SKIPPED: [&str; 6] = ["target", ".git", ".tools", "node_modules", "data", "dist"];
 
 /// A text file in the repository.
 #[derive(Debug)]

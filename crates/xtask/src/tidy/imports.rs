@@ -11,7 +11,7 @@ use crate::run::Failure;
 use crate::tidy::finding::Finding;
 
 /// The workspace crates, lowest layer first, each with the workspace crates that it may import.
-const ALLOWED_IMPORTS: [(&str, &[&str]); 29] = [
+const ALLOWED_IMPORTS: [(&str, &[&str]); 30] = [
     ("types", &[]),
     ("env", &[]),
     ("records", &["types"]),
@@ -72,7 +72,8 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 29] = [
     (
         "node",
         &[
-            "bucket", "config", "env", "metadata", "recovery", "security", "types",
+            "bucket", "config", "env", "metadata", "records", "recovery", "security", "types",
+            "wire",
         ],
     ),
     (
@@ -95,6 +96,23 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 29] = [
             "telemetry",
             "tiering",
             "transaction-coordinator",
+            "types",
+            "wire",
+        ],
+    ),
+    (
+        "console",
+        &[
+            "config",
+            "coordinator",
+            "env",
+            "group-coordinator",
+            "hosting",
+            "metadata",
+            "node",
+            "records",
+            "security",
+            "tiering",
             "types",
             "wire",
         ],
@@ -123,6 +141,7 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 29] = [
             "balancer",
             "node",
             "commands",
+            "console",
         ],
     ),
     // Measures the crates that it imports; nothing imports it.
@@ -161,7 +180,7 @@ const RESTRICTED: [(&str, &[&str]); 10] = [
     ("foyer", &["tiering"]),
     ("parquet", &["lake"]),
     ("openraft", &["metadata"]),
-    ("axum", &["broker"]),
+    ("axum", &["broker", "console"]),
     ("rustls", &["security", "net"]),
     ("tokio-rustls", &["net"]),
     ("tokio-util", &["env"]),

@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 use strandline_env::Clock;
 use strandline_hosting::{Partition, PartitionError, Reader};
 use strandline_net::{Part, Share};
+use strandline_records::BatchHeader;
 use strandline_tiering::{Cutoff, RemoteRead};
 
 use crate::api::context::RequestContext;
@@ -163,8 +164,29 @@ async fn read_bucket(
         return Ok(None);
     };
     cutoff.trigger();
+    let read = read.take();
     charge(context, bytes);
-    Ok(Some((read.take(), Some(memory))))
+    note_replay(context, partition, &read, bytes);
+    Ok(Some((read, Some(memory))))
+}
+
+fn note_replay(context: &RequestContext, partition: &Partition, read: &RemoteRead, bytes: usize) {
+    let first = read
+        .parts
+        .first()
+        .and_then(|it| BatchHeader::parse(it).ok());
+    let position_ms = first.map(|it| it.max_timestamp).filter(|it| *it >= 0);
+    let reader = [
+        partition.id.topic.as_str(),
+        context.client.principal.as_str(),
+        context.client_id(),
+    ];
+    context.broker.metrics.replays.record(
+        reader,
+        bytes,
+        position_ms,
+        context.broker.clock.now_ms(),
+    );
 }
 
 /// Counts a read in the client's metrics and quotas.

@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures::future::join_all;
+use strandline_node::text::position::Position;
 use strandline_types::Offset;
 use strandline_wire::messages::ListOffsetsRequest;
 use strandline_wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 
 use crate::admin::client::AdminError;
 use crate::admin::kafka::codes::{check, incomplete, worst};
-use crate::admin::kafka::position::Position;
 use crate::admin::kafka::router::{Router, To, string};
 
 pub(crate) const LATEST: i64 = -1;

@@ -12,6 +12,7 @@ use futures::future::LocalBoxFuture;
 use strandline_config::HostPort;
 use strandline_env::Clock;
 use strandline_net::{BrokerClient, CallError};
+use strandline_node::text::printable;
 use strandline_wire::messages::api_versions_response::ApiVersion;
 use strandline_wire::messages::metadata_request::MetadataRequestTopic;
 use strandline_wire::messages::metadata_response::MetadataResponseTopic;
@@ -24,7 +25,6 @@ use crate::admin::client::{AdminError, CALL_TIMEOUT, Connector, RETRY_BACKOFF, R
 use crate::admin::kafka::codes::{check, check_existing, only};
 use crate::admin::kafka::versions;
 use crate::admin::options::ConnectOptions;
-use crate::admin::printable;
 use crate::exit::{Output, print_error};
 
 const GREETING_TIMEOUT: Duration = Duration::from_secs(10);

@@ -2,6 +2,7 @@
 
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
+use strandline_node::text::setting;
 use strandline_wire::messages::describe_configs_request::DescribeConfigsResource;
 use strandline_wire::messages::incremental_alter_configs_request::{
     AlterConfigsResource, AlterableConfig,
@@ -12,7 +13,6 @@ use crate::admin::client::AdminError;
 use crate::admin::kafka::codes::{check_existing, only};
 use crate::admin::kafka::router::{Router, To, string, with_router};
 use crate::admin::manage::listing::{Listing, sorted};
-use crate::admin::manage::setting;
 use crate::admin::options::ConnectOptions;
 use crate::exit::Output;
 

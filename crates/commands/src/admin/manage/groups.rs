@@ -2,6 +2,7 @@
 
 use clap::{Args, Subcommand};
 use serde_json::json;
+use strandline_node::text::position::Position;
 use strandline_wire::ErrorCode;
 use strandline_wire::messages::offset_commit_request::{
     OffsetCommitRequestPartition, OffsetCommitRequestTopic,
@@ -11,7 +12,6 @@ use strandline_wire::messages::{DeleteGroupsRequest, ListGroupsRequest, OffsetCo
 use crate::admin::client::AdminError;
 use crate::admin::kafka::codes::{check, only};
 use crate::admin::kafka::offsets::{LATEST, Lookup};
-use crate::admin::kafka::position::Position;
 use crate::admin::kafka::router::{Router, To, string, with_router};
 use crate::admin::manage::group_state::Group;
 use crate::admin::manage::listing::{Listing, sorted};

@@ -1,11 +1,12 @@
 //! A command's result, as JSON and as text for people.
 
 use serde_json::Value;
+use strandline_node::text::printable;
 
 use crate::admin::client::AdminError;
 use crate::admin::options::ConnectOptions;
 use crate::admin::session::output;
-use crate::admin::{printable, text};
+use crate::admin::text;
 use crate::exit::Output;
 
 pub(super) struct Listing {

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand, value_parser};
 use serde_json::json;
+use strandline_node::text::setting;
 use strandline_wire::ErrorCode;
 use strandline_wire::messages::create_partitions_request::CreatePartitionsTopic;
 use strandline_wire::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
@@ -18,7 +19,7 @@ use crate::admin::kafka::offsets::{
 };
 use crate::admin::kafka::router::{Router, To, metadata_request, string, with_router};
 use crate::admin::manage::listing::{Listing, sorted};
-use crate::admin::manage::{configs, setting, upload};
+use crate::admin::manage::{configs, upload};
 use crate::admin::options::{ConnectOptions, WaitOptions};
 use crate::exit::Output;
 use crate::progress::count;

@@ -4,14 +4,14 @@
 
 use serde_json::json;
 use strandline_node::history_messages::{Request, Upload, Uploading};
+use strandline_node::text::position::Position;
+use strandline_node::text::printable;
 
 use crate::admin::client::{AdminError, history_reply, history_request};
 use crate::admin::kafka::offsets::{Lookup, Offsets};
-use crate::admin::kafka::position::Position;
 use crate::admin::kafka::router::{Router, To};
 use crate::admin::manage::listing::Listing;
 use crate::admin::options::WaitOptions;
-use crate::admin::printable;
 use crate::admin::session::watch;
 use crate::admin::status::Status;
 use crate::progress::count;

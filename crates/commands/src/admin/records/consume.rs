@@ -5,14 +5,14 @@ use std::time::Duration;
 
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
+use strandline_node::cursor::Cursor;
+use strandline_node::text::position::{Position, duration_ms};
 use strandline_types::Offset;
 
 use crate::admin::client::AdminError;
 use crate::admin::kafka::offsets::Lookup;
-use crate::admin::kafka::position::{Position, duration_ms};
 use crate::admin::kafka::router::{Router, with_router};
 use crate::admin::options::ConnectOptions;
-use crate::admin::records::cursor::Cursor;
 use crate::admin::records::fetcher::Fetcher;
 use crate::admin::records::input::Format;
 use crate::admin::records::printer::Printer;

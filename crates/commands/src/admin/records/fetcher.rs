@@ -3,8 +3,11 @@
 //! **Retries**: a cursor advances only past records that were printed, so a retry repeats none.
 
 use std::collections::BTreeMap;
+use std::ops::ControlFlow;
 
 use futures::future::join_all;
+use strandline_node::cursor::Cursor;
+use strandline_node::text::position::Position;
 use strandline_wire::ErrorCode;
 use strandline_wire::messages::FetchRequest;
 use strandline_wire::messages::fetch_request::{FetchPartition, FetchTopic};
@@ -13,14 +16,13 @@ use strandline_wire::messages::fetch_response::PartitionData;
 use crate::admin::client::AdminError;
 use crate::admin::kafka::codes::{check, worst};
 use crate::admin::kafka::offsets::Lookup;
-use crate::admin::kafka::position::Position;
 use crate::admin::kafka::router::{Router, To, string};
-use crate::admin::records::cursor::Cursor;
 use crate::admin::records::printer::Printer;
 use crate::exit::print_error;
 
 const PARTITION_BYTES: i32 = 4 << 20;
 const RESPONSE_BYTES: i32 = 16 << 20;
+const MAX_DECOMPRESSED_BYTES: usize = 1 << 30;
 const IDLE_WAIT_MS: i32 = 250;
 
 pub(super) struct Fetcher<'a> {
@@ -121,7 +123,10 @@ impl<'a> Fetcher<'a> {
             self.has_skipped = true;
         } else {
             check(&title, data.error_code, None)?;
-            let read = cursor.read(data, &mut |record| printer.print(topic, index, record));
+            let read = cursor.read(data, MAX_DECOMPRESSED_BYTES, &mut |record| {
+                printer.print(topic, index, record);
+                ControlFlow::Continue(())
+            });
             read.map_err(|error| {
                 AdminError::Refused(format!(
                     "{title}: cannot read the batch at offset {}: {error}",

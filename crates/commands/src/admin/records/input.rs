@@ -4,10 +4,9 @@ use std::io::{self, BufRead, BufReader, Read};
 
 use bytes::Bytes;
 use strandline_env::Clock;
+use strandline_node::text::json_line;
 use strandline_records::Record;
 use tokio::sync::mpsc;
-
-use crate::admin::records::json_line;
 
 /// The most that one read adds to a chunk. A pipe holds as much.
 const READ_BYTES: usize = 64 << 10;

@@ -4,12 +4,12 @@ use std::io::{self, BufWriter, IsTerminal, Stdout, Write};
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::fs::{FileType, fstat};
+use strandline_node::text::json_line;
+use strandline_node::text::printable;
 use strandline_records::Record;
 
 use crate::admin::client::AdminError;
-use crate::admin::printable;
 use crate::admin::records::input::Format;
-use crate::admin::records::json_line;
 
 pub(super) struct Printer {
     out: BufWriter<Stdout>,

@@ -8,7 +8,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::{Value, json};
 use strandline_records::Record;
 
-use crate::admin::printable;
+use crate::text::printable;
 
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields, expecting = "an object")]
@@ -35,7 +35,8 @@ struct Header {
 /// A string if the bytes are UTF-8, and otherwise `{"base64": "…"}`.
 struct Data(Bytes);
 
-pub(super) fn format(topic: &str, partition: i32, record: Record) -> serde_json::Result<String> {
+/// Returns a record's line, without the line break.
+pub fn format(topic: &str, partition: i32, record: Record) -> serde_json::Result<String> {
     let headers = record.headers.into_iter().map(|(key, value)| Header {
         key: Data(key),
         value: value.map(Data),
@@ -53,7 +54,7 @@ pub(super) fn format(topic: &str, partition: i32, record: Record) -> serde_json:
 }
 
 /// Returns the record, and its partition if the line names one.
-pub(super) fn parse(text: &[u8], now_ms: i64) -> Result<(Record, Option<i32>), String> {
+pub fn parse(text: &[u8], now_ms: i64) -> Result<(Record, Option<i32>), String> {
     // The parser sees one line, so its own line number would mislead.
     let line: Line = serde_json::from_slice(text).map_err(|error| {
         error

@@ -1,6 +1,6 @@
 //! Converts between Kafka's values of settings and values with units, such as `90d`.
 
-use crate::admin::kafka::position::duration_ms;
+use crate::text::position::duration_ms;
 
 const SIZES: [(&str, i64); 8] = [
     ("TiB", 1 << 40),
@@ -20,14 +20,14 @@ const TIMES: [(&str, i64); 4] = [
 ];
 
 /// Splits `NAME=VALUE`.
-pub(super) fn split(text: &str) -> Result<(String, String), String> {
+pub fn split(text: &str) -> Result<(String, String), String> {
     let pair = text.split_once('=').filter(|it| !it.0.is_empty());
     let (name, value) = pair.ok_or("must be a name, then = and a value")?;
     Ok((name.to_owned(), value.to_owned()))
 }
 
 /// Splits `NAME=VALUE`, and converts a duration to ms and a size to bytes.
-pub(super) fn parse(text: &str) -> Result<(String, String), String> {
+pub fn parse(text: &str) -> Result<(String, String), String> {
     let (name, value) = split(text)?;
     let number = if value.parse::<i64>().is_ok() {
         return Ok((name, value));
@@ -47,7 +47,7 @@ pub(super) fn parse(text: &str) -> Result<(String, String), String> {
 }
 
 /// Returns a duration or a size in the largest unit that is exact.
-pub(super) fn with_unit(name: &str, value: &str) -> Option<String> {
+pub fn with_unit(name: &str, value: &str) -> Option<String> {
     let number = value.parse::<i64>().ok().filter(|it| *it > 0)?;
     let units: &[_] = match name.rsplit('.').next()? {
         "ms" => &TIMES,

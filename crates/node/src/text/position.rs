@@ -4,10 +4,14 @@ use chrono::{DateTime, NaiveDate, NaiveDateTime, NaiveTime};
 use strandline_env::Clock;
 use strandline_types::Offset;
 
+/// A place in each partition of a topic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Position {
+pub enum Position {
+    /// The log start offset.
     Start,
+    /// The offset after the last record.
     End,
+    /// This offset, or the nearest one in the log.
     Offset(Offset),
     /// In ms since the Unix epoch. Never negative, because ListOffsets reserves those values.
     Time(i64),
@@ -15,13 +19,19 @@ pub(crate) enum Position {
 
 impl Position {
     /// Parses an argument.
-    pub(crate) fn from_argument(text: &str) -> Result<Self, &'static str> {
-        Self::parse(text, Clock::system().now_ms()).ok_or(
+    pub fn from_argument(text: &str) -> Result<Self, &'static str> {
+        Self::at(text, Clock::system().now_ms())
+    }
+
+    /// Parses a position whose age counts from `now_ms`.
+    pub fn at(text: &str, now_ms: i64) -> Result<Self, &'static str> {
+        Self::parse(text, now_ms).ok_or(
             "must be start, end, now, an offset, an age such as -1h, a time such as 2026-01-01 or 2026-01-01T12:00:00Z, or @ and ms since 1970",
         )
     }
 
-    pub(crate) fn time_ms(self) -> Option<i64> {
+    /// Returns the time, if the position is one.
+    pub fn time_ms(self) -> Option<i64> {
         match self {
             Self::Time(ms) => Some(ms),
             _ => None,
@@ -45,7 +55,7 @@ impl Position {
 }
 
 /// Parses a duration such as `90d` or `1h30m`.
-pub(crate) fn duration_ms(text: &str) -> Result<i64, String> {
+pub fn duration_ms(text: &str) -> Result<i64, String> {
     let duration = humantime::parse_duration(text).map_err(|error| error.to_string())?;
     i64::try_from(duration.as_millis()).map_err(|_| "the duration is too long".to_owned())
 }

@@ -1,7 +1,7 @@
 //! Selects the records that a consumer sees in a partition's fetch responses, without I/O.
 
 use std::collections::BTreeSet;
-use std::ops::RangeInclusive;
+use std::ops::{ControlFlow, RangeInclusive};
 
 use strandline_records::{
     BATCH_HEAD_BYTES, Batch, BatchError, BatchHeader, EndTransactionMarker, Record, records,
@@ -9,27 +9,30 @@ use strandline_records::{
 use strandline_types::Offset;
 use strandline_wire::messages::fetch_response::PartitionData;
 
-const MAX_DECOMPRESSED_BYTES: usize = 1 << 30;
-
-pub(super) struct Cursor {
+/// The unread part of a partition.
+#[derive(Debug, Clone)]
+pub struct Cursor {
     /// The offset of the next fetch.
-    pub(super) next: Offset,
-    pub(super) end: Offset,
+    pub next: Offset,
+    /// The exclusive end.
+    pub end: Offset,
     /// Producers choose the timestamps, so any record can be outside this range.
-    pub(super) times: RangeInclusive<i64>,
+    pub times: RangeInclusive<i64>,
 }
 
 impl Cursor {
-    pub(super) fn remaining(&self) -> u64 {
+    /// Returns the number of unread offsets.
+    pub fn remaining(&self) -> u64 {
         self.end.saturating_sub(self.next).max(0) as u64
     }
 
-    /// Passes the wanted records to `emit`, and advances. A response without records says nothing
-    /// about the end, because a read from the bucket may still be in progress.
-    pub(super) fn read(
+    /// Passes the wanted records to `emit` until that breaks, and advances. A response without records
+    /// says nothing about the end, because a read from the bucket may still be in progress.
+    pub fn read(
         &mut self,
         data: PartitionData,
-        emit: &mut dyn FnMut(Record),
+        max_decompressed_bytes: usize,
+        emit: &mut dyn FnMut(Record) -> ControlFlow<()>,
     ) -> Result<(), BatchError> {
         let mut bytes = data.records.unwrap_or_default();
         let aborted = data.aborted_transactions.iter().flatten();
@@ -55,12 +58,15 @@ impl Cursor {
             } else if header.record_count > 0
                 && !(header.attributes.is_transactional() && aborted.range(begun).next().is_some())
             {
-                for record in records(&batch, MAX_DECOMPRESSED_BYTES)? {
+                for record in records(&batch, max_decompressed_bytes)? {
                     let record = record?;
                     if (self.next..self.end).contains(&record.offset)
                         && self.times.contains(&record.timestamp)
                     {
-                        emit(record);
+                        self.next = record.offset + 1;
+                        if emit(record).is_break() {
+                            return Ok(());
+                        }
                     }
                 }
             }
@@ -102,7 +108,10 @@ mod tests {
             Vec::new(),
         );
         let data = PartitionData::default().with_records(Some(bytes.to_vec().into()));
-        cursor.read(data, &mut |it| seen.push(it.offset))?;
+        cursor.read(data, 100, &mut |it| {
+            seen.push(it.offset);
+            ControlFlow::Continue(())
+        })?;
         Ok((seen, cursor.next))
     }
 

@@ -1,7 +1,7 @@
 //! Escapes the characters that a terminal would execute, or that reorder the text around them.
 
 /// Returns one line. Control characters and invalid UTF-8 become escapes such as `\n` and `\xff`.
-pub(crate) fn text(bytes: &[u8]) -> String {
+pub fn text(bytes: &[u8]) -> String {
     let mut out = String::with_capacity(bytes.len());
     for chunk in bytes.utf8_chunks() {
         for it in chunk.valid().chars() {
@@ -16,12 +16,12 @@ pub(crate) fn text(bytes: &[u8]) -> String {
 }
 
 /// Like [`text`], but keeps the line breaks.
-pub(super) fn lines(message: &str) -> String {
+pub fn lines(message: &str) -> String {
     Vec::from_iter(message.split('\n').map(|it| text(it.as_bytes()))).join("\n")
 }
 
 /// Escapes the unsafe characters that JSON allows in strings. The document keeps its meaning.
-pub(crate) fn json(document: String) -> String {
+pub fn json(document: String) -> String {
     if document.is_ascii() && !document.contains('\x7f') {
         return document;
     }

@@ -1,0 +1,176 @@
+//! Connects the console to this broker's handlers, its authorizer and the other brokers.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use parking_lot::Mutex;
+use strandline_console::{
+    Backend, CallFailure, Caller, Console, GroupLag, Node, Recovery, TopicLag,
+};
+use strandline_env::Shutdown;
+use strandline_metadata::{Image, Requester};
+use strandline_security::SaslContext;
+use strandline_types::{AclOperation, BrokerId, Operations, Resource, ResourceType};
+
+use crate::api;
+use crate::broker::Broker;
+use crate::cluster::configs;
+use crate::cluster::envelope::Envelope;
+use crate::cluster::peers::Peers;
+use crate::observability::scrape::lag::LagReader;
+
+const CALL_TIMEOUT: Duration = Duration::from_secs(25);
+const MAX_IDLE_PER_BROKER: usize = 6;
+
+#[derive(Debug)]
+struct BrokerBackend {
+    broker: Arc<Broker>,
+    /// A connection responds in order, so each call needs its own.
+    idle: Mutex<Vec<(BrokerId, Peers)>>,
+    lag: tokio::sync::Mutex<LagReader>,
+}
+
+pub(crate) fn start(broker: &Arc<Broker>, shutdown: &Shutdown) -> Arc<Console> {
+    let node = Node {
+        id: broker.node_id,
+        host: broker.host(),
+        metadata: broker.metadata.clone(),
+        audit: broker.authorization.audit.clone(),
+        backend: Arc::new(BrokerBackend {
+            broker: Arc::clone(broker),
+            idle: Mutex::default(),
+            lag: LagReader::new(broker).into(),
+        }),
+    };
+    let console = Console::start(node, Arc::clone(&broker.metrics.replays), shutdown);
+    broker.console.get_or_init(|| Arc::downgrade(&console));
+    console
+}
+
+impl BrokerBackend {
+    async fn call(&self, id: BrokerId, envelope: Envelope) -> Result<Bytes, CallFailure> {
+        let reused = self.idle.lock().extract_if(.., |it| it.0 == id).next();
+        let peers = reused.map_or_else(|| self.broker.peers(), |it| it.1);
+        let reply = envelope.send(&peers, id, CALL_TIMEOUT).await;
+        let mut idle = self.idle.lock();
+        if !matches!(reply, Err(CallFailure::Unavailable(_)))
+            && idle.iter().filter(|it| it.0 == id).count() < MAX_IDLE_PER_BROKER
+        {
+            idle.push((id, peers));
+        }
+        reply
+    }
+}
+
+impl Backend for BrokerBackend {
+    fn execute<'a>(
+        &'a self,
+        id: BrokerId,
+        caller: &'a Caller,
+        frame: Bytes,
+    ) -> BoxFuture<'a, Result<Bytes, CallFailure>> {
+        match id == self.broker.node_id {
+            true => api::execute_as(&self.broker, caller.clone(), frame),
+            false => Box::pin(self.call(id, Envelope::Request(caller.clone(), frame))),
+        }
+    }
+
+    fn ask(&self, id: BrokerId, question: Bytes) -> BoxFuture<'_, Result<Bytes, CallFailure>> {
+        Box::pin(self.call(id, Envelope::Question(question)))
+    }
+
+    fn operations(&self, image: &Image, caller: &Caller, resource: Resource<'_>) -> Operations {
+        let authorizer = self.broker.authorization.authorizer.as_ref();
+        authorizer.map_or(Operations::ALL, |it| {
+            it.operations(image.acls(), requester(caller), resource)
+        })
+    }
+
+    fn may_create_topics(&self, caller: &Caller) -> bool {
+        let (authorizer, image) = (
+            self.broker.authorization.authorizer.as_ref(),
+            self.broker.metadata.image(),
+        );
+        authorizer.is_none_or(|it| {
+            it.allows_any(
+                image.acls(),
+                requester(caller),
+                AclOperation::Create,
+                ResourceType::Topic,
+            )
+        })
+    }
+
+    fn record_denial(&self, caller: &Caller, operation: AclOperation, resource: Resource<'_>) {
+        self.broker
+            .authorization
+            .record_denial(caller.actor(), "HTTP", operation, resource);
+    }
+
+    fn charge(&self, caller: &Caller, busy: Duration) -> Option<Duration> {
+        self.broker
+            .console_quotas
+            .charge(&self.broker.quotas, &caller.principal, busy)
+    }
+
+    fn sasl(&self, listener: &str) -> Option<Arc<SaslContext>> {
+        self.broker.listeners.sasl(listener)
+    }
+
+    fn bound(&self) -> Vec<SocketAddr> {
+        self.broker.listeners.bound()
+    }
+
+    fn groups(&self) -> BoxFuture<'_, Vec<GroupLag>> {
+        Box::pin(async {
+            let mut reader = self.lag.lock().await;
+            let groups = reader
+                .add_lag(&self.broker, self.broker.groups.summaries())
+                .await;
+            let now_ms = self.broker.clock.now_ms();
+            let each = groups.iter().map(|group| {
+                let topics = group
+                    .positions
+                    .chunk_by(|a, b| a.topic == b.topic)
+                    .map(|same| {
+                        let (lag, lag_ms) =
+                            TopicLag::total(same.iter().map(|it| (it.lag(), it.lag_ms(now_ms))));
+                        TopicLag {
+                            topic: same[0].topic.to_string(),
+                            lag,
+                            lag_ms,
+                        }
+                    });
+                GroupLag {
+                    name: group.id.to_string(),
+                    state: group.state.as_str().to_owned(),
+                    members: group.members,
+                    topics: topics.collect(),
+                }
+            });
+            each.collect()
+        })
+    }
+
+    fn recovery(&self) -> Recovery {
+        self.broker.export.recovery()
+    }
+
+    fn min_in_sync<'a>(&'a self, image: &'a Image) -> Box<dyn Fn(&str) -> usize + 'a> {
+        Box::new(configs::min_in_sync(&self.broker.config, image))
+    }
+
+    fn default_replication_factor(&self) -> i16 {
+        self.broker.default_replication_factor()
+    }
+}
+
+fn requester(caller: &Caller) -> Requester<'_> {
+    Requester {
+        principal: &caller.principal,
+        address: caller.peer.ip(),
+    }
+}

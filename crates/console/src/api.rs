@@ -1,0 +1,82 @@
+//! The table of the API's routes. The router and the OpenAPI description both come from it.
+
+pub(crate) mod call;
+mod findings;
+mod groups;
+mod health;
+mod history;
+mod messages;
+mod offsets;
+mod paging;
+pub(crate) mod session;
+mod settings;
+#[cfg(test)]
+mod tests;
+mod topic_rows;
+mod topics;
+mod undo;
+
+use axum::response::Response;
+use axum::routing::MethodFilter;
+use futures::future::BoxFuture;
+
+use crate::api::call::Call;
+use crate::error::Result;
+
+pub(crate) struct Route {
+    pub(crate) method: MethodFilter,
+    pub(crate) path: &'static str,
+    pub(crate) access: Access,
+    pub(crate) handler: fn(Call) -> BoxFuture<'static, Result<Response>>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Access {
+    /// Needs no login.
+    Open,
+    Read,
+    /// Is refused in read-only mode, and completes even if the client disconnects.
+    Change,
+}
+
+macro_rules! routes {
+    ($($method:ident $path:literal $access:ident $module:ident::$handler:ident;)*) => {
+        pub(crate) const ROUTES: &[Route] = &[$(Route {
+            method: MethodFilter::$method,
+            path: concat!("/api/v1", $path),
+            access: Access::$access,
+            handler: |call| Box::pin($module::$handler(call)),
+        }),*];
+
+        #[cfg(test)]
+        #[derive(utoipa::OpenApi)]
+        #[openapi(paths($($module::$handler),*), components(schemas(crate::error::ApiError)))]
+        struct Description;
+    };
+}
+
+routes! {
+    GET "/session" Open session::get_session;
+    POST "/session" Open session::sign_in;
+    DELETE "/session" Open session::sign_out;
+    GET "/health" Read health::get_health;
+    GET "/topics" Read topics::list_topics;
+    POST "/topics" Change topics::create_topic;
+    GET "/topics/{topic}" Read topics::get_topic;
+    DELETE "/topics/{topic}" Change topics::delete_topic;
+    POST "/topics/{topic}/partitions" Change topics::add_partitions;
+    GET "/topics/{topic}/settings" Read settings::get_settings;
+    PATCH "/topics/{topic}/settings" Change settings::change_settings;
+    GET "/topics/{topic}/timeline" Read history::get_timeline;
+    GET "/topics/{topic}/messages" Read messages::search_messages;
+    GET "/topics/{topic}/tail" Read messages::tail_messages;
+    GET "/topics/{topic}/export" Read messages::export_messages;
+    GET "/topics/{topic}/partitions/{partition}/messages/{offset}" Read messages::get_message;
+    GET "/history" Read history::get_history;
+    GET "/undo" Read undo::list_undoable;
+    POST "/undo" Change undo::undo_change;
+    GET "/groups" Read groups::list_groups;
+    GET "/group" Read groups::get_group;
+    GET "/group/replay" Read offsets::preview_replay;
+    PUT "/group/offsets" Change offsets::set_offsets;
+}

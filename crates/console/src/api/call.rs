@@ -1,0 +1,117 @@
+//! A request that has passed the checks of access, as its handler sees it.
+
+use std::sync::Arc;
+
+use axum::extract::Query;
+use axum::http::request::Parts;
+use axum::http::{StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use bytes::Bytes;
+use serde::de::DeserializeOwned;
+use strandline_metadata::{Image, TopicImage};
+use strandline_security::short_name;
+use strandline_types::{AclOperation, Resource};
+
+use crate::access::origin::text;
+use crate::access::policy::Policy;
+use crate::console::{Console, Proof};
+use crate::error::{ErrorKind, Result};
+use crate::kafka::client::Client;
+
+pub(crate) struct Call {
+    pub(crate) console: Arc<Console>,
+    pub(crate) policy: Policy,
+    pub(crate) proof: Proof,
+    /// False only on an open route. The client is then anonymous, and must not be used.
+    pub(crate) is_signed_in: bool,
+    pub(crate) client: Client,
+    /// The metadata at the request's start.
+    pub(crate) image: Arc<Image>,
+    pub(crate) head: Parts,
+    /// The path's parameters, in order.
+    pub(crate) path: Vec<String>,
+    pub(crate) body: Bytes,
+}
+
+impl Call {
+    pub(crate) fn query<T: DeserializeOwned>(&self) -> Result<T> {
+        let parsed = Query::try_from_uri(&self.head.uri);
+        parsed
+            .map(|it| it.0)
+            .map_err(|it| ErrorKind::Invalid.with(it.body_text()))
+    }
+
+    pub(crate) fn json<T: DeserializeOwned>(&self) -> Result<T> {
+        self.check_json()?;
+        serde_json::from_slice(&self.body)
+            .map_err(|it| ErrorKind::Invalid.with(format!("the body is invalid: {it}")))
+    }
+
+    fn check_json(&self) -> Result<()> {
+        let kind = text(&self.head.headers, header::CONTENT_TYPE.as_str())
+            .and_then(|it| it.split(';').next());
+        if !kind.is_some_and(|it| it.trim().eq_ignore_ascii_case("application/json")) {
+            return Err(ErrorKind::Invalid.with("the request needs Content-Type: application/json"));
+        }
+        // A misplaced `dry_run` must not become a real change.
+        if self.head.uri.query().is_some_and(|it| !it.is_empty()) {
+            return Err(ErrorKind::Invalid.with("a request with a body takes no query parameters"));
+        }
+        Ok(())
+    }
+
+    /// Checks an ACL without recording a denial.
+    pub(crate) fn may(&self, operation: AclOperation, resource: Resource<'_>) -> bool {
+        self.client
+            .node
+            .backend
+            .operations(&self.image, &self.client.caller, resource)
+            .contains(operation)
+    }
+
+    pub(crate) fn may_see(&self, topic: &str) -> bool {
+        self.may(AclOperation::Describe, Resource::topic(topic))
+    }
+
+    pub(crate) fn may_change(&self, operation: AclOperation, resource: Resource<'_>) -> bool {
+        !self.policy.is_read_only && self.may(operation, resource)
+    }
+
+    pub(crate) fn require(&self, operation: AclOperation, resource: Resource<'_>) -> Result<()> {
+        if self.may(operation, resource) {
+            return Ok(());
+        }
+        let Client { node, caller } = &self.client;
+        node.backend.record_denial(caller, operation, resource);
+        let (kind, name) = (
+            resource.kind.name().to_lowercase(),
+            short_name(resource.name),
+        );
+        Err(ErrorKind::Denied.with(format!(
+            "{} lacks {} on {kind} {name}",
+            caller.principal,
+            operation.name()
+        )))
+    }
+
+    pub(crate) fn topic_name(&self) -> &str {
+        self.path.first().map_or("", String::as_str)
+    }
+
+    /// Checks the permission first, so that a denial does not reveal whether the topic exists.
+    pub(crate) fn topic(&self, name: &str, operation: AclOperation) -> Result<&Arc<TopicImage>> {
+        self.require(operation, Resource::topic(name))?;
+        let topic = self.image.topics().by_name(name);
+        topic.ok_or_else(|| {
+            ErrorKind::NotFound.with(format!("topic {} does not exist", short_name(name)))
+        })
+    }
+
+    pub(crate) fn now_ms(&self) -> i64 {
+        self.client.node.host.clock.now_ms()
+    }
+}
+
+pub(crate) fn done() -> Response {
+    StatusCode::NO_CONTENT.into_response()
+}

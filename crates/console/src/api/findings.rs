@@ -1,0 +1,260 @@
+//! Turns the facts about a cluster into findings with a next action, as in `docs/operations/alerts.md`.
+//! Within a severity, a cause precedes its effects.
+
+use strandline_types::BrokerId;
+
+use crate::model::health::Severity::{Critical, Warning};
+use crate::model::health::{BrokerState, Finding, Health, Severity};
+use crate::reports::messages::Status;
+
+const MIN_FREE_PERCENT: u64 = 15;
+const STALE_RECOVERY_MS: i64 = 300_000;
+const DOCTOR: &str = "strandline doctor --config server.properties";
+
+#[derive(Default)]
+pub(super) struct Partitions {
+    pub(super) offline: Affected,
+    pub(super) under_minimum: Affected,
+    pub(super) under_replicated: Affected,
+}
+
+#[derive(Default)]
+pub(super) struct Affected {
+    pub(super) count: usize,
+    pub(super) topics: Vec<String>,
+}
+
+/// A fault that brokers report: its test, its severity, what they do, the action and its command.
+type Fault = (
+    fn(&Status) -> bool,
+    Severity,
+    &'static str,
+    &'static str,
+    &'static str,
+);
+
+const FAULTS: [Fault; 8] = [
+    (
+        |it| it.partitions_to_restore > 0,
+        Critical,
+        "Partitions are offline because their logs are lost",
+        "Mount the old disks and restart the brokers. If the disks are lost, restore the partitions from the bucket.",
+        "strandline restore --dry-run",
+    ),
+    (
+        |it| it.is_store_failing,
+        Critical,
+        "Requests to the bucket fail",
+        "Check the store, the credentials and the network. Records stay on the disks until uploads work again.",
+        DOCTOR,
+    ),
+    (
+        |it| it.is_unreachable,
+        Critical,
+        "Connections from the other brokers fail",
+        "Check the firewall, the name service and advertised.listeners.",
+        "",
+    ),
+    (
+        |it| it.is_metadata_log_hanging,
+        Critical,
+        "The metadata log cannot be written",
+        "Repair that disk, and stop no other voter until then.",
+        "",
+    ),
+    (
+        |it| it.unserved_partitions > it.partitions_to_restore,
+        Warning,
+        "Some logs are not open",
+        "New partitions open by themselves. If this lasts, the broker's log names the partitions and the cause.",
+        "",
+    ),
+    (
+        |it| it.overdue_partitions > 0,
+        Warning,
+        "Uploads are overdue",
+        "Check the bucket. An open transaction also blocks a partition's uploads.",
+        DOCTOR,
+    ),
+    (
+        |it| it.recovery.kept_cuts > 0,
+        Warning,
+        "The export keeps cuts with records that partitions have lost",
+        "Read the records that you need from a copy of the cluster, and then purge the cuts.",
+        "strandline cut --list",
+    ),
+    (
+        |it| it.logs_set_aside > 0,
+        Warning,
+        "Logs are set aside",
+        "Read the records that you need from the directories that end in -stray, and then delete those.",
+        "",
+    ),
+];
+
+pub(super) fn of(
+    health: &Health,
+    partitions: &Partitions,
+    reports: &[(BrokerId, Status)],
+) -> Vec<Finding> {
+    let mut all = of_nodes(health);
+    for (is_on, severity, what, action, command) in FAULTS {
+        let ids = Vec::from_iter(
+            reports
+                .iter()
+                .filter(|it| is_on(&it.1))
+                .map(|it| it.0.to_string()),
+        );
+        if !ids.is_empty() {
+            let summary = format!(
+                "{what} on {} {}.",
+                if ids.len() == 1 { "broker" } else { "brokers" },
+                ids.join(", ")
+            );
+            all.push(Finding {
+                command: (!command.is_empty()).then(|| command.to_owned()),
+                ..finding(severity, summary, action)
+            });
+        }
+    }
+    for (affected, severity, what, action) in [
+        (
+            &partitions.offline,
+            Critical,
+            "no leader, so clients can neither read nor write",
+            "Start the brokers that have these replicas.",
+        ),
+        (
+            &partitions.under_minimum,
+            Critical,
+            "too few in-sync replicas for acks=all",
+            "Pause any rolling restart, and start the missing brokers.",
+        ),
+        (
+            &partitions.under_replicated,
+            Warning,
+            "a replica that is out of sync",
+            "Stop no further broker. A running replica catches up by itself; if it does not, check its disk and network.",
+        ),
+    ] {
+        let summary = match affected.count {
+            0 => continue,
+            1 => format!("1 partition has {what}."),
+            count => format!("{count} partitions have {what}."),
+        };
+        all.push(Finding {
+            topics: affected.topics.clone(),
+            ..finding(severity, summary, action)
+        });
+    }
+    let since_ms = health
+        .recovery_point_ms
+        .or(reports.iter().map(|it| it.1.started_ms).min());
+    let (age_ms, interval_ms) = (
+        since_ms.map_or(0, |it| health.as_of_ms - it),
+        health.recovery_interval_ms,
+    );
+    if interval_ms > 0 && age_ms > STALE_RECOVERY_MS.max(interval_ms.saturating_mul(2)) {
+        let summary = format!(
+            "The recovery point is at least {} minutes old, so the loss of all disks would lose more.",
+            age_ms / 60_000
+        );
+        all.push(Finding {
+            command: Some("strandline cut".to_owned()),
+            ..finding(Warning, summary, "Take a cut to see what prevents it.")
+        });
+    }
+    let (mut urgent, others): (Vec<_>, Vec<_>) =
+        all.into_iter().partition(|it| it.severity == Critical);
+    urgent.extend(others);
+    urgent
+}
+
+fn of_nodes(health: &Health) -> Vec<Finding> {
+    let mut all = Vec::new();
+    let mut add = |severity, summary, action| all.push(finding(severity, summary, action));
+    if health.quorum.leader.is_none() {
+        let summary = "This broker reaches no leader of the metadata quorum, so its view of the partitions may be out of date.";
+        add(
+            Critical,
+            summary.to_owned(),
+            "Start voters until a majority runs, and check the network between them.",
+        );
+    }
+    for broker in &health.brokers {
+        let id = broker.id;
+        match broker.state {
+            BrokerState::Down => add(
+                Warning,
+                format!("Broker {id} is down."),
+                "Read the end of its log, and start it. If its machine is lost, start a replacement with the same node.id.",
+            ),
+            BrokerState::Silent => add(
+                Warning,
+                format!("Broker {id} does not report."),
+                "Check its process and its network. If it runs an earlier version, finish the upgrade.",
+            ),
+            BrokerState::Up | BrokerState::Cordoned => {}
+        }
+        for disk in &broker.disks {
+            let summary =
+                |what: &str| format!("The disk of {} on broker {id} is {what}.", disk.path);
+            let is_low = disk
+                .free_bytes
+                .zip(disk.total_bytes)
+                .is_some_and(|(free, total)| free < total / 100 * MIN_FREE_PERCENT);
+            match disk.fault.as_deref() {
+                Some("full") => add(
+                    Critical,
+                    summary("full"),
+                    "Enlarge it. The broker recovers without a restart. Never delete segment files.",
+                ),
+                Some("hanging") => add(
+                    Critical,
+                    summary("hanging"),
+                    "Check the volume and the kernel's log.",
+                ),
+                Some(fault) => add(
+                    Critical,
+                    summary(fault),
+                    "Repair or replace it, and restart the broker.",
+                ),
+                None if is_low => add(
+                    Warning,
+                    summary("almost full"),
+                    "Check that uploads work. Then lower the local retention of the largest topics, or enlarge the disk.",
+                ),
+                None => {}
+            }
+        }
+    }
+    let is_named = |id| {
+        health
+            .brokers
+            .iter()
+            .any(|it| it.id == id && matches!(it.state, BrokerState::Down | BrokerState::Silent))
+    };
+    for voter in health
+        .quorum
+        .voters
+        .iter()
+        .filter(|it| health.quorum.leader.is_some() && !it.is_responding && !is_named(it.id))
+    {
+        add(
+            Warning,
+            format!("Voter {} does not respond.", voter.id),
+            "Start it, and stop no other voter until then.",
+        );
+    }
+    all
+}
+
+fn finding(severity: Severity, summary: String, action: &'static str) -> Finding {
+    Finding {
+        severity,
+        summary,
+        action,
+        command: None,
+        topics: Vec::new(),
+    }
+}

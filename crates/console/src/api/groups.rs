@@ -1,0 +1,185 @@
+//! Lists and describes consumer groups. Their lag covers only the topics that the caller may describe.
+
+use std::collections::BTreeMap;
+
+use axum::response::Response;
+use futures::future::join_all;
+use strandline_types::AclOperation::{Describe, Read};
+use strandline_types::{Offset, Resource};
+
+use crate::api::call::Call;
+use crate::api::paging::{self, MAX_ROWS};
+use crate::backend::{GroupLag, TopicLag};
+use crate::error::{ErrorKind, Result, json};
+use crate::kafka::group::GroupState;
+use crate::model::groups::{Group, GroupDetail, GroupList, GroupQuery, LagSample, Position};
+use crate::model::lists::{ListQuery, Sort};
+use crate::reports::lag_history::catch_up_ms;
+use crate::reports::messages::Question;
+
+const MAX_NAMED_TOPICS: usize = 20;
+
+/// Lists the groups that the principal may describe. With `topic`, the lag is that in this topic.
+#[cfg_attr(test, utoipa::path(
+    get, path = "/api/v1/groups", tag = "groups",
+    params(ListQuery),
+    responses((status = 200, description = "OK", body = GroupList)),
+))]
+pub(super) async fn list_groups(call: Call) -> Result<Response> {
+    let query: ListQuery = call.query()?;
+    let (all, matches) = (
+        call.console.overview.groups().await?,
+        paging::matcher(&query),
+    );
+    let is_shown = |it: &&TopicLag| {
+        query.topic.as_ref().is_none_or(|only| *only == it.topic) && call.may_see(&it.topic)
+    };
+    let total = |group: &GroupLag| {
+        TopicLag::total(
+            group
+                .topics
+                .iter()
+                .filter(is_shown)
+                .map(|it| (it.lag, it.lag_ms)),
+        )
+    };
+    let mut keyed = Vec::new();
+    for group in all
+        .by_name
+        .values()
+        .filter(|it| matches(&it.name) && call.may(Describe, Resource::group(&it.name)))
+    {
+        let key = match query.sort.unwrap_or_default() {
+            Sort::Name => None,
+            Sort::Members => Some(group.members as i64),
+            Sort::Lag => total(group).0,
+            Sort::LagMs => total(group).1,
+            Sort::Partitions | Sort::Bytes | Sort::Cost => {
+                return Err(ErrorKind::Invalid.with("groups sort by name, members, lag or lag_ms"));
+            }
+        };
+        if query.topic.is_none() || group.topics.iter().any(|it| is_shown(&it)) {
+            keyed.push((key.unwrap_or(-1) as f64, &*group.name));
+        }
+    }
+    let (names, paging) = paging::sorted_page(keyed, &query)?;
+    let groups = names
+        .iter()
+        .filter_map(|it| all.by_name.get(*it))
+        .map(|it| {
+            let topics = it.topics.iter().filter(is_shown).map(|it| &*it.topic);
+            row(
+                (&it.name, &it.state, it.members),
+                topics.collect(),
+                total(it),
+            )
+        });
+    Ok(json(&GroupList {
+        groups: groups.collect(),
+        paging,
+        freshness: all.freshness.clone(),
+    }))
+}
+
+/// Describes a group's members and its lag.
+#[cfg_attr(test, utoipa::path(
+    get, path = "/api/v1/group", tag = "groups",
+    params(GroupQuery),
+    responses((status = 200, description = "OK", body = GroupDetail)),
+))]
+pub(super) async fn get_group(call: Call) -> Result<Response> {
+    let query: GroupQuery = call.query()?;
+    let (name, overview) = (&query.name, &call.console.overview);
+    call.require(Describe, Resource::group(name))?;
+    let mut state = GroupState::read(&call.client, name).await?;
+    let mut positions = Vec::from_iter(
+        state
+            .positions
+            .into_values()
+            .filter(|it| call.may_see(&it.topic)),
+    );
+    add_lag(&call, &mut positions).await;
+    let committed = positions.iter().filter(|it| it.offset.is_some());
+    let total = TopicLag::total(committed.clone().map(|it| (it.lag, it.lag_ms)));
+    let group = row(
+        (name, &state.state, state.members.len()),
+        committed.map(|it| &*it.topic).collect(),
+        total,
+    );
+    // The history is a sum over all of the group's topics.
+    let sees_all = overview
+        .groups()
+        .await?
+        .by_name
+        .get(name)
+        .is_some_and(|it| it.topics.iter().all(|it| call.may_see(&it.topic)));
+    let (mut history, at_ms) = (overview.lag_history.lock().of(name), call.now_ms());
+    history.retain(|it| sees_all && it.at_ms < at_ms - 1000);
+    history.push(LagSample {
+        at_ms,
+        lag: group.lag,
+        lag_ms: group.lag_ms,
+    });
+    let (partitions, paging) = paging::page(positions.into_iter(), query.page, query.page_size)?;
+    state.members.truncate(MAX_ROWS);
+    Ok(json(&GroupDetail {
+        members: state.members,
+        partitions: partitions.collect(),
+        catch_up_ms: catch_up_ms(&history),
+        may_reset: call.may_change(Read, Resource::group(name)),
+        group,
+        paging,
+        history,
+    }))
+}
+
+fn row(
+    (name, state, members): (&str, &str, usize),
+    mut topics: Vec<&str>,
+    (lag, lag_ms): (Option<i64>, Option<i64>),
+) -> Group {
+    topics.dedup();
+    Group {
+        name: name.to_owned(),
+        state: state.to_owned(),
+        topic_count: topics.len(),
+        topics: topics
+            .into_iter()
+            .take(MAX_NAMED_TOPICS)
+            .map(str::to_owned)
+            .collect(),
+        members,
+        lag,
+        lag_ms,
+    }
+}
+
+async fn add_lag(call: &Call, positions: &mut [Position]) {
+    let mut by_leader = BTreeMap::<_, (Vec<_>, Vec<_>)>::new();
+    for it in positions {
+        if let Some(topic) = call.image.topics().by_name(&it.topic)
+            && let Some(leader) = topic.partition(it.partition).and_then(|it| it.leader)
+        {
+            let (places, rows) = by_leader.entry(leader).or_default();
+            places.push((topic.id(), it.partition, it.offset.unwrap_or(Offset::MAX)));
+            rows.push(it);
+        }
+    }
+    let mut calls = Vec::new();
+    for (leader, (places, rows)) in by_leader {
+        calls.push(async move {
+            let answer = call
+                .console
+                .reporter
+                .ask::<Vec<(Option<Offset>, Option<i64>)>>(leader, &Question::Unread(places))
+                .await;
+            for (row, (end, age_ms)) in rows.into_iter().zip(answer.unwrap_or_default()) {
+                row.lag = end
+                    .zip(row.offset)
+                    .map(|(end, offset)| (end - offset).max(0));
+                (row.end, row.lag_ms) = (end, row.offset.and(age_ms));
+            }
+        });
+    }
+    join_all(calls).await;
+}

@@ -1,0 +1,148 @@
+//! Collects the facts about the brokers, the quorum and the partitions.
+
+use std::collections::BTreeMap;
+
+use axum::response::Response;
+use strandline_config::HostPort;
+use strandline_metadata::BrokerImage;
+use strandline_types::{AclOperation, BrokerId, Resource};
+
+use crate::api::call::Call;
+use crate::api::findings::{self, Affected, Partitions};
+use crate::api::topic_rows;
+use crate::error::{Result, json};
+use crate::model::health::{Broker, BrokerState, Health, Severity};
+use crate::reports::messages::Status;
+use crate::reports::reporter::Answers;
+
+const MAX_NAMED_TOPICS: usize = 5;
+
+/// The numbers of each broker's leaders and replicas.
+type Load = BTreeMap<BrokerId, (usize, usize)>;
+
+/// Reports the cluster's health, and what to do next. It needs DESCRIBE on the cluster.
+#[cfg_attr(test, utoipa::path(
+    get, path = "/api/v1/health", tag = "health",
+    responses((status = 200, description = "OK", body = Health)),
+))]
+pub(super) async fn get_health(call: Call) -> Result<Response> {
+    call.require(AclOperation::Describe, Resource::CLUSTER)?;
+    let (reports, quorum) = &*call.console.overview.status().await?;
+    let ((partitions, load), config) = (count(&call), call.client.node.host.config.get());
+    let mut health = Health {
+        status: Severity::Ok,
+        findings: Vec::new(),
+        brokers: call
+            .image
+            .cluster()
+            .brokers()
+            .map(|it| broker(&call, it, reports, &load))
+            .collect(),
+        quorum: quorum.clone(),
+        topics: call
+            .image
+            .topics()
+            .iter()
+            .filter(|it| !it.name().is_internal())
+            .count(),
+        partitions: call.image.topics().partition_count(),
+        offline_partitions: partitions.offline.count,
+        under_replicated_partitions: partitions.under_replicated.count,
+        recovery_point_ms: reports
+            .each
+            .iter()
+            .filter_map(|it| it.1.recovery.point_ms)
+            .max(),
+        recovery_interval_ms: if config.settings.remote_log_storage_system_enable {
+            config.strandline.recovery_interval_ms as i64
+        } else {
+            0
+        },
+        as_of_ms: reports.freshness.as_of_ms,
+    };
+    health.findings = findings::of(&health, &partitions, &reports.each);
+    health.status = health
+        .findings
+        .first()
+        .map_or(Severity::Ok, |it| it.severity);
+    Ok(json(&health))
+}
+
+fn count(call: &Call) -> (Partitions, Load) {
+    let (mut all, mut load, image) = (Partitions::default(), Load::new(), &*call.image);
+    let min_in_sync = call.client.node.backend.min_in_sync(image);
+    for topic in image.topics().iter() {
+        let name = topic.name().as_str();
+        let add = |to: &mut Affected| {
+            to.count += 1;
+            if to.topics.len() < MAX_NAMED_TOPICS
+                && to.topics.last().is_none_or(|it| it != name)
+                && call.may_see(name)
+            {
+                to.topics.push(name.to_owned());
+            }
+        };
+        for partition in topic.partitions() {
+            let (leader, in_sync) = (
+                topic_rows::leader(image, partition),
+                topic_rows::in_sync(image, partition).count(),
+            );
+            for id in partition.replicas.iter() {
+                let own = load.entry(*id).or_default();
+                *own = (own.0 + usize::from(leader == Some(*id)), own.1 + 1);
+            }
+            let is_short = in_sync < partition.replication_factor();
+            if is_short {
+                add(&mut all.under_replicated);
+            }
+            if leader.is_none() {
+                add(&mut all.offline);
+            } else if is_short && in_sync < min_in_sync(name) {
+                add(&mut all.under_minimum);
+            }
+        }
+    }
+    (all, load)
+}
+
+fn broker(call: &Call, it: &BrokerImage, reports: &Answers<Status>, load: &Load) -> Broker {
+    let status = reports
+        .each
+        .iter()
+        .find(|report| report.0 == it.id && !it.fenced)
+        .map(|it| &it.1);
+    let (leaders, replicas) = load.get(&it.id).copied().unwrap_or_default();
+    let listener = call
+        .policy
+        .sasl_listener
+        .as_ref()
+        .and_then(|name| it.listener(name))
+        .or(it.listeners.first());
+    Broker {
+        id: it.id.0,
+        address: listener
+            .map(|at| {
+                HostPort {
+                    host: at.host.clone(),
+                    port: at.port,
+                }
+                .to_string()
+            })
+            .unwrap_or_default(),
+        rack: it.rack.clone(),
+        state: if !it.is_alive() {
+            BrokerState::Down
+        } else if reports.freshness.silent_brokers.contains(&it.id.0) {
+            BrokerState::Silent
+        } else if call.image.is_cordoned(it.id) {
+            BrokerState::Cordoned
+        } else {
+            BrokerState::Up
+        },
+        version: status.map(|it| it.version.clone()),
+        started_ms: status.map(|it| it.started_ms),
+        disks: status.map(|it| it.disks.clone()).unwrap_or_default(),
+        leaders,
+        replicas,
+    }
+}

@@ -1,0 +1,210 @@
+//! Builds the rows of the lists of topics, with only what the caller may see.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use strandline_config::{Overrides, TopicConfig, TopicKind};
+use strandline_metadata::{HISTORY_LEVEL, Image, METADATA_VERSION, PartitionImage, TopicImage};
+use strandline_types::AclOperation::{Describe, DescribeConfigs};
+use strandline_types::{BrokerId, Resource, TopicId};
+
+use crate::api::call::Call;
+use crate::api::paging;
+use crate::error::{ErrorKind, Result};
+use crate::model::lists::{ListQuery, Paging, Sort};
+use crate::model::storage::Prices;
+use crate::model::topics::{Policy, Topic};
+use crate::reports::overview::{ClusterUsage, Groups};
+
+pub(super) struct TopicRows<'c> {
+    call: &'c Call,
+    pub(super) usage: Arc<ClusterUsage>,
+    groups: Arc<Groups>,
+    pub(super) prices: Prices,
+}
+
+/// The number of groups in each topic, and their greatest lag.
+type Consumers<'g> = HashMap<&'g str, (usize, Option<i64>)>;
+
+impl<'c> TopicRows<'c> {
+    pub(super) async fn load(call: &'c Call, only: Option<TopicId>) -> Result<Self> {
+        let (overview, host) = (&call.console.overview, &call.client.node.host);
+        let (usage, groups) = Box::pin(futures::future::try_join(
+            overview.usage(only),
+            overview.groups(),
+        ))
+        .await?;
+        let list = host
+            .replicas
+            .tier()
+            .map(|it| it.prices().clone())
+            .unwrap_or_default();
+        let prices = Prices {
+            bucket_per_gib_month: list.byte_month() * Prices::GIB,
+            disk_per_gib_month: list.disk_byte_month() * Prices::GIB,
+            is_default: host.config.get().strandline.store_prices_file.is_none(),
+        };
+        Ok(Self {
+            call,
+            usage,
+            groups,
+            prices,
+        })
+    }
+
+    /// Also returns the matching topics.
+    pub(super) async fn search(
+        call: &'c Call,
+        query: &ListQuery,
+    ) -> Result<(Self, Vec<&'c TopicImage>)> {
+        let only = query
+            .topic
+            .as_ref()
+            .map(|it| call.topic(it, Describe))
+            .transpose()?;
+        let rows = Self::load(call, only.map(|it| it.id())).await?;
+        if let Some(topic) = only {
+            return Ok((rows, vec![topic]));
+        }
+        let (matches, all) = (
+            paging::matcher(query),
+            call.image.topics().iter().map(|it| &**it),
+        );
+        let listed = all.filter(|it| query.internal == Some(true) || !it.name().is_internal());
+        Ok((
+            rows,
+            listed
+                .filter(|it| matches(it.name()) && call.may_see(it.name()))
+                .collect(),
+        ))
+    }
+
+    pub(super) fn page(
+        &self,
+        topics: &[&TopicImage],
+        query: &ListQuery,
+    ) -> Result<(Vec<Topic>, Paging)> {
+        let (consumers, mut keyed) = (self.consumers(), Vec::new());
+        for topic in topics {
+            let (name, usage) = (topic.name().as_str(), || self.usage.topics.get(&topic.id()));
+            let key = match query.sort.unwrap_or_default() {
+                Sort::Name => None,
+                Sort::Partitions => Some(topic.partitions().len() as f64),
+                Sort::Bytes => usage().map(|it| it.storage.bytes as f64),
+                Sort::Cost => usage().map(|it| self.prices.cost(&it.storage, it.fees).total),
+                Sort::Lag => consumers.get(name).and_then(|it| it.1).map(|it| it as f64),
+                Sort::Members | Sort::LagMs => {
+                    return Err(ErrorKind::Invalid
+                        .with("topics sort by name, partitions, bytes, cost or lag"));
+                }
+            };
+            keyed.push((key.unwrap_or(-1.0), name));
+        }
+        let (names, paging) = paging::sorted_page(keyed, query)?;
+        let topics = names
+            .iter()
+            .filter_map(|it| self.call.image.topics().by_name(it));
+        Ok((topics.map(|it| self.row(it, &consumers)).collect(), paging))
+    }
+
+    pub(super) fn single(&self, topic: &TopicImage) -> Topic {
+        self.row(topic, &self.consumers())
+    }
+
+    fn consumers(&self) -> Consumers<'_> {
+        let mut consumers = Consumers::new();
+        let visible = self
+            .groups
+            .by_name
+            .values()
+            .filter(|it| self.call.may(Describe, Resource::group(&it.name)));
+        for it in visible.flat_map(|it| &it.topics) {
+            let (count, lag) = consumers.entry(&it.topic).or_insert((0, Some(0)));
+            (*count, *lag) = (*count + 1, lag.zip(it.lag).map(|(a, b)| a.max(b)));
+        }
+        consumers
+    }
+
+    fn row(&self, topic: &TopicImage, consumers: &Consumers<'_>) -> Topic {
+        let (call, name, partitions) = (self.call, topic.name(), topic.partitions());
+        let usage = self
+            .usage
+            .topics
+            .get(&topic.id())
+            .filter(|it| it.partitions == partitions.len());
+        let (groups, lag) = consumers.get(name.as_str()).copied().unwrap_or_default();
+        let config = call
+            .may(DescribeConfigs, Resource::topic(name))
+            .then(|| config(call, topic, &overrides(call, topic)));
+        Topic {
+            name: name.to_string(),
+            is_internal: name.is_internal(),
+            partitions: partitions.len(),
+            replication_factor: topic.replication_factor(),
+            offline_partitions: partitions
+                .iter()
+                .filter(|it| leader(&call.image, it).is_none())
+                .count(),
+            under_replicated_partitions: partitions
+                .iter()
+                .filter(|it| in_sync(&call.image, it).count() < it.replication_factor())
+                .count(),
+            policy: config.map(|it| Policy {
+                is_tiered: it.remote_storage_enable,
+                is_compacted: it.cleanup_policy.compact,
+                retention_ms: it.retention().ms,
+                retention_bytes: it.retention().bytes,
+            }),
+            storage: usage.map(|it| it.storage),
+            cost: usage.map(|it| self.prices.cost(&it.storage, it.fees)),
+            groups,
+            lag,
+        }
+    }
+}
+
+pub(super) fn leader(image: &Image, partition: &PartitionImage) -> Option<BrokerId> {
+    partition.leader.filter(|it| image.cluster().is_alive(*it))
+}
+
+pub(super) fn in_sync(image: &Image, partition: &PartitionImage) -> impl Iterator<Item = i32> {
+    partition
+        .isr
+        .iter()
+        .filter(|it| image.cluster().is_alive(**it))
+        .map(|it| it.0)
+}
+
+pub(super) fn overrides(call: &Call, topic: &TopicImage) -> Overrides {
+    call.image
+        .configs()
+        .topic(topic.name())
+        .map(|it| Overrides::clone(it))
+        .unwrap_or_default()
+}
+
+pub(super) fn config(call: &Call, topic: &TopicImage, overrides: &Overrides) -> TopicConfig {
+    TopicConfig::resolve_stored(
+        overrides,
+        &call.client.node.host.config.get(),
+        TopicKind::of(topic.name()),
+    )
+    .0
+}
+
+/// Returns for how long the topic's removed records can return.
+pub(super) fn undo_window_ms(call: &Call, topic: &TopicImage) -> i64 {
+    let (own, broker) = (
+        config(call, topic, &overrides(call, topic)),
+        call.client.node.host.config.get(),
+    );
+    let is_in_bucket = own.remote_storage_enable && !own.remote_log_copy_disable
+        || own.cleanup_policy.compact && broker.strandline.recovery_interval_ms > 0;
+    let can_keep = call.image.bucket().is_some()
+        && call.image.features().level(METADATA_VERSION) >= HISTORY_LEVEL;
+    if is_in_bucket && can_keep && !topic.name().is_internal() {
+        broker.strandline.undo_window_ms
+    } else {
+        0
+    }
+}

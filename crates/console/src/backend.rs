@@ -1,0 +1,151 @@
+//! What the console needs from its broker.
+
+use std::fmt::Debug;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use serde::{Deserialize, Serialize};
+use strandline_config::HTTP_LISTENER;
+use strandline_hosting::Host;
+use strandline_metadata::{Image, Metadata};
+use strandline_security::{Actor, AuditLog, SaslContext};
+use strandline_types::{AclOperation, BrokerId, Operations, Principal, Resource};
+
+/// The broker that runs a console. Cheap to clone.
+#[derive(Debug, Clone)]
+pub struct Node {
+    /// Its `node.id`.
+    pub id: BrokerId,
+    /// Its partitions, settings and clock.
+    pub host: Host,
+    /// The cluster's metadata.
+    pub metadata: Metadata,
+    /// Its audit log.
+    pub audit: AuditLog,
+    /// Its handlers, authorizer and connections.
+    pub backend: Arc<dyn Backend>,
+}
+
+/// The parts of a broker that are defined above this crate.
+pub trait Backend: Debug + Send + Sync {
+    /// Lets any broker execute a Kafka request as `caller`. Neither frame has a length prefix.
+    fn execute<'a>(
+        &'a self,
+        broker: BrokerId,
+        caller: &'a Caller,
+        frame: Bytes,
+    ) -> BoxFuture<'a, Result<Bytes, CallFailure>>;
+
+    /// Passes a question to [`crate::Console::answer`] on another broker.
+    fn ask(&self, broker: BrokerId, question: Bytes) -> BoxFuture<'_, Result<Bytes, CallFailure>>;
+
+    /// Returns what the ACLs allow.
+    fn operations(&self, image: &Image, caller: &Caller, resource: Resource<'_>) -> Operations;
+
+    /// Returns `true` if there is a topic name that the caller may create.
+    fn may_create_topics(&self, caller: &Caller) -> bool;
+
+    /// Counts, logs and audits a denial.
+    fn record_denial(&self, caller: &Caller, operation: AclOperation, resource: Resource<'_>);
+
+    /// Charges thread time to the caller's request quota. Returns how long the caller must pause.
+    fn charge(&self, caller: &Caller, busy: Duration) -> Option<Duration>;
+
+    /// Returns the users of an open SASL listener.
+    fn sasl(&self, listener: &str) -> Option<Arc<SaslContext>>;
+
+    /// Returns the addresses of the open Kafka listeners.
+    fn bound(&self) -> Vec<SocketAddr>;
+
+    /// Returns the groups that this broker coordinates.
+    fn groups(&self) -> BoxFuture<'_, Vec<GroupLag>>;
+
+    /// Returns the state of the recovery catalogue.
+    fn recovery(&self) -> Recovery;
+
+    /// Returns a function that finds a topic's `min.insync.replicas`.
+    fn min_in_sync<'a>(&'a self, image: &'a Image) -> Box<dyn Fn(&str) -> usize + 'a>;
+
+    /// Returns the replication factor of a topic that specifies none.
+    fn default_replication_factor(&self) -> i16;
+}
+
+/// The client of an HTTP request.
+#[derive(Debug, Clone)]
+pub struct Caller {
+    /// The Kafka user.
+    pub principal: Principal,
+    /// The address that ACLs see.
+    pub peer: SocketAddr,
+}
+
+impl Caller {
+    /// Returns the client as the audit log shows it.
+    pub fn actor(&self) -> Actor<'_> {
+        Actor {
+            principal: Some(&self.principal),
+            peer: self.peer,
+            listener: HTTP_LISTENER,
+        }
+    }
+}
+
+/// Why a broker has returned no response.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum CallFailure {
+    /// The request did not run, because a quota pauses the caller for this many ms.
+    Throttled(u64),
+    /// The request may have run.
+    Unavailable(String),
+}
+
+/// A group, as its coordinator sees it.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct GroupLag {
+    /// The group id.
+    pub name: String,
+    /// Kafka's name of its state.
+    pub state: String,
+    /// The number of members.
+    pub members: usize,
+    /// The topics in which it has offsets, sorted.
+    pub topics: Vec<TopicLag>,
+}
+
+/// A group's lag in one topic. `None` means unknown.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct TopicLag {
+    /// The topic's name.
+    pub topic: String,
+    /// The number of unread offsets.
+    pub lag: Option<i64>,
+    /// The age of the oldest unread record.
+    pub lag_ms: Option<i64>,
+}
+
+impl TopicLag {
+    /// Combines pairs of `lag` and `lag_ms`. A result is unknown if one of its parts is.
+    pub fn total(
+        parts: impl Iterator<Item = (Option<i64>, Option<i64>)>,
+    ) -> (Option<i64>, Option<i64>) {
+        parts.fold((Some(0), Some(0)), |(sum, oldest), (lag, lag_ms)| {
+            (
+                sum.zip(lag).map(|(a, b)| b.saturating_add(a)),
+                oldest.zip(lag_ms).map(|(a, b)| b.max(a)),
+            )
+        })
+    }
+}
+
+/// What a broker knows about the recovery catalogue.
+#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
+pub struct Recovery {
+    /// `None` until the broker has taken part in a cut.
+    pub point_ms: Option<i64>,
+    /// The cuts that have records which later ones lack. Only the exporter counts them.
+    pub kept_cuts: i64,
+}

@@ -1,0 +1,158 @@
+//! The errors of the HTTP API, and their statuses.
+
+use std::time::Duration;
+
+use axum::http::{StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use serde::Serialize;
+use strandline_node::text::printable;
+use strandline_wire::ErrorCode;
+
+use crate::backend::CallFailure;
+
+pub(crate) type Result<T> = std::result::Result<T, ApiError>;
+
+#[derive(Serialize, Debug, Clone)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub(crate) struct ApiError {
+    pub(crate) error: ErrorKind,
+    pub(crate) message: String,
+    /// Set if a quota pauses the client.
+    pub(crate) retry_after_ms: Option<u64>,
+}
+
+/// Only `busy` and `unavailable` are worth a retry.
+#[derive(Serialize, Debug, Clone, Copy, PartialEq, Eq)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum ErrorKind {
+    Invalid,
+    NotSignedIn,
+    Denied,
+    ReadOnly,
+    NotFound,
+    Conflict,
+    TooLarge,
+    OverLimit,
+    Busy,
+    Unavailable,
+}
+
+impl ErrorKind {
+    pub(crate) fn with(self, message: impl Into<String>) -> ApiError {
+        ApiError {
+            error: self,
+            message: message.into(),
+            retry_after_ms: None,
+        }
+    }
+
+    fn status(self) -> StatusCode {
+        match self {
+            Self::Invalid => StatusCode::BAD_REQUEST,
+            Self::NotSignedIn => StatusCode::UNAUTHORIZED,
+            Self::Denied | Self::ReadOnly => StatusCode::FORBIDDEN,
+            Self::NotFound => StatusCode::NOT_FOUND,
+            Self::Conflict => StatusCode::CONFLICT,
+            Self::TooLarge => StatusCode::PAYLOAD_TOO_LARGE,
+            Self::OverLimit => StatusCode::UNPROCESSABLE_ENTITY,
+            Self::Busy => StatusCode::TOO_MANY_REQUESTS,
+            Self::Unavailable => StatusCode::SERVICE_UNAVAILABLE,
+        }
+    }
+}
+
+pub(crate) fn unavailable(cause: impl std::fmt::Display) -> ApiError {
+    ErrorKind::Unavailable.with(cause.to_string())
+}
+
+pub(crate) fn throttled(pause: Duration) -> ApiError {
+    let ms = pause.as_millis() as u64 + 1;
+    let message = format!("a quota pauses this user for {} s", ms.div_ceil(1000));
+    ApiError {
+        retry_after_ms: Some(ms),
+        ..ErrorKind::Busy.with(message)
+    }
+}
+
+/// Fails unless Kafka's error code is 0.
+pub(crate) fn check(subject: &str, code: i16, message: Option<&str>) -> Result<()> {
+    use ErrorCode as Code;
+    let code = Code::from_code(code).unwrap_or(Code::UnknownServerError);
+    let (kind, why) = match code {
+        Code::None => return Ok(()),
+        Code::TopicAuthorizationFailed
+        | Code::GroupAuthorizationFailed
+        | Code::ClusterAuthorizationFailed => {
+            (ErrorKind::Denied, Some("the ACLs do not allow this"))
+        }
+        Code::UnknownTopicOrPartition | Code::UnknownTopicId | Code::GroupIdNotFound => {
+            (ErrorKind::NotFound, Some("it does not exist"))
+        }
+        Code::TopicAlreadyExists => (ErrorKind::Conflict, Some("it already exists")),
+        Code::UnknownMemberId | Code::RebalanceInProgress | Code::IllegalGeneration => (
+            ErrorKind::Conflict,
+            Some("it has active members: stop them first"),
+        ),
+        Code::ThrottlingQuotaExceeded => (
+            ErrorKind::Busy,
+            Some("the quota for new and deleted partitions is used up"),
+        ),
+        Code::RequestTimedOut | Code::NotController => (
+            ErrorKind::Unavailable,
+            Some("the cluster did not respond in time, and may still complete the request"),
+        ),
+        _ if code.is_retriable() || code == Code::UnknownServerError => {
+            (ErrorKind::Unavailable, message)
+        }
+        _ => (ErrorKind::Invalid, message),
+    };
+    Err(kind.with(match why.filter(|it| !it.is_empty()) {
+        Some(why) => format!("{subject}: {why}"),
+        None => format!("{subject}: the broker responded with {code:?}"),
+    }))
+}
+
+impl ApiError {
+    pub(crate) fn is_retriable(&self) -> bool {
+        matches!(self.error, ErrorKind::Busy | ErrorKind::Unavailable)
+    }
+}
+
+impl From<CallFailure> for ApiError {
+    fn from(failure: CallFailure) -> Self {
+        match failure {
+            CallFailure::Throttled(ms) => throttled(Duration::from_millis(ms)),
+            CallFailure::Unavailable(why) => ErrorKind::Unavailable.with(why),
+        }
+    }
+}
+
+impl IntoResponse for ApiError {
+    fn into_response(self) -> Response {
+        let mut response = json(&self);
+        *response.status_mut() = self.error.status();
+        if self.is_retriable() {
+            let seconds = self.retry_after_ms.map_or(1, |it| it.div_ceil(1000));
+            response
+                .headers_mut()
+                .insert(header::RETRY_AFTER, seconds.into());
+        }
+        response
+    }
+}
+
+/// Returns a response with status 200.
+pub(crate) fn json(body: &impl Serialize) -> Response {
+    (
+        [(header::CONTENT_TYPE, "application/json")],
+        json_line(body),
+    )
+        .into_response()
+}
+
+/// Returns a line that is safe to print in a terminal.
+pub(crate) fn json_line(value: &impl Serialize) -> String {
+    // The model has no type that can fail to encode.
+    printable::json(serde_json::to_string(value).unwrap_or_default()) + "\n"
+}

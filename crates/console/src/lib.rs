@@ -1,0 +1,26 @@
+//! The HTTP API and the web console; see `docs/operations/console.md`.
+//!
+//! A change or a read of records becomes a Kafka request, which a broker's own handler executes as the
+//! signed-in principal (`kafka`). Sizes, lags and faults come from the brokers' reports (`reports`),
+//! and are filtered by that principal's ACLs. The page's sources are in `web/`.
+#![cfg_attr(
+    test,
+    allow(clippy::disallowed_methods, reason = "tests may use the real time")
+)]
+
+mod access;
+mod api;
+mod backend;
+mod console;
+mod error;
+mod kafka;
+mod model;
+mod reports;
+mod scan;
+mod server;
+
+pub use backend::{Backend, CallFailure, Caller, GroupLag, Node, Recovery, TopicLag};
+pub use console::Console;
+pub use kafka::client::CLIENT_ID;
+pub use reports::replays::Replays;
+pub use server::{Connection, Mount, serves};

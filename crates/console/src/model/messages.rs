@@ -1,0 +1,125 @@
+//! The types of scans, live tails and exports.
+
+use serde::{Deserialize, Serialize};
+
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
+#[serde(deny_unknown_fields)]
+pub(crate) struct ScanQuery {
+    /// The inclusive start: `start`, an offset, an age such as `-1h`, a time such as `2026-01-01T12:00:00Z`, or `@` and ms since 1970.
+    pub(crate) from: Option<String>,
+    /// The exclusive end, in the same forms. The default is `end`.
+    pub(crate) to: Option<String>,
+    /// With a time in `to`, always reads to the end of the log, to find records that arrived late.
+    pub(crate) include_late: Option<bool>,
+    /// Partition numbers, separated by commas. The default is all.
+    pub(crate) partitions: Option<String>,
+    /// Returns only messages that contain this text, ignoring case. At most 1,000 bytes.
+    pub(crate) filter: Option<String>,
+    /// Makes the filter a case-sensitive regular expression.
+    pub(crate) regex: Option<bool>,
+    /// Where the filter looks.
+    #[cfg_attr(test, param(inline))]
+    pub(crate) field: Option<Field>,
+    /// Includes the records of open and aborted transactions.
+    pub(crate) uncommitted: Option<bool>,
+    /// For `messages`: reads backwards from the end of the range.
+    pub(crate) newest_first: Option<bool>,
+    /// For `messages`: 50 by default, and at most 500.
+    pub(crate) limit: Option<usize>,
+    /// For `messages`: continues an earlier scan. Repeat its other parameters.
+    pub(crate) cursor: Option<String>,
+    /// For `export`: only checks the request, and responds with status 204.
+    pub(crate) dry_run: Option<bool>,
+}
+
+#[derive(Clone, Copy, Default, PartialEq, Eq, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Field {
+    #[default]
+    Any,
+    Key,
+    Value,
+    Headers,
+}
+
+/// One line of a scan's response. A response whose last line is not `end` was interrupted.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Event {
+    Message(Message),
+    Progress(Progress),
+    /// Something that the user must know, such as records that expired during the scan.
+    Notice(String),
+    End(End),
+}
+
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub(crate) struct Message {
+    pub(crate) partition: i32,
+    pub(crate) offset: i64,
+    /// In ms since 1970, or -1. Producers may choose any value.
+    pub(crate) timestamp: i64,
+    pub(crate) key: Option<Data>,
+    pub(crate) value: Option<Data>,
+    pub(crate) headers: Vec<Header>,
+    /// Whether only the bucket had the record at the start of the scan.
+    pub(crate) is_cold: bool,
+    /// Whether a part is shortened or a header is left out. Request the single message to get all of it.
+    pub(crate) is_truncated: bool,
+}
+
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub(crate) struct Header {
+    pub(crate) key: Data,
+    pub(crate) value: Option<Data>,
+}
+
+/// Has `text` if the bytes are UTF-8, and otherwise `base64`.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub(crate) struct Data {
+    pub(crate) text: Option<String>,
+    pub(crate) base64: Option<String>,
+    /// The whole size.
+    pub(crate) bytes: usize,
+}
+
+/// Sent at the start, every 200 ms, and before the end.
+#[derive(Serialize, Clone, Default)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub(crate) struct Progress {
+    pub(crate) scanned_offsets: u64,
+    /// 0 in a live tail, and until the range is known.
+    pub(crate) total_offsets: u64,
+    pub(crate) scanned_bytes: u64,
+    /// The matches that a live tail has left out to keep up.
+    pub(crate) omitted: u64,
+    /// Why the scan makes no progress, such as a partition without a leader.
+    pub(crate) waiting: Option<String>,
+}
+
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub(crate) struct End {
+    pub(crate) reason: EndReason,
+    /// Explains `stopped` and `failed`.
+    pub(crate) detail: Option<String>,
+    /// Set if the scan can continue.
+    pub(crate) cursor: Option<String>,
+}
+
+/// `limit`: the requested number of messages was found. `stopped`: the scan has reached its limit of bytes or time.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum EndReason {
+    Complete,
+    Limit,
+    Stopped,
+    Failed,
+}

@@ -1,0 +1,14 @@
+//! The reports in which each broker describes its partitions, groups and faults.
+//!
+//! Reports contain everything. The handlers in `api` apply the ACLs.
+
+pub(crate) mod cache;
+pub(crate) mod extents;
+pub(crate) mod lag_history;
+pub(crate) mod messages;
+pub(crate) mod overview;
+pub(crate) mod removal;
+pub(crate) mod replays;
+pub(crate) mod reporter;
+pub(crate) mod status;
+pub(crate) mod usage;

@@ -1,0 +1,81 @@
+//! The questions and answers between the consoles of a cluster; see `docs/formats/broker-requests.md`.
+//!
+//! Brokers of different versions exchange these, so a new field must be optional.
+
+use serde::{Deserialize, Serialize};
+use strandline_types::{Offset, TopicId};
+
+use crate::backend::Recovery;
+use crate::model::health::Disk;
+use crate::model::history::Replay;
+use crate::model::storage::{Span, Storage};
+use crate::model::topics::Offsets;
+
+/// Each variant names the type of its answer. A broker answers for the partitions that it leads.
+#[derive(Clone, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Question {
+    /// [`Status`].
+    Status,
+    /// [`Usage`], of one topic or of all.
+    Usage(Option<TopicId>),
+    /// `Vec<GroupLag>`.
+    Groups,
+    /// The number of partitions, and their `Vec<Bin>`.
+    Timeline(TopicId, Span),
+    /// The number of partitions, and their `Removal`.
+    Removal(TopicId, Limits),
+    /// For each place, the end and the age of the first unread record: `Vec<(Option<Offset>, Option<i64>)>`.
+    Unread(Vec<(TopicId, i32, Offset)>),
+    /// The user of a session: `Option<String>`.
+    Session(String),
+    /// Ends a session, and answers as for an unknown one.
+    SignOut(String),
+}
+
+/// The settings that remove records. -1 means no limit.
+#[derive(Clone, Copy, Serialize, Deserialize)]
+pub(crate) struct Limits {
+    pub(crate) retention_ms: i64,
+    pub(crate) retention_bytes: i64,
+    pub(crate) drops_bucket: bool,
+}
+
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct Status {
+    pub(crate) version: String,
+    pub(crate) started_ms: i64,
+    pub(crate) disks: Vec<Disk>,
+    pub(crate) recovery: Recovery,
+    pub(crate) is_store_failing: bool,
+    pub(crate) is_unreachable: bool,
+    pub(crate) is_metadata_log_hanging: bool,
+    pub(crate) unserved_partitions: usize,
+    pub(crate) overdue_partitions: usize,
+    pub(crate) partitions_to_restore: usize,
+    pub(crate) logs_set_aside: u64,
+}
+
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct Usage {
+    pub(crate) topics: Vec<(TopicId, TopicUsage)>,
+    /// Only for a question about one topic.
+    pub(crate) partitions: Vec<(i32, Offsets, Option<Storage>)>,
+    /// Per month.
+    pub(crate) shared_fees: f64,
+    /// Hits and misses.
+    pub(crate) cache: (u64, u64),
+    /// Each with all bytes of its client, including those of earlier replays.
+    pub(crate) replays: Vec<(Replay, u64)>,
+}
+
+#[derive(Clone, Copy, Default, Serialize, Deserialize)]
+pub(crate) struct TopicUsage {
+    /// The number of partitions that `storage` covers.
+    pub(crate) partitions: usize,
+    pub(crate) storage: Storage,
+    /// Per month.
+    pub(crate) fees: f64,
+    /// Since the broker's start.
+    pub(crate) read_fees: f64,
+}

@@ -1,0 +1,136 @@
+//! Combines the brokers' reports into the state of the whole cluster.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use strandline_types::TopicId;
+
+use crate::backend::{GroupLag, Node};
+use crate::error::Result;
+use crate::model::health::{Quorum, Voter};
+use crate::model::lists::Freshness;
+use crate::reports::cache::Cache;
+use crate::reports::lag_history::LagHistory;
+use crate::reports::messages::{Question, Status, TopicUsage, Usage};
+use crate::reports::reporter::{Answers, Reporter};
+
+/// A voter counts as down after eight heartbeat intervals.
+const MAX_SILENCE: Duration = Duration::from_secs(2);
+
+pub(crate) struct Overview {
+    reporter: Arc<Reporter>,
+    status: Cache<(Answers<Status>, Quorum)>,
+    usage: Cache<ClusterUsage>,
+    groups: Cache<Groups>,
+    pub(crate) lag_history: Arc<Mutex<LagHistory>>,
+}
+
+pub(crate) struct ClusterUsage {
+    pub(crate) topics: HashMap<TopicId, TopicUsage>,
+    /// The sum of the other fields of the reports.
+    pub(crate) rest: Usage,
+    pub(crate) freshness: Freshness,
+}
+
+pub(crate) struct Groups {
+    pub(crate) by_name: HashMap<String, GroupLag>,
+    pub(crate) freshness: Freshness,
+}
+
+impl Overview {
+    pub(crate) fn new(reporter: &Arc<Reporter>) -> Self {
+        let clock = &reporter.node.host.clock;
+        Self {
+            reporter: Arc::clone(reporter),
+            status: Cache::new(clock),
+            usage: Cache::new(clock),
+            groups: Cache::new(clock),
+            lag_history: Arc::default(),
+        }
+    }
+
+    pub(crate) async fn status(&self) -> Result<Arc<(Answers<Status>, Quorum)>> {
+        let reporter = Arc::clone(&self.reporter);
+        let compute = async move {
+            tokio::join!(reporter.ask_all(&Question::Status), quorum(&reporter.node))
+        };
+        self.status.get(Box::pin(compute)).await
+    }
+
+    /// The usage of one topic is always current.
+    pub(crate) async fn usage(&self, only: Option<TopicId>) -> Result<Arc<ClusterUsage>> {
+        let reporter = Arc::clone(&self.reporter);
+        let compute = Box::pin(async move { sum(reporter.ask_all(&Question::Usage(only)).await) });
+        match only {
+            Some(_) => Ok(Arc::new(compute.await)),
+            None => self.usage.get(compute).await,
+        }
+    }
+
+    pub(crate) async fn groups(&self) -> Result<Arc<Groups>> {
+        let (reporter, history) = (Arc::clone(&self.reporter), Arc::clone(&self.lag_history));
+        let compute = async move {
+            let Answers::<Vec<GroupLag>> { each, freshness } =
+                reporter.ask_all(&Question::Groups).await;
+            let all = Vec::from_iter(each.into_iter().flat_map(|it| it.1));
+            history.lock().record(&all, freshness.as_of_ms);
+            Groups {
+                by_name: all.into_iter().map(|it| (it.name.clone(), it)).collect(),
+                freshness,
+            }
+        };
+        self.groups.get(Box::pin(compute)).await
+    }
+}
+
+fn sum(answers: Answers<Usage>) -> ClusterUsage {
+    let (mut topics, mut rest) = (HashMap::<TopicId, TopicUsage>::new(), Usage::default());
+    for (_, usage) in answers.each {
+        for (id, it) in usage.topics {
+            let topic = topics.entry(id).or_default();
+            topic.partitions += it.partitions;
+            topic.storage.add(&it.storage);
+            topic.fees += it.fees;
+            topic.read_fees += it.read_fees;
+        }
+        rest.partitions.extend(usage.partitions);
+        rest.replays.extend(usage.replays);
+        rest.shared_fees += usage.shared_fees;
+        rest.cache = (rest.cache.0 + usage.cache.0, rest.cache.1 + usage.cache.1);
+    }
+    ClusterUsage {
+        topics,
+        rest,
+        freshness: answers.freshness,
+    }
+}
+
+async fn quorum(node: &Node) -> Quorum {
+    let state = node.metadata.describe_quorum().await;
+    let (is_alone, newest) = (
+        !node.host.config.get().is_in_cluster(),
+        state.voters.iter().filter_map(|it| it.last_entry).max(),
+    );
+    let voters = Vec::from_iter(state.voters.iter().filter(|it| it.votes).map(|it| {
+        let id = it.node_id.unwrap_or(node.id);
+        Voter {
+            id: id.0,
+            lag: newest
+                .zip(it.last_entry)
+                .map(|(newest, own)| (newest - own) as i64),
+            is_responding: id == node.id || it.heard_ago.is_some_and(|ago| ago <= MAX_SILENCE),
+        }
+    }));
+    // A follower that cannot reach its leader still names it, and so does a leader without a majority.
+    let has_majority = voters.iter().filter(|it| it.is_responding).count() * 2 > voters.len();
+    let leader = state
+        .leader
+        .or(is_alone.then_some(node.id))
+        .filter(|_| has_majority);
+    Quorum {
+        leader: leader.map(|it| it.0),
+        voters,
+    }
+}

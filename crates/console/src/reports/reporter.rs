@@ -1,0 +1,194 @@
+//! Answers questions about this broker, and puts them to the others.
+//!
+//! **Retries**: none. A broker that does not answer in time is reported as silent.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use futures::future::join_all;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use strandline_hosting::{FirstUnread, Leader, reads};
+use strandline_types::{BrokerId, Offset, TopicId};
+use tokio::sync::Semaphore;
+
+use crate::access::logins::Logins;
+use crate::backend::Node;
+use crate::error::{Result, unavailable};
+use crate::model::lists::Freshness;
+use crate::model::topics::Removal;
+use crate::reports::messages::Question;
+use crate::reports::replays::Replays;
+use crate::reports::{removal, status, usage};
+
+/// How long one question may read timestamps from the disk.
+const LOOKUP_TIME: Duration = Duration::from_millis(500);
+/// The threads that reports may occupy, even if a disk hangs.
+const THREADS: usize = 8;
+
+pub(crate) struct Reporter {
+    pub(crate) node: Node,
+    pub(crate) logins: Logins,
+    replays: Arc<Replays>,
+    started: (Instant, i64),
+    threads: Arc<Semaphore>,
+}
+
+/// The answers of the running brokers.
+pub(crate) struct Answers<T> {
+    pub(crate) each: Vec<(BrokerId, T)>,
+    pub(crate) freshness: Freshness,
+}
+
+impl Reporter {
+    pub(crate) fn new(node: Node, replays: Arc<Replays>) -> Self {
+        Self {
+            logins: Logins::new(&node),
+            started: (node.host.clock.instant(), node.host.clock.now_ms()),
+            threads: Arc::new(Semaphore::new(THREADS)),
+            node,
+            replays,
+        }
+    }
+
+    pub(crate) async fn ask<T: DeserializeOwned>(
+        &self,
+        broker: BrokerId,
+        question: &Question,
+    ) -> Result<T> {
+        serde_json::from_slice(&self.call(broker, question).await?).map_err(unavailable)
+    }
+
+    pub(crate) async fn ask_all<T: DeserializeOwned>(&self, question: &Question) -> Answers<T> {
+        let mut freshness = Freshness {
+            as_of_ms: self.node.host.clock.now_ms(),
+            silent_brokers: Vec::new(),
+        };
+        let mut each = Vec::new();
+        for (id, answer) in self.call_all(question).await {
+            match answer.and_then(|it| serde_json::from_slice(&it).map_err(unavailable)) {
+                Ok(answer) => each.push((id, answer)),
+                Err(_) => freshness.silent_brokers.push(id.0),
+            }
+            // A large answer takes milliseconds to decode.
+            tokio::task::yield_now().await;
+        }
+        Answers { each, freshness }
+    }
+
+    async fn call_all(&self, question: &Question) -> Vec<(BrokerId, Result<Bytes>)> {
+        let ids = Vec::from_iter(
+            self.node
+                .metadata
+                .image()
+                .cluster()
+                .unfenced_brokers()
+                .map(|it| it.id),
+        );
+        join_all(
+            ids.into_iter()
+                .map(|id| async move { (id, self.call(id, question).await) }),
+        )
+        .await
+    }
+
+    async fn call(&self, broker: BrokerId, question: &Question) -> Result<Bytes> {
+        let seconds = match question {
+            Question::Removal(..) => 20,
+            // The coordinator first waits for the leaders.
+            Question::Groups => 6,
+            _ => 3,
+        };
+        let answer = Box::pin(async {
+            match broker == self.node.id {
+                true => self.answer(question.clone()).await,
+                false => Ok(self.node.backend.ask(broker, encode(question)?).await?),
+            }
+        });
+        let answer = self
+            .node
+            .host
+            .clock
+            .timeout(Duration::from_secs(seconds), answer)
+            .await;
+        let answer = answer
+            .unwrap_or_else(|_| Err(unavailable(format!("broker {broker} does not respond"))));
+        answer.inspect_err(
+            |it| tracing::debug!(%broker, error = it.message, "the console lacks a report"),
+        )
+    }
+
+    pub(crate) async fn answer(&self, question: Question) -> Result<Bytes> {
+        let (node, clock) = (self.node.clone(), &self.node.host.clock);
+        let (uptime, started_ms) = (clock.since(self.started.0), self.started.1);
+        let job: Box<dyn FnOnce() -> Result<Bytes> + Send> = match question {
+            Question::Status => Box::new(move || encode(&status::measure(&node, started_ms))),
+            Question::Usage(topic) => {
+                let replays = self.replays.list(clock.now_ms());
+                Box::new(move || {
+                    let mut usage = usage::measure(&node, topic, uptime);
+                    usage.replays = replays;
+                    encode(&usage)
+                })
+            }
+            Question::Timeline(id, span) => {
+                Box::new(move || encode(&usage::timeline(&node, id, span)))
+            }
+            Question::Unread(places) => Box::new(move || encode(&unread(&node, &places))),
+            Question::Groups => return encode(&node.backend.groups().await),
+            Question::Removal(id, limits) => {
+                let (led, mut total) = (usage::led(&node, id), Removal::default());
+                for partition in &led {
+                    total.add(&removal::predict(partition, limits, clock.now_ms()).await?);
+                }
+                return encode(&(led.len(), total));
+            }
+            Question::Session(secret) => {
+                return encode(
+                    &self
+                        .logins
+                        .principal(&secret)
+                        .map(|it| it.name().to_owned()),
+                );
+            }
+            Question::SignOut(secret) => {
+                self.logins.close(&secret);
+                return encode(&None::<String>);
+            }
+        };
+        let thread = Arc::clone(&self.threads).acquire_owned().await;
+        let job = tokio::task::spawn_blocking(move || {
+            let _thread = thread;
+            job()
+        });
+        job.await.map_err(unavailable)?
+    }
+}
+
+fn unread(node: &Node, places: &[(TopicId, i32, Offset)]) -> Vec<(Option<Offset>, Option<i64>)> {
+    let clock = &node.host.clock;
+    let deadline = clock.after(LOOKUP_TIME);
+    let each = places.iter().map(|&(id, index, offset)| {
+        let led = node.host.replicas.by_id(id, index).ok();
+        let Some(led) = led.filter(|it| Leader::of(it).is_high_watermark_current()) else {
+            return (None, None);
+        };
+        let end = led.log.high_watermark();
+        let found = (offset >= end || clock.instant() < deadline)
+            .then(|| reads::find_first_unread(&led, offset));
+        let age_ms = match found {
+            Some(FirstUnread::At(ms)) => Some(clock.now_ms().saturating_sub(ms).max(0)),
+            Some(FirstUnread::Nothing) => Some(0),
+            Some(FirstUnread::Unknown) | None => None,
+        };
+        (Some(end), age_ms)
+    });
+    each.collect()
+}
+
+fn encode(value: &impl Serialize) -> Result<Bytes> {
+    serde_json::to_vec(value)
+        .map(Bytes::from)
+        .map_err(unavailable)
+}

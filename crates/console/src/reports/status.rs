@@ -1,0 +1,72 @@
+//! Lists this broker's disks and faults.
+
+use strandline_hosting::health;
+use strandline_hosting::tiering::lag;
+
+use crate::backend::Node;
+use crate::model::health::Disk;
+use crate::reports::messages::Status;
+
+/// Uploads that fail for a shorter time need no operator.
+const MIN_FAILING_MS: i64 = 10_000;
+
+/// May block on a disk.
+pub(crate) fn measure(node: &Node, started_ms: i64) -> Status {
+    let (host, verdict) = (&node.host, health::verdict(&node.host));
+    let open = host.log_dirs.all().iter().map(|dir| {
+        let is_hanging = verdict
+            .dirs
+            .iter()
+            .any(|it| it.is_hanging && it.path == dir.path());
+        let faults = [
+            ("offline", dir.is_offline()),
+            ("hanging", is_hanging),
+            ("full", dir.is_full()),
+        ];
+        let space = if is_hanging { None } else { dir.usage() };
+        (
+            dir.path(),
+            space,
+            faults.iter().find(|it| it.1).map(|it| it.0),
+        )
+    });
+    let lost = host
+        .log_dirs
+        .lost()
+        .map(|path| (path, None, Some("offline")));
+    let disks = open.chain(lost).map(|(path, space, fault)| Disk {
+        path: path.display().to_string(),
+        total_bytes: space.map(|(used, free)| used + free),
+        free_bytes: space.map(|it| it.1),
+        fault: fault.map(str::to_owned),
+    });
+    let (image, now_ms) = (node.metadata.image(), host.clock.now_ms());
+    let assigned = image.topics().iter().flat_map(|it| it.partitions());
+    let mut status = Status {
+        version: env!("CARGO_PKG_VERSION").to_owned(),
+        started_ms,
+        disks: disks.collect(),
+        recovery: node.backend.recovery(),
+        is_store_failing: verdict.has_no_bucket || health::is_store_down(host),
+        is_unreachable: verdict.is_unreachable,
+        is_metadata_log_hanging: node.metadata.is_log_hanging(),
+        unserved_partitions: assigned.filter(|it| it.leader == Some(node.id)).count(),
+        overdue_partitions: 0,
+        partitions_to_restore: host.replicas.waiting_for_restore().len(),
+        logs_set_aside: host.log_dirs.strays().folders,
+    };
+    for partition in host
+        .replicas
+        .led()
+        .iter()
+        .filter(|it| it.check_online().is_ok())
+    {
+        status.unserved_partitions = status.unserved_partitions.saturating_sub(1);
+        if partition.config().remote_storage_enable {
+            status.overdue_partitions +=
+                usize::from(lag::is_overdue(partition, lag::tier_lag(partition, now_ms)));
+            status.is_store_failing |= lag::failing_ms(partition) > MIN_FAILING_MS;
+        }
+    }
+    status
+}

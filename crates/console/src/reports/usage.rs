@@ -1,0 +1,106 @@
+//! Measures the sizes, time spans and fees of the partitions that this broker leads.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use strandline_hosting::Partition;
+use strandline_hosting::tiering::lag;
+use strandline_types::TopicId;
+
+use crate::backend::Node;
+use crate::model::history::Bin;
+use crate::model::storage::{Span, Storage};
+use crate::model::topics::Offsets;
+use crate::reports::extents::{self, Extents, span_of};
+use crate::reports::messages::{TopicUsage, Usage};
+
+const MONTH: Duration = Duration::from_secs(30 * 86_400);
+/// Fees count as those of at least this time. The requests of a start would otherwise dominate.
+const MIN_FEE_PERIOD: Duration = Duration::from_secs(3600);
+
+pub(crate) fn led(node: &Node, id: TopicId) -> Vec<Arc<Partition>> {
+    let count = node
+        .metadata
+        .image()
+        .topics()
+        .by_id(id)
+        .map_or(0, |it| it.partitions().len());
+    (0..)
+        .take(count)
+        .filter_map(|index| node.host.replicas.by_id(id, index).ok())
+        .collect()
+}
+
+pub(crate) fn measure(node: &Node, only: Option<TopicId>, uptime: Duration) -> Usage {
+    let (image, now_ms) = (node.metadata.image(), node.host.clock.now_ms());
+    let (mut usage, mut topics) = (Usage::default(), HashMap::<TopicId, TopicUsage>::new());
+    for partition in only.map_or_else(|| node.host.replicas.led(), |id| led(node, id)) {
+        let (id, index) = partition.identity();
+        let Some(assigned) = image.topics().by_id(id).and_then(|it| it.partition(index)) else {
+            continue;
+        };
+        let (offsets, storage) = describe(&partition, assigned.replicas.len(), now_ms);
+        if let Some(storage) = &storage {
+            let topic = topics.entry(id).or_default();
+            topic.partitions += 1;
+            topic.storage.add(storage);
+        }
+        usage
+            .partitions
+            .extend(only.map(|_| (index, offsets, storage)));
+    }
+    if let Some(tier) = node.host.replicas.tier() {
+        let per_month = MONTH.div_duration_f64(uptime.max(MIN_FEE_PERIOD));
+        for (owner, fees) in tier.fees() {
+            match owner {
+                None => usage.shared_fees = fees.total * per_month,
+                Some(id) if only.is_none_or(|it| it == id) => {
+                    let topic = topics.entry(id).or_default();
+                    (topic.fees, topic.read_fees) = (fees.total * per_month, fees.reads);
+                }
+                Some(_) => {}
+            }
+        }
+        usage.cache = (
+            tier.metrics().cache_hits.get(),
+            tier.metrics().cache_misses.get(),
+        );
+    }
+    usage.topics = topics.into_iter().collect();
+    usage
+}
+
+fn describe(partition: &Partition, replicas: usize, now_ms: i64) -> (Offsets, Option<Storage>) {
+    let (log, extents) = (partition.log.offsets(), Extents::of(partition));
+    let offsets = Offsets {
+        start: log.log_start,
+        disk_start: log.local_log_start.max(log.log_start),
+        bucket_end: extents.as_ref().and_then(Extents::bucket_end),
+        end: log.high_watermark,
+    };
+    let tiered_bytes = lag::tiered_bytes(partition);
+    let storage = extents.map(|all| Storage {
+        records: (offsets.end - offsets.start).max(0),
+        bytes: all
+            .only_in_bucket()
+            .map(|it| it.bytes)
+            .chain(all.disk.iter().map(|it| it.bytes))
+            .sum(),
+        disk_bytes: partition.log.size_in_bytes() * replicas as u64,
+        bucket_bytes: tiered_bytes.unwrap_or(0),
+        disk: span_of(&all.disk),
+        bucket: span_of(&all.bucket),
+        untiered_age_ms: tiered_bytes.map_or(0, |_| lag::tier_lag(partition, now_ms).age_ms),
+    });
+    (offsets, storage)
+}
+
+pub(crate) fn timeline(node: &Node, id: TopicId, span: Span) -> (usize, Vec<Bin>) {
+    let (mut count, mut bins) = (0, extents::bins(span));
+    for extents in led(node, id).iter().filter_map(|it| Extents::of(it)) {
+        extents.add_to(&mut bins);
+        count += 1;
+    }
+    (count, bins)
+}

@@ -1,0 +1,13 @@
+//! Reads and filters a topic's records from both tiers.
+//!
+//! **Cancellation**: a scan ends when its client disconnects. It changes nothing.
+
+pub(crate) mod export;
+pub(crate) mod filter;
+pub(crate) mod merge;
+pub(crate) mod output;
+pub(crate) mod preview;
+pub(crate) mod range;
+pub(crate) mod reader;
+pub(crate) mod search;
+pub(crate) mod tail;

@@ -1,0 +1,215 @@
+//! Orders the matches of several partitions by time, and chooses which ones to read next. It does no I/O.
+//!
+//! A partition's messages keep the order of their offsets, whatever their timestamps. One range per
+//! partition therefore describes all that is not delivered.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use strandline_types::Offset;
+
+use crate::model::messages::Message;
+use crate::scan::range::Part;
+
+pub(crate) struct Merge {
+    lanes: Vec<Lane>,
+    /// By rank, lane and rank of the offset. It has at most `wanted` entries.
+    pending: BTreeMap<(i64, usize, i64), Message>,
+    pub(crate) wanted: usize,
+    is_backward: bool,
+}
+
+struct Lane {
+    unread: Part,
+    /// The highest rank so far. No later message of the lane gets a lower one.
+    rank: i64,
+    /// The offset of the first match that did not fit.
+    dropped: Option<Offset>,
+}
+
+/// The result of reading a part of a partition.
+pub(crate) struct Step {
+    pub(crate) unread: Range<Offset>,
+    /// In the direction of the scan.
+    pub(crate) matches: Vec<Message>,
+    /// The timestamp of the record next to `unread`.
+    pub(crate) reached_ms: Option<i64>,
+}
+
+impl Merge {
+    pub(crate) fn new(parts: Vec<Part>, wanted: usize, is_backward: bool) -> Self {
+        let lanes = parts.into_iter().map(|unread| Lane {
+            unread,
+            rank: i64::MIN,
+            dropped: None,
+        });
+        Self {
+            lanes: lanes.collect(),
+            pending: BTreeMap::new(),
+            wanted,
+            is_backward,
+        }
+    }
+
+    /// Returns up to `count` lanes that may have the next messages. None is left at the scan's end.
+    pub(crate) fn next_lanes(&self, count: usize) -> Vec<(usize, Part)> {
+        let last = self
+            .pending
+            .keys()
+            .next_back()
+            .filter(|_| self.pending.len() == self.wanted);
+        let useful = self
+            .open()
+            .filter(|it| self.wanted > 0 && last.is_none_or(|last| it.0 < last.0));
+        let mut useful = Vec::from_iter(useful);
+        useful.sort_unstable();
+        useful
+            .iter()
+            .take(count)
+            .map(|it| (it.1, self.lanes[it.1].unread.clone()))
+            .collect()
+    }
+
+    pub(crate) fn add(&mut self, at: usize, step: Step) {
+        let rank = |it: i64| if self.is_backward { !it } else { it };
+        let lane = &mut self.lanes[at];
+        for message in step.matches {
+            lane.rank = lane.rank.max(rank(message.timestamp));
+            self.pending
+                .insert((lane.rank, at, rank(message.offset)), message);
+        }
+        lane.rank = lane.rank.max(step.reached_ms.map_or(i64::MIN, rank));
+        lane.unread.offsets = step.unread;
+        while self.pending.len() > self.wanted
+            && let Some((key, message)) = self.pending.pop_last()
+        {
+            let dropped = &mut self.lanes[key.1].dropped;
+            *dropped = dropped
+                .filter(|it| rank(*it) < key.2)
+                .or(Some(message.offset));
+        }
+    }
+
+    /// Returns the next message if no unread one can precede it, or if the scan has ended.
+    pub(crate) fn take(&mut self, has_ended: bool) -> Option<Message> {
+        let rank = self.pending.keys().next()?.0;
+        if !has_ended && self.open().any(|it| it.0 < rank) {
+            return None;
+        }
+        self.wanted -= 1;
+        self.pending.pop_first().map(|it| it.1)
+    }
+
+    /// Returns what a later scan must read, after all messages were taken.
+    pub(crate) fn rest(self) -> Vec<Part> {
+        let each = self.lanes.into_iter().map(
+            |Lane {
+                 mut unread,
+                 dropped,
+                 ..
+             }| {
+                match dropped {
+                    Some(offset) if self.is_backward => unread.offsets.end = offset + 1,
+                    Some(offset) => unread.offsets.start = offset,
+                    None => {}
+                }
+                unread
+            },
+        );
+        each.collect()
+    }
+
+    fn open(&self) -> impl Iterator<Item = (i64, usize)> {
+        let lanes = self.lanes.iter().enumerate();
+        lanes
+            .filter(|it| !it.1.unread.offsets.is_empty())
+            .map(|(at, it)| (it.rank, at))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::collection::vec;
+    use proptest::prelude::*;
+
+    use super::*;
+
+    /// The timestamp of each record, and whether it matches.
+    type Log = Vec<(i64, bool)>;
+
+    fn read(log: &Log, part: &Part, count: usize, is_backward: bool) -> Step {
+        let mut step = Step {
+            unread: part.offsets.clone(),
+            matches: Vec::new(),
+            reached_ms: None,
+        };
+        for _ in 0..count {
+            let Some(offset) = (if is_backward {
+                step.unread.next_back()
+            } else {
+                step.unread.next()
+            }) else {
+                break;
+            };
+            let (timestamp, is_match) = log[offset as usize];
+            step.reached_ms = Some(timestamp);
+            step.matches.extend(is_match.then_some(Message {
+                partition: part.index,
+                offset,
+                timestamp,
+                key: None,
+                value: None,
+                headers: Vec::new(),
+                is_cold: false,
+                is_truncated: false,
+            }));
+        }
+        step
+    }
+
+    fn all_pages(
+        logs: &[Log],
+        (limit, count, is_backward): (usize, usize, bool),
+        max_rounds: usize,
+    ) -> Vec<Message> {
+        let mut parts = Vec::from_iter((0..).zip(logs).map(|(index, it)| Part {
+            index,
+            offsets: 0..it.len() as i64,
+            disk_start: 0,
+        }));
+        let mut seen = Vec::new();
+        while parts.iter().any(|it| !it.offsets.is_empty()) {
+            let mut merge = Merge::new(parts, limit, is_backward);
+            for _ in 0..max_rounds {
+                for (at, part) in merge.next_lanes(3) {
+                    merge.add(at, read(&logs[at], &part, count, is_backward));
+                    seen.extend(std::iter::from_fn(|| merge.take(false)));
+                }
+            }
+            seen.extend(std::iter::from_fn(|| merge.take(true)));
+            parts = merge.rest();
+        }
+        if is_backward {
+            seen.reverse();
+        }
+        seen
+    }
+
+    proptest! {
+        #[test]
+        fn pages_have_each_match_once_and_follow_the_time(
+            mut logs in vec(vec((-1..20_i64, any::<bool>()), 0..20), 1..6),
+            options in (1..8_usize, 1..8_usize, any::<bool>()),
+            max_rounds in 1..20_usize,
+        ) {
+            let seen = all_pages(&logs, options, max_rounds);
+            for (index, log) in (0..).zip(&logs) {
+                let own = seen.iter().filter(|it| it.partition == index);
+                let expected = (0..).zip(log).filter(|it| it.1.1).map(|it| it.0);
+                prop_assert!(own.map(|it| it.offset).eq(expected));
+            }
+            logs.iter_mut().for_each(|it| it.sort_unstable());
+            prop_assert!(all_pages(&logs, options, 100).is_sorted_by_key(|it| it.timestamp));
+        }
+    }
+}

@@ -1,0 +1,79 @@
+//! Copies a record, or its start, into a message of the API.
+
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
+use strandline_records::Record;
+
+use crate::model::messages::{Data, Header, Message};
+
+/// The bytes of a value in a list of messages.
+pub(crate) const PREVIEW_BYTES: usize = 4096;
+/// What a header needs in memory beside its text.
+const HEADER_BYTES: usize = 64;
+
+/// The key, and all headers together, each get a quarter of `value_bytes`.
+pub(crate) fn message(
+    partition: i32,
+    record: &Record,
+    is_cold: bool,
+    value_bytes: usize,
+) -> Message {
+    let mut is_truncated = false;
+    let mut part = |bytes: &[u8], room: &mut usize| {
+        let shown = bytes.len().min(*room);
+        is_truncated |= shown < bytes.len();
+        *room -= shown;
+        data(bytes, shown)
+    };
+    let key = record
+        .key
+        .as_ref()
+        .map(|it| part(it, &mut (value_bytes / 4)));
+    let value = record
+        .value
+        .as_ref()
+        .map(|it| part(it, &mut { value_bytes }));
+    let mut room = value_bytes / 4;
+    let headers = Vec::from_iter(record.headers.iter().map_while(|(key, value)| {
+        room = room.checked_sub(HEADER_BYTES)?;
+        Some(Header {
+            key: part(key, &mut room),
+            value: value.as_ref().map(|it| part(it, &mut room)),
+        })
+    }));
+    Message {
+        is_truncated: is_truncated || headers.len() < record.headers.len(),
+        offset: record.offset,
+        timestamp: record.timestamp,
+        partition,
+        key,
+        value,
+        headers,
+        is_cold,
+    }
+}
+
+/// Estimates a record's size in memory.
+pub(crate) fn size(record: &Record) -> usize {
+    let headers = record
+        .headers
+        .iter()
+        .map(|(key, value)| HEADER_BYTES + key.len() + value.as_ref().map_or(0, |it| it.len()));
+    headers
+        .chain(record.key.iter().chain(&record.value).map(|it| it.len()))
+        .sum::<usize>()
+        + size_of::<Record>()
+}
+
+fn data(bytes: &[u8], shown: usize) -> Data {
+    let text = str::from_utf8(bytes)
+        .ok()
+        .map(|it| it[..it.floor_char_boundary(shown)].to_owned());
+    Data {
+        base64: text
+            .is_none()
+            .then(|| BASE64_STANDARD.encode(&bytes[..shown])),
+        text,
+        bytes: bytes.len(),
+    }
+}

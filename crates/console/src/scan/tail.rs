@@ -1,0 +1,146 @@
+//! Follows the ends of a topic's partitions. Each leader has its own fetch, so a slow one delays no other.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
+use parking_lot::Mutex;
+use strandline_node::cursor::Cursor;
+use strandline_types::{BrokerId, Offset};
+
+use crate::error::{Result, json_line};
+use crate::kafka::client::Retry;
+use crate::kafka::partitions::LATEST;
+use crate::model::messages::Event;
+use crate::scan::reader::{FETCH_BYTES, Reader};
+use crate::scan::search::Matches;
+
+/// A fetch delivers its newest matches, and counts the others as omitted.
+const MAX_MATCHES: usize = 500;
+const WAIT_MS: i32 = 500;
+/// The pause between two fetches from one leader.
+const PACE: Duration = Duration::from_millis(20);
+
+pub(crate) struct Tail {
+    reader: Reader,
+    next: Mutex<BTreeMap<i32, Offset>>,
+    /// Whether it also follows the partitions that are added later.
+    has_all: bool,
+}
+
+impl Tail {
+    pub(crate) async fn begin(reader: Reader, indexes: &[i32], has_all: bool) -> Result<Self> {
+        let ends = reader.partitions.list(indexes, LATEST).await?;
+        Ok(Self {
+            next: Mutex::new(indexes.iter().copied().zip(ends).collect()),
+            reader,
+            has_all,
+        })
+    }
+
+    pub(crate) async fn run(self) -> Result<()> {
+        let output = &self.reader.output;
+        output
+            .end(output.with_progress(Box::pin(self.follow())).await, None)
+            .await
+    }
+
+    async fn follow(&self) -> Result<()> {
+        let (mut polls, mut busy) = (FuturesUnordered::new(), BTreeSet::new());
+        loop {
+            self.reader.check_limits()?;
+            for (leader, from) in self.idle(&busy)? {
+                busy.extend(from.iter().map(|it| it.0));
+                polls.push(async move {
+                    if let Err(error) = self.poll(leader, &from).await {
+                        // A tail outlasts any outage.
+                        self.reader.wait(error, &mut Retry::default()).await?;
+                    }
+                    Result::Ok(from)
+                });
+            }
+            for (index, _) in polls.next().await.transpose()?.unwrap_or_default() {
+                busy.remove(&index);
+            }
+        }
+    }
+
+    fn idle(&self, busy: &BTreeSet<i32>) -> Result<BTreeMap<Option<BrokerId>, Vec<Place>>> {
+        let (topic, mut next) = (self.reader.partitions.current()?, self.next.lock());
+        if self.has_all {
+            let added = next.len()..topic.partitions().len();
+            next.extend(added.map(|it| (it as i32, 0)));
+        }
+        let mut by_leader = BTreeMap::<_, Vec<_>>::new();
+        for (&index, &offset) in next.iter().filter(|it| !busy.contains(it.0)) {
+            by_leader
+                .entry(topic.partition(index).and_then(|it| it.leader))
+                .or_default()
+                .push((index, offset));
+        }
+        // The first partitions can fill a response, so they take turns.
+        for from in by_leader.values_mut() {
+            let first = strandline_env::random::<u32>() as usize % from.len();
+            from.rotate_left(first);
+        }
+        Ok(by_leader)
+    }
+
+    async fn poll(&self, leader: Option<BrokerId>, from: &[Place]) -> Result<()> {
+        let Reader {
+            partitions, output, ..
+        } = &self.reader;
+        let leader = leader.map_or_else(|| partitions.leader(from[0].0), Ok)?;
+        let (mut found, mut result) = (
+            Matches {
+                limit: MAX_MATCHES,
+                keeps_last: true,
+                ..Matches::default()
+            },
+            Ok(()),
+        );
+        let mut lines = String::new();
+        for data in partitions
+            .fetch(leader, from, 4 * FETCH_BYTES, WAIT_MS)
+            .await?
+        {
+            let (index, checked) = (data.partition_index, self.reader.check(&data));
+            let is_empty =
+                data.error_code == 0 && data.records.as_ref().is_none_or(|it| it.is_empty());
+            let next = self
+                .next
+                .lock()
+                .get(&index)
+                .copied()
+                .filter(|_| checked.is_ok() && !is_empty);
+            result = result.and(checked);
+            let Some(next) = next else { continue };
+            let mut cursor = Cursor {
+                next,
+                end: Offset::MAX,
+                times: i64::MIN..=i64::MAX,
+            };
+            match self.reader.decode(data, &mut cursor, &mut found).await {
+                Ok(passed) => lines.extend(passed.gap.map(|it| json_line(&Event::Notice(it)))),
+                Err(error) => result = Err(error),
+            }
+            self.next.lock().insert(index, cursor.next);
+        }
+        output.progress.lock().omitted += found.omitted;
+        lines.extend(
+            found
+                .messages
+                .into_iter()
+                .map(|it| json_line(&Event::Message(it))),
+        );
+        output.write(lines).await?;
+        result?;
+        output.progress.lock().waiting = None;
+        output.console.node.host.clock.sleep(PACE).await;
+        Ok(())
+    }
+}
+
+/// A partition and its next offset.
+type Place = (i32, Offset);

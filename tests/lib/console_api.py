@@ -1,0 +1,78 @@
+"""Calls a broker's HTTP API."""
+
+import base64
+import contextlib
+import http.client
+import json
+import ssl
+import urllib.parse
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from checks import require
+
+
+def basic(user: str, password: str) -> dict[str, str]:
+    return {"Authorization": "Basic " + base64.b64encode(f"{user}:{password}".encode()).decode()}
+
+
+class Api:
+    """A `route` is a path below /api/v1, with the method before it unless that is GET."""
+
+    def __init__(self, address: str, headers: Mapping[str, str] | None = None, tls: ssl.SSLContext | None = None) -> None:
+        self.address, self.headers, self.tls = address, dict(headers or {}), tls
+
+    @contextlib.contextmanager
+    def open(self, route: str, body: object = None, **query: object) -> Iterator[http.client.HTTPResponse]:
+        method, _, path = route.rpartition(" ")
+        pairs = {name.rstrip("_"): "true" if value is True else value for name, value in query.items() if value is not None}
+        connection = http.client.HTTPConnection(self.address, timeout=60)
+        if self.tls:
+            connection = http.client.HTTPSConnection(self.address, timeout=60, context=self.tls)
+        with contextlib.closing(connection):
+            headers = {"Content-Type": "application/json", **self.headers}
+            text = None if body is None else json.dumps(body).encode()
+            connection.request(method or "GET", f"/api/v1/{path}?{urllib.parse.urlencode(pairs)}", text, headers)
+            with connection.getresponse() as response:
+                yield response
+
+    def __call__(self, route: str, body: object = None, **query: object) -> Any:
+        with self.open(route, body, **query) as response:
+            text = response.read()
+            require(response.status < 300, f"{route}: {response.status} {text!r}")
+            if cookie := response.getheader("Set-Cookie"):
+                self.headers["Cookie"] = cookie.split(";")[0]
+            if response.getheader("Content-Type") == "application/x-ndjson":
+                return [json.loads(line) for line in text.splitlines()]
+            return json.loads(text or "null")
+
+    def refusal(self, route: str, body: object = None, **query: object) -> str:
+        """Returns the status and the message."""
+        with self.open(route, body, **query) as response:
+            require(response.status >= 400, f"{route} {query} succeeded")
+            return f"{response.status} {json.load(response)['message']}"
+
+    def page(self, topic: str, **query: object) -> tuple[list[Any], str | None]:
+        """Returns the messages of one scan, and its cursor."""
+        *events, last = self(f"topics/{topic}/messages", None, **query)
+        require(last["end"]["reason"] in ("complete", "limit"), str(last))
+        return [each["message"] for each in events if "message" in each], last["end"]["cursor"]
+
+    def messages(self, topic: str, **query: object) -> list[Any]:
+        """Returns the messages of all pages."""
+        found, cursor = self.page(topic, **query)
+        while cursor:
+            more, cursor = self.page(topic, **query, cursor=cursor)
+            found += more
+        return found
+
+
+def events(response: http.client.HTTPResponse, kind: str) -> Iterator[Any]:
+    """Yields a running scan's events of one kind. Fails if a minute's progress passes without one."""
+    require(response.status == 200, f"status {response.status}")
+    waited = 0
+    for event in map(json.loads, response):
+        waited = 0 if kind in event else waited + ("progress" in event)
+        require(waited < 300, f"no {kind}: {event}")
+        if kind in event:
+            yield event[kind]
