@@ -103,7 +103,8 @@ impl PeerEncryption for ControllerListener {
 
     fn accept(&self, socket: TcpStream) -> Secured<'_> {
         async move {
-            let (peer, audit) = (socket.peer_addr()?, &self.access.authorization.audit);
+            let (mut peer, audit) = (socket.peer_addr()?, &self.access.authorization.audit);
+            peer.set_ip(peer.ip().to_canonical());
             let (mut stream, mut principal): (Box<dyn PeerStream>, _) = match &self.tls {
                 None => (Box::new(socket), Principal::anonymous()),
                 Some(context) => {

@@ -41,7 +41,9 @@ pub(crate) async fn accept<S: Service>(
             accepted = listener.accept() => accepted,
         };
         match accepted {
-            Ok((socket, peer)) => {
+            Ok((socket, mut peer)) => {
+                // A client has one IPv4 address in limits and logs, also on an IPv6 socket.
+                peer.set_ip(peer.ip().to_canonical());
                 let client = ClientConnection {
                     peer,
                     listener: Arc::clone(&listener_name),

@@ -103,7 +103,8 @@ impl Server {
         }
     }
 
-    fn start(self: &Arc<Self>, socket: TcpStream, from: SocketAddr) {
+    fn start(self: &Arc<Self>, socket: TcpStream, mut from: SocketAddr) {
+        from.set_ip(from.ip().to_canonical());
         let Some(permit) = self.limiter.try_acquire(from.ip()) else {
             if let Some(suppressed) = self.overloads.pass() {
                 tracing::warn!(%from, suppressed, "connection closed: too many handshakes are in progress");
