@@ -19,16 +19,15 @@ ssl.truststore.location=/tls/{{ .Values.tls.trustStoreKey }}
 {{- end }}
 
 {{- $any := ternary "[::]" "0.0.0.0" $values.ipv6 }}
-{{- $bind := ternary $any "" $values.ipv6 }}
-{{- $listeners := list (printf "CLIENT://%s:9092" $bind) (printf "INTERNAL://%s:9094" $bind) }}
+{{- $listeners := list (printf "CLIENT://%s:9092" $any) (printf "INTERNAL://%s:9094" $any) }}
 {{- $advertised := list (printf "CLIENT://%s:9092" $host) (printf "INTERNAL://%s:9094" $host) }}
 {{- if lt $id (int $values.voters) }}
-  {{- $listeners = append $listeners (printf "CONTROLLER://%s:9093" $bind) }}
+  {{- $listeners = append $listeners (printf "CONTROLLER://%s:9093" $any) }}
 {{- end }}
 {{- with $values.external }}{{ if .enabled }}
   {{- $port := ternary (add .firstNodePort $id) (int64 .port) (eq .type "NodePort") }}
   {{- $externalHost := .host | replace "{id}" (toString $id) | replace "{nodeIP}" (ternary "[${env:NODE_IP}]" "${env:NODE_IP}" $values.ipv6) }}
-  {{- $listeners = append $listeners (printf "EXTERNAL://%s:9095" $bind) }}
+  {{- $listeners = append $listeners (printf "EXTERNAL://%s:9095" $any) }}
   {{- $advertised = append $advertised (printf "EXTERNAL://%s:%d" $externalHost $port) }}
 {{- end }}{{ end }}
 
