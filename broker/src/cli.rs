@@ -4,15 +4,18 @@
 #[cfg(test)]
 mod manuals;
 
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use clap::{Parser, Subcommand};
+use clap::{Args, Parser, Subcommand};
 use strandline_commands::exit::{EXIT_FAILURE, EXIT_USAGE, format_error, print_error, usage_error};
-use strandline_commands::settings::{ServerArgs, load};
+use strandline_commands::settings::{Choice, ServerArgs, load};
 use strandline_config::LogLineFormat;
 use strandline_telemetry::LineFormat;
 
 use crate::server;
+use crate::server::error::ServerError;
 
 /// A Kafka-compatible broker that is built around object storage.
 #[derive(Debug, Parser)]
@@ -28,32 +31,66 @@ struct Cli {
 #[derive(Debug, Subcommand)]
 enum Command {
     /// Runs a broker (the default command).
-    Server(ServerArgs),
+    Server(ServerCommand),
     #[command(flatten)]
     Operator(strandline_commands::Command),
 }
 
+#[derive(Debug, Args)]
+struct ServerCommand {
+    /// The same as --config. 'strandline FILE' works too.
+    #[arg(conflicts_with = "config")]
+    file: Option<PathBuf>,
+    #[command(flatten)]
+    settings: ServerArgs,
+}
+
 /// Runs the program. The exit code is 2 for an invalid setting and 1 for a failed start.
 pub fn run() -> ExitCode {
-    let cli = match Cli::try_parse() {
-        Ok(cli) => cli,
+    let command = match parse(std::env::args_os().collect()) {
+        Ok(command) => command,
         Err(e) => {
             // There is nowhere to report a failure to print.
             let _ = e.print();
             return ExitCode::from(if e.use_stderr() { EXIT_USAGE } else { 0 });
         }
     };
-    match cli.command.unwrap_or(Command::Server(cli.server)) {
-        Command::Server(args) => run_server(&args),
+    match command {
+        Command::Server(ServerCommand { file, mut settings }) => {
+            settings.config = settings.config.or(file);
+            run_server(&settings)
+        }
         Command::Operator(command) => strandline_commands::run(command),
     }
 }
 
+fn parse(mut words: Vec<OsString>) -> Result<Command, clap::Error> {
+    // Any other word stays a command, so that a misspelt one gets a suggestion.
+    let is_file = |word: &str| {
+        !word.starts_with('-')
+            && word != "help"
+            && !Command::has_subcommand(word)
+            && (word.contains(['.', '/']) || Path::new(word).is_file())
+    };
+    if words
+        .get(1)
+        .is_some_and(|it| is_file(&it.to_string_lossy()))
+    {
+        words.insert(1, "server".into());
+    }
+    let cli = Cli::try_parse_from(words)?;
+    let (file, settings) = (None, cli.server);
+    Ok(cli
+        .command
+        .unwrap_or(Command::Server(ServerCommand { file, settings })))
+}
+
 fn run_server(args: &ServerArgs) -> ExitCode {
-    let loaded = match load(args) {
-        Ok(loaded) => loaded,
+    let choice = match load(args) {
+        Ok(choice) => choice,
         Err(lines) => return usage_error(&lines),
     };
+    let loaded = choice.loaded();
     let format = match loaded.config.strandline.log_format {
         LogLineFormat::Human => LineFormat::Human,
         LogLineFormat::Json => LineFormat::Json,
@@ -63,11 +100,8 @@ fn run_server(args: &ServerArgs) -> ExitCode {
         print_error(&e.to_string());
         return ExitCode::from(EXIT_USAGE);
     }
-    for warning in &loaded.warnings {
-        tracing::warn!("{warning}");
-    }
-    match server::run(loaded.config) {
-        Ok(()) => ExitCode::SUCCESS,
+    match serve(choice) {
+        Ok(code) => code,
         Err(e) => {
             // With JSON logs, report the cause as a log line unless logging is off.
             if format == LineFormat::Json && tracing::enabled!(tracing::Level::ERROR) {
@@ -80,21 +114,50 @@ fn run_server(args: &ServerArgs) -> ExitCode {
     }
 }
 
+/// Runs the node with the meaning of the settings that its cluster has.
+fn serve(choice: Choice) -> Result<ExitCode, ServerError> {
+    let mut next = choice.legacy_if(server::is_in_older_cluster);
+    loop {
+        let choice = match next {
+            Ok(choice) => choice,
+            Err(lines) => return Ok(usage_error(&lines)),
+        };
+        for warning in &choice.loaded().warnings {
+            tracing::warn!("{warning}");
+        }
+        for objection in choice.objections() {
+            tracing::warn!("this empty node will stop if its cluster is new: {objection}");
+        }
+        match server::run(choice.loaded().config.clone()) {
+            Err(ServerError::OtherMeaning) => {
+                tracing::info!(
+                    "reading the settings again, with the cluster's strandline.settings.version"
+                );
+                next = choice.switch();
+            }
+            result => return result.map(|()| ExitCode::SUCCESS),
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
     fn server_is_the_default_command() {
-        let set = |words: &[&str]| {
-            let cli = Cli::try_parse_from([&["strandline"], words].concat()).unwrap();
-            match cli.command.unwrap_or(Command::Server(cli.server)) {
-                Command::Server(args) => args.set,
-                _ => Vec::new(),
-            }
+        let set = |words: &[&str]| match parse(
+            ["strandline"].iter().chain(words).map(Into::into).collect(),
+        )
+        .unwrap()
+        {
+            Command::Server(args) => args.settings.set,
+            _ => Vec::new(),
         };
         assert_eq!(set(&["server", "--set", "a=b"]), ["a=b"]);
         assert_eq!(set(&["--set", "a=b", "--set", "c=d"]), ["a=b", "c=d"]);
+        assert_eq!(set(&["a.properties", "--override", "a=b"]), ["a=b"]);
+        assert!(parse(vec!["strandline".into(), "topcs".into()]).is_err());
         assert!(set(&[]).is_empty());
         assert!(Cli::try_parse_from(["strandline", "--set", "a=b", "settings"]).is_err());
     }

@@ -11,6 +11,7 @@ mod hanging_disks;
 pub(crate) mod housekeeping;
 mod logs;
 mod metadata;
+mod older_cluster;
 mod open;
 mod registration;
 mod sasl;
@@ -25,7 +26,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use strandline_config::{BrokerConfig, HTTP_LISTENER};
+use strandline_commands::NotRebuilt;
+use strandline_config::{BrokerConfig, HTTP_LISTENER, HostPort};
 use strandline_console::Console;
 use strandline_env::{Clock, Shutdown, Tasks};
 use strandline_hosting::disks::log_moves;
@@ -53,6 +55,7 @@ use crate::server::controller::ControllerNode;
 use crate::server::error::ServerError;
 use crate::server::stop::begin_stop;
 
+pub(crate) use older_cluster::is_in_older_cluster;
 pub(crate) use open::{Sockets, open};
 
 /// How long shutdown waits for unfinished tasks.
@@ -86,8 +89,12 @@ impl Rebuild {
         let rebuilt = tokio::task::spawn_blocking(|| {
             strandline_commands::rebuild_at_start(config, self.cluster)
         });
-        let rebuilt = rebuilt.await.unwrap_or_else(|error| Err(error.to_string()));
-        rebuilt.map_err(ServerError::Rebuild)
+        match rebuilt.await {
+            Ok(Ok(())) => Ok(()),
+            Ok(Err(NotRebuilt::OtherMeaning)) => Err(ServerError::OtherMeaning),
+            Ok(Err(NotRebuilt::Failed(why))) => Err(ServerError::Rebuild(why)),
+            Err(error) => Err(ServerError::Rebuild(error.to_string())),
+        }
     }
 }
 
@@ -318,20 +325,24 @@ async fn replaced(broker: &Broker) {
     }
 }
 
-async fn bind_to(host: &str, port: u16) -> Result<(TcpListener, SocketAddr), ServerError> {
-    let host = if host.is_empty() { "0.0.0.0" } else { host };
+async fn bind_to(
+    address: &HostPort,
+    config: &BrokerConfig,
+) -> Result<(TcpListener, SocketAddr), ServerError> {
     let fault = |source| ServerError::Listen {
-        address: format!("{host}:{port}"),
+        address: address.to_string(),
         source,
     };
-    let listener = TcpListener::bind((host, port)).await.map_err(fault)?;
+    let listener = strandline_net::bind(address, config.meaning)
+        .await
+        .map_err(fault)?;
     let bound = listener.local_addr().map_err(fault)?;
     Ok((listener, bound))
 }
 
 async fn bind_controller(config: &BrokerConfig) -> Result<Option<TcpListener>, ServerError> {
     match &config.controller_listener {
-        Some(at) => Ok(Some(bind_to(&at.host, at.port).await?.0)),
+        Some(at) => Ok(Some(bind_to(at, config).await?.0)),
         None => Ok(None),
     }
 }
@@ -339,7 +350,7 @@ async fn bind_controller(config: &BrokerConfig) -> Result<Option<TcpListener>, S
 async fn bind(config: &BrokerConfig) -> Result<Vec<BoundListener>, ServerError> {
     let mut out = Vec::new();
     for listener in &config.listeners {
-        let bound = BoundListener::bind(listener).await;
+        let bound = BoundListener::bind(listener, config.meaning).await;
         out.push(bound.map_err(|source| ServerError::Listen {
             address: listener.address.to_string(),
             source,
@@ -358,7 +369,7 @@ async fn serve_http(
     let Some(address) = &config.http_listener else {
         return Ok("off".to_owned());
     };
-    let (listener, bound) = bind_to(&address.host, address.port).await?;
+    let (listener, bound) = bind_to(address, config).await?;
     let tls = config
         .has_https()
         .then(|| tls::open_context(contexts, config, HTTP_LISTENER));

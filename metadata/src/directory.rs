@@ -2,6 +2,7 @@
 
 mod properties;
 mod raft_id;
+pub(crate) mod settings_marker;
 pub(crate) mod unused;
 
 use std::fs::{self, File, OpenOptions, TryLockError};
@@ -27,6 +28,7 @@ pub(crate) struct Directory {
     directory_id: String,
     raft_id: Mutex<RaftId>,
     lock: Arc<File>,
+    has_kafka_settings: bool,
 }
 
 impl Directory {
@@ -69,6 +71,7 @@ impl Directory {
             directory_id: directory_id.unwrap_or_else(new_id),
             raft_id: Mutex::new(raft_id),
             lock: Arc::new(lock),
+            has_kafka_settings: false,
         };
         match (cluster_id, wanted) {
             (Some(id), _) => {
@@ -78,6 +81,20 @@ impl Directory {
             (None, None) => {}
         }
         Ok(directory)
+    }
+
+    /// Sets how this node reads its settings, and marks a directory that has no metadata yet.
+    pub(crate) fn with_settings(mut self, has_kafka_settings: bool) -> Result<Self, OpenError> {
+        if unused::has_no_metadata(&self.path) {
+            settings_marker::set_settings_marker(&self.path, has_kafka_settings)
+                .map_err(OpenError::io("write to", &self.path))?;
+        }
+        self.has_kafka_settings = has_kafka_settings;
+        Ok(self)
+    }
+
+    pub(crate) fn has_kafka_settings(&self) -> bool {
+        self.has_kafka_settings
     }
 
     /// Returns `true` if `dir` is known to belong to no cluster. Creates no files.

@@ -150,6 +150,9 @@ pub enum OpenError {
     /// The [`FormationGate`](crate::FormationGate) has ended the start.
     #[error("no new cluster was formed")]
     NotFormed,
+    /// The empty node has not joined its cluster, and must read its settings in the other way.
+    #[error("the cluster has another strandline.settings.version")]
+    OtherSettingsVersion,
     /// The directory belongs to another cluster.
     #[error(
         "metadata directory {} belongs to cluster {found}, not to cluster {expected}",
@@ -173,8 +176,10 @@ pub enum OpenError {
         /// The expected node id.
         expected: i32,
     },
-    /// The requested cluster id is not 16 bytes in URL-safe base64, or is all zeros.
-    #[error("cluster id '{0}' is not 22 characters of URL-safe base64, or is zero")]
+    /// The requested cluster id cannot be a part of an object key.
+    #[error(
+        "cluster id '{0}' must be 1 to 200 letters, digits or any of -_.+=, and must not start with a dot"
+    )]
     InvalidClusterId(String),
     /// `meta.properties` or `raft-id` has a missing or invalid value.
     #[error("{}: {reason}", .path.display())]

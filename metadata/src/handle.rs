@@ -80,11 +80,12 @@ impl Metadata {
         options: MetadataOptions,
         cluster: Option<ClusterOptions>,
     ) -> Result<Self, OpenError> {
+        let is_kafkas = options.has_kafka_settings();
         let (dir, node_id, cluster_id) = (options.dir, options.node_id, options.cluster_id);
-        let directory =
-            tokio::task::spawn_blocking(move || Directory::open(&dir, node_id, cluster_id))
-                .await
-                .map_err(|error| OpenError::Raft(error.to_string()))??;
+        let open = move || Directory::open(&dir, node_id, cluster_id)?.with_settings(is_kafkas);
+        let directory = tokio::task::spawn_blocking(open)
+            .await
+            .map_err(|error| OpenError::Raft(error.to_string()))??;
         let directory = Arc::new(directory);
         let start = StartOptions {
             directory: Arc::clone(&directory),

@@ -80,7 +80,7 @@ impl Image {
         }
     }
 
-    /// Returns the cluster id: 22 characters of URL-safe base64 that never change.
+    /// Returns the cluster id, which never changes.
     pub fn cluster_id(&self) -> &str {
         &self.cluster_id
     }

@@ -48,6 +48,7 @@ pub use controller::topics::{
 pub use controller::undo::Undo;
 pub use controller::{ConfigValidator, MAX_RECORDS_PER_USER_OP, ReplicaRules};
 pub use delta::ImageChanges;
+pub use directory::settings_marker::{SETTINGS_MARKER, has_settings_marker, set_settings_marker};
 pub use directory::unused::{clear_unused, has_no_metadata};
 pub use error::{OpenError, ReplayError, RequestError};
 pub use format::format;
@@ -60,6 +61,7 @@ pub use image::{AppliedQuota, QuotaValues, QuotasImage};
 pub use image::{RetentionHold, UndoImage};
 pub use invariants::check as check_invariants;
 pub use options::{ClusterOptions, FormationGate, MetadataOptions, Permit};
+pub use quorum::has_legacy_quorum;
 pub use raft::{QuorumState, QuorumVoter, Recovered};
 pub use rebuild::{
     REBUILD_MARKER, create_from_image, decode_records, encode_records, has_unfinished_rebuild,
@@ -70,8 +72,8 @@ pub use record::{
     BrokerLeadershipsRecord, BrokerRegistrationChangeRecord, BucketRecord, ConfigRecord,
     ConfigResource, ConfigResourceType, FeatureLevelRecord, GenerationRecord,
     LATEST_METADATA_VERSION, Listener, METADATA_VERSION, PartitionChangeRecord, PartitionRecord,
-    ProducerIdsRecord, Record, RegisterBrokerRecord, RemoveTopicRecord, SupportedFeature,
-    TopicRecord, UnregisterBrokerRecord, UserScramCredentialRecord,
+    ProducerIdsRecord, Record, RegisterBrokerRecord, RemoveTopicRecord, SETTINGS_VERSION,
+    SupportedFeature, TopicRecord, UnregisterBrokerRecord, UserScramCredentialRecord,
 };
 pub use record::{
     BrokerRetentionRecord, HISTORY_LEVEL, HideRecordsRecord, KeptTopicRecord, RetentionHoldRecord,

@@ -21,9 +21,11 @@ use strandline_types::{BrokerId, VoterAddress};
 use tokio::sync::{Mutex, watch};
 
 use crate::directory::Directory;
+use crate::directory::unused::has_no_metadata;
 use crate::error::{OpenError, RequestError};
 use crate::image::Image;
 use crate::peers::Peers;
+use crate::quorum::messages::Status;
 use crate::quorum::retry::until_decided;
 use crate::quorum::{call_leader, describe_at, fetch_status, remove_voter_at, unless_replaced};
 use crate::raft::{
@@ -64,7 +66,10 @@ impl Observer {
         request_timeout: Duration,
         (tasks, shutdown): (&Tasks, &Shutdown),
     ) -> Result<Arc<Self>, OpenError> {
-        let cluster_id = find_cluster(&peers, &voters).await;
+        let (cluster_id, status) = find_cluster(&peers, &voters).await;
+        if status.contradicts(directory.has_kafka_settings()) && has_no_metadata(directory.path()) {
+            return Err(OpenError::OtherSettingsVersion);
+        }
         let (own, directory) = (directory.node_id(), Arc::clone(directory));
         let opened = tokio::task::spawn_blocking(move || {
             directory.join(cluster_id.clone())?;
@@ -244,13 +249,13 @@ async fn save(store: &mut ImageStore, image: &Arc<Image>, entries: i64) {
 }
 
 /// Polls the voters until one of them reports the cluster id.
-async fn find_cluster(peers: &Peers, voters: &[VoterAddress]) -> String {
+async fn find_cluster(peers: &Peers, voters: &[VoterAddress]) -> (String, Status) {
     loop {
         for voter in voters {
             let status = fetch_status(peers, &voter.address, Duration::from_secs(1)).await;
             let status = status.filter(|status| status.has_quorum);
-            if let Some(id) = status.and_then(|status| status.cluster_id) {
-                return id;
+            if let Some(found) = status.and_then(|it| Some((it.cluster_id.clone()?, it))) {
+                return found;
             }
             peers.doubt(&voter.address);
         }

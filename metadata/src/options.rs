@@ -11,12 +11,16 @@ use strandline_types::{BrokerId, VoterAddress};
 use tokio::net::TcpListener;
 
 use crate::controller::ConfigValidator;
+use crate::record::SETTINGS_VERSION;
 
 /// Decides whether voters with empty directories may form a new cluster.
 pub trait FormationGate: Send + Sync + std::fmt::Debug {
     /// Called repeatedly on one voter, and may wait a little. `stranded` is the last log entry of a
     /// minority of voters that still has metadata. No cluster forms in that case.
     fn check(&self, stranded: Option<u64>) -> BoxFuture<'_, Permit>;
+
+    /// Called repeatedly on every voter while all voters are empty. `false` ends the start.
+    fn may_stay(&self) -> BoxFuture<'_, bool>;
 }
 
 /// The decision of a [`FormationGate`].
@@ -42,7 +46,8 @@ pub struct MetadataOptions {
     pub cluster_id: Option<String>,
     /// Checks configs before they are committed.
     pub validator: Arc<dyn ConfigValidator>,
-    /// Features that a new cluster finalizes, with their levels.
+    /// Features that a new cluster finalizes, with their levels. An empty node joins only a cluster
+    /// with the same level of [`SETTINGS_VERSION`].
     pub bootstrap_features: Vec<(String, i16)>,
     /// How long a request waits to be committed.
     pub request_timeout: Duration,
@@ -70,12 +75,19 @@ impl MetadataOptions {
             gate: None,
         }
     }
+
+    pub(crate) fn has_kafka_settings(&self) -> bool {
+        self.bootstrap_features
+            .iter()
+            .any(|(name, level)| name == SETTINGS_VERSION && *level > 0)
+    }
 }
 
 /// Options for connecting to the voters of the metadata quorum.
 #[derive(Debug)]
 pub struct ClusterOptions {
     /// `controller.quorum.voters`: 1, 3 or 5 voters. A node that is not listed is an observer.
+    /// The node asks for each id that is [`VoterAddress::UNKNOWN_ID`].
     pub voters: Vec<VoterAddress>,
     /// This node's bound controller listener. Only voters need it.
     pub listener: Option<TcpListener>,

@@ -21,6 +21,7 @@ mod sessions;
 mod stalled;
 mod start;
 mod upkeep;
+mod voter_ids;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -42,6 +43,7 @@ use crate::requests::{Answer, AnyReply, AnyRequest, CatchUp, Request};
 
 pub(crate) use calls::fetch_status;
 pub(crate) use options::StartOptions;
+pub use start::has_legacy_quorum;
 pub(crate) use start::{open_alone, open_cluster};
 
 /// Backoff before retrying a request that the leader did not handle.

@@ -11,7 +11,7 @@ use crate::error::OpenError;
 use crate::image::Image;
 use crate::invariants;
 use crate::raft;
-use crate::record::{self, Record};
+use crate::record::{self, Record, SETTINGS_VERSION};
 
 /// This file is in the metadata directory until a rebuild has written all directories of the node.
 pub const REBUILD_MARKER: &str = "rebuild-in-progress";
@@ -56,5 +56,6 @@ pub async fn create_from_image(
     // A node with a broken image could never write a snapshot.
     invariants::check(image).map_err(|error| OpenError::Raft(error.to_string()))?;
     let directory = Directory::open(dir, node_id, Some(image.cluster_id().to_owned()))?;
+    let directory = directory.with_settings(image.features().level(SETTINGS_VERSION) > 0)?;
     raft::begin_with(dir, image, offset, directory.raft_id().id).await
 }

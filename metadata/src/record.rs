@@ -32,6 +32,10 @@ pub use scram::UserScramCredentialRecord;
 /// the finalized level cannot read the metadata.
 pub const METADATA_VERSION: &str = "strandline.metadata.version";
 
+/// The feature that says how the nodes read their settings. At level 1, Kafka's settings have Kafka's
+/// meaning. The level never changes, because it decides where the nodes' directories are.
+pub const SETTINGS_VERSION: &str = "strandline.settings.version";
+
 /// The highest level of [`METADATA_VERSION`] that this release can read.
 pub const LATEST_METADATA_VERSION: i16 = 2;
 

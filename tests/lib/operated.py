@@ -185,7 +185,8 @@ class Operated:
         node = self.nodes[number]
         program, _, *settings = node.command()
         line = [program, *map(str, words), *settings]
-        return subprocess.run(line, env={**inherited(), **node.env}, text=True, capture_output=True, timeout=2 * LIMIT_S)
+        env = {**inherited(), **node.env}
+        return subprocess.run(line, env=env, cwd=node.dir, text=True, capture_output=True, timeout=2 * LIMIT_S)
 
     def cut(self) -> None:
         succeeded(self.command("cut"))

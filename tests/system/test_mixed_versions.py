@@ -9,6 +9,7 @@ import wire
 from checks import wait_until
 from cluster import EXPECTED_AFTER_FAULTS
 from flight_topic import FlightTopic
+from operated import EXPECTED_AFTER_LOST_LOGS
 from strandline import binary
 from upgrade import build_release
 
@@ -68,3 +69,50 @@ def test_two_versions_elect_replicate_and_send_snapshots(cluster, programs, befo
     assert history.replay() == history.acknowledged
     for node in cluster.live():
         assert sum(name.startswith("topic-") for name, _ in wire.partitions(node.bootstrap)) == 3 * 4 * 2
+
+
+IGNORED_BY_OLD = {
+    "nothing": {},
+    "valid": {"KAFKA_LOG_DIRS": "elsewhere", "KAFKA_LOG_RETENTION_MS": "1", "KAFKA_CLUSTER_ID": "AAAAAAAAQACAAAAAAAAAAQ"},
+    "refused": {"KAFKA_ZOOKEEPER_CONNECT": "127.0.0.1:1"},
+}
+
+
+@pytest.mark.expected_lines("zookeeper.connect", "has stopped", "rebuilding the cluster", *EXPECTED_AFTER_LOST_LOGS)
+@pytest.mark.parametrize("variables", IGNORED_BY_OLD)
+def test_an_upgraded_cluster_keeps_its_paths_and_settings_on_empty_disks(operate, programs, variables):
+    site = operate(4, roles={**dict.fromkeys((1, 2, 3), "broker,controller"), 4: "broker"})
+    for number, node in site.nodes.items():
+        node.program = programs["old"]
+        node.env |= IGNORED_BY_OLD[variables]
+        if variables != "nothing":
+            node.settings |= {"strandline.data.dir": None, "log.dirs": site.disk(number, "log")}
+    written, cluster_id = site.start().history("cold"), site.cluster_id()
+
+    def assert_unchanged():
+        site.cluster.await_in_sync()
+        assert (site.read("cold"), site.cluster_id()) == (written, cluster_id)
+        for number, node in site.nodes.items():
+            assert site.disk(number, "metadata/meta.properties").exists()
+            assert not [*node.dir.rglob("kafka-settings"), *node.dir.rglob("strandline.data")]
+
+    for number, node in site.nodes.items():
+        site.stop(number)
+        node.program = programs["new"]
+        node.settings["strandline.instance.disks.enable"] = "true"
+        if number in (1, 4):
+            site.empty(number)
+        site.start(number).cluster.await_voters()
+        assert_unchanged()
+    for name, level in (("metadata", 2), ("defaults", 1), ("settings", 1)):
+        update = {"Feature": f"strandline.{name}.version", "MaxVersionLevel": level, "UpgradeType": 1}
+        response = site.call("UpdateFeatures", 2, {"timeoutMs": 10_000, "FeatureUpdates": [update]})
+        assert bool(response["ErrorCode"]) == (name == "settings")
+    site.cut()
+    site.empty()
+    site.start()
+    assert_unchanged()
+    site.empty()
+    assert site.command_on(1, "rebuild", "--from", site.nodes[1].settings["strandline.store.url"]).returncode == 0
+    site.start()
+    assert_unchanged()

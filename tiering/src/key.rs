@@ -14,11 +14,11 @@
 
 pub(crate) mod names;
 
-use strandline_types::{BrokerId, TopicId};
+use strandline_types::{BrokerId, TopicId, is_cluster_id};
 use uuid::Uuid;
 
 use crate::error::TieringError;
-use crate::key::names::{SegmentName, is_cluster_id};
+use crate::key::names::SegmentName;
 use crate::manifest::SegmentEntry;
 
 /// The first part of all keys of tables.

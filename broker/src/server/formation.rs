@@ -11,7 +11,7 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use prometheus_client::registry::Registry;
 use strandline_bucket::Bucket;
-use strandline_config::BrokerConfig;
+use strandline_config::{BrokerConfig, Meaning};
 use strandline_env::Clock;
 use strandline_metadata::{
     FormationGate, Metadata, Permit, has_no_metadata, has_unfinished_rebuild,
@@ -98,6 +98,8 @@ pub(super) struct Gate {
     clock: Clock,
     state: Mutex<State>,
     has_passed: AtomicBool,
+    /// Whether `may_stay` has looked at the bucket.
+    has_looked: AtomicBool,
     lines: Throttle,
 }
 
@@ -107,6 +109,7 @@ impl Gate {
             has_passed: AtomicBool::new(!config.settings.remote_log_storage_system_enable),
             config,
             clock: clock.clone(),
+            has_looked: AtomicBool::new(false),
             state: Mutex::default(),
             lines: Throttle::new(REPEATED_LINE_INTERVAL_MS),
         })
@@ -166,7 +169,8 @@ impl Gate {
     pub(super) async fn abort_error(&self) -> ServerError {
         match self.state.lock().await.last.clone() {
             Some(Verdict::Rebuild(id)) => ServerError::MustRebuild(Some(id)),
-            _ => ServerError::NeedsRebuild(
+            None | Some(Verdict::Form | Verdict::Wait(_)) => ServerError::OtherMeaning,
+            Some(Verdict::Refuse(_)) => ServerError::NeedsRebuild(
                 self.config
                     .strandline
                     .cluster_id
@@ -276,7 +280,33 @@ impl Gate {
 
 impl FormationGate for Gate {
     fn check(&self, stranded: Option<u64>) -> BoxFuture<'_, Permit> {
-        Box::pin(self.permit(stranded))
+        Box::pin(async move {
+            let is_legacy = self.config.meaning == Meaning::Legacy;
+            match self.permit(stranded).await {
+                // A new cluster never gets the legacy meaning.
+                Permit::Continue if is_legacy && stranded.is_none() => Permit::Abort,
+                permit => permit,
+            }
+        })
+    }
+
+    /// A voter with the legacy meaning stays only if the bucket may hold its lost cluster.
+    fn may_stay(&self) -> BoxFuture<'_, bool> {
+        Box::pin(async {
+            if self.config.meaning == Meaning::Kafka
+                || self.has_looked.swap(true, Ordering::Relaxed)
+            {
+                return true;
+            }
+            // The other voters need this one's status to reach the same result.
+            self.clock.sleep(PAUSE).await;
+            if self.has_passed.load(Ordering::Relaxed) {
+                return false;
+            }
+            let mut state = self.state.lock().await;
+            let silent = self.clock.timeout(LONG_TIMEOUT, self.silent(&mut state));
+            !matches!(silent.await, Ok(Ok(silent)) if silent.is_empty())
+        })
     }
 }
 

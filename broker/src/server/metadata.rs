@@ -1,13 +1,14 @@
 //! Opens the metadata of a standalone node or a cluster member.
 
+use std::path::PathBuf;
 use std::sync::Arc;
 
-use strandline_config::{BrokerConfig, LiveConfig};
+use strandline_config::{BrokerConfig, LiveConfig, Meaning};
 use strandline_env::{Clock, Shutdown, Tasks};
 use strandline_log::DiskReserve;
 use strandline_metadata::{
     ClusterOptions, ClusterSecret, Metadata, MetadataOptions, OpenError, PeerEncryption,
-    clear_unused, has_no_metadata, has_unfinished_rebuild, stored_cluster_id,
+    SETTINGS_VERSION, clear_unused, has_no_metadata, has_unfinished_rebuild, stored_cluster_id,
 };
 use strandline_node::features;
 use strandline_types::{BrokerId, millis_or_zero};
@@ -39,6 +40,11 @@ pub(super) async fn open_metadata(
     let mut options = MetadataOptions::new(config.metadata_log_dir.clone(), node_id, validator);
     options.cluster_id.clone_from(&config.strandline.cluster_id);
     options.bootstrap_features = features::bootstrap();
+    if config.meaning == Meaning::Legacy {
+        options
+            .bootstrap_features
+            .retain(|it| it.0 != SETTINGS_VERSION);
+    }
     options.clock = clock.clone();
     // A cluster member can recover its metadata from the other nodes.
     if !is_in_cluster {
@@ -55,6 +61,7 @@ pub(super) async fn open_metadata(
         options.gate = Some(Arc::clone(gate) as _);
         let metadata = match Metadata::open_in_cluster(options, cluster).await {
             Err(OpenError::NotFormed) => return Err(gate.abort_error().await),
+            Err(OpenError::OtherSettingsVersion) => return Err(ServerError::OtherMeaning),
             opened => opened?,
         };
         if let Some(listener) = listener {
@@ -64,12 +71,25 @@ pub(super) async fn open_metadata(
     } else {
         Metadata::open(options).await?
     };
+    // 0.3.3 has created the cluster after this version had marked the empty directory.
+    if config.meaning == Meaning::Kafka && features::meaning(&metadata.image()) == Meaning::Legacy {
+        metadata.shutdown().await;
+        return Err(ServerError::OtherMeaning);
+    }
     configs::follow(live, &metadata.image(), node_id);
     Ok(metadata)
 }
 
 fn check_directory(config: &BrokerConfig) -> Result<(), ServerError> {
     let dir = &config.metadata_log_dir;
+    let real = |path: &PathBuf| path.canonicalize().unwrap_or_else(|_| path.clone());
+    if config.settings.is_broker() && config.log_dirs.iter().any(|it| real(it) == real(dir)) {
+        return Err(match config.meaning {
+            // No broker of an older cluster can have started with these settings.
+            Meaning::Legacy if has_no_metadata(dir) => ServerError::OtherMeaning,
+            Meaning::Legacy | Meaning::Kafka => ServerError::SharedDirectory(real(dir)),
+        });
+    }
     if has_unfinished_rebuild(dir) {
         return Err(match config.strandline.instance_disks_enable {
             true => ServerError::MustRebuild(None),
@@ -85,7 +105,7 @@ fn check_directory(config: &BrokerConfig) -> Result<(), ServerError> {
 }
 
 /// Returns the options for connecting to the other voters.
-fn cluster_options(
+pub(super) fn cluster_options(
     config: &BrokerConfig,
     listener: Option<TcpListener>,
     encryption: Option<Arc<dyn PeerEncryption>>,

@@ -180,6 +180,7 @@ fn api_versions() {
                     ("strandline.console.version", 1, 1),
                     ("strandline.defaults.version", 1, 1),
                     ("strandline.metadata.version", 2, 2),
+                    ("strandline.settings.version", 1, 1),
                     ("transaction.version", 2, 2)
                 ]
             );
@@ -187,7 +188,7 @@ fn api_versions() {
             // A range that starts at 0 is only sent to clients that accept it.
             assert_eq!(
                 response.supported_features.len(),
-                4 * usize::from(version >= 4)
+                5 * usize::from(version >= 4)
             );
         }
     }

@@ -10,7 +10,7 @@ use strandline_types::BrokerId;
 use crate::admin::{self, AdminError};
 use crate::arguments::{Command, CopyBucketArgs, FormatArgs, MetadataCommand, RebuildArgs};
 use crate::exit::{EXIT_FAILURE, Output, finish, format_error, print_error, usage_error};
-use crate::settings::{ServerArgs, load, load_with_bucket};
+use crate::settings::{ServerArgs, choose, load, load_with_bucket};
 use crate::{copy_bucket, doctor, format, inspect, rebuild, recover};
 
 /// Runs a command. The exit code is 2 for an invalid setting and 1 for a failure.
@@ -18,11 +18,7 @@ pub fn run(command: Command) -> ExitCode {
     match command {
         Command::Doctor(args) => doctor::run(&args.settings, args.json),
         Command::CopyBucket(args) => copy_bucket(&args),
-        Command::Rebuild(RebuildArgs { options, settings }) => {
-            with_directories(&settings, Some(&options.from), |config| {
-                finish(rebuild::run(config, &options))
-            })
-        }
+        Command::Rebuild(args) => rebuild(&args),
         Command::Verify(args) => with_bucket(args.settings, Some(args.bucket), |config| {
             inspect::verify(config, &args.options)
         }),
@@ -43,11 +39,11 @@ pub fn run(command: Command) -> ExitCode {
         Command::Undelete(options) => finish_admin(admin::undelete(&options)),
         Command::Restore(options) => finish_admin(admin::restore(&options)),
         Command::Cut(options) => finish_admin(admin::cut(&options)),
-        Command::Format(args) => with_directories(&args.settings, None, |config| {
-            format_metadata(&config, &args)
-        }),
+        Command::Format(args) => {
+            with_directories(&args.settings, |config| format_metadata(&config, &args))
+        }
         Command::Metadata(MetadataCommand::Recover(args)) => {
-            with_directories(&args, None, |config| finish(recover::run(&config)))
+            with_directories(&args, |config| finish(recover::run(&config)))
         }
         Command::Settings => {
             let text = strandline_config::reference_markdown();
@@ -57,14 +53,34 @@ pub fn run(command: Command) -> ExitCode {
     }
 }
 
-/// Runs a command that writes to the node's directories. `url` overrides the bucket in the settings.
+/// Rebuilds a cluster into the directories that the settings name for that cluster.
+fn rebuild(args: &RebuildArgs) -> ExitCode {
+    let is_older = |config: &_| rebuild::is_older_cluster(config, args.options.cluster.as_deref());
+    let mut next =
+        choose(&args.settings, Some(&args.options.from)).and_then(|it| it.legacy_if(is_older));
+    loop {
+        let choice = match next {
+            Ok(choice) => choice,
+            Err(lines) => return usage_error(&lines),
+        };
+        let config = choice.loaded().config.clone();
+        if let Err(error) = strandline_node::check_directories(&config) {
+            return finish(Err(error));
+        }
+        match rebuild::run(config, &args.options) {
+            Err(rebuild::RebuildError::OtherMeaning) => next = choice.switch(),
+            result => return finish(result),
+        }
+    }
+}
+
+/// Runs a command that writes to the node's directories.
 fn with_directories(
     settings: &ServerArgs,
-    url: Option<&str>,
     command: impl FnOnce(BrokerConfig) -> ExitCode,
 ) -> ExitCode {
-    let config = match load_with_bucket(settings, url) {
-        Ok(loaded) => loaded.config,
+    let config = match load(settings) {
+        Ok(choice) => choice.loaded().config.clone(),
         Err(lines) => return usage_error(&lines),
     };
     match strandline_node::check_directories(&config) {
@@ -96,7 +112,7 @@ fn copy_bucket(args: &CopyBucketArgs) -> ExitCode {
     let with_url = |url: &String| {
         load_with_bucket(&args.settings, Some(url)).map(|loaded| loaded.config.store_url)
     };
-    let loaded = load(&args.settings)
+    let loaded = load_with_bucket(&args.settings, None)
         .and_then(|loaded| Ok((loaded.config, with_url(&args.from)?, with_url(&args.to)?)));
     let (config, from, to) = match loaded {
         Ok(loaded) => loaded,

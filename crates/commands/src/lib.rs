@@ -23,4 +23,4 @@ pub mod settings;
 
 pub use arguments::Command;
 pub use dispatch::run;
-pub use rebuild::rebuild_at_start;
+pub use rebuild::{NotRebuilt, has_lost_older_cluster, rebuild_at_start};

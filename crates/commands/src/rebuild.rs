@@ -8,6 +8,7 @@ mod error;
 mod groups;
 mod logs;
 mod metadata;
+mod older_cluster;
 mod options;
 mod plan;
 mod report;
@@ -17,6 +18,9 @@ mod summary;
 mod target;
 mod transactions;
 
-pub use command::rebuild_at_start;
 pub(crate) use command::run;
+pub use command::{NotRebuilt, rebuild_at_start};
+pub(crate) use error::RebuildError;
+pub use older_cluster::has_lost_older_cluster;
+pub(crate) use older_cluster::is_older_cluster;
 pub(crate) use options::RebuildOptions;

@@ -1,10 +1,18 @@
 //! The arguments `--config` and `--set`, and the loading of the settings.
 
+mod choice;
+
 use std::ffi::OsString;
 use std::path::PathBuf;
 
 use clap::Args;
-use strandline_config::{BrokerConfig, ConfigError, Loaded, Machine, Sources};
+use strandline_config::{
+    BrokerConfig, ConfigError, Loaded, Machine, Meaning, Reading, Sources, decode_properties,
+};
+
+use crate::settings::choice::{Candidate, has_data};
+
+pub use choice::Choice;
 
 const STORE_URL: &str = "strandline.store.url";
 
@@ -13,39 +21,44 @@ const STORE_URL: &str = "strandline.store.url";
 pub struct ServerArgs {
     /// Properties file with settings, named as in Kafka.
     #[arg(long, value_name = "FILE")]
-    config: Option<PathBuf>,
+    pub config: Option<PathBuf>,
     /// Sets one setting, overriding the file and the environment.
-    #[arg(long = "set", value_name = "KEY=VALUE")]
+    #[arg(long = "set", alias = "override", value_name = "KEY=VALUE")]
     pub set: Vec<String>,
 }
 
 /// Loads the settings from the file, the environment and the flags. On failure, returns one message
 /// per error.
-pub fn load(args: &ServerArgs) -> Result<Loaded, Vec<String>> {
-    load_with_bucket(args, None)
+pub fn load(args: &ServerArgs) -> Result<Choice, Vec<String>> {
+    choose(args, None)?.for_start()
 }
 
-/// Like [`load`], but a `url` from the command's own arguments replaces the bucket.
+/// Loads the settings of a command that only uses a bucket.
 pub(crate) fn load_with_bucket(
     args: &ServerArgs,
     url: Option<&str>,
 ) -> Result<Loaded, Vec<String>> {
+    Ok(choose(args, url)?.loaded().clone())
+}
+
+/// Reads the settings with both meanings. A `url` from the command's arguments replaces the bucket.
+pub(crate) fn choose(args: &ServerArgs, url: Option<&str>) -> Result<Choice, Vec<String>> {
     let mut flags = args.set.clone();
     flags.extend(url.map(|url| format!("{STORE_URL}={url}")));
     let file = match &args.config {
         None => None,
         Some(path) => {
-            let text = std::fs::read_to_string(path)
+            let text = std::fs::read(path)
+                .and_then(decode_properties)
                 .map_err(|e| vec![format!("cannot read {}: {e}", path.display())])?;
             Some((path.display().to_string(), text))
         }
     };
-    let environment = environment(std::env::vars_os())?;
     let sources = Sources {
         file,
-        environment,
+        environment: environment(std::env::vars_os(), "STRANDLINE_")?,
         flags,
-        read_file: Some(|path| std::fs::read_to_string(path)),
+        read_file: Some(|path| std::fs::read(path).and_then(decode_properties)),
     };
     let machine = Machine {
         memory_bytes: strandline_env::memory_bytes(),
@@ -64,13 +77,26 @@ pub(crate) fn load_with_bucket(
         }
         other => other.to_string(),
     };
-    BrokerConfig::load(&sources, &machine).map_err(|errors| errors.iter().map(describe).collect())
+    let [legacy, mut kafka] = [Meaning::Legacy, Meaning::Kafka].map(|meaning| {
+        let has_data = &has_data;
+        let (loaded, errors) =
+            BrokerConfig::read(&sources, &machine, Reading { meaning, has_data });
+        let errors = errors.iter().map(describe).collect();
+        Candidate { loaded, errors }
+    });
+    kafka.errors.extend(
+        environment(std::env::vars_os(), "KAFKA_")
+            .err()
+            .unwrap_or_default(),
+    );
+    Choice::new(legacy, kafka)
 }
 
-/// Collects the environment variables. Invalid UTF-8 is an error in `STRANDLINE_` variables. Other
+/// Collects the environment variables. Invalid UTF-8 is an error in variables with `prefix`. Other
 /// variables with invalid UTF-8 are skipped.
 fn environment(
     variables: impl Iterator<Item = (OsString, OsString)>,
+    prefix: &str,
 ) -> Result<Vec<(String, String)>, Vec<String>> {
     let mut read = Vec::new();
     let mut wrong = Vec::new();
@@ -78,7 +104,7 @@ fn environment(
         let shown = name.to_string_lossy().into_owned();
         match (name.into_string(), value.into_string()) {
             (Ok(name), Ok(value)) => read.push((name, value)),
-            _ if shown.starts_with("STRANDLINE_") => {
+            _ if shown.starts_with(prefix) => {
                 wrong.push(format!("environment variable {shown}: must be valid UTF-8"));
             }
             _ => {}
@@ -117,11 +143,11 @@ mod tests {
         let not_utf8 = || OsString::from_vec(vec![b'a', 0xff]);
         let good = ("STRANDLINE_DATA_DIR".into(), "/d".into());
         let foreign = ("PS1".into(), not_utf8());
-        let read = environment([good, foreign].into_iter());
+        let read = environment([good, foreign].into_iter(), "STRANDLINE_");
         let expected = vec![("STRANDLINE_DATA_DIR".to_owned(), "/d".to_owned())];
         assert_eq!(read, Ok(expected));
         let wrong = ("STRANDLINE_DATA_DIR".into(), not_utf8());
-        let errors = environment([wrong].into_iter()).unwrap_err();
+        let errors = environment([wrong].into_iter(), "STRANDLINE_").unwrap_err();
         assert_eq!(
             errors,
             ["environment variable STRANDLINE_DATA_DIR: must be valid UTF-8"]

@@ -3,28 +3,35 @@
 //!
 //! Rules: D-33.
 
+pub(crate) mod bootstrap_servers;
+mod directories;
+pub(crate) mod kafka_variables;
 pub(crate) mod known;
 pub(crate) mod names;
 pub(crate) mod no_effect;
+pub(crate) mod refusals;
 pub(crate) mod settings;
 pub(crate) mod topic_defaults;
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::path::{Component, Path, PathBuf};
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use crate::broker::directories::{DATA_DIR, absolute, absolute_url, derive_data_dir, metadata_dir};
 use crate::broker::settings::BrokerSettings;
 use crate::def::Setting;
 use crate::dynamic_value::check_dynamic;
 use crate::error::{ConfigErrors, ConfigWarning, conflict};
 use crate::group::ConsumerGroupSettings;
-use crate::layers::{DynamicConfigs, Layers, Sources};
+use crate::layers::{DynamicConfigs, Layers};
 use crate::listeners::{HostPort, Listener, ListenerSettings};
+use crate::meaning::{Meaning, Reading};
 use crate::memory::{self, PoolSizes};
-use crate::quorum::{check_quorum, read_voters};
+use crate::quorum::read_quorum;
 use crate::rules::{check_broker, check_inter_broker_listener};
 use crate::sasl::SaslSettings;
+use crate::sources::Sources;
 use crate::ssl::SslSettings;
 use crate::storage_class;
 use crate::strandline::StrandlineSettings;
@@ -81,7 +88,7 @@ pub struct BrokerConfig {
     /// Name of the controller listener if connections to and from it use SASL.
     pub controller_sasl_listener: Option<String>,
     /// The voters of the metadata quorum, which need not include this node. Empty for a standalone
-    /// node.
+    /// node. The ids of other nodes may be [`VoterAddress::UNKNOWN_ID`].
     pub voters: Vec<VoterAddress>,
     /// Address of the metrics and health endpoints, or `None` if they are disabled.
     pub http_listener: Option<HostPort>,
@@ -97,6 +104,8 @@ pub struct BrokerConfig {
     pub store_url: String,
     /// Host name for advertised listeners that have no host.
     pub host_name: String,
+    /// How the settings were read.
+    pub meaning: Meaning,
     pub(crate) layers: Arc<Layers>,
 }
 
@@ -110,11 +119,27 @@ pub struct Loaded {
 }
 
 impl BrokerConfig {
-    /// Merges the sources and resolves all settings. Reports all errors together.
+    /// Merges the sources and resolves all settings for a new cluster. Reports all errors together.
     pub fn load(sources: &Sources, machine: &Machine<'_>) -> Result<Loaded, ConfigErrors> {
-        let merged = sources.merge();
+        let reading = Reading {
+            meaning: Meaning::Kafka,
+            has_data: &|_| false,
+        };
+        let (loaded, errors) = Self::read(sources, machine, reading);
+        errors.into_result(loaded)
+    }
+
+    /// Like [`Self::load`], for any node. If there are errors, use the settings only to find the
+    /// node's directories.
+    pub fn read(
+        sources: &Sources,
+        machine: &Machine<'_>,
+        reading: Reading<'_>,
+    ) -> (Loaded, ConfigErrors) {
+        let merged = sources.merge(reading.meaning);
         let (mut layers, mut warnings, mut errors) =
             (merged.layers, merged.warnings, merged.errors);
+        warnings.extend(derive_data_dir(&mut layers, &machine.current_dir, reading));
         derive(&mut layers, machine);
         let (settings, strandline, consumer_groups, read_errors) = read(&layers);
         errors.0.extend(read_errors.0);
@@ -123,12 +148,9 @@ impl BrokerConfig {
             &strandline.tier_storage_class,
             &strandline.store_url,
         ));
-        let (voters, wrong) = read_voters(&settings);
-        errors.0.extend(wrong);
         let listeners = ListenerSettings::of(&settings, &machine.host_name).resolve();
-        errors
-            .0
-            .extend(check_quorum(&settings, &voters, &listeners));
+        let (voters, wrong) = read_quorum(&settings, &listeners, &machine.host_name);
+        errors.0.extend(wrong);
         if settings.is_broker() {
             let unreachable = check_inter_broker_listener(&settings, &listeners);
             errors.0.extend(unreachable);
@@ -138,7 +160,8 @@ impl BrokerConfig {
         let absolute = |path: &str| absolute(&machine.current_dir, path);
         // `check_broker` has already reported an error if the list is empty.
         let log_dirs = settings.log_dirs.as_ref().unwrap_or(&settings.log_dir);
-        let data_dir = absolute(&strandline.data_dir);
+        let log_dirs: Vec<_> = log_dirs.iter().map(|dir| absolute(dir)).collect();
+        let data_dir = absolute(layers.derived.get(DATA_DIR).unwrap_or(&strandline.data_dir));
         let config = Self {
             listeners: listeners.listeners,
             advertised_listeners: listeners.advertised,
@@ -147,8 +170,13 @@ impl BrokerConfig {
             controller_sasl_listener: listeners.controller_sasl,
             voters,
             http_listener: HostPort::parse(&strandline.http_listener),
-            log_dirs: log_dirs.iter().map(|dir| absolute(dir)).collect(),
-            metadata_log_dir: absolute(&settings.metadata_log_dir),
+            metadata_log_dir: metadata_dir(
+                absolute(&settings.metadata_log_dir),
+                &log_dirs,
+                reading,
+            ),
+            log_dirs,
+            meaning: reading.meaning,
             cache_dir: data_dir.join("cache"),
             data_dir,
             store_url: absolute_url(&machine.current_dir, &strandline.store_url),
@@ -164,7 +192,19 @@ impl BrokerConfig {
                 .0
                 .push(conflict(&[("strandline.http.ssl.enable", &true)], reason));
         }
-        errors.into_result(Loaded { config, warnings })
+        warnings.extend(config.ipv6_warning());
+        (Loaded { config, warnings }, errors)
+    }
+
+    fn ipv6_warning(&self) -> Option<ConfigWarning> {
+        let clients = self.listeners.iter().map(|it| &it.address);
+        let mut all = clients
+            .chain(&self.controller_listener)
+            .chain(&self.http_listener);
+        let address = all.find(|it| it.host.is_empty() && self.meaning == Meaning::Legacy)?;
+        Some(ConfigWarning::Legacy(format!(
+            "IPv6 is ignored on '{address}'. Use the host [::] to accept it, or else 0.0.0.0"
+        )))
     }
 
     /// Returns a copy with different dynamic settings. Stored values that are no longer valid are
@@ -348,7 +388,10 @@ fn read(
 
 /// Computes the defaults that depend on the size and the age of the cluster.
 fn derive_from_cluster(layers: &mut Layers) {
-    let voters = layers.static_text("controller.quorum.voters");
+    let mut voters = layers.static_text("controller.quorum.voters");
+    if voters.is_empty() {
+        voters = layers.static_text(bootstrap_servers::BOOTSTRAP_SERVERS);
+    }
     let voters = voters.split(',').filter(|voter| !voter.trim().is_empty());
     let is_large = voters.count() > 2 || layers.dynamic.has_three_brokers;
     let if_large = |large: &str| if is_large { large } else { "1" }.to_owned();
@@ -389,7 +432,7 @@ fn derive(layers: &mut Layers, machine: &Machine<'_>) {
     };
     let bucket = absolute(&machine.current_dir, &below("bucket"));
     let cache_dir = absolute(&machine.current_dir, &below("cache"));
-    layers.derived = BTreeMap::from([
+    layers.derived.extend([
         ("node.id", node_id),
         ("log.dir", below("log")),
         ("metadata.log.dir", below("metadata")),
@@ -421,21 +464,4 @@ fn derive(layers: &mut Layers, machine: &Machine<'_>) {
     layers
         .derived
         .extend(sizes.map(|(name, size)| (name, size.to_string())));
-}
-
-/// Makes a path absolute and removes `.` components. Keeps `..`, because resolving it would give
-/// the wrong path after a symbolic link.
-fn absolute(current_dir: &Path, path: &str) -> PathBuf {
-    current_dir
-        .join(path)
-        .components()
-        .filter(|part| !matches!(part, Component::CurDir))
-        .collect()
-}
-
-fn absolute_url(current_dir: &Path, url: &str) -> String {
-    match url.strip_prefix("file://") {
-        Some(path) => format!("file://{}", absolute(current_dir, path).to_string_lossy()),
-        None => url.to_owned(),
-    }
 }

@@ -3,10 +3,11 @@
 use strandline_types::SecurityProtocol;
 
 use crate::error::{ConfigError, ConfigErrors};
-use crate::layers::Sources;
 use crate::listeners::supported;
-use crate::properties::parse_properties;
+use crate::meaning::Meaning;
+use crate::properties::{BYTE_ORDER_MARK, parse_properties};
 use crate::sasl::SaslSettings;
+use crate::sources::Sources;
 use crate::ssl::SslSettings;
 use crate::value::Secret;
 
@@ -28,7 +29,12 @@ pub struct ClientConfig {
 impl ClientConfig {
     /// Reads the settings from the file in `sources`, and ignores those that it does not need.
     pub fn load(sources: &Sources) -> Result<Self, ConfigErrors> {
-        let merged = sources.merge();
+        let mut sources = sources.clone();
+        if let Some((_, text)) = &mut sources.file {
+            *text = text.trim_start_matches(BYTE_ORDER_MARK).to_owned();
+        }
+        // A broker's variables and refusals do not apply to a client.
+        let merged = sources.merge(Meaning::Legacy);
         let mut errors = merged.errors;
         // Some names, such as `compression.type`, have other values on a client than on a broker.
         errors.0.retain(|error| match error {

@@ -1,6 +1,7 @@
 //! Configuration errors and warnings. Errors are collected and reported together.
 
 use std::fmt;
+use std::path::PathBuf;
 
 /// Where a value was set.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -85,6 +86,16 @@ pub enum ConfigError {
         name: String,
         /// Why, and what the user can do.
         reason: &'static str,
+    },
+    /// Strandline lacks the setting, and ignoring it could do harm.
+    #[error("{origin}: {name} is not supported. {fix}")]
+    NotIgnored {
+        /// Name of the setting.
+        name: String,
+        /// Where the value was set.
+        origin: Origin,
+        /// What the user can do.
+        fix: String,
     },
     /// The setting cannot be changed while the broker runs.
     #[error("{name} cannot be changed while the broker runs: set it in the file and restart")]
@@ -231,6 +242,12 @@ pub enum ConfigWarning {
         /// The variable.
         variable: String,
     },
+    /// A new cluster would apply or refuse the setting.
+    #[error("in a cluster that 0.3.3 or older created: {0}")]
+    Legacy(String),
+    /// The user may expect all of the node's data in the log directories.
+    #[error("the data directory {} is outside log.dirs: keep it on a durable volume too, because by default it holds the metadata and the bucket (strandline.data.dir)", .0.display())]
+    DataApart(PathBuf),
     /// A standalone node has a listener from `controller.listener.names`.
     #[error("{0} is a controller listener, but controller.quorum.voters is empty: ignored")]
     ControllerListener(String),

@@ -27,6 +27,7 @@ mod listener_overrides;
 mod listener_security;
 mod listeners;
 mod live;
+mod meaning;
 mod memory;
 mod named_rates;
 mod nearest;
@@ -37,6 +38,7 @@ mod reference;
 mod rules;
 mod sasl;
 mod secrets;
+mod sources;
 mod ssl;
 mod storage_class;
 mod strandline;
@@ -46,6 +48,7 @@ pub mod testing;
 mod throttled;
 mod topic;
 mod value;
+mod variables;
 
 pub use alter::validate_broker_dynamic;
 pub use broker::names::may_be_secret;
@@ -62,15 +65,17 @@ pub use describe::{
 pub use error::{ConfigError, ConfigErrors, ConfigWarning, Conflict, Origin};
 pub use group::ConsumerGroupSettings;
 pub use lake::{HistoryOrder, TableFormat, TableValue};
-pub use layers::{ConfigSource, DynamicConfigs, DynamicFor, Sources, environment_name};
+pub use layers::{ConfigSource, DynamicConfigs, DynamicFor};
 pub use listeners::{HostPort, Listener};
 pub use live::LiveConfig;
+pub use meaning::{Meaning, Reading};
 pub use memory::PoolSizes;
 pub use named_rates::NamedRates;
-pub use properties::{PropertiesError, Property, parse_properties};
+pub use properties::{PropertiesError, Property, decode_properties, parse_properties};
 pub use providers::ReadFile;
 pub use reference::reference_markdown;
 pub use sasl::SaslSettings;
+pub use sources::Sources;
 pub use ssl::SslSettings;
 pub use strandline::StrandlineSettings;
 pub use throttled::lists_replica;
@@ -80,6 +85,7 @@ pub use value::{
     CleanupPolicy, ClientAuth, CompressionType, ConfigType, LogLineFormat, OutagePolicy,
     ProduceCheck, Secret, Value,
 };
+pub use variables::environment_name;
 
 /// Returns all settings defined for a scope in table order, including unsupported ones.
 pub fn settings_of(scope: Scope) -> Vec<&'static Setting> {

@@ -9,7 +9,7 @@ use crate::ssl::SSL_SETTINGS;
 /// The limits that a listener can have in addition to those of the broker.
 pub(crate) const PER_LISTENER: [&str; 2] = ["max.connections", "max.connection.creation.rate"];
 
-const MECHANISMS: [&str; 4] = ["plain", "scram-sha-256", "scram-sha-512", "oauthbearer"];
+pub(crate) const MECHANISMS: [&str; 4] = ["plain", "scram-sha-256", "scram-sha-512", "oauthbearer"];
 
 /// Splits the name of an override into its prefix and its setting. The prefix is the listener's
 /// name in upper case, optionally followed by `.` and a SASL mechanism.

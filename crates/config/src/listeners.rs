@@ -72,7 +72,7 @@ pub(crate) struct ListenerSettings<'a> {
     pub(crate) controller_names: &'a [String],
     /// Whether this node serves clients.
     pub(crate) is_broker: bool,
-    /// Whether `controller.quorum.voters` is set.
+    /// Whether the settings name a quorum.
     pub(crate) has_voters: bool,
     pub(crate) host_name: &'a str,
 }
@@ -84,6 +84,8 @@ pub(crate) struct ResolvedListeners {
     pub(crate) advertised: Vec<Listener>,
     /// Where other nodes connect.
     pub(crate) controller: Option<HostPort>,
+    /// The controller listener's entry in `advertised.listeners`.
+    pub(crate) advertised_controller: Option<HostPort>,
     /// Name of the controller listener if it uses TLS.
     pub(crate) controller_tls: Option<String>,
     /// Name of the controller listener if it uses SASL.
@@ -106,7 +108,8 @@ impl<'a> ListenerSettings<'a> {
             protocol_map: &settings.listener_security_protocol_map,
             controller_names: controller_names.unwrap_or(&*CONTROLLER),
             is_broker: settings.is_broker(),
-            has_voters: !settings.controller_quorum_voters.is_empty(),
+            has_voters: !settings.controller_quorum_voters.is_empty()
+                || !settings.controller_quorum_bootstrap_servers.is_empty(),
             host_name,
         }
     }
@@ -230,6 +233,8 @@ impl<'a> ListenerSettings<'a> {
             {
                 if setting == "listeners" {
                     self.read_controller(name, item, address, out);
+                } else {
+                    out.advertised_controller = HostPort::parse(address);
                 }
                 continue;
             }

@@ -2,6 +2,7 @@
 
 use strandline_types::VoterAddress;
 
+use crate::broker::bootstrap_servers::read_servers;
 use crate::broker::settings::BrokerSettings;
 use crate::error::{ConfigError, conflict};
 use crate::listeners::ResolvedListeners;
@@ -9,8 +10,25 @@ use crate::listeners::ResolvedListeners;
 const VOTERS: &str = "controller.quorum.voters";
 const ROLES: &str = "process.roles";
 
+/// Returns the voters, and the errors in the quorum's settings.
+pub(crate) fn read_quorum(
+    settings: &BrokerSettings,
+    listeners: &ResolvedListeners,
+    host_name: &str,
+) -> (Vec<VoterAddress>, Vec<ConfigError>) {
+    let (mut voters, mut errors) = read_voters(settings);
+    if voters.is_empty() && !settings.controller_quorum_bootstrap_servers.is_empty() {
+        match read_servers(settings, listeners, host_name) {
+            Ok(servers) => voters = servers,
+            Err(error) => return (voters, [errors, vec![error]].concat()),
+        }
+    }
+    errors.extend(check_quorum(settings, &voters, listeners));
+    (voters, errors)
+}
+
 /// Parses `controller.quorum.voters` and returns the voters and any errors.
-pub(crate) fn read_voters(settings: &BrokerSettings) -> (Vec<VoterAddress>, Vec<ConfigError>) {
+fn read_voters(settings: &BrokerSettings) -> (Vec<VoterAddress>, Vec<ConfigError>) {
     let given = &settings.controller_quorum_voters;
     let (mut voters, mut errors) = (Vec::<VoterAddress>::new(), Vec::new());
     for text in given {
@@ -30,7 +48,7 @@ pub(crate) fn read_voters(settings: &BrokerSettings) -> (Vec<VoterAddress>, Vec<
 }
 
 /// Checks that roles, voters and listeners are consistent.
-pub(crate) fn check_quorum(
+fn check_quorum(
     settings: &BrokerSettings,
     voters: &[VoterAddress],
     listeners: &ResolvedListeners,

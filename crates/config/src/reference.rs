@@ -4,6 +4,7 @@ use std::fmt::Write as _;
 
 use crate::broker::known::{KNOWN_PREFIXES, KNOWN_TO_KAFKA};
 use crate::broker::names::broker_settings;
+use crate::broker::refusals::REFUSED;
 use crate::client_metrics::CLIENT_METRICS_SETTINGS;
 use crate::def::{DefaultValue, Setting};
 use crate::group::GROUP_SETTINGS;
@@ -19,7 +20,7 @@ settings start with `strandline.`. Values come from six sources. Each overrides 
 
 1. The built-in default.
 2. The file given with `--config FILE`, in the format of `server.properties`.
-3. Environment variables.
+3. Environment variables: [Kafka's](../operations/kafka-settings.md#variables), and then ours.
 4. `--set KEY=VALUE` on the command line.
 5. Cluster-wide changes made at runtime.
 6. Per-broker changes made at runtime.
@@ -41,7 +42,8 @@ The broker checks every name and value:
 | Unknown name in `--set` or in a `STRANDLINE_` variable | The broker exits with code 2. |
 | Unknown `strandline.*` name in the file | The broker exits with code 2. |
 | Any other unknown name in the file | The broker logs a warning and ignores the setting. |
-| Unsupported Kafka broker setting | The broker logs a warning and ignores the setting. |
+| [Refused Kafka setting](#kafka-settings-that-are-refused) | The broker exits with code 2. |
+| Any other unsupported Kafka broker setting | The broker logs a warning and ignores the setting. |
 | Unsupported topic setting | The broker rejects any value except the default. |
 
 *Live* means that the setting can be changed while the broker runs. For `ssl.*` and `sasl.*`, see
@@ -82,6 +84,7 @@ pub fn reference_markdown() -> String {
         &CLIENT_METRICS_SETTINGS,
     );
     differences(&mut page, &broker);
+    refused(&mut page);
     unsupported(&mut page, &broker);
     page
 }
@@ -151,6 +154,20 @@ fn differences(page: &mut String, broker: &[&Setting]) {
     page.push_str("that inherit it. Their data stays in the bucket.\n");
 }
 
+fn refused(page: &mut String) {
+    page.push_str("\n## Kafka settings that are refused\n\n");
+    page.push_str(
+        "A node does not start with these settings, also after `listener.name.<name>.`. ",
+    );
+    page.push_str("[Use Kafka's settings](../operations/kafka-settings.md#refused-settings) covers tiering plug-ins and older clusters.\n\n");
+    page.push_str(
+        "| Setting | Accepted values besides an empty one | What to do |\n|---|---|---|\n",
+    );
+    for (name, harmless, fix) in REFUSED {
+        let _ = writeln!(page, "| `{name}` | {} | {fix}. |", harmless.join(", "));
+    }
+}
+
 fn unsupported(page: &mut String, broker: &[&Setting]) {
     page.push_str("\n## Kafka settings that are not supported yet\n\n");
     page.push_str(
@@ -162,6 +179,7 @@ fn unsupported(page: &mut String, broker: &[&Setting]) {
         .filter(|setting| !setting.supported)
         .map(|setting| setting.name);
     let mut names: Vec<_> = KNOWN_TO_KAFKA.iter().copied().chain(rows).collect();
+    names.retain(|name| !REFUSED.iter().any(|it| it.0 == *name));
     names.sort_unstable();
     let prefixes = KNOWN_PREFIXES.iter().map(|prefix| format!("`{prefix}…`"));
     let all: Vec<_> = names

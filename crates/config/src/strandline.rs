@@ -11,7 +11,7 @@ settings! {
     /// `_` in place of `.`.
     pub struct StrandlineSettings from STRANDLINE_SETTINGS;
 
-    "Parent of the `log`, `metadata`, `cache` and `bucket` directories, unless they are configured separately."
+    "Parent of the `log`, `metadata`, `cache` and `bucket` directories, unless they are configured separately. With `log.dirs`, a new cluster's default is `strandline.data` in the first log directory."
     data_dir: String = string("strandline.data.dir", "./data").check("STRING, not empty", is_not_empty);
     "Address of the HTTP endpoints for metrics, health and the console, as `host:port`. An empty value disables HTTP."
     http_listener: String = string("strandline.http.listener", "127.0.0.1:9644").check("`host:port`, or empty for no HTTP", crate::listeners::is_host_port_or_empty);
@@ -40,7 +40,7 @@ settings! {
     "Whether DescribeLogDirs lists the tiered bytes of each partition, in a directory named `remote://bucket`. Only the leader lists a partition there. Disable it for a tool that takes every directory for a disk."
     describe_log_dirs_remote_enable: bool = boolean("strandline.describe.log.dirs.remote.enable", "true").dynamic();
     "Cluster id to use at the first start. If not set, an id is generated and stored. The node refuses to start if this value differs from the stored id."
-    cluster_id: Option<String> = optional("strandline.cluster.id", Text).check("STRING, 22 characters of URL-safe base64, not all zero", is_cluster_id);
+    cluster_id: Option<String> = optional("strandline.cluster.id", Text).check("STRING, 1 to 200 letters, digits or any of -_.+=, with no dot at the start", strandline_types::is_cluster_id);
     "Shared secret of the cluster. Nodes without the secret cannot join. If not set, only nodes with loopback or private addresses can join."
     cluster_secret: Option<Secret> = optional("strandline.cluster.secret", Password);
     "File to which the node appends logins, denials and administrative changes as JSON lines. If not set, there is no audit log."
@@ -169,12 +169,6 @@ fn is_not_empty(text: &str) -> bool {
 
 fn is_token(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_graphic())
-}
-
-/// Returns `true` for a non-zero UUID in Kafka's base64 format.
-fn is_cluster_id(text: &str) -> bool {
-    text.parse::<strandline_types::TopicId>()
-        .is_ok_and(|id| !id.is_zero())
 }
 
 fn is_http_url(text: &str) -> bool {

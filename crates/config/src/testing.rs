@@ -2,7 +2,7 @@
 
 use crate::broker::{BrokerConfig, Machine};
 use crate::error::ConfigErrors;
-use crate::layers::Sources;
+use crate::sources::Sources;
 
 /// Loads `name=value` pairs on a machine with 1 GiB of memory and 1 GiB of free disk space.
 pub fn broker_config(

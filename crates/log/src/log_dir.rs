@@ -441,7 +441,7 @@ impl LogDir {
 fn has_partitions(path: &Path) -> Result<bool, LogError> {
     let fail = |e| LogError::io("list", path, e);
     for entry in fs::read_dir(path).map_err(fail)? {
-        if entry.map_err(fail)?.path().is_dir() {
+        if folders::may_be_partition(&entry.map_err(fail)?.path()) {
             return Ok(true);
         }
     }

@@ -10,6 +10,7 @@
 )]
 
 mod admission;
+mod bind;
 mod client;
 mod client_timeouts;
 mod connection;
@@ -36,6 +37,7 @@ mod transport;
 mod writer;
 mod writer_pace;
 
+pub use bind::bind;
 pub use client::{BrokerClient, CallError};
 pub use metrics::NetworkMetrics;
 pub use network::{Network, Security};

@@ -9,13 +9,14 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use strandline_config::{BrokerConfig, HostPort, Listener};
+use strandline_config::{BrokerConfig, HostPort, Listener, Meaning};
 use strandline_env::{Shutdown, Tasks};
 use strandline_security::{NodeLogin, SaslContext, SaslError};
 use strandline_types::SecurityProtocol;
 use tokio::net::TcpListener;
 use tokio::sync::oneshot;
 
+use crate::bind::bind;
 use crate::handshake::Handshakes;
 use crate::key_sets;
 use crate::listener::{self, Phases};
@@ -37,10 +38,8 @@ pub struct BoundListener {
 
 impl BoundListener {
     /// Binds the listener's address. Returns the system's error on failure.
-    pub async fn bind(listener: &Listener) -> std::io::Result<Self> {
-        let HostPort { host, port } = &listener.address;
-        let host = if host.is_empty() { "0.0.0.0" } else { host };
-        let socket = TcpListener::bind((host, *port)).await?;
+    pub async fn bind(listener: &Listener, meaning: Meaning) -> std::io::Result<Self> {
+        let socket = bind(&listener.address, meaning).await?;
         Ok(Self {
             name: listener.name.as_str().into(),
             address: listener.address.clone(),
@@ -152,7 +151,7 @@ impl OpenListeners {
                 |b: &BoundListener| *b.name == *listener.name && b.address == listener.address;
             let socket = match bound.iter().position(is_match) {
                 Some(at) => Ok(bound.swap_remove(at)),
-                None => BoundListener::bind(listener).await,
+                None => BoundListener::bind(listener, config.meaning).await,
             };
             let (socket, phases) = match (socket, self.phases(listener).await) {
                 (Ok(socket), Ok(phases)) => (socket, phases),

@@ -1,8 +1,10 @@
 //! The cluster features that this broker supports, and their levels in a new cluster. Rules: A-5,
 //! D-60, D-62.
 
-use strandline_config::BrokerConfig;
-use strandline_metadata::{Image, LATEST_METADATA_VERSION, METADATA_VERSION, SupportedFeature};
+use strandline_config::{BrokerConfig, Meaning};
+use strandline_metadata::{
+    Image, LATEST_METADATA_VERSION, METADATA_VERSION, SETTINGS_VERSION, SupportedFeature,
+};
 
 /// The version of the transaction protocol. Level 1 introduces flexible records. With level
 /// 2, the broker can add partitions for clients, and each transaction gets a new producer epoch.
@@ -43,7 +45,7 @@ pub struct Supported {
 }
 
 /// All supported features, sorted by name.
-pub const SUPPORTED: [Supported; 5] = [
+pub const SUPPORTED: [Supported; 6] = [
     Supported {
         name: GROUP_VERSION,
         min: 0,
@@ -63,6 +65,11 @@ pub const SUPPORTED: [Supported; 5] = [
         name: METADATA_VERSION,
         min: 0,
         max: LATEST_METADATA_VERSION,
+    },
+    Supported {
+        name: SETTINGS_VERSION,
+        min: 0,
+        max: 1,
     },
     Supported {
         name: TRANSACTION_VERSION,
@@ -85,4 +92,12 @@ pub fn registered() -> Vec<SupportedFeature> {
 pub fn bootstrap() -> Vec<(String, i16)> {
     let newest = SUPPORTED.iter().map(|f| (f.name.to_owned(), f.max));
     newest.collect()
+}
+
+/// Returns how the cluster reads its settings.
+pub fn meaning(image: &Image) -> Meaning {
+    match image.features().level(SETTINGS_VERSION) {
+        0 => Meaning::Legacy,
+        _ => Meaning::Kafka,
+    }
 }

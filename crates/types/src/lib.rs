@@ -4,6 +4,7 @@
 
 mod acl;
 mod broker_list;
+mod cluster_id;
 mod id;
 mod isolation;
 mod offset;
@@ -21,6 +22,7 @@ pub use acl::{
     ResourceType,
 };
 pub use broker_list::BrokerList;
+pub use cluster_id::is_cluster_id;
 pub use id::{BrokerId, ParseTopicIdError, TopicId};
 pub use isolation::{IsolationLevel, RequiredAcks, TimestampType};
 pub use offset::{
@@ -33,7 +35,7 @@ pub use scram::{ScramCredential, ScramMechanism};
 pub use security_protocol::SecurityProtocol;
 pub use signed::{millis_or_zero, size_or_zero};
 pub use topic::{
-    CONSUMER_OFFSETS_TOPIC, InvalidTopicName, SHARE_GROUP_STATE_TOPIC, TRANSACTION_STATE_TOPIC,
-    TopicName, TopicPartition, is_internal_topic,
+    CONSUMER_OFFSETS_TOPIC, DATA_FOLDER, InvalidTopicName, SHARE_GROUP_STATE_TOPIC,
+    TRANSACTION_STATE_TOPIC, TopicName, TopicPartition, is_internal_topic,
 };
 pub use voter::{ParseVoterError, VoterAddress};

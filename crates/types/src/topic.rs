@@ -7,6 +7,9 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+/// The folder in a log directory that may hold the node's other data. No partition has this name.
+pub const DATA_FOLDER: &str = "strandline.data";
+
 /// Topic of committed offsets and group metadata.
 pub const CONSUMER_OFFSETS_TOPIC: &str = "__consumer_offsets";
 /// Topic of the transaction coordinators.

@@ -19,6 +19,11 @@ pub struct VoterAddress {
 #[error("'{0}' is not a voter: expected id@host:port, such as 1@10.0.0.1:9093")]
 pub struct ParseVoterError(String);
 
+impl VoterAddress {
+    /// The id of another node in `controller.quorum.bootstrap.servers`, which lists only addresses.
+    pub const UNKNOWN_ID: BrokerId = BrokerId(-1);
+}
+
 impl fmt::Display for VoterAddress {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}@{}", self.node_id, self.address)

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::controller::Decision;
 use crate::error::RequestError;
 use crate::image::Image;
-use crate::record::{FeatureLevelRecord, METADATA_VERSION, Record};
+use crate::record::{FeatureLevelRecord, METADATA_VERSION, Record, SETTINGS_VERSION};
 
 /// One feature of an UpdateFeatures request.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -40,6 +40,11 @@ pub(crate) fn update(
         }
         let refuse = |text| Err(RequestError::InvalidUpdateVersion(text));
         let current = image.features().level(name);
+        if *level != current && name == SETTINGS_VERSION {
+            return refuse(format!(
+                "feature '{name}' cannot be changed, because it decides where the nodes' directories are"
+            ));
+        }
         if *level < current && name == METADATA_VERSION {
             return refuse(format!(
                 "feature '{name}' cannot be downgraded, because the metadata may already contain records of level {current}"

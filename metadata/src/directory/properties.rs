@@ -7,16 +7,16 @@ use std::fs::File;
 use std::io::Write;
 use std::path::Path;
 
-use strandline_types::{BrokerId, TopicId};
+use strandline_types::{BrokerId, is_cluster_id};
 
 use crate::error::OpenError;
 
 pub(super) const PROPERTIES: &str = "meta.properties";
 
 pub(super) fn check_cluster_id(id: &str) -> Result<(), OpenError> {
-    match id.parse::<TopicId>() {
-        Ok(parsed) if !parsed.is_zero() => Ok(()),
-        _ => Err(OpenError::InvalidClusterId(id.to_owned())),
+    match is_cluster_id(id) {
+        true => Ok(()),
+        false => Err(OpenError::InvalidClusterId(id.to_owned())),
     }
 }
 

@@ -34,19 +34,25 @@ fn ids_are_stable_across_restarts() {
 #[test]
 fn requested_cluster_id_is_used_only_if_valid() {
     let dir = tempfile::tempdir().unwrap();
-    for bad in [
-        "",
-        "short",
-        "AAAAAAAAAAAAAAAAAAAAAA",
-        "AAAAAAAAAAAAAAAAAAAAA!",
-    ] {
+    for bad in ["", "..", "a/b", "a\nb", "AAAAAAAAAAAAAAAAAAAAA!"] {
         let error = open(dir.path(), Some(bad)).unwrap_err();
         assert!(
             matches!(error, OpenError::InvalidClusterId(_)),
             "{bad}: {error}"
         );
     }
-    assert_eq!(open(dir.path(), Some(ID)).unwrap().cluster_id(), Some(ID));
+    for id in [
+        ID,
+        "abcdefghijklmnopqrstuv",
+        "MkU3OEVBNTcwNTJENDM2Qg==",
+        "prod-1",
+    ] {
+        drop(open(&dir.path().join(id), Some(id)).unwrap());
+        assert_eq!(
+            open(&dir.path().join(id), None).unwrap().cluster_id(),
+            Some(id)
+        );
+    }
 }
 
 #[test]

@@ -4,6 +4,8 @@ use std::fs;
 use std::io;
 use std::path::Path;
 
+use crate::directory::settings_marker::SETTINGS_MARKER;
+
 /// The size of a log file without frames.
 const HEADER_BYTES: u64 = 32;
 
@@ -34,7 +36,14 @@ pub fn clear_unused(dir: &Path) -> io::Result<bool> {
     if !has_no_metadata(dir) {
         return Ok(true);
     }
-    for name in ["meta.properties", "raft-id", "log", "snapshots", ".lock"] {
+    for name in [
+        "meta.properties",
+        "raft-id",
+        "log",
+        "snapshots",
+        SETTINGS_MARKER,
+        ".lock",
+    ] {
         let path = dir.join(name);
         let removed = match path.is_dir() {
             true => fs::remove_dir_all(path),

@@ -134,19 +134,14 @@ impl Joiner<'_> {
         statuses: &[(VoterAddress, Option<Status>)],
     ) -> Result<Next, OpenError> {
         let step = next_step(own, &self.voters, statuses);
-        let stranded = stranded_entry(own, statuses);
-        if let Some(gate) = &self.options.gate
-            && (matches!(step, Step::Form { .. }) || stranded.is_some())
-        {
-            match gate.check(stranded).await {
-                Permit::Continue => {}
-                Permit::Wait(why) => return Ok(Next::Retry(why)),
-                Permit::Abort => {
-                    if let Some(quorum) = quorum {
-                        quorum.node.shutdown().await;
-                    }
-                    return Err(OpenError::NotFormed);
+        match self.admit(&step, own, statuses).await {
+            Ok(None) => {}
+            Ok(Some(why)) => return Ok(Next::Retry(why)),
+            Err(error) => {
+                if let Some(quorum) = quorum {
+                    quorum.node.shutdown().await;
                 }
+                return Err(error);
             }
         }
         match step {
@@ -180,6 +175,46 @@ impl Joiner<'_> {
             Step::Wait(what) => Ok(Next::Retry(format!("waiting for {what}"))),
             Step::Conflict(why) => Ok(Next::Retry(why)),
         }
+    }
+
+    /// Checks whether this empty voter may take `step`. Returns the reason if it must wait.
+    async fn admit(
+        &self,
+        step: &Step,
+        own: &Status,
+        statuses: &[(VoterAddress, Option<Status>)],
+    ) -> Result<Option<String>, OpenError> {
+        let is_kafkas = self.options.directory.has_kafka_settings();
+        let others = || statuses.iter().filter_map(|it| it.1.as_ref());
+        let members = || others().filter(|it| it.has_quorum);
+        if members().count() > 0 && members().all(|it| it.contradicts(is_kafkas)) {
+            return Err(OpenError::OtherSettingsVersion);
+        }
+        let (forms, stranded) = (
+            matches!(step, Step::Form { .. }),
+            stranded_entry(own, statuses),
+        );
+        if let Some(gate) = &self.options.gate {
+            let empty = others().filter(|it| !it.has_quorum && it.last_entry.is_none());
+            let are_all_empty = empty.count() == statuses.len();
+            if are_all_empty && !gate.may_stay().await {
+                return Err(OpenError::OtherSettingsVersion);
+            }
+            if forms || stranded.is_some() {
+                match gate.check(stranded).await {
+                    Permit::Continue => {}
+                    Permit::Wait(why) => return Ok(Some(why)),
+                    Permit::Abort => return Err(OpenError::NotFormed),
+                }
+            }
+        }
+        let other = others().find(|it| forms && it.has_kafka_settings == Some(!is_kafkas));
+        Ok(other.map(|it| {
+            format!(
+                "node {} has settings that a new cluster refuses: see its log",
+                it.node_id
+            )
+        }))
     }
 
     async fn set_cluster_id(&self, cluster_id: String) -> Result<(), OpenError> {
@@ -268,14 +303,14 @@ enum Next {
 
 /// Logs why startup is waiting. It logs whenever the reason changes, and repeats the line
 /// periodically.
-struct WaitLogger {
+pub(super) struct WaitLogger {
     clock: Clock,
     since: Instant,
     last_logged: Option<(String, Instant)>,
 }
 
 impl WaitLogger {
-    fn new(clock: Clock) -> Self {
+    pub(super) fn new(clock: Clock) -> Self {
         Self {
             since: clock.instant(),
             clock,
@@ -283,7 +318,7 @@ impl WaitLogger {
         }
     }
 
-    fn log(&mut self, why: String) {
+    pub(super) fn log(&mut self, why: String) {
         let is_repeat = |(logged, at): &(String, Instant)| {
             *logged == why && self.clock.since(*at) < LOG_INTERVAL
         };

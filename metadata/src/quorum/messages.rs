@@ -69,6 +69,16 @@ pub(crate) struct Status {
     /// Whether the voter is waiting for its disk.
     #[serde(default)]
     pub(crate) is_stalled: bool,
+    /// Whether the voter has level 1 of `strandline.settings.version`. 0.3.3 does not say.
+    #[serde(default)]
+    pub(crate) has_kafka_settings: Option<bool>,
+}
+
+impl Status {
+    /// Returns `true` if the voter is in a cluster that reads its settings in the other way.
+    pub(crate) fn contradicts(&self, has_kafka_settings: bool) -> bool {
+        self.has_quorum && self.has_kafka_settings.unwrap_or(false) != has_kafka_settings
+    }
 }
 
 /// The response to [`Call::Join`].

@@ -113,6 +113,7 @@ mod tests {
             last_entry: None,
             now_ms: None,
             is_stalled: false,
+            has_kafka_settings: None,
             voters: Vec::new(),
             leader: None,
         };

@@ -2,26 +2,31 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
-use strandline_env::{Shutdown, Tasks};
+use futures::future::join_all;
+use strandline_env::{Clock, Shutdown, Tasks};
 use strandline_peer::{NodeIdentity, PeerOptions, PeerServer};
-use strandline_types::VoterAddress;
+use strandline_types::{BrokerId, VoterAddress};
 
-use crate::directory::Directory;
+use crate::directory::{Directory, new_id};
 use crate::error::OpenError;
 use crate::member::Member;
 use crate::observer::Observer;
 use crate::options::ClusterOptions;
 use crate::peers::Peers;
 use crate::quorum::Quorum;
+use crate::quorum::calls::fetch_status;
 use crate::quorum::joiner::Joiner;
 use crate::quorum::options::StartOptions;
 use crate::quorum::service::ControllerService;
-use crate::quorum::stalled;
 use crate::quorum::upkeep::{correct_address, stop_if_superseded};
+use crate::quorum::{stalled, voter_ids};
 
 /// Maximum size of a message between nodes: the largest log entry plus room for framing.
 const MAX_MESSAGE_BYTES: usize = 80 * 1024 * 1024;
+
+const QUESTION_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Opens a single-voter quorum and waits until this node is the leader.
 pub(crate) async fn open_alone(options: &StartOptions) -> Result<Arc<Quorum>, OpenError> {
@@ -58,15 +63,26 @@ pub(crate) async fn open_alone(options: &StartOptions) -> Result<Arc<Quorum>, Op
 /// Returns once a leader is known and the local image contains all committed entries.
 pub(crate) async fn open_cluster(
     options: &StartOptions,
-    cluster: ClusterOptions,
+    mut cluster: ClusterOptions,
 ) -> Result<Member, OpenError> {
     let node_id = options.directory.node_id();
     let peer_options = peer_options(&options.directory, &cluster);
+    let lacks_ids = cluster
+        .voters
+        .iter()
+        .any(|it| it.node_id == VoterAddress::UNKNOWN_ID);
+    if lacks_ids {
+        cluster.voters = voter_ids::find(options, &cluster, &peer_options).await?;
+    }
     let peers = Peers::new(peer_options.clone(), &cluster.voters, options.clock.clone());
     let own = cluster.voters.iter().find(|voter| voter.node_id == node_id);
     match own.cloned() {
         Some(own) => {
+            let voters = cluster.voters.clone();
             let quorum = open_voter(options, cluster, own, peers, peer_options).await?;
+            if lacks_ids {
+                voter_ids::store(options.directory.path(), voters).await;
+            }
             Ok(Member::Voter(quorum))
         }
         None => {
@@ -76,6 +92,27 @@ pub(crate) async fn open_cluster(
             Ok(Member::Observer(observer.await?))
         }
     }
+}
+
+/// Asks each other voter once, and returns `true` if one is in a cluster with level 0 of
+/// `strandline.settings.version`. Uses no directory.
+pub async fn has_legacy_quorum(node_id: BrokerId, cluster: &ClusterOptions, clock: &Clock) -> bool {
+    let identity = NodeIdentity {
+        node_id: node_id.0,
+        directory_id: new_id(),
+        cluster_id: None,
+    };
+    let options = PeerOptions {
+        identity: Arc::new(move || identity.clone()),
+        secret: cluster.secret.clone(),
+        encryption: cluster.encryption.clone(),
+        ..PeerOptions::default()
+    };
+    let peers = Peers::new(options, &cluster.voters, clock.clone());
+    let others = cluster.voters.iter().filter(|it| it.node_id != node_id);
+    let statuses =
+        join_all(others.map(|it| fetch_status(&peers, &it.address, QUESTION_TIMEOUT))).await;
+    statuses.iter().flatten().any(|it| it.contradicts(true))
 }
 
 async fn open_voter(

@@ -3,12 +3,6 @@
 use strandline_types::{LeaderEpoch, Offset};
 use uuid::Uuid;
 
-/// Returns `true` if `name` can be the cluster id in a key.
-pub(crate) fn is_cluster_id(name: &str) -> bool {
-    let legal = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'_' | b'.');
-    !name.is_empty() && !name.starts_with('.') && name.bytes().all(legal)
-}
-
 /// The name of a segment object within its partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct SegmentName {

@@ -1,10 +1,10 @@
 //! Manifest entries for segments and for sealed lists.
 
 use bytes::{BufMut, BytesMut};
-use strandline_types::{LeaderEpoch, NO_TIMESTAMP, Offset};
+use strandline_types::{LeaderEpoch, NO_TIMESTAMP, Offset, is_cluster_id};
 use uuid::Uuid;
 
-use crate::key::names::{SegmentName, is_cluster_id};
+use crate::key::names::SegmentName;
 use crate::segment_object::EpochStart;
 use crate::wire::{DecodeError, FormatVersion, Reader, TaggedFields, put_string};
 

@@ -13,7 +13,7 @@ use strandline_hosting::disks::doubts::note_settled;
 use strandline_log::{LogDirOptions, TailBudget};
 use strandline_metadata::{BucketRecord, create_from_image, new_cluster_id};
 use strandline_node::exported_image::default_retention;
-use strandline_node::{bucket_options, dynamic_configs};
+use strandline_node::{bucket_options, dynamic_configs, features};
 use strandline_recovery::{Catalogue, Cut, KeptCuts, ObjectId, Pulse, RecoveryError, Traces};
 use strandline_tiering::{LastRun, RemoteTier, RemoteTierOptions};
 use strandline_types::BrokerId;
@@ -36,8 +36,17 @@ use crate::rebuild::transactions::Transactions;
 
 const TAIL_BYTES: usize = 16 << 20;
 
+/// Why [`rebuild_at_start`] has failed.
+#[derive(Debug)]
+pub enum NotRebuilt {
+    /// The cluster reads its settings with the other meaning. Nothing was changed.
+    OtherMeaning,
+    /// Any other cause, as text for the operator.
+    Failed(String),
+}
+
 /// Rebuilds a lost cluster on a node with instance disks, which then starts. It accepts no loss.
-pub fn rebuild_at_start(config: BrokerConfig, cluster: Option<String>) -> Result<(), String> {
+pub fn rebuild_at_start(config: BrokerConfig, cluster: Option<String>) -> Result<(), NotRebuilt> {
     let options = RebuildOptions {
         from: config.store_url.clone(),
         cluster,
@@ -62,7 +71,10 @@ pub fn rebuild_at_start(config: BrokerConfig, cluster: Option<String>) -> Result
                     .unwrap_or_default(),
             )
         })
-        .map_err(|error| format_error(&error))
+        .map_err(|error| match error {
+            RebuildError::OtherMeaning => NotRebuilt::OtherMeaning,
+            error => NotRebuilt::Failed(format_error(&error)),
+        })
 }
 
 /// Rebuilds a cluster on this node. Prints the plan first, and returns the rest of the report.
@@ -156,6 +168,9 @@ impl Rebuild<'_> {
             }
         }
         let source = source::read(&catalogue, &old_id, self.options.cut, &self.live.get()).await?;
+        if features::meaning(&source.image) != self.live.get().meaning {
+            return Err(RebuildError::OtherMeaning);
+        }
         self.live
             .set_dynamic(dynamic_configs(&source.image, self.node_id));
         let (mut plan, mut lost) = self.plan(&catalogue, &source, &old_tier, &traces).await?;

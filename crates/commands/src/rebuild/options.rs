@@ -13,7 +13,7 @@ pub(crate) struct RebuildOptions {
     pub(super) as_copy: bool,
     /// The cluster to rebuild, if the bucket holds several.
     #[arg(long, value_name = "ID", allow_hyphen_values = true)]
-    pub(super) cluster: Option<String>,
+    pub(crate) cluster: Option<String>,
     /// The ids of the brokers that will hold the replicas. The default is the old brokers, or this
     /// node if it runs alone.
     #[arg(long, value_name = "IDS", value_delimiter = ',')]

@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 use strandline_config::BrokerConfig;
 use strandline_metadata::{REBUILD_MARKER, clear_unused, has_unfinished_rebuild};
+use strandline_types::DATA_FOLDER;
 
 use crate::rebuild::error::RebuildError;
 
@@ -180,9 +181,15 @@ fn entries(dir: &Path, directories: &[PathBuf]) -> io::Result<Vec<PathBuf>> {
         .map(|it| Ok(it?.path()))
         .collect::<io::Result<Vec<_>>>()?;
     paths.retain(|it| {
-        // `strandline format` may have run on the empty directory.
-        let ignored = [REBUILD_MARKER, "lost+found", "bootstrap.records"];
-        !ignored.iter().any(|name| it.ends_with(name)) && !directories.contains(it)
+        // `strandline format` may have run on the empty directory. The data folder may hold the bucket.
+        let ignored = [
+            REBUILD_MARKER,
+            "lost+found",
+            "bootstrap.records",
+            DATA_FOLDER,
+        ];
+        !ignored.iter().any(|name| it.ends_with(name))
+            && !directories.iter().any(|dir| dir.starts_with(it))
     });
     Ok(paths)
 }

@@ -1,6 +1,6 @@
 //! Names of current and former Kafka settings that Strandline does not support.
 //!
-//! These settings only cause a warning, so users can keep their `server.properties`. A test
+//! These settings only cause a warning, unless `refusals.rs` lists them. A test
 //! compares the names with those of Kafka 4.4 in `tests/config/kafka_4_4_settings.tsv`.
 
 /// Kafka 4.x settings that are not supported yet, sorted.
@@ -14,7 +14,6 @@ pub(crate) const KNOWN_TO_KAFKA: &[&str] = &[
     "controller.performance.sample.period.ms",
     "controller.quorum.append.linger.ms",
     "controller.quorum.auto.join.enable",
-    "controller.quorum.bootstrap.servers",
     "controller.quorum.election.backoff.max.ms",
     "controller.quorum.election.timeout.ms",
     "controller.quorum.fetch.max.bytes",

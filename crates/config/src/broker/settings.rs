@@ -37,10 +37,12 @@ settings! {
     inter_broker_listener_name: Option<String> = optional("inter.broker.listener.name", Text);
     "Older way to choose the listener for requests between brokers: the listener that is named after this protocol. `inter.broker.listener.name` takes precedence."
     security_inter_broker_protocol: Option<String> = optional("security.inter.broker.protocol", Text).unlike_kafka("PLAINTEXT");
-    "Listener names reserved for controller traffic. At most one of them can appear in `listeners`. Other nodes connect to that listener, but clients cannot use it. The node uses it only if `controller.quorum.voters` is set. Defaults to `CONTROLLER`."
+    "Listener names reserved for controller traffic. At most one of them can appear in `listeners`. Other nodes connect to that listener, but clients cannot use it. A standalone node does not use it. Defaults to `CONTROLLER`."
     controller_listener_names: Option<Vec<String>> = optional("controller.listener.names", List);
-    "Nodes that vote in the metadata quorum, as comma-separated `id@host:port` entries. List 1, 3 or 5 nodes, each with the address of its controller listener. Use the same value on every node. If empty, this node runs standalone."
+    "Nodes that vote in the metadata quorum, as comma-separated `id@host:port` entries. List 1, 3 or 5 nodes, each with the address of its controller listener. Use the same value on every node. Without it and `controller.quorum.bootstrap.servers`, this node runs standalone."
     controller_quorum_voters: Vec<String> = list("controller.quorum.voters", "");
+    "The controllers as comma-separated `host:port` entries, if `controller.quorum.voters` is empty. A controller must list all 1, 3 or 5 of them, and a broker at least one. A cluster that 0.3.3 or older created ignores it."
+    controller_quorum_bootstrap_servers: Vec<String> = list("controller.quorum.bootstrap.servers", "");
     "Roles of this node. A `broker` stores records and serves clients. A `controller` votes in the metadata quorum. Defaults to `broker`, plus `controller` if the node is listed in `controller.quorum.voters`."
     process_roles: Option<Vec<String>> = optional("process.roles", List).list_of(&["broker", "controller"]);
     "How often a broker in a cluster sends a heartbeat to the controller, in ms."
@@ -49,9 +51,9 @@ settings! {
     broker_session_timeout_ms: i32 = int("broker.session.timeout.ms", "9000").at_least(1);
     "Log directories, with one subdirectory per partition. A new partition is placed in the directory with the fewest partitions. If a directory fails, its partitions go offline and all other partitions stay available."
     log_dir: Vec<String> = derived("log.dir", List, "`<strandline.data.dir>/log`").unlike_kafka("/tmp/kafka-logs");
-    "Log directories. Overrides `log.dir`."
+    "Log directories. Overrides `log.dir`. Without `strandline.data.dir`, the first one also holds the data directory."
     log_dirs: Option<Vec<String>> = optional("log.dirs", List);
-    "Directory of the cluster metadata."
+    "Directory of the cluster metadata. If it is a log directory, the files are in its folder `strandline.data/metadata`."
     metadata_log_dir: String = derived("metadata.log.dir", Text, "`<strandline.data.dir>/metadata`");
 
     // Topics.
@@ -121,7 +123,7 @@ settings! {
     replica_fetch_backoff_ms: i32 = int("replica.fetch.backoff.ms", "1000").at_least(0);
     "Timeout of a follower's requests to the leader, in ms."
     replica_socket_timeout_ms: i32 = int("replica.socket.timeout.ms", "30000").at_least(1);
-    "Log directories that keep their replicas but get no new ones. Use `*` for all directories: the broker then gets no new replicas. Set it at runtime for one broker. A value in a file is ignored with a warning."
+    "Log directories that keep their replicas but get no new ones. Use `*` for all directories: the broker then gets no new replicas. Set it at runtime for one broker. It cannot be set in a file."
     cordoned_log_dirs: Vec<String> = list("cordoned.log.dirs", "").dynamic();
     "Maximum bytes per second that this broker sends to out-of-sync followers. Applies to the replicas in `leader.replication.throttled.replicas`."
     leader_replication_throttled_rate: i64 = long("leader.replication.throttled.rate", "9223372036854775807").at_least(0).dynamic();

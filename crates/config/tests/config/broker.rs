@@ -196,9 +196,9 @@ fn unsupported_kafka_settings_cause_warnings() {
     let sources = Sources {
         file: Some((
             "f".into(),
-            "num.network.threads=3\nzookeeper.connect=z:2181\ninter.broker.protocol.version=3.9\n\
-             listener.name.internal.sasl.login.class=a.B\nrsm.config.x=y\nssl.provider=p\n\
-             metrics.num.samples=5\nalter.config.policy.class.name=a.B\nmetric.reporters=a.B"
+            "num.network.threads=3\nzookeeper.set.acl=true\ninter.broker.protocol.version=3.9\n\
+             listener.name.internal.sasl.login.read.timeout.ms=1\nrsm.config.x=y\nssl.protocol=TLS\n\
+             metrics.num.samples=5\nkafka.metrics.reporters=a.B\nmetric.reporters=a.B"
                 .into(),
         )),
         environment: vec![
@@ -219,7 +219,7 @@ fn unsupported_kafka_settings_cause_warnings() {
     );
     assert_eq!(
         messages[1],
-        "f:2: zookeeper.connect was removed from Kafka: ignored"
+        "f:2: zookeeper.set.acl was removed from Kafka: ignored"
     );
     let variable_warnings = [
         "environment variable STRANDLINE_NUM_IO_THREADS: num.io.threads has no effect in Strandline",

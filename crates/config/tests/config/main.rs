@@ -7,6 +7,7 @@ mod broker;
 mod connection_limits;
 mod group;
 mod kafka;
+mod meaning;
 mod reference;
 mod sasl;
 mod secrets;
@@ -20,15 +21,18 @@ use strandline_config::{BrokerConfig, ConfigErrors, Loaded, Machine, Overrides, 
 
 const GIB: u64 = 1 << 30;
 
-/// Loads on a machine with 16 GiB of memory and 1,000 GiB of disk.
-fn load_from(sources: &Sources) -> Result<Loaded, ConfigErrors> {
-    let machine = Machine {
+/// Returns a machine with 16 GiB of memory and 1,000 GiB of disk.
+fn machine() -> Machine<'static> {
+    Machine {
         memory_bytes: 16 * GIB,
         disk_total_bytes: &|_| 1_000 * GIB,
         host_name: "box".into(),
         current_dir: PathBuf::from("/home/it"),
-    };
-    BrokerConfig::load(sources, &machine)
+    }
+}
+
+fn load_from(sources: &Sources) -> Result<Loaded, ConfigErrors> {
+    BrokerConfig::load(sources, &machine())
 }
 
 fn load(file: &str) -> Result<Loaded, ConfigErrors> {

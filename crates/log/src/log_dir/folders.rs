@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use strandline_types::{TopicName, TopicPartition};
+use strandline_types::{DATA_FOLDER, TopicName, TopicPartition};
 
 use crate::error::LogError;
 use crate::meta_properties;
@@ -24,6 +24,11 @@ pub(super) fn reject_foreign_partitions(dir: &Path) -> Result<(), LogError> {
         }
     }
     Ok(())
+}
+
+/// Returns `true` for a directory, unless it holds the node's metadata or its other data.
+pub(super) fn may_be_partition(path: &Path) -> bool {
+    path.is_dir() && !path.ends_with(DATA_FOLDER) && !meta_properties::exists(path).unwrap_or(false)
 }
 
 /// Reads `<topic>-<partition>`.

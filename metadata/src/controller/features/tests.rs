@@ -64,3 +64,19 @@ fn table_needs_level_1() {
     let too_low = RequestError::MetadataVersionTooLow { required: 1 };
     assert_eq!((gated("parquet"), gated("none")), (Some(too_low), None));
 }
+
+#[test]
+fn the_settings_version_never_changes() {
+    let name = || SETTINGS_VERSION.to_owned();
+    let record = Record::FeatureLevel(FeatureLevelRecord {
+        name: name(),
+        level: 1,
+    });
+    for (image, level) in [(brokers(0), 1), (apply(&brokers(0), &[record]), 0)] {
+        let to = FeatureUpdate {
+            name: name(),
+            ..update_to(level, true)
+        };
+        assert!(update(&image, &[to], false).is_err());
+    }
+}

@@ -1,0 +1,41 @@
+//! Asks whether an empty node belongs to a cluster that 0.3.3 or older created.
+//!
+//! The node would also learn that when it joins or rebuilds the cluster. But the settings that such a
+//! cluster ignores may keep the node from getting that far.
+
+use strandline_commands::has_lost_older_cluster;
+use strandline_config::BrokerConfig;
+use strandline_env::{Clock, Shutdown, Tasks};
+use strandline_metadata::has_legacy_quorum;
+use strandline_telemetry::MetricsRegistry;
+use strandline_types::BrokerId;
+
+use crate::server::controller_listener::ControllerListener;
+use crate::server::metadata::cluster_options;
+use crate::server::security::open_security;
+use crate::server::tls::open_tls;
+
+/// Returns `true` if a voter or the bucket in `config`, which has the legacy meaning, confirms that meaning.
+pub(crate) fn is_in_older_cluster(config: &BrokerConfig) -> bool {
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build();
+    runtime.is_ok_and(|runtime| {
+        let answer = config.is_in_cluster() && runtime.block_on(ask(config)) == Some(true)
+            || runtime.block_on(has_lost_older_cluster(config));
+        // A name may still be resolving.
+        runtime.shutdown_background();
+        answer
+    })
+}
+
+/// Returns `None` if no node could run with these settings.
+async fn ask(config: &BrokerConfig) -> Option<bool> {
+    let (clock, tasks, shutdown) = (Clock::system(), Tasks::new(), Shutdown::new());
+    let (registry, background) = (MetricsRegistry::new(), (&clock, &tasks, &shutdown));
+    let tls = open_tls(config, &registry, background).ok()?;
+    let security = open_security(config, tls, &registry, background).ok()?;
+    let listener = ControllerListener::open(config, &security, &clock).ok()?;
+    let cluster = cluster_options(config, None, listener.map(|it| it as _), &tasks, &shutdown);
+    Some(has_legacy_quorum(BrokerId(config.settings.node_id), &cluster, &clock).await)
+}

@@ -1,0 +1,90 @@
+//! Finds the node's directories.
+//!
+//! Kafka keeps everything in `log.dirs`. With that setting alone, the data directory is therefore a
+//! folder in the first log directory. Data that exists stays in use if the list changes.
+
+use std::path::{Component, Path, PathBuf};
+
+use strandline_types::DATA_FOLDER;
+
+use crate::error::{ConfigWarning, Origin};
+use crate::layers::Layers;
+use crate::meaning::{Meaning, Reading};
+
+pub(crate) const DATA_DIR: &str = "strandline.data.dir";
+
+/// Derives the data directory from the log directories, unless the settings name it.
+pub(crate) fn derive_data_dir(
+    layers: &mut Layers,
+    current_dir: &Path,
+    reading: Reading<'_>,
+) -> Option<ConfigWarning> {
+    let given = layers
+        .given
+        .get("log.dirs")
+        .or(layers.given.get("log.dir"))?;
+    let log_dirs = given
+        .text
+        .split(',')
+        .map(|it| absolute(current_dir, it.trim()));
+    let usual = absolute(current_dir, &layers.static_text(DATA_DIR));
+    let is_apart = !log_dirs.clone().any(|it| it.starts_with(&usual));
+    let apart = is_apart.then(|| ConfigWarning::DataApart(usual.clone()));
+    if let Some(data_dir) = layers.given.get(DATA_DIR) {
+        // The file of our image sets the data directory, and the user may have mounted only Kafka's.
+        let is_kafkas =
+            matches!(&given.origin, Origin::Environment(it) if it.starts_with("KAFKA_"));
+        return apart.filter(|_| is_kafkas && matches!(data_dir.origin, Origin::File { .. }));
+    }
+    if reading.meaning == Meaning::Legacy {
+        return Some(ConfigWarning::Legacy(format!(
+            "{}: the log directory is ignored as the default of {DATA_DIR}, which stays {}. Set {DATA_DIR} to that path",
+            given.origin,
+            usual.display()
+        )));
+    }
+    let places: Vec<_> = log_dirs
+        .map(|it| it.join(DATA_FOLDER))
+        .chain([usual.clone()])
+        .collect();
+    let used = |folder, setting| {
+        let found = places
+            .iter()
+            .find(|it| (reading.has_data)(&it.join(folder)));
+        found.filter(|_| !layers.given.contains_key(setting))
+    };
+    let used =
+        used("metadata", "metadata.log.dir").or_else(|| used("bucket", "strandline.store.url"));
+    let place = used.or(places.first())?;
+    layers
+        .derived
+        .insert(DATA_DIR, place.to_string_lossy().into_owned());
+    apart.filter(|_| *place == usual)
+}
+
+/// Returns the directory for the metadata's files. In a log directory they need a folder, because
+/// both have a lock and a `meta.properties`.
+pub(crate) fn metadata_dir(given: PathBuf, log_dirs: &[PathBuf], reading: Reading<'_>) -> PathBuf {
+    let inner = given.join(DATA_FOLDER).join("metadata");
+    match reading.meaning {
+        Meaning::Kafka if log_dirs.contains(&given) || (reading.has_data)(&inner) => inner,
+        Meaning::Kafka | Meaning::Legacy => given,
+    }
+}
+
+/// Makes a path absolute and removes `.` components. Keeps `..`, because resolving it would give
+/// the wrong path after a symbolic link.
+pub(crate) fn absolute(current_dir: &Path, path: &str) -> PathBuf {
+    current_dir
+        .join(path)
+        .components()
+        .filter(|part| !matches!(part, Component::CurDir))
+        .collect()
+}
+
+pub(crate) fn absolute_url(current_dir: &Path, url: &str) -> String {
+    match url.strip_prefix("file://") {
+        Some(path) => format!("file://{}", absolute(current_dir, path).to_string_lossy()),
+        None => url.to_owned(),
+    }
+}

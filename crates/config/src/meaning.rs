@@ -1,0 +1,29 @@
+//! The two ways to read a node's settings.
+
+use std::fmt;
+use std::path::Path;
+
+/// How a cluster reads its settings. It keeps the meaning that it was created with.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum Meaning {
+    /// As in 0.3.3, which ignores some of Kafka's settings and all of its variables.
+    Legacy,
+    /// Kafka's settings apply, or are refused if ignoring them could do harm.
+    #[default]
+    Kafka,
+}
+
+/// What [`BrokerConfig::read`](crate::BrokerConfig::read) needs to know about the node's past.
+#[derive(Clone, Copy)]
+pub struct Reading<'a> {
+    /// The meaning of the settings.
+    pub meaning: Meaning,
+    /// Returns `true` if an earlier run has left metadata or objects in a directory.
+    pub has_data: &'a dyn Fn(&Path) -> bool,
+}
+
+impl fmt::Debug for Reading<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.meaning.fmt(f)
+    }
+}

@@ -1,0 +1,348 @@
+//! Merges the file, the environment and the flags into the static layer of the settings.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use crate::broker::bootstrap_servers::BOOTSTRAP_SERVERS;
+use crate::broker::kafka_variables::settings_in;
+use crate::broker::known::{KafkaStatus, kafka_status};
+use crate::broker::names::{broker_setting, known_names, setting_of, unknown_broker_name};
+use crate::broker::no_effect::NO_EFFECT;
+use crate::broker::refusals::refusals;
+use crate::error::{ConfigError, ConfigErrors, ConfigWarning, Origin, quote};
+use crate::layers::Layers;
+use crate::listener_overrides::{listener_override, override_of_variable};
+use crate::meaning::Meaning;
+use crate::properties::{BYTE_ORDER_MARK, parse_verbatim};
+use crate::providers::{Providers, ReadFile, declared_name};
+use crate::secrets::HIDDEN;
+use crate::table::{Given, parse};
+use crate::variables::{
+    ENVIRONMENT_PREFIX, environment_name, is_platform_variable, nearest_variable,
+};
+
+/// The unparsed settings that the user provided at startup.
+#[derive(Clone, Default)]
+pub struct Sources {
+    /// Name and contents of the properties file. The name is used in messages.
+    pub file: Option<(String, String)>,
+    /// All environment variables. Those that start with `STRANDLINE_` or `KAFKA_` are settings.
+    pub environment: Vec<(String, String)>,
+    /// The arguments of `--set`, each `KEY=VALUE`, in their order.
+    pub flags: Vec<String>,
+    /// Reads the files that values refer to with `${file:path:key}`.
+    pub read_file: Option<ReadFile>,
+}
+
+impl fmt::Debug for Sources {
+    /// Omits the environment and the file contents because they may hold secrets.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let file = self.file.as_ref().map(|(name, _)| name);
+        f.debug_struct("Sources")
+            .field("file", &file)
+            .finish_non_exhaustive()
+    }
+}
+
+/// The merged static layers, with the warnings and errors from merging.
+#[derive(Default)]
+pub(crate) struct Merged {
+    pub(crate) layers: Layers,
+    pub(crate) warnings: Vec<ConfigWarning>,
+    pub(crate) errors: ConfigErrors,
+    meaning: Meaning,
+    /// The last value of each setting that Strandline lacks.
+    ignored: BTreeMap<String, Given>,
+    providers: Providers,
+    /// The providers' classes that the sources have declared so far.
+    declared: BTreeMap<String, String>,
+}
+
+impl Sources {
+    /// Merges the file, the environment and the flags. Validates every value, even if it is
+    /// overridden.
+    pub(crate) fn merge(&self, meaning: Meaning) -> Merged {
+        let merged = self.merge_with(BTreeMap::new(), meaning);
+        // A provider may be declared after its first use.
+        match merged.declared.is_empty() {
+            true => merged,
+            false => self.merge_with(merged.declared, meaning),
+        }
+    }
+
+    fn merge_with(&self, classes: BTreeMap<String, String>, meaning: Meaning) -> Merged {
+        let mut merged = Merged {
+            providers: Providers {
+                classes,
+                environment: self.environment.clone(),
+                read_file: self.read_file,
+            },
+            meaning,
+            ..Merged::default()
+        };
+        if let Some((name, text)) = &self.file {
+            merged.file(name, text);
+        }
+        merged.kafka_environment(&self.environment);
+        merged.environment(&self.environment);
+        for flag in &self.flags {
+            match flag.split_once('=') {
+                Some((name, value)) if !name.trim().is_empty() => {
+                    merged.set(name.trim(), value.to_owned(), Origin::Flag);
+                }
+                _ => merged.errors.0.push(ConfigError::Malformed {
+                    origin: Origin::Flag,
+                    reason: "must be KEY=VALUE",
+                }),
+            }
+        }
+        merged.refuse();
+        merged
+    }
+}
+
+impl Merged {
+    fn file(&mut self, file: &str, mut text: &str) {
+        let origin = |line| Origin::File {
+            name: file.to_owned(),
+            line,
+        };
+        if self.meaning == Meaning::Kafka {
+            text = text.trim_start_matches(BYTE_ORDER_MARK);
+        } else if text.starts_with(BYTE_ORDER_MARK) {
+            self.warn_legacy(format!(
+                "{file}: the line after the byte order mark is ignored"
+            ));
+        }
+        match parse_verbatim(text) {
+            Ok(properties) => {
+                let mut follows_secret = false;
+                for property in properties {
+                    let count = |marker| property.value.matches(marker).count();
+                    if count("-----BEGIN ") > count("-----END ") {
+                        // Stop, or the lines of a key would be logged as unknown settings.
+                        self.errors.0.push(ConfigError::Malformed {
+                            origin: origin(property.line),
+                            reason: "the PEM text is incomplete: end each of its lines except the last with \\",
+                        });
+                        return;
+                    }
+                    // Such a line is probably the rest of a secret whose previous line lacks a `\`.
+                    if follows_secret
+                        && kafka_status(&property.name) == KafkaStatus::Unknown
+                        && !property.name.contains('.')
+                        && broker_setting(&property.name).is_none()
+                    {
+                        self.warnings.push(ConfigWarning::Unknown(ConfigError::Malformed {
+                            origin: origin(property.line),
+                            reason: "the line is not a setting: to continue a value, end its line with \\",
+                        }));
+                        continue;
+                    }
+                    follows_secret =
+                        setting_of(&property.name).is_some_and(|it| it.config_type.is_sensitive());
+                    self.set(&property.name, property.value, origin(property.line));
+                }
+            }
+            Err(error) => self.errors.0.push(ConfigError::Malformed {
+                origin: origin(error.line),
+                reason: "\\u must be followed by four hexadecimal digits that encode a character",
+            }),
+        }
+    }
+
+    fn kafka_environment(&mut self, variables: &[(String, String)]) {
+        for (name, (variable, value)) in settings_in(variables) {
+            let origin = Origin::Environment(variable.clone());
+            match self.meaning {
+                Meaning::Kafka => self.set(&name, value.clone(), origin),
+                Meaning::Legacy => self.warn_legacy(format!(
+                    "{origin} is ignored. Use the file or a STRANDLINE_ variable"
+                )),
+            }
+        }
+    }
+
+    /// Reports the settings that must not be ignored.
+    fn refuse(&mut self) {
+        let is_tiered = self.layers.static_text("remote.log.storage.system.enable");
+        let lacks_store = is_tiered.eq_ignore_ascii_case("true")
+            && !self.layers.given.contains_key("strandline.store.url");
+        for refusal in refusals(&self.ignored, lacks_store) {
+            match (self.meaning, refusal) {
+                // The fix for a new cluster, such as another bucket, could harm this one.
+                (Meaning::Legacy, ConfigError::NotIgnored { name, origin, .. }) => self
+                    .warn_legacy(format!(
+                        "{origin}: {name} is ignored. A new cluster refuses it"
+                    )),
+                (_, refusal) => self.errors.0.push(refusal),
+            }
+        }
+    }
+
+    fn warn_legacy(&mut self, text: String) {
+        self.warnings.push(ConfigWarning::Legacy(text));
+    }
+
+    fn environment(&mut self, variables: &[(String, String)]) {
+        let names: BTreeMap<String, &'static str> = known_names()
+            .map(|name| (environment_name(name), name))
+            .collect();
+        let mut ours: Vec<_> = variables
+            .iter()
+            .filter(|(key, _)| key.starts_with(ENVIRONMENT_PREFIX))
+            .collect();
+        ours.sort();
+        for (variable, value) in ours {
+            let name = names.get(variable).map(|name| (*name).to_owned());
+            let dotted = variable[ENVIRONMENT_PREFIX.len()..]
+                .to_ascii_lowercase()
+                .replace('_', ".");
+            let name = name.or_else(|| declared_name(&dotted).map(|_| dotted.clone()));
+            match name.or_else(|| override_of_variable(variable)) {
+                Some(name) => {
+                    self.set(&name, value.clone(), Origin::Environment(variable.clone()));
+                }
+                None => {
+                    let (text, origin) = (value.clone(), Origin::Environment(variable.clone()));
+                    self.ignored.insert(dotted, Given { text, origin });
+                    self.unknown_variable(variable, nearest_variable(variable, names.keys()));
+                }
+            }
+        }
+    }
+
+    fn unknown_variable(&mut self, variable: &str, nearest: Option<String>) {
+        let name = variable[ENVIRONMENT_PREFIX.len()..].to_ascii_lowercase();
+        let origin = Origin::Environment(variable.to_owned());
+        match kafka_status(&name.replace('_', ".")) {
+            KafkaStatus::Known => self.unsupported(&name, origin),
+            KafkaStatus::Removed => self.warnings.push(ConfigWarning::Removed { name, origin }),
+            KafkaStatus::Unknown if is_platform_variable(variable) => {
+                let variable = variable.to_owned();
+                self.warnings
+                    .push(ConfigWarning::PlatformVariable { variable });
+            }
+            KafkaStatus::Unknown => self.errors.0.push(ConfigError::UnknownVariable {
+                variable: quote(variable),
+                nearest,
+            }),
+        }
+    }
+
+    /// Resolves the references in a value, and adds it.
+    fn set(&mut self, name: &str, text: String, origin: Origin) {
+        if let Some(provider) = declared_name(name) {
+            self.declared
+                .insert(provider.to_owned(), text.trim().to_owned());
+            return;
+        }
+        if name == BOOTSTRAP_SERVERS && self.meaning == Meaning::Legacy {
+            return self.warn_legacy(format!("{origin}: {name} is ignored. Only controller.quorum.voters makes the node a part of a quorum"));
+        }
+        let Some(setting) = setting_of(name).filter(|setting| setting.supported) else {
+            return self.add(name, Given { text, origin });
+        };
+        match self.providers.resolve(&text) {
+            Ok(value) => match setting.parse(&value) {
+                // The value came from a provider, so it may be a secret.
+                Err(allowed) if value != text => self.errors.0.push(ConfigError::InvalidValue {
+                    name: name.to_owned(),
+                    value: HIDDEN.to_owned(),
+                    allowed,
+                    origin,
+                }),
+                _ => self.add(
+                    name,
+                    Given {
+                        text: value,
+                        origin,
+                    },
+                ),
+            },
+            Err(reason) => self.errors.0.push(ConfigError::Unresolved {
+                name: name.to_owned(),
+                origin,
+                reason,
+            }),
+        }
+    }
+
+    /// Adds a value to the layers, or records a warning or an error.
+    fn add(&mut self, name: &str, given: Given) {
+        if setting_of(name).is_some_and(|it| NO_EFFECT.iter().any(|other| other.name == it.name)) {
+            let (name, origin) = (name.to_owned(), given.origin.clone());
+            self.warnings.push(ConfigWarning::NoEffect { name, origin });
+        }
+        if name == "delegation.token.secret.key" && !given.text.trim().is_empty() {
+            return self.errors.0.push(ConfigError::Refused {
+                name: name.to_owned(),
+                reason: "Strandline has no delegation tokens: remove the setting, and use SCRAM or OAUTHBEARER",
+            });
+        }
+        if let Some((listener, setting)) = listener_override(name) {
+            self.errors.0.extend(parse(setting, &given).err());
+            let key = (listener, setting.name);
+            self.layers.per_listener.insert(key, given);
+            return;
+        }
+        if broker_setting(name).is_none() || name == "cordoned.log.dirs" {
+            self.ignored.insert(name.to_owned(), given.clone());
+        }
+        match broker_setting(name) {
+            // The controller sees only the settings in the metadata.
+            Some(_) if name == "cordoned.log.dirs" && !given.text.trim().is_empty() => {
+                self.unsupported(name, given.origin)
+            }
+            Some(setting) if setting.supported => match parse(setting, &given) {
+                Ok(_) => {
+                    self.layers.given.insert(setting.name, given);
+                }
+                Err(error) => self.errors.0.push(error),
+            },
+            Some(_) => self.unsupported(name, given.origin),
+            None => match kafka_status(name) {
+                KafkaStatus::Known => self.unsupported(name, given.origin),
+                KafkaStatus::Removed => self.warnings.push(ConfigWarning::Removed {
+                    name: name.to_owned(),
+                    origin: given.origin,
+                }),
+                KafkaStatus::Unknown => {
+                    // An unknown `STRANDLINE_` variable does not get here.
+                    let is_for_kafka = given.origin != Origin::Flag;
+                    let unknown = unknown_broker_name(name, given.origin);
+                    // A file written for Kafka may contain plugin settings. Kafka ignores them too.
+                    if is_for_kafka && !name.starts_with("strandline.") {
+                        self.warnings.push(ConfigWarning::Unknown(unknown));
+                    } else {
+                        self.errors.0.push(unknown);
+                    }
+                }
+            },
+        }
+    }
+
+    fn unsupported(&mut self, name: &str, origin: Origin) {
+        self.warnings.push(ConfigWarning::Unsupported {
+            name: name.to_owned(),
+            origin,
+        });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn secrets_are_not_in_debug_text() {
+        let sources = Sources {
+            file: Some(("f".into(), "node.id=31337".into())),
+            environment: vec![("AWS_SECRET_ACCESS_KEY".into(), "31337".into())],
+            ..Sources::default()
+        };
+        let layers = sources.merge(Meaning::Kafka).layers;
+        assert!(!format!("{sources:?} {layers:?}").contains("31337"));
+        assert!(format!("{layers:?}").contains("node.id"));
+    }
+}
