@@ -91,7 +91,7 @@ fn count(call: &Call) -> (Partitions, Load) {
                 let own = load.entry(*id).or_default();
                 *own = (own.0 + usize::from(leader == Some(*id)), own.1 + 1);
             }
-            let is_short = in_sync < partition.replication_factor();
+            let is_short = leader.is_some() && in_sync < partition.replication_factor();
             if is_short {
                 add(&mut all.under_replicated);
             }

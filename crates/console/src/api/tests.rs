@@ -38,7 +38,7 @@ fn description() -> Value {
 fn the_description_matches_the_routes_and_their_types() {
     let (path, text) = (
         concat!(env!("CARGO_MANIFEST_DIR"), "/openapi.json"),
-        format!("{:#}\n", description()),
+        format!("{}\n", description()),
     );
     if std::env::var_os("STRANDLINE_WRITE_DOCS").is_some() {
         std::fs::write(path, &text).unwrap();

@@ -147,7 +147,10 @@ impl<'c> TopicRows<'c> {
                 .count(),
             under_replicated_partitions: partitions
                 .iter()
-                .filter(|it| in_sync(&call.image, it).count() < it.replication_factor())
+                .filter(|it| {
+                    leader(&call.image, it).is_some()
+                        && in_sync(&call.image, it).count() < it.replication_factor()
+                })
                 .count(),
             policy: config.map(|it| Policy {
                 is_tiered: it.remote_storage_enable,

@@ -24,7 +24,7 @@ pub(crate) struct Group {
     pub(crate) topic_count: usize,
     /// In records. Null if a leader did not report.
     pub(crate) lag: Option<i64>,
-    /// The age of the oldest unread record.
+    /// The age of the oldest unread batch, by its newest record. In the bucket, it is an estimate.
     pub(crate) lag_ms: Option<i64>,
 }
 

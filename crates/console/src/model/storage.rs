@@ -31,7 +31,7 @@ pub(crate) struct Span {
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct Cost {
     pub(crate) bucket: f64,
-    /// The fees of the requests so far, scaled to a month.
+    /// The fees of the requests since the brokers started, scaled to a month. That time counts as at least a day.
     pub(crate) requests: f64,
     pub(crate) disks: f64,
     /// The sum of the three parts.

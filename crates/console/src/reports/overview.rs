@@ -113,7 +113,7 @@ async fn quorum(node: &Node) -> Quorum {
         !node.host.config.get().is_in_cluster(),
         state.voters.iter().filter_map(|it| it.last_entry).max(),
     );
-    let voters = Vec::from_iter(state.voters.iter().filter(|it| it.votes).map(|it| {
+    let mut voters = Vec::from_iter(state.voters.iter().filter(|it| it.votes).map(|it| {
         let id = it.node_id.unwrap_or(node.id);
         Voter {
             id: id.0,
@@ -123,6 +123,7 @@ async fn quorum(node: &Node) -> Quorum {
             is_responding: id == node.id || it.heard_ago.is_some_and(|ago| ago <= MAX_SILENCE),
         }
     }));
+    voters.sort_unstable_by_key(|it| it.id);
     // A follower that cannot reach its leader still names it, and so does a leader without a majority.
     let has_majority = voters.iter().filter(|it| it.is_responding).count() * 2 > voters.len();
     let leader = state

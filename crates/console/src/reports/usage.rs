@@ -16,8 +16,10 @@ use crate::reports::extents::{self, Extents, span_of};
 use crate::reports::messages::{TopicUsage, Usage};
 
 const MONTH: Duration = Duration::from_secs(30 * 86_400);
-/// Fees count as those of at least this time. The requests of a start would otherwise dominate.
-const MIN_FEE_PERIOD: Duration = Duration::from_secs(3600);
+/// A topic's fees count as those of at least this time. One bulk load would otherwise dominate.
+const MIN_FEE_PERIOD: Duration = Duration::from_secs(86_400);
+/// The shared requests are steady.
+const MIN_SHARED_PERIOD: Duration = Duration::from_secs(600);
 
 pub(crate) fn led(node: &Node, id: TopicId) -> Vec<Arc<Partition>> {
     let count = node
@@ -54,7 +56,10 @@ pub(crate) fn measure(node: &Node, only: Option<TopicId>, uptime: Duration) -> U
         let per_month = MONTH.div_duration_f64(uptime.max(MIN_FEE_PERIOD));
         for (owner, fees) in tier.fees() {
             match owner {
-                None => usage.shared_fees = fees.total * per_month,
+                None => {
+                    usage.shared_fees =
+                        fees.total * MONTH.div_duration_f64(uptime.max(MIN_SHARED_PERIOD))
+                }
                 Some(id) if only.is_none_or(|it| it == id) => {
                     let topic = topics.entry(id).or_default();
                     (topic.fees, topic.read_fees) = (fees.total * per_month, fees.reads);

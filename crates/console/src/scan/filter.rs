@@ -34,7 +34,18 @@ impl Filter {
             .case_insensitive(!is_regex)
             .size_limit(MAX_COMPILED_BYTES)
             .build();
-        let pattern = pattern.map_err(|it| ErrorKind::Invalid.with(format!("filter: {it}")))?;
+        let pattern = pattern.map_err(|error| {
+            // The earlier lines only point at the place.
+            let text = error.to_string();
+            let why = text
+                .lines()
+                .last()
+                .unwrap_or_default()
+                .trim_start_matches("error: ");
+            ErrorKind::Invalid.with(format!(
+                "the filter is not a usable regular expression: {why}"
+            ))
+        })?;
         Ok(Some(Self {
             pattern,
             field: query.field.unwrap_or_default(),
