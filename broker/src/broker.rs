@@ -7,6 +7,7 @@ use strandline_config::LiveConfig;
 use strandline_console::Console;
 use strandline_env::{Clock, Pool, Tasks};
 use strandline_hosting::{CleanerThreads, Controller, Host, LogDirs, ProducerIds, ReplicaManager};
+use strandline_import::Importer;
 use strandline_log::TailBudget;
 use strandline_metadata::{CreateTopics, CreatedTopic, Image, Metadata, NewTopic, RequestError};
 use strandline_net::{Network, OpenListeners};
@@ -63,8 +64,9 @@ pub(crate) struct Broker {
     pub(crate) sessions: FetchSessions,
     pub(crate) quotas: Arc<Quotas>,
     pub(crate) console_quotas: ConsoleQuotas,
-    /// The console holds the broker.
+    /// The console and the importer hold the broker.
     pub(crate) console: OnceLock<Weak<Console>>,
+    pub(crate) importer: OnceLock<Weak<Importer>>,
     pub(crate) network: Arc<Network>,
     pub(crate) listeners: OpenListeners,
     pub(crate) metrics: Arc<BrokerMetrics>,

@@ -38,6 +38,7 @@ pub(crate) fn for_rejected(kind: RejectKind) -> ErrorCode {
 /// Returns the code for a batch that the log rejected (P-23).
 pub(crate) fn for_append(error: &AppendError) -> ErrorCode {
     match error {
+        AppendError::Importing => ErrorCode::PolicyViolation,
         AppendError::LeadershipOver { .. } => ErrorCode::NotLeaderOrFollower,
         AppendError::OutOfOrderSequence { .. } => ErrorCode::OutOfOrderSequenceNumber,
         AppendError::InvalidProducerEpoch { .. } => ErrorCode::InvalidProducerEpoch,

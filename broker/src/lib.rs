@@ -14,6 +14,7 @@ mod error_codes;
 mod export;
 mod fetch_session;
 mod history;
+mod import;
 mod observability;
 mod replication;
 mod security;

@@ -47,6 +47,7 @@ use crate::cluster::siblings::Questions;
 use crate::console;
 use crate::export;
 use crate::history;
+use crate::import;
 use crate::observability::health::{Health, Node, Phase};
 use crate::observability::http::{self, HttpState};
 use crate::replication::followers;
@@ -272,6 +273,7 @@ fn start_tasks(
     isr::start(&broker.host(), shutdown);
     restore_task::start(&broker.host(), shutdown);
     log_moves::start(&broker.host(), shutdown);
+    import::start(broker, registry, shutdown);
     console::start(broker, shutdown)
 }
 

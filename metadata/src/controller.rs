@@ -12,6 +12,7 @@ pub(crate) mod configs;
 pub(crate) mod drains;
 pub(crate) mod features;
 pub(crate) mod health;
+pub(crate) mod import;
 pub(crate) mod partitions;
 pub(crate) mod placement;
 pub(crate) mod producer_ids;

@@ -44,6 +44,8 @@ impl Delta {
                 }
                 image.undo.end(*key);
             }
+            Record::Import(record) => image.import = record.clone().map(Arc::from),
+            Record::TopicImport(id, import) => image.topics.set_import(*id, import.as_deref())?,
             Record::BrokerLeaderships(record) => image.topics.begin_leaderships(record),
             Record::Topic(record) => image.topics.create(record)?,
             Record::Partition(record) => image.topics.add_partition(record)?,

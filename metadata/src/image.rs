@@ -20,7 +20,7 @@ use std::sync::Arc;
 
 use strandline_types::{BrokerId, Retention};
 
-use crate::record::{BalanceRecord, BucketRecord, GenerationRecord, Record};
+use crate::record::{BalanceRecord, BucketRecord, GenerationRecord, ImportRecord, Record};
 
 pub use acls::AclsImage;
 pub(crate) use acls::{AclGeneration, WILDCARD, acl_of};
@@ -56,6 +56,7 @@ pub struct Image {
     pub(crate) features: FeaturesImage,
     pub(crate) scram: ScramImage,
     pub(crate) undo: UndoImage,
+    pub(crate) import: Option<Arc<ImportRecord>>,
 }
 
 impl Image {
@@ -77,6 +78,7 @@ impl Image {
             features: FeaturesImage::default(),
             scram: ScramImage::default(),
             undo: UndoImage::default(),
+            import: None,
         }
     }
 
@@ -162,6 +164,11 @@ impl Image {
         &self.undo
     }
 
+    /// Returns the running import from another cluster.
+    pub fn import(&self) -> Option<&Arc<ImportRecord>> {
+        self.import.as_ref()
+    }
+
     /// Returns the default retention of each broker that has registered its own.
     pub fn default_retentions(&self) -> impl Iterator<Item = (BrokerId, Retention)> {
         retention::defaults(&self.cluster, &self.configs)
@@ -196,5 +203,8 @@ impl Image {
         self.quotas.records(&mut each);
         self.scram.records(&mut each);
         self.undo.records(&mut each);
+        if let Some(import) = &self.import {
+            each(Record::Import(Some(Box::new((**import).clone()))));
+        }
     }
 }

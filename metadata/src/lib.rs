@@ -38,6 +38,7 @@ pub use controller::cluster::BrokerRegistration;
 pub use controller::configs::{AlterConfigs, ConfigAlteration, ConfigChange, ConfigOp, altered};
 pub use controller::features::FeatureUpdate;
 pub use controller::health::HandOver;
+pub use controller::import::ChangeImport;
 pub use controller::partitions::{AlterPartition, Election, ElectionResult, ReplicaEnd};
 pub use controller::producer_ids::{PRODUCER_ID_BLOCK_SIZE, ProducerIdBlock};
 pub use controller::quotas::{AlterQuotas, QuotaAlteration};
@@ -80,6 +81,7 @@ pub use record::{
     UndoKey, UndoWindow,
 };
 pub use record::{ClientQuotaRecord, EntityType, QuotaEntity, QuotaKey, QuotaValue};
+pub use record::{ImportRecord, SourceAccess, TopicImport};
 pub use recover::{recover, stored_cluster_id};
 pub use strandline_peer::{ClusterSecret, PeerEncryption, PeerStream, Secured};
 pub use strandline_replication::Reassignment;

@@ -7,6 +7,7 @@
 mod encoding;
 mod health;
 mod history;
+mod import;
 mod kinds;
 mod levels;
 mod quota;
@@ -25,6 +26,7 @@ pub use history::{
     BrokerRetentionRecord, HideRecordsRecord, KeptTopicRecord, RetentionHoldRecord, UndoKey,
     UndoWindow,
 };
+pub use import::{ImportRecord, SourceAccess, TopicImport};
 pub use quota::{ClientQuotaRecord, EntityType, QuotaEntity, QuotaKey, QuotaValue};
 pub use scram::UserScramCredentialRecord;
 
@@ -424,4 +426,8 @@ pub enum Record {
     HideRecords(HideRecordsRecord),
     /// Removes a kept topic or a retention hold.
     EndUndo(UndoKey),
+    /// Starts, changes or ends the import from another cluster.
+    Import(Option<Box<ImportRecord>>),
+    /// Marks a topic as a copy, or makes it writable.
+    TopicImport(TopicId, Option<Box<TopicImport>>),
 }

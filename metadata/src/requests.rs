@@ -14,6 +14,7 @@ use crate::controller::cluster::{self, BrokerRegistration};
 use crate::controller::configs::{self, AlterConfigs};
 use crate::controller::features::{self, FeatureUpdate};
 use crate::controller::health::{self, HandOver};
+use crate::controller::import::{self, ChangeImport};
 use crate::controller::partitions::{self, AlterPartition, Election, ElectionResult, ReplicaEnd};
 use crate::controller::producer_ids::{self, ProducerIdBlock};
 use crate::controller::quotas::{self, AlterQuotas};
@@ -215,6 +216,8 @@ requests! {
     SetRetention(BrokerRetentionRecord) -> (), true,
         |request, image, _validator| cluster::set_retention(image, request);
     Undo(Undo) -> (), false, |request, image, _validator| undo::decide(image, request);
+    ChangeImport(ChangeImport) -> Vec<String>, true,
+        |request, image, validator| import::decide(image, request, validator);
     UpdateFeatures(UpdateFeatures) -> (), true,
         |request, image, _validator| {
             features::update(image, &request.updates, request.validate_only)

@@ -481,7 +481,9 @@ pub(super) fn append_error(error: LogAppendError) -> AppendError {
             AppendError::InvalidTransactionState
         }
         LogAppendError::CoordinatorFenced { .. } => AppendError::CoordinatorFenced,
-        LogAppendError::LeadershipOver { .. } => AppendError::NotLeaderOrFollower,
+        LogAppendError::LeadershipOver { .. } | LogAppendError::Importing => {
+            AppendError::NotLeaderOrFollower
+        }
         LogAppendError::Log(LogError::Deleted(_)) => AppendError::UnknownTopicOrPartition,
         LogAppendError::Log(_) => AppendError::StorageError,
         LogAppendError::OutOfOrderSequence { .. }

@@ -40,6 +40,8 @@ pub(crate) enum Call {
     Starts(Vec<(TopicId, i32)>),
     /// Counts the records of a topic's led partitions that only the bucket has: `i64`.
     OnlyInBucket(TopicId),
+    /// A call about the import from another cluster.
+    Import(strandline_import::Call),
 }
 
 /// Returns the refusal for a failure that may pass.
@@ -62,7 +64,10 @@ pub(crate) async fn ask<T: DeserializeOwned>(
         .with_topics(Some(Vec::new()))
         .with_unknown_tagged_field(SENDER_TAG, peers.stamp())
         .with_unknown_tagged_field(CALL_TAG, field.into());
-    let timeout = if matches!(call, Call::TakeCut) {
+    let timeout = if matches!(
+        call,
+        Call::TakeCut | Call::Import(strandline_import::Call::Command(_))
+    ) {
         CUT_TIMEOUT
     } else {
         TIMEOUT
@@ -112,6 +117,13 @@ pub(crate) async fn ask_exporter<T: DeserializeOwned>(
 pub(crate) async fn serve(broker: &Broker, call: Call) -> Result<Value, Refusal> {
     let replicas = &broker.replicas;
     Ok(match call {
+        Call::Import(call) => {
+            let importer = broker.importer.get().and_then(|it| it.upgrade());
+            importer
+                .ok_or_else(|| unavailable("the broker is starting or stopping"))?
+                .serve(call)
+                .await?
+        }
         Call::Waiting => json!(waiting::list(broker).await),
         Call::Consent { accepts_loss } => {
             let replicas = Arc::clone(replicas);

@@ -104,6 +104,7 @@ pub(crate) async fn open(
         quotas: Quotas::new(registry, &host.clock),
         console_quotas: Default::default(),
         console: Default::default(),
+        importer: Default::default(),
         balancer: Balancer::new(&host, &metadata, &security.tls),
         export: Participant::new(&host, &cluster_id, registry),
         cleaner: CleanerThreads::new(host.clone(), Arc::clone(&metrics.cleaner)),

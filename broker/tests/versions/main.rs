@@ -188,7 +188,7 @@ fn api_versions() {
             // A range that starts at 0 is only sent to clients that accept it.
             assert_eq!(
                 response.supported_features.len(),
-                5 * usize::from(version >= 4)
+                6 * usize::from(version >= 4)
             );
         }
     }

@@ -5,6 +5,7 @@
 
 mod client;
 mod cut;
+mod import;
 mod kafka;
 mod manage;
 mod options;
@@ -18,6 +19,7 @@ mod undelete;
 
 pub(crate) use client::AdminError;
 pub(crate) use cut::cut;
+pub(crate) use import::{ImportOptions, import};
 pub(crate) use manage::acls::{AclsOptions, acls};
 pub(crate) use manage::cluster::{ClusterOptions, cluster};
 pub(crate) use manage::configs::{ConfigsOptions, configs};

@@ -4,8 +4,8 @@ use clap::{Args, Subcommand};
 
 use crate::admin::{
     AclsOptions, BalanceOptions, ClusterOptions, ConfigsOptions, ConsumeOptions, CutOptions,
-    DrainOptions, GroupsOptions, ProduceOptions, RestoreOptions, TopicsOptions, UndeleteOptions,
-    UndrainOptions, UsersOptions,
+    DrainOptions, GroupsOptions, ImportOptions, ProduceOptions, RestoreOptions, TopicsOptions,
+    UndeleteOptions, UndrainOptions, UsersOptions,
 };
 use crate::inspect::{TierOptions, VerifyOptions};
 use crate::rebuild::RebuildOptions;
@@ -34,6 +34,10 @@ pub enum Command {
     ///
     /// The records of each partition are in order. The command joins no group and commits no offsets.
     Consume(ConsumeOptions),
+    /// Copies topics and group offsets from a live Kafka cluster, and keeps every offset.
+    ///
+    /// The brokers do the work, and follow the source until you promote the topics. They never write to it.
+    Import(ImportOptions),
     /// Prints the table of all settings as Markdown.
     Settings,
     /// Checks a node's settings and its bucket, and prints a fix for each finding.

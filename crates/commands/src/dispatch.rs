@@ -33,6 +33,7 @@ pub fn run(command: Command) -> ExitCode {
         Command::Cluster(options) => finish_admin(admin::cluster(&options)),
         Command::Produce(options) => finish_admin(admin::produce(&options)),
         Command::Consume(options) => finish_admin(admin::consume(&options)),
+        Command::Import(options) => finish_admin(admin::import(&options)),
         Command::Drain(options) => finish_admin(admin::drain(&options)),
         Command::Undrain(options) => finish_admin(admin::undrain(&options)),
         Command::Balance(options) => finish_admin(admin::balance(&options)),

@@ -139,7 +139,12 @@ impl BrokerConfig {
         let merged = sources.merge(reading.meaning);
         let (mut layers, mut warnings, mut errors) =
             (merged.layers, merged.warnings, merged.errors);
-        warnings.extend(derive_data_dir(&mut layers, &machine.current_dir, reading));
+        warnings.extend(derive_data_dir(
+            &mut layers,
+            &machine.current_dir,
+            reading,
+            &mut errors,
+        ));
         derive(&mut layers, machine);
         let (settings, strandline, consumer_groups, read_errors) = read(&layers);
         errors.0.extend(read_errors.0);

@@ -138,6 +138,29 @@ impl<'p> Appender<'p> {
         self.append_checked(batch, epoch, checks, now_ms)
     }
 
+    /// Appends another cluster's batches at their offsets, if the log still ends at `end`. After an
+    /// error, some of them may be appended.
+    pub fn append_imported(
+        self,
+        batches: Vec<Batch>,
+        mut end: Offset,
+        epoch: LeaderEpoch,
+    ) -> Result<(), AppendError> {
+        let now_ms = self.partition.clock.now_ms();
+        let result = batches.into_iter().try_for_each(|batch| {
+            let before = std::mem::replace(&mut end, batch.header().next_offset());
+            self.partition
+                .neighbours
+                .client_load
+                .record_append(batch.size_in_bytes());
+            self.partition
+                .log
+                .append_imported(batch, before, epoch, now_ms)
+        });
+        self.partition.watchers.wake();
+        result
+    }
+
     fn append_checked(
         self,
         batch: Batch,

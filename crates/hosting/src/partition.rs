@@ -98,6 +98,7 @@ impl Partition {
             }
         }));
         partition.configure(Some(settings));
+        partition.abort_imported();
         partition
     }
 
@@ -119,8 +120,20 @@ impl Partition {
             self.release(ended, CommitError::NotLeader);
         }
         self.note_end_of_tiering();
+        self.abort_imported();
         self.commit_written();
         is_new
+    }
+
+    /// Each new leader checks this, because the markers of a forced promotion may not have reached it.
+    fn abort_imported(&self) {
+        // This fails only if the log is closed.
+        if let Some(Ok(count @ 1..)) = self
+            .term_epoch()
+            .map(|epoch| self.log.abort_imported(epoch, self.clock.now_ms()))
+        {
+            tracing::info!(partition = %self.id, count, "aborted the transactions that were open when the import ended");
+        }
     }
 
     /// Ends a term that is older than `epoch`, and returns `true` if it did. Never waits for the disk.

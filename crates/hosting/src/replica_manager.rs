@@ -292,7 +292,7 @@ impl ReplicaManager {
         // An ended hold applies until the topic also has the settings of that image.
         let newest = self.undo.load().hold(topic.image.id()).cloned();
         let hold = newest.or_else(|| topic.hold.clone());
-        TopicSettings::resolve(topic.image.name(), &topic.overrides, &self.config, hold)
+        TopicSettings::resolve(&topic.image, &topic.overrides, &self.config, hold)
     }
 
     fn host(
@@ -302,7 +302,7 @@ impl ReplicaManager {
         before: Option<&Arc<HostedTopic>>,
         applied: &mut Applied,
     ) -> Arc<HostedTopic> {
-        let config = TopicSettings::resolve(topic.name(), &overrides, &self.config, hold.clone());
+        let config = TopicSettings::resolve(topic, &overrides, &self.config, hold.clone());
         let (mut partitions, mut followed) = (HashMap::new(), HashMap::new());
         let mut unopened = HashSet::new();
         for (p, index) in topic.partitions().iter().zip(0..) {

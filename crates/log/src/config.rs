@@ -38,6 +38,8 @@ pub struct LogConfig {
     /// Rolls segments at 2 MiB so that obsolete records are compacted soon. Used for logs that are
     /// read in full at each startup.
     pub rolls_early: bool,
+    /// Whether another cluster assigns the offsets, so that the leader takes only imported batches.
+    pub is_importing: bool,
     /// Share of a compacted log that must be dirty before it is cleaned, 0 to 1 (L-40).
     pub min_cleanable_dirty_ratio: f64,
     /// Minimum age of a record before it is compacted, in ms.
@@ -77,6 +79,7 @@ impl Default for LogConfig {
             delete: true,
             compact: false,
             rolls_early: false,
+            is_importing: false,
             min_cleanable_dirty_ratio: 0.5,
             min_compaction_lag_ms: 0,
             max_compaction_lag_ms: i64::MAX,

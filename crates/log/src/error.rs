@@ -172,6 +172,9 @@ impl LogError {
 /// The reason why a batch was rejected. No part of it is stored.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum AppendError {
+    /// The log is a copy of another cluster's (I-1).
+    #[error("the topic is being imported, and is read-only until 'strandline import promote'")]
+    Importing,
     /// The leader epoch of the append has ended.
     #[error("leader epoch {epoch} has ended")]
     LeadershipOver {

@@ -8,6 +8,7 @@ mod first_unread;
 mod folder_use;
 mod follow;
 mod hidden_start;
+mod import;
 mod lifecycle;
 mod read;
 mod relocate;

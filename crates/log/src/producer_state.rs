@@ -173,6 +173,13 @@ impl ProducerState {
         &self.entries
     }
 
+    /// Returns the producers of the open transactions, oldest first.
+    pub(crate) fn open_producers(&self) -> impl Iterator<Item = (ProducerId, ProducerEntry)> {
+        self.open
+            .values()
+            .filter_map(|id| Some((*id, *self.entries.get(id)?)))
+    }
+
     pub(crate) fn insert(&mut self, id: ProducerId, entry: ProducerEntry) {
         if entry.current_txn_first_offset >= 0 {
             self.open.insert(entry.current_txn_first_offset, id);

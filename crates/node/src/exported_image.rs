@@ -26,7 +26,8 @@ pub enum ImageError {
     Newer(String),
 }
 
-/// Encodes the image's records. Without encryption, a password setting keeps only its name.
+/// Encodes the image's records. Without encryption, a password setting keeps only its name, and
+/// an import loses its credentials.
 pub fn encode(image: &Image, is_encrypted: bool) -> Vec<u8> {
     let mut records = image.records();
     records.retain_mut(|record| match record {
@@ -40,6 +41,11 @@ pub fn encode(image: &Image, is_encrypted: bool) -> Vec<u8> {
         Record::Config(it) if it.resource.kind == ConfigResourceType::Broker => {
             it.value
                 .take_if(|_| !is_encrypted && may_be_secret(&it.name));
+            true
+        }
+        Record::Import(Some(it)) => {
+            it.access
+                .take_if(|access| !is_encrypted && !access.0.is_empty());
             true
         }
         _ => true,

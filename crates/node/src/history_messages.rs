@@ -1,5 +1,5 @@
-//! The requests of `strandline undelete`, `restore`, `cut` and `topics upload`. They travel as JSON in a tagged field
-//! of CreateTopics; see `docs/formats/broker-requests.md`.
+//! The requests of `strandline undelete`, `restore`, `cut`, `import` and `topics upload`. They travel as JSON
+//! in a tagged field of CreateTopics; see `docs/formats/broker-requests.md`.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -7,6 +7,8 @@ use std::ops::Range;
 use serde::{Deserialize, Serialize};
 use strandline_metadata::UndoKey;
 use strandline_types::{Offset, TopicId};
+
+use crate::import_messages;
 
 /// The field's tag, in requests and in responses.
 pub const HISTORY_TAG: i32 = 21_370;
@@ -43,6 +45,8 @@ pub enum Request {
     Upload(Upload),
     /// Reports the progress of such an upload: `Vec<Uploading>`.
     DescribeUpload(Upload),
+    /// A request of `strandline import`: [`import_messages::Report`].
+    Import(Box<import_messages::Command>),
 }
 
 /// The refusal of a request from a newer version. Released brokers send exactly this text.

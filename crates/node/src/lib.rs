@@ -8,6 +8,7 @@ pub mod exported_image;
 pub mod features;
 mod foreign_directories;
 pub mod history_messages;
+pub mod import_messages;
 pub mod place;
 mod signal;
 mod store;

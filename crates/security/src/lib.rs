@@ -10,6 +10,7 @@
 
 mod audit;
 mod http_login;
+mod portable;
 mod quota;
 mod sasl;
 mod sealing;
@@ -17,6 +18,7 @@ mod tls;
 
 pub use audit::{Actor, AuditEvent, AuditLog, short_name};
 pub use http_login::HttpLogin;
+pub use portable::PortableClient;
 pub use quota::allowance::{Allowance, Rate};
 pub use quota::fair_shares::{FairShares, Reader};
 pub use quota::fetch_turn::FetchTurn;

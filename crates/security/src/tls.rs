@@ -11,7 +11,7 @@ mod pem;
 mod pkcs12;
 mod principal_rules;
 mod rehearsal;
-mod stores;
+pub(crate) mod stores;
 #[cfg(test)]
 mod tests;
 mod verifier;

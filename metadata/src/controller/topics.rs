@@ -19,7 +19,7 @@ pub(super) use assignment::{
 };
 pub(crate) use create::{create_topics, new_name};
 pub(crate) use delete::delete_topics;
-pub(crate) use grow::create_partitions;
+pub(crate) use grow::{added_partitions, create_partitions};
 
 /// One topic of a CreateTopics request, as the client sent it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

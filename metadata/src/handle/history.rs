@@ -1,10 +1,11 @@
-//! The requests that protect history, and the voters' time.
+//! The requests that protect or import history, and the voters' time.
 
 use std::time::Duration;
 
 use futures::future::join_all;
 use strandline_types::{BrokerId, Retention, VoterAddress};
 
+use crate::controller::import::ChangeImport;
 use crate::controller::undo::Undo;
 use crate::error::RequestError;
 use crate::handle::Metadata;
@@ -29,6 +30,11 @@ impl Metadata {
 
     /// Hides, restores or purges records in their undo window.
     pub async fn undo(&self, request: Undo) -> Result<(), RequestError> {
+        self.inner.member.submit(request).await
+    }
+
+    /// Changes the import. Returns why some of its topics cannot be created.
+    pub async fn change_import(&self, request: ChangeImport) -> Result<Vec<String>, RequestError> {
         self.inner.member.submit(request).await
     }
 

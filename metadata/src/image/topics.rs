@@ -10,7 +10,7 @@ use crate::image::partition::PartitionImage;
 use crate::image::sorted_map::{Change, SortedMap};
 use crate::record::{
     BrokerLeadershipsRecord, PartitionChangeRecord, PartitionRecord, Record, RemoveTopicRecord,
-    TopicRecord,
+    TopicImport, TopicRecord,
 };
 
 /// One topic with its partitions.
@@ -19,6 +19,7 @@ pub struct TopicImage {
     name: TopicName,
     id: TopicId,
     partitions: Vec<PartitionImage>,
+    import: Option<Arc<TopicImport>>,
 }
 
 impl TopicImage {
@@ -30,6 +31,11 @@ impl TopicImage {
     /// Returns the topic id.
     pub fn id(&self) -> TopicId {
         self.id
+    }
+
+    /// Returns the state of its import, until the topic is promoted.
+    pub fn import(&self) -> Option<&Arc<TopicImport>> {
+        self.import.as_ref()
     }
 
     /// Returns the partitions in index order.
@@ -148,6 +154,7 @@ impl TopicsImage {
             name: name.clone(),
             id: topic_id,
             partitions: Vec::new(),
+            import: None,
         };
         self.by_name.insert(name, Arc::new(topic));
         Ok(())
@@ -187,6 +194,15 @@ impl TopicsImage {
                 )
             })?;
         partition.change(record);
+        Ok(())
+    }
+
+    pub(crate) fn set_import(
+        &mut self,
+        id: TopicId,
+        import: Option<&TopicImport>,
+    ) -> Result<(), ReplayError> {
+        self.topic_mut(id, "TopicImportRecord")?.import = import.cloned().map(Arc::new);
         Ok(())
     }
 
@@ -252,6 +268,12 @@ impl TopicsImage {
                 name: topic.name.clone(),
                 topic_id,
             }));
+            if let Some(import) = &topic.import {
+                each(Record::TopicImport(
+                    topic_id,
+                    Some(Box::new((**import).clone())),
+                ));
+            }
             for (index, partition) in (0..).zip(&topic.partitions) {
                 each(Record::Partition(partition.record(topic_id, index)));
             }

@@ -8,6 +8,7 @@
 mod acl;
 mod health;
 mod history;
+mod import;
 mod partition;
 mod quota;
 mod scram;
@@ -17,9 +18,10 @@ use strandline_types::{BrokerId, SecurityProtocol, TopicId, TopicName};
 use crate::codec::{DecodeError, Reader, Writer};
 use crate::record::kinds::{
     ACL, BALANCE, BROKER_CHANGE, BROKER_DRAIN, BROKER_HEALTH, BROKER_LEADERSHIPS, BROKER_RETENTION,
-    BUCKET, CLIENT_QUOTA, CONFIG, END_UNDO, FEATURE_LEVEL, GENERATION, HIDE_RECORDS, KEPT_TOPIC,
-    KINDS, Kind, PARTITION, PARTITION_CHANGE, PRODUCER_IDS, REGISTER_BROKER, REMOVE_ACL,
-    REMOVE_TOPIC, RETENTION_HOLD, TOPIC, UNREGISTER_BROKER, USER_SCRAM_CREDENTIAL, kind_of,
+    BUCKET, CLIENT_QUOTA, CONFIG, END_UNDO, FEATURE_LEVEL, GENERATION, HIDE_RECORDS, IMPORT,
+    KEPT_TOPIC, KINDS, Kind, PARTITION, PARTITION_CHANGE, PRODUCER_IDS, REGISTER_BROKER,
+    REMOVE_ACL, REMOVE_TOPIC, RETENTION_HOLD, TOPIC, TOPIC_IMPORT, UNREGISTER_BROKER,
+    USER_SCRAM_CREDENTIAL, kind_of,
 };
 use crate::record::{
     BalanceRecord, BrokerDrainRecord, BrokerLeadershipsRecord, BrokerRegistrationChangeRecord,
@@ -134,6 +136,8 @@ fn encode_fields(record: &Record, out: &mut Writer) {
         Record::KeptTopic(it) => history::encode_topic(it, out),
         Record::RetentionHold(it) => history::encode_hold(it, out),
         Record::HideRecords(it) => history::encode_hide(it, out),
+        Record::Import(it) => import::encode(it.as_deref(), out),
+        Record::TopicImport(id, it) => import::encode_topic(*id, it.as_deref(), out),
         Record::EndUndo(key) => history::encode_key(*key, out),
         Record::Generation(it) => out.uvarint(it.generation),
         Record::Bucket(it) => {
@@ -202,6 +206,10 @@ fn decode_fields(kind: &Kind, version: u64, from: &mut Reader<'_>) -> Result<Rec
         id if id == KEPT_TOPIC.id => Record::KeptTopic(history::decode_topic(from)?.into()),
         id if id == RETENTION_HOLD.id => Record::RetentionHold(history::decode_hold(from)?),
         id if id == HIDE_RECORDS.id => Record::HideRecords(history::decode_hide(from)?),
+        id if id == IMPORT.id => Record::Import(import::decode(from)?),
+        id if id == TOPIC_IMPORT.id => {
+            Record::TopicImport(TopicId(from.uuid()?), import::decode_topic(from)?)
+        }
         id if id == END_UNDO.id => Record::EndUndo(history::decode_key(from)?),
         id if id == USER_SCRAM_CREDENTIAL.id => Record::UserScramCredential(scram::decode(from)?),
         id if id == BROKER_DRAIN.id => Record::BrokerDrain(BrokerDrainRecord {

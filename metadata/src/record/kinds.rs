@@ -172,7 +172,21 @@ pub(super) const BROKER_HEALTH: Kind = Kind {
     name: "BrokerHealthRecord",
 };
 
-pub(super) const KINDS: [Kind; 25] = [
+pub(super) const IMPORT: Kind = Kind {
+    id: 1011,
+    newest: 0,
+    level: HISTORY_LEVEL,
+    name: "ImportRecord",
+};
+
+pub(super) const TOPIC_IMPORT: Kind = Kind {
+    id: 1012,
+    newest: 0,
+    level: HISTORY_LEVEL,
+    name: "TopicImportRecord",
+};
+
+pub(super) const KINDS: [Kind; 27] = [
     REGISTER_BROKER,
     UNREGISTER_BROKER,
     TOPIC,
@@ -198,6 +212,8 @@ pub(super) const KINDS: [Kind; 25] = [
     HIDE_RECORDS,
     END_UNDO,
     BROKER_HEALTH,
+    IMPORT,
+    TOPIC_IMPORT,
 ];
 
 pub(super) fn kind_of(record: &Record) -> Kind {
@@ -227,5 +243,7 @@ pub(super) fn kind_of(record: &Record) -> Kind {
         Record::HideRecords(_) => HIDE_RECORDS,
         Record::EndUndo(_) => END_UNDO,
         Record::BrokerHealth(_) => BROKER_HEALTH,
+        Record::Import(_) => IMPORT,
+        Record::TopicImport(..) => TOPIC_IMPORT,
     }
 }

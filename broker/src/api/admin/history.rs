@@ -1,10 +1,11 @@
-//! The requests of `strandline undelete`, `restore`, `cut` and `topics upload`, which travel in CreateTopics.
+//! The requests of `strandline undelete`, `restore`, `cut`, `import` and `topics upload`, which travel in CreateTopics.
 
 use serde_json::{Value, json};
 use strandline_metadata::{RequestError, Undo, UndoKey};
 use strandline_node::history_messages::{
     Cause, HISTORY_TAG, Refusal, Request, TakenCut, UNKNOWN_REQUEST, Undoable, Waiting,
 };
+use strandline_node::import_messages::Command;
 use strandline_security::short_name;
 use strandline_types::AclOperation::{Alter, AlterConfigs, Create, Delete, Describe, Read};
 use strandline_types::{AclOperation, Resource};
@@ -21,14 +22,8 @@ pub(super) async fn handle(context: &RequestContext, field: &[u8]) -> CreateTopi
     let result = match serde_json::from_slice::<Request>(field) {
         Ok(request) => {
             let result = execute(context, &request).await;
-            if !matches!(
-                request,
-                Request::ListUndo(_)
-                    | Request::ListWaiting
-                    | Request::ListKeptCuts
-                    | Request::DescribeUpload(_)
-            ) {
-                audit::record(context, target(&request), code_of(&result));
+            if let Some(target) = target(&request) {
+                audit::record(context, target, code_of(&result));
             }
             result
         }
@@ -39,18 +34,34 @@ pub(super) async fn handle(context: &RequestContext, field: &[u8]) -> CreateTopi
     CreateTopicsResponse::default().with_unknown_tagged_field(HISTORY_TAG, field.into())
 }
 
-fn target(request: &Request) -> Value {
-    match request {
-        Request::Undo { key, name } => {
-            json!({"command": {"undo": {"key": key, "name": short_name(name)}}})
-        }
-        Request::Upload(it) => json!({"command": {"upload": {"topic": short_name(&it.topic)}}}),
-        other => json!({"command": other}),
-    }
+/// Returns `None` for a request that changes nothing.
+fn target(request: &Request) -> Option<Value> {
+    let command = match request {
+        Request::ListUndo(_)
+        | Request::ListWaiting
+        | Request::ListKeptCuts
+        | Request::DescribeUpload(_) => return None,
+        Request::Undo { key, name } => json!({"undo": {"key": key, "name": short_name(name)}}),
+        Request::Upload(it) => json!({"upload": {"topic": short_name(&it.topic)}}),
+        // A start carries credentials.
+        Request::Import(command) => match &**command {
+            Command::Start(it) => {
+                json!({"import_start": {"source": it.servers, "topics": it.topics, "acls": it.copies_acls}})
+            }
+            Command::Promote(it) if it.is_forced || it.ends.is_some() => {
+                json!({"import_promote": {"topics": it.topics, "force": it.is_forced}})
+            }
+            Command::Cancel(topics) => json!({"import_cancel": {"topics": topics}}),
+            Command::Plan(_) | Command::Status | Command::Promote(_) => return None,
+        },
+        other => json!(other),
+    };
+    Some(json!({"command": command}))
 }
 
 fn code_of(result: &Result<Value, Refusal>) -> Option<i16> {
     match result {
+        Ok(reply) if reply["is_applied"] == false => Some(ErrorCode::InvalidRequest.code()),
         Ok(_) => Some(ErrorCode::None.code()),
         Err(Refusal::Denied(_)) => Some(ErrorCode::ClusterAuthorizationFailed.code()),
         Err(Refusal::Invalid(_)) => Some(ErrorCode::InvalidRequest.code()),
@@ -78,7 +89,7 @@ fn authorize(context: &RequestContext, request: &Request) -> Result<(), Refusal>
             Resource::CLUSTER,
             "DESCRIBE on the cluster",
         ),
-        Request::Restore { .. } | Request::TakeCut | Request::PurgeCut(_) => {
+        Request::Restore { .. } | Request::TakeCut | Request::PurgeCut(_) | Request::Import(_) => {
             require(context, Alter, Resource::CLUSTER, "ALTER on the cluster")
         }
         Request::Upload(it) => require(
@@ -141,6 +152,13 @@ async fn execute(context: &RequestContext, request: &Request) -> Result<Value, R
         }
         Request::Upload(ref it) => json!(upload::start(broker, it)?),
         Request::DescribeUpload(ref it) => json!(upload::describe(broker, it)?),
+        Request::Import(ref it) => {
+            calls::ask_exporter(
+                broker,
+                Call::Import(strandline_import::Call::Command(it.clone())),
+            )
+            .await?
+        }
         Request::TakeCut => calls::ask_exporter(broker, Call::TakeCut).await?,
         Request::ListKeptCuts => json!(listing::kept_cuts(broker).await?),
         Request::PurgeCut(cut) => {

@@ -5,12 +5,13 @@
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::time::Duration;
 
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use strandline_balancer::messages::{self, Command, Query, Report};
-use strandline_config::{ClientConfig, HostPort, Sources};
+use strandline_config::{ClientConfig, HostPort, Sources, decode_properties};
 use strandline_env::Clock;
 use strandline_net::{BrokerClient, CallError};
 use strandline_node::history_messages::{self, HISTORY_TAG, Refusal, UNKNOWN_REQUEST};
@@ -29,6 +30,7 @@ use crate::exit::print_error;
 pub(super) const CONTROLLER_TIMEOUT_MS: i32 = 10_000;
 pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(30);
 const CUT_TIMEOUT: Duration = Duration::from_secs(3600);
+const IMPORT_TIMEOUT: Duration = Duration::from_secs(300);
 const CREATE_TOPICS_VERSION: i16 = 7;
 /// How long a request is retried.
 pub(super) const RETRY_TIMEOUT: Duration = Duration::from_secs(60);
@@ -74,30 +76,12 @@ pub(super) struct Connector {
 
 impl Connector {
     pub(super) fn new(options: &ConnectOptions) -> Result<Self, AdminError> {
-        let invalid = |error: &dyn std::fmt::Display| AdminError::Settings(vec![error.to_string()]);
-        let file = options.command_config.as_ref().map(|path| {
-            let name = path.display().to_string();
-            let text = std::fs::read_to_string(path);
-            let text = text.map_err(|error| invalid(&format!("cannot read {name}: {error}")))?;
-            Ok::<_, AdminError>((name, text))
-        });
-        // The variables of a broker in the same container are not this client's settings.
-        let variables = std::env::vars_os();
-        let variables =
-            variables.filter_map(|(k, v)| k.into_string().ok().zip(v.into_string().ok()));
-        let sources = Sources {
-            file: file.transpose()?,
-            environment: variables
-                .filter(|it| !it.0.starts_with("STRANDLINE_"))
-                .collect(),
-            flags: Vec::new(),
-            read_file: Some(|path| std::fs::read_to_string(path)),
-        };
-        let config = ClientConfig::load(&sources)
-            .map_err(|all| AdminError::Settings(all.iter().map(ToString::to_string).collect()))?;
+        let config = client_config(options.command_config.as_deref())?;
         let protocol = config.security_protocol;
         let tls = protocol.has_tls().then(|| ClientTls::load(&config.ssl));
-        let tls = tls.transpose().map_err(|error| invalid(&error))?;
+        let tls = tls
+            .transpose()
+            .map_err(|error| AdminError::usage(error.to_string()))?;
         Ok(Self { config, tls })
     }
 
@@ -112,6 +96,30 @@ impl Connector {
         let client = BrokerClient::new(host, at.port, name, None, login, Clock::system());
         Ok(client.with_client_tls(self.tls.clone()))
     }
+}
+
+/// Reads the properties file of a Kafka client.
+pub(super) fn client_config(path: Option<&Path>) -> Result<ClientConfig, AdminError> {
+    let invalid = |error: &dyn std::fmt::Display| AdminError::Settings(vec![error.to_string()]);
+    let file = path.map(|path| {
+        let name = path.display().to_string();
+        let text = std::fs::read(path).and_then(decode_properties);
+        let text = text.map_err(|error| invalid(&format!("cannot read {name}: {error}")))?;
+        Ok::<_, AdminError>((name, text))
+    });
+    // The variables of a broker in the same container are not this client's settings.
+    let variables = std::env::vars_os();
+    let variables = variables.filter_map(|(k, v)| k.into_string().ok().zip(v.into_string().ok()));
+    let sources = Sources {
+        file: file.transpose()?,
+        environment: variables
+            .filter(|it| !it.0.starts_with("STRANDLINE_"))
+            .collect(),
+        flags: Vec::new(),
+        read_file: Some(|path| std::fs::read(path).and_then(decode_properties)),
+    };
+    ClientConfig::load(&sources)
+        .map_err(|all| AdminError::Settings(all.iter().map(ToString::to_string).collect()))
 }
 
 #[derive(Debug)]
@@ -159,15 +167,15 @@ impl Client {
         .await
     }
 
-    /// Sends a request of `undelete`, `restore` or `cut`.
+    /// Sends a request of `undelete`, `restore`, `cut` or `import`.
     pub(super) async fn history<T: DeserializeOwned>(
         &self,
         request: &history_messages::Request,
     ) -> Result<T, AdminError> {
-        let timeout = if matches!(request, history_messages::Request::TakeCut) {
-            CUT_TIMEOUT
-        } else {
-            CALL_TIMEOUT
+        let timeout = match request {
+            history_messages::Request::TakeCut => CUT_TIMEOUT,
+            history_messages::Request::Import(_) => IMPORT_TIMEOUT,
+            _ => CALL_TIMEOUT,
         };
         let request = history_request(request)?;
         self.call((&request, CREATE_TOPICS_VERSION, timeout), history_reply)

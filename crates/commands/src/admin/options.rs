@@ -119,7 +119,7 @@ pub struct CutOptions {
     pub(super) connect: ConnectOptions,
 }
 
-fn address(text: &str) -> Result<HostPort, &'static str> {
+pub(super) fn address(text: &str) -> Result<HostPort, &'static str> {
     let address = HostPort::parse(text).filter(|address| !address.host.is_empty());
     address.ok_or("must be HOST:PORT")
 }

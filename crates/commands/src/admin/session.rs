@@ -56,7 +56,7 @@ pub(super) async fn watch<S: Status>(
     }
 }
 
-fn show(line: &str) {
+pub(super) fn show(line: &str) {
     // A failure to print must not stop the command.
     let _ = writeln!(std::io::stderr(), "{line}");
 }

@@ -158,6 +158,10 @@ impl LogWriter {
         partition: &Planned,
         open: &mut Open<'_>,
     ) -> Result<(), RebuildError> {
+        // I-1: the source decides these transactions, and owns the next offsets.
+        if partition.is_importing {
+            return Ok(());
+        }
         let (exported, end) = (partition.exported.as_ref(), open.log.log_end_offset());
         let cut_end = exported.map_or(0, |log| log.end_offset);
         let is_short = end < cut_end || exported.is_some_and(|log| log.stale_since_ms.is_some());

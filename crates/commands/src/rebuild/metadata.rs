@@ -55,6 +55,12 @@ impl Changes<'_> {
             Record::KeptTopic(_) | Record::RetentionHold(_) | Record::HideRecords(_) if is_copy => {
                 false
             }
+            // A drill must not put load on the source of an import.
+            Record::Import(_) => !is_copy,
+            Record::TopicImport(_, Some(it)) => {
+                it.is_cancelled |= is_copy;
+                true
+            }
             Record::KeptTopic(it) => {
                 self.extend(&mut it.window);
                 true

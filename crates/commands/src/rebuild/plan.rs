@@ -40,6 +40,7 @@ pub(super) struct Planned {
     /// The epoch of the rebuild's own writes. It is above all epochs of the old cluster.
     pub(super) epoch: LeaderEpoch,
     pub(super) layout: Layout,
+    pub(super) is_importing: bool,
 }
 
 /// The rebuilt cluster.
@@ -186,6 +187,7 @@ impl Planner<'_> {
                     topic_id: topic.id(),
                     epoch: seen.max(partition.leader_epoch).saturating_add(margin),
                     layout: layout(exported.as_ref(), chain.as_ref(), lost),
+                    is_importing: topic.import().is_some(),
                     exported,
                     chain,
                 });

@@ -7,7 +7,7 @@ use std::path::{Component, Path, PathBuf};
 
 use strandline_types::DATA_FOLDER;
 
-use crate::error::{ConfigWarning, Origin};
+use crate::error::{ConfigErrors, ConfigWarning, Origin, conflict};
 use crate::layers::Layers;
 use crate::meaning::{Meaning, Reading};
 
@@ -18,6 +18,7 @@ pub(crate) fn derive_data_dir(
     layers: &mut Layers,
     current_dir: &Path,
     reading: Reading<'_>,
+    errors: &mut ConfigErrors,
 ) -> Option<ConfigWarning> {
     let given = layers
         .given
@@ -34,7 +35,14 @@ pub(crate) fn derive_data_dir(
         // The file of our image sets the data directory, and the user may have mounted only Kafka's.
         let is_kafkas =
             matches!(&given.origin, Origin::Environment(it) if it.starts_with("KAFKA_"));
-        return apart.filter(|_| is_kafkas && matches!(data_dir.origin, Origin::File { .. }));
+        let apart = apart.filter(|_| is_kafkas && matches!(data_dir.origin, Origin::File { .. }));
+        let has_own_places = ["metadata.log.dir", "strandline.store.url"]
+            .iter()
+            .all(|it| layers.given.contains_key(it));
+        if apart.is_some() && !has_own_places && !(reading.has_data)(&usual.join("metadata")) {
+            errors.0.push(conflict(&[("log.dirs", &given.text), (DATA_DIR, &data_dir.text)], "the metadata and the default bucket would be outside Kafka's volume: set STRANDLINE_DATA_DIR to a durable directory, such as the folder strandline.data in the log directory"));
+        }
+        return apart;
     }
     if reading.meaning == Meaning::Legacy {
         return Some(ConfigWarning::Legacy(format!(

@@ -251,3 +251,21 @@ fn files_may_have_a_byte_order_mark_or_be_latin_1() {
     ));
     assert!(client.unwrap().security_protocol.has_tls());
 }
+
+#[test]
+fn a_container_with_only_kafkas_volume_is_refused_at_its_first_start() {
+    let image = |variables: &str| {
+        sources(
+            "strandline.data.dir=/ours",
+            &format!("KAFKA_LOG_DIRS=/kafka {variables}"),
+        )
+    };
+    assert!(errors(load_from(&image("")))[0].contains("STRANDLINE_DATA_DIR"));
+    assert!(load_from(&image("STRANDLINE_DATA_DIR=/kafka/strandline.data")).is_ok());
+    assert_eq!(
+        read(&image(""), Meaning::Kafka, "/ours/metadata")
+            .warnings
+            .len(),
+        1
+    );
+}

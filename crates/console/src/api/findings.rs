@@ -16,6 +16,7 @@ pub(super) struct Partitions {
     pub(super) offline: Affected,
     pub(super) under_minimum: Affected,
     pub(super) under_replicated: Affected,
+    pub(super) stopped_imports: Affected,
 }
 
 #[derive(Default)]
@@ -135,6 +136,12 @@ pub(super) fn of(
             Warning,
             "a replica that is out of sync",
             "Stop no further broker. A running replica catches up by itself; if it does not, check its disk and network.",
+        ),
+        (
+            &partitions.stopped_imports,
+            Warning,
+            "an import that cannot continue",
+            "Run strandline import status for the reasons.",
         ),
     ] {
         let summary = match affected.count {

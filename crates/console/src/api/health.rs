@@ -82,6 +82,14 @@ fn count(call: &Call) -> (Partitions, Load) {
                 to.topics.push(name.to_owned());
             }
         };
+        for _ in topic
+            .import()
+            .iter()
+            .filter(|it| !it.is_cancelled)
+            .flat_map(|it| &it.stops)
+        {
+            add(&mut all.stopped_imports);
+        }
         for partition in topic.partitions() {
             let (leader, in_sync) = (
                 topic_rows::leader(image, partition),

@@ -139,6 +139,7 @@ impl<'c> TopicRows<'c> {
         Topic {
             name: name.to_string(),
             is_internal: name.is_internal(),
+            is_importing: topic.import().is_some(),
             partitions: partitions.len(),
             replication_factor: topic.replication_factor(),
             offline_partitions: partitions

@@ -85,7 +85,7 @@ pub(super) async fn get_topic(call: Call) -> Result<Response> {
             read: call.may(Read, resource),
             describe_settings: call.may(DescribeConfigs, resource),
             alter_settings: call.may_change(AlterConfigs, resource),
-            add_partitions: is_own && call.may_change(Alter, resource),
+            add_partitions: is_own && topic.import().is_none() && call.may_change(Alter, resource),
             delete: is_own && call.may_change(Delete, resource),
         },
         undo_window_ms: topic_rows::undo_window_ms(&call, topic),

@@ -20,6 +20,8 @@ pub(crate) struct TopicList {
 pub(crate) struct Topic {
     pub(crate) name: String,
     pub(crate) is_internal: bool,
+    /// Whether it is a read-only copy of a topic in another cluster.
+    pub(crate) is_importing: bool,
     pub(crate) partitions: usize,
     pub(crate) replication_factor: usize,
     pub(crate) offline_partitions: usize,

@@ -25,6 +25,7 @@ pub fn log_config(topic: &TopicConfig, producer_id_expiration_ms: i64) -> LogCon
         delete: topic.cleanup_policy.delete,
         compact: topic.cleanup_policy.compact,
         rolls_early: false,
+        is_importing: false,
         min_cleanable_dirty_ratio: topic.min_cleanable_dirty_ratio,
         min_compaction_lag_ms: topic.min_compaction_lag_ms,
         max_compaction_lag_ms: topic.max_compaction_lag_ms,

@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use strandline_config::{CheapDefaults, LiveConfig, Overrides, TopicConfig, TopicKind};
 use strandline_log::LogConfig;
-use strandline_metadata::RetentionHold;
-use strandline_types::{Offset, Retention, TopicName, TopicPartition};
+use strandline_metadata::{RetentionHold, TopicImage};
+use strandline_types::{Offset, Retention, TopicPartition};
 
 use crate::disks::log_settings::log_config;
 
@@ -29,15 +29,17 @@ pub(crate) struct TopicSettings {
     pub(crate) hold: Option<Arc<RetentionHold>>,
     producer_id_expiration_ms: i64,
     cheap: CheapDefaults,
+    is_importing: bool,
 }
 
 impl TopicSettings {
     pub(crate) fn resolve(
-        name: &TopicName,
+        image: &TopicImage,
         overrides: &Overrides,
         live: &LiveConfig,
         hold: Option<Arc<RetentionHold>>,
     ) -> Arc<Self> {
+        let name = image.name();
         let (broker, kind) = (live.get(), TopicKind::of(name));
         let (topic, errors) = TopicConfig::resolve_stored(overrides, &broker, kind);
         for error in errors.iter() {
@@ -56,6 +58,7 @@ impl TopicSettings {
         Arc::new(Self {
             cheap: CheapDefaults::of(&topic, overrides, &broker),
             topic: Arc::new(topic),
+            is_importing: image.import().is_some(),
             read_only,
             ends_tiering: is_off && TopicConfig::ends_tiering(overrides),
             hold,
@@ -104,6 +107,7 @@ impl TopicSettings {
         let mut log = log_config(config, self.producer_id_expiration_ms);
         // Keep internal topics small: coordinators read them in full at each start.
         log.rolls_early = id.topic.is_internal();
+        log.is_importing = self.is_importing;
         if self.cheap.local_retention_ms.is_some() {
             log.min_expired_roll_bytes = MIN_EXPIRED_ROLL_BYTES;
         }

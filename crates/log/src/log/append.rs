@@ -77,6 +77,9 @@ impl Log {
             if epoch < state.min_leader_epoch {
                 return Err(AppendError::LeadershipOver { epoch });
             }
+            if state.config.is_importing {
+                return self.while_importing(&header, epoch);
+            }
             let segment_bytes = state.config.segment_bytes;
             if batch.size_in_bytes() as u64 > segment_bytes {
                 let size = batch.size_in_bytes();
@@ -113,6 +116,23 @@ impl Log {
         };
         dir.tail.enforce();
         Ok(appended)
+    }
+
+    /// A local transaction has no records here, so its marker succeeds without taking an offset (I-1).
+    #[cold]
+    fn while_importing(
+        &self,
+        header: &BatchHeader,
+        epoch: LeaderEpoch,
+    ) -> Result<Appended, AppendError> {
+        if !header.attributes.is_control() {
+            return Err(AppendError::Importing);
+        }
+        let committed = BatchMetadata {
+            last_offset: self.high_watermark() - 1,
+            ..BatchMetadata::default()
+        };
+        Ok(self.duplicate(header, committed, epoch))
     }
 
     fn duplicate(

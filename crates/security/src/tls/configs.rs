@@ -74,8 +74,12 @@ impl ClientTls {
     /// # Errors
     /// Fails if the settings or the stores are unusable.
     pub fn load(ssl: &SslSettings) -> Result<Self, TlsError> {
+        Self::of(ssl, stores::read_client(ssl)?)
+    }
+
+    pub(crate) fn of(ssl: &SslSettings, read: stores::ClientStores) -> Result<Self, TlsError> {
         let provider = Arc::new(provider(ssl));
-        let (identity, roots) = stores::of_client(ssl, &provider)?;
+        let (identity, roots) = stores::of_client(ssl, read, &provider)?;
         let key = identity.map(|identity| Arc::new(SingleCertAndKey::from(identity.key)));
         let roots = roots.unwrap_or_else(|| {
             let mut roots = RootCertStore::empty();

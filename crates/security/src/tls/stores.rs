@@ -76,16 +76,27 @@ impl Stores {
     }
 }
 
-/// Reads and decodes the key store and the trust store of a client. Both are optional.
+/// The place and the contents of a client's key store and trust store. Both are optional.
+pub(crate) type ClientStores = [Option<(String, Vec<u8>)>; 2];
+
+/// Blocks on the disk.
+pub(crate) fn read_client(ssl: &SslSettings) -> Result<ClientStores, TlsError> {
+    Ok([Store::keys(ssl)?, Store::trusted(ssl)?]
+        .map(|store| store.map(|it| (it.place, it.contents))))
+}
+
+/// Decodes the stores of a client.
 pub(super) fn of_client(
     ssl: &SslSettings,
+    stores: ClientStores,
     provider: &CryptoProvider,
 ) -> Result<(Option<Identity>, Option<RootCertStore>), TlsError> {
     let identity = |store: Store| store.identity(ssl, provider).map_err(|e| store.error(e));
     let roots = |store: Store| store.roots(ssl).map_err(|e| store.error(e));
+    let [keys, trusted] = stores.map(|it| it.map(|(place, contents)| Store { place, contents }));
     Ok((
-        Store::keys(ssl)?.map(identity).transpose()?,
-        Store::trusted(ssl)?.map(roots).transpose()?,
+        keys.map(identity).transpose()?,
+        trusted.map(roots).transpose()?,
     ))
 }
 

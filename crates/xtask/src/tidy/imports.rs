@@ -11,7 +11,7 @@ use crate::run::Failure;
 use crate::tidy::finding::Finding;
 
 /// The workspace crates, lowest layer first, each with the workspace crates that it may import.
-const ALLOWED_IMPORTS: [(&str, &[&str]); 30] = [
+const ALLOWED_IMPORTS: [(&str, &[&str]); 31] = [
     ("types", &[]),
     ("env", &[]),
     ("records", &["types"]),
@@ -118,6 +118,25 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 30] = [
         ],
     ),
     (
+        "import",
+        &[
+            "config",
+            "coordinator",
+            "env",
+            "hosting",
+            "log",
+            "metadata",
+            "net",
+            "node",
+            "records",
+            "security",
+            "telemetry",
+            "tiering",
+            "types",
+            "wire",
+        ],
+    ),
+    (
         "broker",
         &[
             "types",
@@ -142,6 +161,7 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 30] = [
             "node",
             "commands",
             "console",
+            "import",
         ],
     ),
     // Measures the crates that it imports; nothing imports it.

@@ -27,7 +27,15 @@ pub(crate) fn create_partitions(
             replies.push(Err(duplicate_topic(&topic.name)));
             continue;
         }
-        match grow(image, topic, MAX_RECORDS_PER_USER_OP - records.len()) {
+        if image
+            .topics()
+            .by_name(&topic.name)
+            .is_some_and(|it| it.import().is_some())
+        {
+            replies.push(Err(RequestError::InvalidPartitions(format!("topic '{}' is being imported: add the partitions at the source, or promote it first", topic.name))));
+            continue;
+        }
+        match added_partitions(image, topic, MAX_RECORDS_PER_USER_OP - records.len()) {
             Ok(new) => {
                 records.extend(new);
                 replies.push(Ok(()));
@@ -42,7 +50,11 @@ pub(crate) fn create_partitions(
     Ok((records, replies))
 }
 
-fn grow(image: &Image, new: &NewPartitions, room: usize) -> Result<Vec<Record>, RequestError> {
+pub(crate) fn added_partitions(
+    image: &Image,
+    new: &NewPartitions,
+    room: usize,
+) -> Result<Vec<Record>, RequestError> {
     let topic = find(image, &TopicRef::Name(new.name.clone()))?;
     if matches!(
         topic.name().as_str(),

@@ -1,0 +1,173 @@
+//! Connects the import to this broker's group coordinators and to the other brokers. Rules: I-5.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::BoxFuture;
+use serde_json::Value;
+use strandline_env::Shutdown;
+use strandline_group_coordinator::{
+    GroupError, OffsetCommitPartition, OffsetCommitRequest, OffsetCommitTopic, OffsetFetchQuery,
+    Reply, Request,
+};
+use strandline_import::{Backend, Committed, GroupOffsets, Importer, Node};
+use strandline_node::history_messages::Refusal;
+use strandline_telemetry::MetricsRegistry;
+use strandline_types::{BrokerId, CONSUMER_OFFSETS_TOPIC};
+
+use crate::broker::Broker;
+use crate::cluster::auto_create;
+use crate::cluster::peers::Peers;
+use crate::history::calls::{self, Call};
+
+/// A commit waits this long for a coordinator that is being elected or loaded.
+const LOAD_TIME: Duration = Duration::from_secs(3);
+const BACKOFF: Duration = Duration::from_millis(100);
+
+#[derive(Debug)]
+struct BrokerBackend {
+    broker: Arc<Broker>,
+    peers: Peers,
+}
+
+pub(crate) fn start(broker: &Arc<Broker>, registry: &MetricsRegistry, shutdown: &Shutdown) {
+    let node = Node {
+        id: broker.node_id,
+        host: broker.host(),
+        metadata: broker.metadata.clone(),
+        backend: Arc::new(BrokerBackend {
+            broker: Arc::clone(broker),
+            peers: broker.peers(),
+        }),
+    };
+    broker
+        .importer
+        .get_or_init(|| Arc::downgrade(&Importer::start(node, registry, shutdown)));
+}
+
+impl Backend for BrokerBackend {
+    fn call(
+        &self,
+        id: BrokerId,
+        call: strandline_import::Call,
+    ) -> BoxFuture<'_, Result<Value, Refusal>> {
+        Box::pin(calls::ask(
+            &self.broker,
+            &self.peers,
+            id,
+            Call::Import(call),
+        ))
+    }
+
+    fn commit(&self, group: GroupOffsets) -> BoxFuture<'_, Result<Committed, String>> {
+        let (clock, deadline) = (&self.broker.clock, self.broker.clock.after(LOAD_TIME));
+        Box::pin(async move {
+            loop {
+                match commit(&self.broker, &group).await {
+                    Err(GroupError::NotCoordinator | GroupError::CoordinatorLoadInProgress)
+                        if clock.instant() < deadline =>
+                    {
+                        clock.sleep(BACKOFF).await
+                    }
+                    Err(GroupError::UnknownMemberId) => return Ok(Committed::HasMembers),
+                    result => return result.map_err(|it| it.to_string()),
+                }
+            }
+        })
+    }
+
+    fn create_offsets_topic(&self) -> BoxFuture<'_, Result<(), String>> {
+        Box::pin(async {
+            auto_create::create_internal(&self.broker, CONSUMER_OFFSETS_TOPIC)
+                .await
+                .map_err(|it| it.to_string())
+        })
+    }
+
+    fn default_replication_factor(&self) -> i16 {
+        self.broker.default_replication_factor()
+    }
+}
+
+async fn commit(broker: &Broker, (name, offsets): &GroupOffsets) -> Result<Committed, GroupError> {
+    let query = OffsetFetchQuery {
+        group_id: name.clone(),
+        topics: None,
+        require_stable: false,
+        member: None,
+    };
+    let (own, image) = (
+        broker.groups.fetch_offsets(&query)?,
+        broker.metadata.image(),
+    );
+    let own: HashMap<_, _> = own
+        .iter()
+        .flat_map(|topic| {
+            topic
+                .partitions
+                .iter()
+                .map(|it| ((&topic.name, it.partition), it))
+        })
+        .collect();
+    let (mut topics, mut result) = (Vec::new(), Committed::All);
+    for (name, offsets) in offsets {
+        let Some(topic) = image
+            .topics()
+            .by_name(name)
+            .filter(|it| it.import().is_some())
+        else {
+            continue;
+        };
+        let changed = offsets
+            .iter()
+            .filter(|it| match own.get(&(name, it.partition)) {
+                // Only a consumer's commit has a leader epoch.
+                Some(own) if own.leader_epoch >= 0 && own.offset > it.offset => {
+                    result = Committed::IsAhead;
+                    false
+                }
+                own => {
+                    own.is_none_or(|own| (own.offset, &own.metadata) != (it.offset, &it.metadata))
+                }
+            });
+        let partitions = Vec::from_iter(changed.map(|it| OffsetCommitPartition {
+            partition: it.partition,
+            offset: it.offset,
+            leader_epoch: -1,
+            metadata: it.metadata.clone(),
+        }));
+        topics.extend((!partitions.is_empty()).then(|| OffsetCommitTopic {
+            name: name.clone(),
+            id: Some(topic.id()),
+            partitions,
+        }));
+    }
+    let count = topics.len();
+    if count == 0 {
+        return Ok(result);
+    }
+    let request = OffsetCommitRequest {
+        group_id: name.clone(),
+        generation_id: -1,
+        member_id: String::new(),
+        group_instance_id: None,
+        retention_time_ms: None,
+        supports_group_id_not_found: true,
+        topics,
+    };
+    match broker
+        .groups
+        .commit(Request::OffsetCommit(request), &image, None)
+        .await?
+    {
+        Reply::OffsetCommit(reply) if reply.topics.len() == count => reply
+            .topics
+            .iter()
+            .flat_map(|it| &it.partitions)
+            .find_map(|it| it.1)
+            .map_or(Ok(result), Err),
+        // A topic was just deleted or created again.
+        _ => Err(GroupError::CoordinatorLoadInProgress),
+    }
+}

@@ -1,0 +1,288 @@
+//! The `strandline import` command.
+
+mod text;
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::{Args, Subcommand};
+use strandline_config::HostPort;
+use strandline_env::Clock;
+use strandline_metadata::SourceAccess;
+use strandline_node::history_messages::Request;
+use strandline_node::import_messages::{Command, Promote, Report, Start, State};
+use strandline_node::text::setting;
+use strandline_security::PortableClient;
+
+use crate::admin::client::{AdminError, Client, client_config};
+use crate::admin::options::{ConnectOptions, address};
+use crate::admin::session::{output, show, with_client};
+use crate::exit::Output;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+const LINE_INTERVAL: Duration = Duration::from_secs(3);
+const MIN_RATE: u64 = 1000;
+
+/// The arguments of `strandline import`.
+#[derive(Debug, Args)]
+#[command(after_help = "Examples:
+  strandline import plan --from kafka:9092 --topics 'orders.*' --bootstrap-server ours:9092
+  strandline import start --from kafka:9093 --topics '.*' --source-config kafka.properties --rate 50MB
+  strandline import status --wait
+  strandline import promote")]
+pub struct ImportOptions {
+    #[command(subcommand)]
+    action: Action,
+    #[command(flatten)]
+    connect: ConnectOptions,
+}
+
+#[derive(Debug, Subcommand)]
+enum Action {
+    /// Shows what start would copy, and what prevents it. Changes nothing.
+    Plan(StartOptions),
+    /// Starts to copy. Run it again to add topics, to resume cancelled ones, or to change the rate or the credentials.
+    Start(StartOptions),
+    /// Shows the progress. The exit code is 1 if a partition waits or has stopped.
+    Status {
+        /// Waits until all partitions have reached the source's end, or one has stopped.
+        #[arg(long)]
+        wait: bool,
+        /// Stops waiting after this time, with exit code 1.
+        #[arg(long, value_name = "SECONDS", requires = "wait")]
+        timeout: Option<u64>,
+    },
+    /// Makes the topics writable once they equal the source's. First stop the clients, and deny writes at the source.
+    Promote(PromoteOptions),
+    /// Stops copying. The topics stay read-only, so that you can resume, promote or delete them.
+    Cancel {
+        /// Cancels only the topics that match. Without it, the import ends.
+        #[arg(long, value_name = "REGEX")]
+        topics: Option<String>,
+    },
+}
+
+#[derive(Debug, Args)]
+struct StartOptions {
+    /// The source's brokers, separated by commas. All brokers of this cluster must reach all of the source's.
+    #[arg(long, value_name = "HOST:PORT", required = true, value_delimiter = ',', value_parser = address)]
+    from: Vec<HostPort>,
+    /// A regular expression for whole topic names. Later topics that match are copied too.
+    #[arg(long, value_name = "REGEX")]
+    topics: String,
+    /// Leaves out the topics that match.
+    #[arg(long, value_name = "REGEX")]
+    exclude: Option<String>,
+    /// Properties file of a client of the source. The command sends its login and its stores to this cluster.
+    #[arg(long, value_name = "FILE")]
+    source_config: Option<PathBuf>,
+    /// Copies the ACLs of these topics, and those of all groups and transactional ids.
+    #[arg(long)]
+    acls: bool,
+    /// Copies no group offsets.
+    #[arg(long)]
+    no_groups: bool,
+    /// Copies the group offsets after an earlier --no-groups.
+    #[arg(long, conflicts_with = "no_groups")]
+    groups: bool,
+    /// The most bytes per second for the whole cluster, such as 50MB. 0 removes the limit.
+    #[arg(long, value_name = "SIZE", value_parser = rate)]
+    rate: Option<u64>,
+}
+
+#[derive(Debug, Args)]
+struct PromoteOptions {
+    /// Promotes only the topics that match. Without it, the import ends.
+    #[arg(long, value_name = "REGEX")]
+    topics: Option<String>,
+    /// For how long the source must have received no record.
+    #[arg(long, value_name = "DURATION", default_value = "5s", value_parser = humantime::parse_duration)]
+    quiet_period: Duration,
+    /// Gives up after this time, with exit code 1. The import continues.
+    #[arg(long, value_name = "SECONDS", default_value_t = 120)]
+    timeout: u64,
+    /// Does not wait for the members of the source's groups. They may read some records again here.
+    #[arg(long)]
+    allow_consumers: bool,
+    /// Promotes now, even without the source. Records that are not copied stay out, and open transactions are aborted.
+    #[arg(long)]
+    force: bool,
+}
+
+pub(crate) fn import(options: &ImportOptions) -> Result<Output, AdminError> {
+    with_client(&options.connect, async |client| {
+        let report = match &options.action {
+            Action::Plan(it) => ask(client, Command::Plan(it.request()?)).await?,
+            Action::Start(it) => ask(client, Command::Start(it.request()?)).await?,
+            Action::Status { wait: false, .. } => ask(client, Command::Status).await?,
+            Action::Status { timeout, .. } => wait(client, timeout.unwrap_or(u64::MAX)).await?,
+            Action::Promote(it) => promote(client, it).await?,
+            Action::Cancel { topics } => ask(client, Command::Cancel(topics.clone())).await?,
+        };
+        let outcome = match (&options.action, report.is_applied) {
+            (Action::Plan(_), _) => "this is a plan: nothing was changed",
+            (Action::Start(_), true) => {
+                "the import is running: follow it with 'strandline import status --wait'"
+            }
+            (Action::Start(_), false) => "nothing was started or changed",
+            (Action::Promote(_), true) => {
+                "the promoted topics accept producers: start the clients with this cluster's address"
+            }
+            (Action::Promote(_), false) => "nothing was promoted, and the import continues",
+            (Action::Status { .. } | Action::Cancel { .. }, _) => "",
+        };
+        let has_problems =
+            !report.problems.is_empty() || !report.is_applied && !report.partitions.is_empty();
+        output(
+            &options.connect,
+            &report,
+            text::report(&report, outcome),
+            has_problems,
+        )
+    })
+}
+
+impl StartOptions {
+    fn request(&self) -> Result<Start, AdminError> {
+        let pack = |path| {
+            PortableClient::pack(&client_config(Some(path))?)
+                .map_err(|why| AdminError::usage(format!("--source-config: {why}")))
+        };
+        Ok(Start {
+            servers: Vec::from_iter(self.from.iter().map(ToString::to_string)).join(","),
+            access: self
+                .source_config
+                .as_deref()
+                .map(pack)
+                .transpose()?
+                .map(SourceAccess),
+            topics: self.topics.clone(),
+            exclude: self.exclude.clone(),
+            copies_acls: self.acls,
+            copies_groups: (self.groups || self.no_groups).then_some(self.groups),
+            bytes_per_second: self.rate,
+        })
+    }
+}
+
+async fn ask(client: &Client, command: Command) -> Result<Report, AdminError> {
+    Box::pin(client.history(&Request::Import(Box::new(command)))).await
+}
+
+async fn wait(client: &Client, seconds: u64) -> Result<Report, AdminError> {
+    let mut polls = Polls::new(seconds);
+    loop {
+        let mut report = ask(client, Command::Status).await?;
+        if report.source.is_none() {
+            report
+                .problems
+                .push("there is no import to wait for".to_owned());
+        }
+        if report.has(State::Stopped) || !report.has(State::Copying) && !report.has(State::Waiting)
+        {
+            return Ok(report);
+        }
+        if !polls.pause(&report).await {
+            report
+                .problems
+                .push("the timeout has passed, and the import continues".to_owned());
+            return Ok(report);
+        }
+    }
+}
+
+async fn promote(client: &Client, options: &PromoteOptions) -> Result<Report, AdminError> {
+    let mut request = Promote {
+        topics: options.topics.clone(),
+        ends: None,
+        allows_consumers: options.allow_consumers,
+        is_forced: options.force,
+    };
+    let (mut polls, mut ends, mut writing) = (Polls::new(options.timeout), None, Vec::new());
+    let mut quiet_since = polls.clock.instant();
+    loop {
+        let mut report = ask(client, Command::Promote(request.clone())).await?;
+        if report.is_applied || report.has(State::Stopped) {
+            return Ok(report);
+        }
+        let (earlier, is_ready) = (ends.replace(report.ends()), report.problems.is_empty());
+        if earlier != ends {
+            let old = |name| earlier.as_ref().and_then(|it| *it.get(name)?);
+            let grown = report
+                .topics
+                .iter()
+                .filter(|it| old(&it.topic).is_some_and(|end| Some(end) < it.source_end));
+            writing = grown
+                .map(|it| {
+                    format!(
+                        "topic {}: producers still write to it at the source",
+                        it.topic
+                    )
+                })
+                .collect();
+            quiet_since = polls.clock.instant();
+        }
+        let is_quiet = polls.clock.since(quiet_since) >= options.quiet_period;
+        if !is_quiet {
+            report.problems.splice(0..0, writing.iter().cloned());
+        }
+        if report.problems.is_empty() {
+            report.problems.push(format!(
+                "the source must receive no record for {}",
+                humantime::format_duration(options.quiet_period)
+            ));
+        }
+        let is_due = is_ready && is_quiet && request.ends.is_none();
+        request.ends = ends.clone().filter(|_| is_due);
+        if !is_due && !polls.pause(&report).await {
+            return Ok(report);
+        }
+    }
+}
+
+/// Paces the questions of a command that waits, and shows its progress.
+struct Polls {
+    clock: Clock,
+    until: Duration,
+    next_line: Duration,
+}
+
+impl Polls {
+    fn new(seconds: u64) -> Self {
+        let clock = Clock::system();
+        Self {
+            until: clock
+                .monotonic()
+                .saturating_add(Duration::from_secs(seconds)),
+            next_line: Duration::ZERO,
+            clock,
+        }
+    }
+
+    /// Returns `false` after the timeout.
+    async fn pause(&mut self, report: &Report) -> bool {
+        let now = self.clock.monotonic();
+        if now >= self.until {
+            return false;
+        }
+        if now >= self.next_line {
+            show(&text::progress(report));
+            self.next_line = now + LINE_INTERVAL;
+        }
+        // Each question makes a broker read the whole source.
+        let is_far = report.seconds_left.is_some_and(|it| it > 60);
+        self.clock
+            .sleep(if is_far { LINE_INTERVAL } else { POLL_INTERVAL })
+            .await;
+        true
+    }
+}
+
+fn rate(text: &str) -> Result<u64, String> {
+    let (_, bytes) = setting::parse(&format!("rate.bytes={}", text.trim_end_matches("/s")))?;
+    bytes
+        .parse()
+        .ok()
+        .filter(|it| *it == 0 || *it >= MIN_RATE)
+        .ok_or_else(|| "must be 0, or at least 1kB".to_owned())
+}

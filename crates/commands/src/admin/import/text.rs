@@ -1,0 +1,172 @@
+//! Formats the report of an import for people.
+
+use std::time::Duration;
+
+use strandline_node::import_messages::{Report, State, TopicReport};
+use strandline_node::text::{printable, setting};
+
+use crate::admin::text::align;
+use crate::progress::{count, size};
+
+/// A longer list is complete only in the JSON.
+const MAX_LINES: usize = 50;
+
+pub(super) fn report(report: &Report, outcome: &str) -> String {
+    let title = match &report.source {
+        None => "no import is running".to_owned(),
+        Some(source) if report.topics.iter().all(|it| it.state == State::Cancelled) => {
+            format!("import from {source}")
+        }
+        Some(source) => format!(
+            "import from {source}: {}, {}, {}",
+            count(report.topics.len() as u64, "topic"),
+            count(report.groups as u64, "group"),
+            remainder(report)
+        ),
+    };
+    let mut rows = vec![
+        [
+            "topic",
+            "state",
+            "partitions",
+            "offsets left",
+            "cleanup",
+            "retention",
+        ]
+        .map(str::to_owned)
+        .to_vec(),
+    ];
+    rows.extend(report.topics.iter().map(row));
+    let same = report
+        .partitions
+        .chunk_by(|a, b| (&a.topic, &a.reason) == (&b.topic, &b.reason));
+    let troubles = same.map(|all| {
+        let indexes = Vec::from_iter(all.iter().map(|it| it.partition.to_string())).join(",");
+        format!(
+            "{}: {}-{indexes}: {}",
+            name(all[0].state),
+            all[0].topic,
+            all[0].reason
+        )
+    });
+    let aborted = report.aborted.iter().map(|it| {
+        format!(
+            "{}-{} from offset {}, producer {}",
+            it.topic, it.partition, it.first_offset, it.producer_id
+        )
+    });
+    let hints = [
+        (
+            report.has(State::Stopped),
+            "to copy a stopped topic again, delete it here; to keep it as it is, promote it with --topics and --force",
+        ),
+        (
+            report.has(State::Cancelled),
+            "cancelled topics are read-only: resume them with 'import start', open them with 'import promote --force', or delete them",
+        ),
+        (
+            !report.aborted.is_empty(),
+            "these transactions may have committed in other partitions",
+        ),
+        (!outcome.is_empty(), outcome),
+    ];
+    let paragraphs = [
+        list("", &[title]),
+        if report.topics.is_empty() {
+            String::new()
+        } else {
+            align(&rows)
+        },
+        list("ACL: ", &report.acls),
+        list("note: ", &report.notes),
+        list("", &Vec::from_iter(troubles)),
+        list("problem: ", &report.problems),
+        list("aborted: ", &Vec::from_iter(aborted)),
+        Vec::from_iter(hints.iter().filter(|it| it.0).map(|it| it.1)).join("\n"),
+    ];
+    Vec::from_iter(paragraphs.into_iter().filter(|it| !it.is_empty())).join("\n\n")
+}
+
+pub(super) fn progress(report: &Report) -> String {
+    let trouble = report
+        .partitions
+        .first()
+        .map(|it| format!("{}-{}: {}", it.topic, it.partition, it.reason));
+    let reason = trouble
+        .as_ref()
+        .or(report.problems.first())
+        .map(|it| format!("; waiting: {it}"));
+    printable::text((remainder(report) + &reason.unwrap_or_default()).as_bytes())
+}
+
+fn remainder(report: &Report) -> String {
+    let mut text = report
+        .remaining
+        .map_or("an unknown number of offsets".to_owned(), |it| {
+            count(it.unsigned_abs(), "offset")
+        })
+        + " left";
+    if report.bytes_per_second > 0 {
+        text += &format!(", {}/s", size(report.bytes_per_second));
+    }
+    if let Some(seconds @ 1..) = report.seconds_left {
+        let rounded = if seconds > 600 {
+            seconds / 60 * 60
+        } else {
+            seconds
+        };
+        text += &format!(
+            ", about {} to go",
+            humantime::format_duration(Duration::from_secs(rounded))
+        );
+    }
+    text
+}
+
+fn row(it: &TopicReport) -> Vec<String> {
+    let policy = it
+        .settings
+        .get("cleanup.policy")
+        .cloned()
+        .unwrap_or_default();
+    let limits = ["retention.ms", "retention.bytes"]
+        .into_iter()
+        .filter_map(|name| {
+            let value = it
+                .settings
+                .get(name)
+                .filter(|it| *it != "-1" && policy.contains("delete"))?;
+            Some(setting::with_unit(name, value).unwrap_or_else(|| format!("{name}={value}")))
+        });
+    let retention = Some(Vec::from_iter(limits).join(","))
+        .filter(|it| !it.is_empty())
+        .unwrap_or("forever".to_owned());
+    let remaining = it.remaining.map_or("-".to_owned(), |it| it.to_string());
+    [
+        &it.topic,
+        &name(it.state),
+        &it.partitions.to_string(),
+        &remaining,
+        &policy,
+        &retention,
+    ]
+    .map(|it| printable::text(it.as_bytes()))
+    .to_vec()
+}
+
+fn name(state: State) -> String {
+    format!("{state:?}").to_lowercase()
+}
+
+fn list(prefix: &str, all: &[String]) -> String {
+    let mut lines = Vec::from_iter(
+        all.iter()
+            .take(MAX_LINES)
+            .map(|it| format!("{prefix}{}", printable::text(it.as_bytes()))),
+    );
+    lines.extend(
+        (all.len() > MAX_LINES)
+            .then(|| format!("and {} more, which --json lists", all.len() - MAX_LINES)),
+    );
+    lines.join("\n")
+}

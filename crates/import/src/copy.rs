@@ -1,0 +1,11 @@
+//! Fetches the source's batches into the partitions that this broker leads.
+//!
+//! **Crash safety**: the log end is the only checkpoint. **Consistency**: after any fault or leader
+//! change on either side, a partition compares its last batch with the source before it appends.
+
+mod batches;
+pub(crate) mod copier;
+mod fetch;
+mod pace;
+mod partition;
+pub(crate) mod rules;

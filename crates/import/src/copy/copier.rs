@@ -1,0 +1,328 @@
+//! Keeps one fetch running for each broker of the source, for the copies that this broker leads.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
+use parking_lot::Mutex;
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::gauge::Gauge;
+use strandline_hosting::Partition;
+use strandline_log::Log;
+use strandline_metadata::{ChangeImport, ImportRecord, TopicImport};
+use strandline_telemetry::MetricsRegistry;
+use strandline_types::TopicId;
+
+use crate::backend::{Node, PartitionProgress, Progress};
+use crate::copy::fetch::Fetch;
+use crate::copy::pace::Pace;
+use crate::copy::partition::{PartitionCopy, Stage};
+use crate::copy::rules::Fault;
+use crate::source::connections::Source;
+use crate::source::topics::{self, INCOMPLETE, Route, SourceTopic};
+
+const TICK: Duration = Duration::from_millis(100);
+/// The longest pause between two requests for the source's metadata, while a partition waits.
+const MAX_BACKOFF: Duration = Duration::from_secs(2);
+const MIN_FETCH_BYTES: u64 = 256 << 10;
+const MAX_FETCH_BYTES: u64 = 4 << 20;
+/// All fetches together use this fraction of the broker's memory.
+const MEMORY_DIVISOR: u64 = 64;
+
+pub(crate) struct Copier {
+    node: Node,
+    copies: Mutex<BTreeMap<(TopicId, i32), Arc<PartitionCopy>>>,
+    pace: Mutex<Pace>,
+    bytes: Counter,
+    lag: Gauge,
+    stopped: Gauge,
+}
+
+impl Copier {
+    pub(crate) fn new(node: &Node, registry: &MetricsRegistry) -> Self {
+        Self {
+            node: node.clone(),
+            copies: Mutex::default(),
+            pace: Mutex::default(),
+            bytes: registry.register(
+                "strandline_import_bytes_total",
+                "Bytes of batches that this broker has fetched from the source of an import",
+                Counter::default(),
+            ),
+            lag: registry.register(
+                "strandline_import_lag_offsets",
+                "Offsets that this broker's partitions lacked at their last fetch from the source",
+                Gauge::default(),
+            ),
+            stopped: registry.register(
+                "strandline_import_stopped_partitions",
+                "Partitions that this broker leads and whose import cannot continue",
+                Gauge::default(),
+            ),
+        }
+    }
+
+    /// Copies until the future is dropped. Call [`Copier::clear`] afterwards.
+    pub(crate) async fn run(&self, import: &ImportRecord) {
+        let (clock, brokers) = (
+            &self.node.host.clock,
+            self.node.metadata.image().cluster().alive_ids().len(),
+        );
+        self.pace.lock().set_limit(
+            import.bytes_per_second.div_ceil(brokers.max(1) as u64),
+            clock.monotonic(),
+        );
+        let source = Source::new(import, clock).await;
+        let upkeep = async {
+            loop {
+                self.follow_leadership();
+                self.store_stops().await;
+                clock.sleep(TICK).await;
+            }
+        };
+        match &source {
+            Ok(source) => drop(tokio::join!(
+                upkeep,
+                self.find_routes(source),
+                self.fetch(source)
+            )),
+            // The status reports the same error.
+            Err(_) => upkeep.await,
+        }
+    }
+
+    pub(crate) fn clear(&self) {
+        self.copies.lock().clear();
+        self.lag.set(0);
+        self.stopped.set(0);
+    }
+
+    pub(crate) fn progress(&self, share: Option<u64>) -> Progress {
+        let each = self.led().into_iter().map(|(partition, _)| {
+            let (key, log) = (partition.identity(), &partition.log);
+            let copy = self
+                .copies
+                .lock()
+                .get(&key)
+                .filter(|it| Some(it.epoch) == partition.term_epoch())
+                .cloned();
+            let obstacle = copy
+                .as_ref()
+                .and_then(|it| it.obstacle())
+                .map(str::to_owned);
+            let state = copy.as_ref().map(|it| it.state.lock());
+            let progress = PartitionProgress {
+                offsets: log.log_start_offset()..log.high_watermark(),
+                verified_in: state
+                    .as_ref()
+                    .filter(|it| it.stage == Stage::Verified)
+                    .and_then(|it| Some(it.route?.epoch)),
+                waiting: state
+                    .and_then(|it| it.fault.clone())
+                    .map(|(Fault::Wait(why) | Fault::Stop(why))| why)
+                    .or(obstacle),
+                open: log
+                    .imported_transactions()
+                    .iter()
+                    .map(|(id, it)| (id - Log::IMPORTED_PRODUCER, it.current_txn_first_offset))
+                    .collect(),
+            };
+            (key, progress)
+        });
+        let (partitions, now, mut pace) = (
+            each.collect(),
+            self.node.host.clock.monotonic(),
+            self.pace.lock(),
+        );
+        let progress = Progress {
+            bytes_per_second: pace.rate(now),
+            is_limited: pace.is_limited(now),
+            partitions,
+        };
+        if let Some(share) = share {
+            pace.set_limit(share, now);
+        }
+        progress
+    }
+
+    fn led(&self) -> Vec<(Arc<Partition>, Arc<TopicImport>)> {
+        let (image, mut all) = (self.node.metadata.image(), Vec::new());
+        for (topic, import) in image
+            .topics()
+            .iter()
+            .filter_map(|it| Some((it, it.import()?)))
+        {
+            let own = (0..)
+                .zip(topic.partitions())
+                .filter(|it| it.1.leader == Some(self.node.id));
+            all.extend(own.filter_map(|it| {
+                Some((
+                    self.node.host.replicas.by_id(topic.id(), it.0).ok()?,
+                    Arc::clone(import),
+                ))
+            }));
+        }
+        all
+    }
+
+    fn follow_leadership(&self) {
+        let (mut copies, mut stopped, mut lag) = (self.copies.lock(), 0, 0_i64);
+        let mut old = std::mem::take(&mut *copies);
+        for (partition, import) in self.led().into_iter().filter(|it| !it.1.is_cancelled) {
+            let key = partition.identity();
+            if import.stops.contains_key(&key.1) {
+                stopped += 1;
+            } else if let Some(epoch) = partition.term_epoch() {
+                let known = old
+                    .remove(&key)
+                    .filter(|it| it.epoch == epoch && Arc::ptr_eq(&it.partition, &partition));
+                let copy = known
+                    .unwrap_or_else(|| Arc::new(PartitionCopy::new(partition, epoch, &import)));
+                lag = lag.saturating_add(
+                    copy.state
+                        .lock()
+                        .source_end
+                        .saturating_sub(copy.next())
+                        .max(0),
+                );
+                copies.insert(key, copy);
+            }
+        }
+        self.stopped.set(stopped);
+        self.lag.set(lag);
+    }
+
+    /// The evidence for a stop can expire, so the next leader must not decide again.
+    async fn store_stops(&self) {
+        let mut stops = BTreeMap::<_, BTreeMap<_, _>>::new();
+        for ((id, index), copy) in self
+            .copies
+            .lock()
+            .iter()
+            .filter(|it| it.1.partition.term_epoch() == Some(it.1.epoch))
+        {
+            if let Some(Fault::Stop(why)) = &copy.state.lock().fault {
+                stops
+                    .entry((*id, copy.partition.id.topic.clone()))
+                    .or_default()
+                    .insert(*index, why.clone());
+            }
+        }
+        for ((id, topic), reasons) in stops {
+            // After a failure, the next tick tries again.
+            if self
+                .node
+                .metadata
+                .change_import(ChangeImport::Stop(id, reasons.clone()))
+                .await
+                .is_ok()
+            {
+                tracing::warn!(%topic, partitions = reasons.len(), reason = reasons.values().next(), "an import has stopped: see 'strandline import status'");
+            }
+        }
+    }
+
+    async fn find_routes(&self, source: &Source) {
+        let mut pause = TICK;
+        loop {
+            self.node.host.clock.sleep(pause).await;
+            let lost = Vec::from_iter(
+                self.copies
+                    .lock()
+                    .values()
+                    .filter(|it| {
+                        let state = it.state.lock();
+                        state.route.is_none() && !state.is_busy && !state.has_stopped()
+                    })
+                    .cloned(),
+            );
+            if lost.is_empty() {
+                pause = TICK.max(pause / 2);
+                continue;
+            }
+            if pause == MAX_BACKOFF {
+                source.choose_again();
+            }
+            pause = MAX_BACKOFF.min(pause * 3 / 2);
+            let mut names = Vec::from_iter(lost.iter().map(|it| it.partition.id.topic.to_string()));
+            names.dedup();
+            let found = source.metadata(Some(&names), false).await.map(topics::of);
+            for copy in lost {
+                let topic = found
+                    .as_ref()
+                    .map(|all| all.get(copy.partition.id.topic.as_str()));
+                match topic
+                    .and_then(|it| it.map(Result::as_ref).transpose())
+                    .map_err(|it| Fault::Wait(it.clone()))
+                    .and_then(|it| self.route(&copy, it))
+                {
+                    Ok(route) => copy.state.lock().route = Some(route),
+                    Err(fault) => copy.state.lock().fail(fault),
+                }
+            }
+        }
+    }
+
+    fn route(&self, copy: &PartitionCopy, topic: Option<&SourceTopic>) -> Result<Route, Fault> {
+        let (topic, import) = topic
+            .zip(copy.import(&self.node))
+            .ok_or(INCOMPLETE.to_owned())?;
+        if !import.source_id.is_zero() && !topic.id.is_zero() && topic.id != import.source_id {
+            return Err(Fault::Stop(format!(
+                "the topic was recreated at the source: its id is {} instead of {}",
+                topic.id, import.source_id
+            )));
+        }
+        Ok(*topic
+            .leaders
+            .get(copy.partition.id.partition as usize)
+            .ok_or("the source lacks this partition".to_owned())?)
+    }
+
+    async fn fetch(&self, source: &Source) {
+        let (mut running, mut busy) = (FuturesUnordered::new(), BTreeSet::new());
+        loop {
+            let mut idle = BTreeMap::<_, Vec<_>>::new();
+            for copy in self.copies.lock().values() {
+                let mut state = copy.state.lock();
+                if let Some(route) = state.route.filter(|it| {
+                    !state.is_busy && !busy.contains(&it.broker) && copy.obstacle().is_none()
+                }) {
+                    state.is_busy = true;
+                    idle.entry(route.broker)
+                        .or_default()
+                        .push((Arc::clone(copy), route));
+                }
+            }
+            busy.extend(idle.keys().copied());
+            for (broker, copies) in idle {
+                let max_bytes = self.node.host.config.get().strandline.memory_bytes
+                    / MEMORY_DIVISOR
+                    / busy.len() as u64;
+                let fetch = Fetch {
+                    node: &self.node,
+                    pace: &self.pace,
+                    bytes: &self.bytes,
+                    max_bytes: max_bytes.clamp(MIN_FETCH_BYTES, MAX_FETCH_BYTES),
+                    source,
+                    broker,
+                    copies,
+                };
+                running.push(async move {
+                    fetch.run().await;
+                    fetch
+                        .copies
+                        .iter()
+                        .for_each(|it| it.0.state.lock().is_busy = false);
+                    broker
+                });
+            }
+            tokio::select! {
+                Some(broker) = running.next() => { busy.remove(&broker); }
+                () = self.node.host.clock.sleep(TICK) => {}
+            }
+        }
+    }
+}

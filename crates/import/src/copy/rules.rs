@@ -1,0 +1,171 @@
+//! Decides whether a copy can continue without a gap or a difference. It does no I/O. Rules: I-3, I-4.
+
+use std::ops::Range;
+
+use strandline_records::{Batch, Record, records};
+use strandline_types::Offset;
+
+/// The start of the reason when retention or DeleteRecords was faster than the import.
+pub(crate) const OVERTAKEN: &str = "the source has deleted offsets";
+const MAX_DECOMPRESSED_BYTES: usize = 256 << 20;
+
+/// Why a partition makes no progress.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Fault {
+    Wait(String),
+    Stop(String),
+}
+
+impl From<String> for Fault {
+    fn from(why: String) -> Self {
+        Self::Wait(why)
+    }
+}
+
+/// `next` is the first offset that the copy lacks.
+pub(super) fn check_bounds(next: Offset, source: &Range<Offset>) -> Result<(), Fault> {
+    if source.start > next {
+        Err(Fault::Stop(format!(
+            "{OVERTAKEN} {next} to {} before they were copied",
+            source.start - 1
+        )))
+    } else if source.end < next {
+        Err(Fault::Stop(format!(
+            "the source was truncated: it ends at offset {}, and the copy at {next}",
+            source.end
+        )))
+    } else {
+        Ok(())
+    }
+}
+
+/// Compares the copy's last batch with the first one that the source returns for the same offset.
+pub(super) fn check_same(
+    ours: &Batch,
+    theirs: Option<&Batch>,
+    is_compacted: bool,
+) -> Result<(), Fault> {
+    let own = ours.header();
+    let is_same = match theirs.filter(|it| it.header().base_offset <= own.last_offset()) {
+        None => is_compacted || own.record_count == 0,
+        Some(theirs) => {
+            let other = theirs.header();
+            (
+                other.base_offset,
+                other.last_offset_delta,
+                other.producer_id,
+            ) == (own.base_offset, own.last_offset_delta, own.producer_id)
+                && (other.crc == own.crc
+                    || is_compacted && shared_records_agree(ours, theirs) == Some(true))
+        }
+    };
+    match is_same {
+        true => Ok(()),
+        false => Err(Fault::Stop(format!(
+            "the source differs from the copy at offset {}: it was truncated or recreated",
+            own.last_offset()
+        ))),
+    }
+}
+
+/// Either side may have removed records.
+fn shared_records_agree(ours: &Batch, theirs: &Batch) -> Option<bool> {
+    let decode = |batch: &Batch| match batch.header().record_count {
+        0 => Some(Vec::new()),
+        _ => records(batch, MAX_DECOMPRESSED_BYTES)
+            .ok()?
+            .collect::<Result<Vec<Record>, _>>()
+            .ok(),
+    };
+    let ours = decode(ours)?;
+    Some(decode(theirs)?.iter().all(|it| {
+        ours.binary_search_by_key(&it.offset, |own| own.offset)
+            .ok()
+            .is_none_or(|at| ours[at] == *it)
+    }))
+}
+
+/// Tracks a time before which the source wrote no tombstone that the copy still needs.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Horizon {
+    pub(super) since_ms: i64,
+    /// The source's end at a later time.
+    goal: Option<(Offset, i64)>,
+}
+
+impl Horizon {
+    pub(super) fn new(since_ms: i64) -> Self {
+        Self {
+            since_ms,
+            goal: None,
+        }
+    }
+
+    pub(super) fn advance(&mut self, next: Offset, source_end: Offset, now_ms: i64) {
+        for (end, at_ms) in self.goal.take().into_iter().chain([(source_end, now_ms)]) {
+            match next >= end {
+                true => self.since_ms = self.since_ms.max(at_ms),
+                false => self.goal = self.goal.or(Some((end, at_ms))),
+            }
+        }
+    }
+
+    /// Call this if offsets are missing. A lag alone does no harm.
+    pub(super) fn check_gap(&self, delete_retention_ms: i64, now_ms: i64) -> Result<(), Fault> {
+        if now_ms.saturating_sub(self.since_ms) <= delete_retention_ms {
+            return Ok(());
+        }
+        Err(Fault::Stop(format!(
+            "the copy lags by more than delete.retention.ms ({delete_retention_ms}), so it may have missed tombstones"
+        )))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use strandline_records::{BatchBuilder, BatchHeader, Compression};
+    use strandline_types::TimestampType;
+
+    use super::*;
+
+    /// Returns a batch of three offsets, which starts with these values.
+    fn batch(base: Offset, values: &[u8]) -> Batch {
+        let mut builder = BatchBuilder::new(Compression::None, TimestampType::CreateTime, base);
+        values
+            .iter()
+            .for_each(|it| builder.append(5, None, Some(&[*it]), &[]).unwrap());
+        let built = builder.build().unwrap();
+        Batch::build(
+            &BatchHeader {
+                last_offset_delta: 2,
+                ..built.header()
+            },
+            built.body().clone(),
+        )
+    }
+
+    // I-3
+    #[test]
+    fn only_compaction_explains_a_difference() {
+        let agrees = |base, values: &[u8]| {
+            [false, true].map(|is_compacted| {
+                check_same(&batch(10, b"abc"), Some(&batch(base, values)), is_compacted).is_ok()
+            })
+        };
+        assert_eq!(agrees(10, b"abc"), [true; 2]);
+        assert_eq!([agrees(10, b"a"), agrees(13, b"def")], [[false, true]; 2]);
+        assert_eq!([agrees(10, b"ax"), agrees(11, b"abc")], [[false; 2]; 2]);
+    }
+
+    // I-4
+    #[test]
+    fn the_horizon_follows_a_source_that_is_always_ahead() {
+        let mut horizon = Horizon::new(0);
+        for step in 1..=20 {
+            horizon.advance(step * 10, step * 10 + 15, step * 100);
+            assert!(horizon.check_gap(400, step * 100).is_ok());
+        }
+        horizon.advance(200, 900, 9000);
+        assert!(horizon.check_gap(400, 9000).is_err());
+    }
+}

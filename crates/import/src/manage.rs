@@ -1,0 +1,14 @@
+//! The work that one broker does for the whole import, in rounds and for commands.
+//!
+//! **Crash safety**: each round starts from the metadata and the source, so any broker can take over.
+
+mod follow;
+mod groups;
+pub(crate) mod manager;
+mod progress;
+mod promote;
+mod round;
+mod selection;
+mod settings;
+mod start;
+mod survey;

@@ -1,0 +1,79 @@
+//! Sends the source's group offsets to their coordinators here. Rules: I-5.
+
+use std::collections::BTreeMap;
+
+use strandline_coordinator::partition_for_key;
+use strandline_node::import_messages::Report;
+use strandline_types::CONSUMER_OFFSETS_TOPIC;
+
+use crate::backend::{Call, Committed, GroupOffsets, Node};
+use crate::manage::progress::Partitions;
+
+const GROUPS_PER_CALL: usize = 500;
+
+/// Returns the problems.
+pub(super) async fn commit(
+    node: &Node,
+    mut groups: Vec<GroupOffsets>,
+    partitions: &Partitions,
+    report: &mut Report,
+) -> Vec<String> {
+    if !groups.is_empty()
+        && let Err(why) = node.backend.create_offsets_topic().await
+    {
+        return vec![format!("cannot copy the groups' offsets: {why}")];
+    }
+    let (image, mut problems) = (node.metadata.image(), Vec::new());
+    for (name, offsets) in groups.iter_mut().flat_map(|it| &mut it.1) {
+        let topic = image.topics().by_name(name);
+        offsets.retain_mut(|it| {
+            // The offsets of a stopped partition may name other records.
+            let topic = topic.filter(|topic| {
+                topic
+                    .import()
+                    .is_some_and(|copy| !copy.stops.contains_key(&it.partition))
+            });
+            let ours = topic
+                .and_then(|topic| partitions.get(&(topic.id(), it.partition)))
+                .filter(|it| it.verified_in.is_some());
+            it.offset = it.offset.min(ours.map_or(0, |it| it.offsets.end));
+            ours.is_some()
+        });
+    }
+    let mut by_coordinator = BTreeMap::<_, Vec<_>>::new();
+    for group in groups {
+        let topic = image.topics().by_name(CONSUMER_OFFSETS_TOPIC);
+        match topic.and_then(|it| {
+            it.partition(partition_for_key(&group.0, it.partitions().len() as i32))?
+                .leader
+        }) {
+            Some(id) => by_coordinator.entry(id).or_default().push(group),
+            None => problems.push(format!("group {} has no coordinator here", group.0)),
+        }
+    }
+    for (id, groups) in by_coordinator {
+        for some in groups.chunks(GROUPS_PER_CALL) {
+            let results = node
+                .call::<Vec<Result<Committed, String>>>(id, Call::Commit(some.to_vec()))
+                .await;
+            let results = results.inspect_err(|why| {
+                problems.push(format!("cannot copy the groups' offsets: {why}"))
+            });
+            for ((name, _), result) in some.iter().zip(results.unwrap_or_default()) {
+                match result {
+                    Ok(Committed::All) => {}
+                    Ok(Committed::HasMembers) => report.notes.push(format!(
+                        "group {name} has members here, so it keeps its own offsets"
+                    )),
+                    Ok(Committed::IsAhead) => report.notes.push(format!(
+                        "group {name} has read further here, and keeps those offsets"
+                    )),
+                    Err(why) => {
+                        problems.push(format!("cannot copy the offsets of group {name}: {why}"))
+                    }
+                }
+            }
+        }
+    }
+    problems
+}

@@ -1,0 +1,97 @@
+//! Runs the rounds and the commands one at a time, on the broker that also takes the cuts.
+
+use std::time::Duration;
+
+use strandline_node::history_messages::Refusal;
+use strandline_node::import_messages::{Command, Report};
+use strandline_telemetry::Throttle;
+use tokio::sync::Mutex;
+
+use crate::backend::Node;
+use crate::manage::promote;
+use crate::manage::round::{Memory, Round};
+use crate::manage::selection::Selection;
+use crate::manage::start::Plan;
+
+const INTERVAL: Duration = Duration::from_secs(5);
+const MAX_INTERVAL: Duration = Duration::from_secs(60);
+/// A trouble that lasts this long is logged, and again at this interval.
+const WARNING_MS: i64 = 300_000;
+
+pub(crate) struct Manager {
+    node: Node,
+    memory: Mutex<Memory>,
+}
+
+impl Manager {
+    pub(crate) fn new(node: &Node) -> Self {
+        Self {
+            node: node.clone(),
+            memory: Mutex::default(),
+        }
+    }
+
+    /// Runs rounds until the future is dropped.
+    pub(crate) async fn run(&self) {
+        let (clock, mut pause, warnings) =
+            (&self.node.host.clock, INTERVAL, Throttle::new(WARNING_MS));
+        let mut healthy_ms = clock.monotonic_ms();
+        loop {
+            clock.sleep(pause).await;
+            let (began, mut trouble) = (clock.instant(), None);
+            if self.node.metadata.image().cluster().exporter() == Some(self.node.id)
+                && let Ok(mut report) = self.execute(Command::Status).await
+            {
+                trouble = report
+                    .problems
+                    .pop()
+                    .or(report.partitions.pop().map(|it| it.reason));
+            }
+            let now_ms = clock.monotonic_ms();
+            if trouble.is_none() {
+                healthy_ms = now_ms;
+            } else if now_ms - healthy_ms > WARNING_MS && warnings.pass(now_ms).is_some() {
+                tracing::warn!(
+                    reason = trouble,
+                    "a part of the import makes no progress: see 'strandline import status'"
+                );
+            }
+            // A large source must not spend its time on these questions.
+            pause = (clock.since(began) * 4).clamp(INTERVAL, MAX_INTERVAL);
+        }
+    }
+
+    pub(crate) async fn execute(&self, command: Command) -> Result<Report, Refusal> {
+        let (node, memory) = (&self.node, &mut *self.memory.lock().await);
+        if !node.host.controller.has_newest_image().await {
+            return Err(Refusal::Unavailable(
+                "the controller does not respond".to_owned(),
+            ));
+        }
+        let result = Box::pin(execute(node, memory, command)).await;
+        if node.metadata.image().import().is_none() {
+            *memory = Memory::default();
+        }
+        result.map_err(Refusal::Invalid)
+    }
+}
+
+async fn execute(node: &Node, memory: &mut Memory, command: Command) -> Result<Report, String> {
+    match command {
+        Command::Plan(request) => Ok(Plan::make(node, &request).await?.round.report),
+        Command::Start(request) => Plan::make(node, &request).await?.start(node, memory).await,
+        Command::Promote(request) => promote::promote(node, memory, &request).await,
+        Command::Cancel(pattern) => promote::cancel(node, memory, pattern.as_deref()).await,
+        Command::Status => {
+            let mut report = Round::run(node, memory, &Selection::new(None, "")?, false)
+                .await
+                .report;
+            report.seconds_left = report.remaining.and_then(|it| {
+                memory
+                    .tracker
+                    .seconds_left(it, node.host.clock.monotonic_ms())
+            });
+            Ok(report)
+        }
+    }
+}

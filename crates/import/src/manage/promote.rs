@@ -1,0 +1,197 @@
+//! Ends the import of topics, by a promotion or a cancellation. Rules: I-7.
+//!
+//! **Crash safety**: one metadata entry promotes all topics. Until then, the command can be repeated.
+
+use strandline_metadata::{ChangeImport, Image};
+use strandline_node::import_messages::{Aborted, Promote, Report, State};
+use strandline_types::TopicId;
+
+use crate::backend::Node;
+use crate::manage::round::{Memory, Round};
+use crate::manage::selection::Selection;
+use crate::manage::survey;
+use crate::source::connections::Result;
+use crate::source::topics::LATEST;
+
+pub(super) async fn promote(node: &Node, memory: &mut Memory, request: &Promote) -> Result<Report> {
+    let scope = Selection::new(request.topics.as_deref(), "")?;
+    let mut round = Round::run(node, memory, &scope, !request.is_forced).await;
+    let (image, is_last) = (node.metadata.image(), request.topics.is_none());
+    if round.report.topics.is_empty() {
+        return Err("no matching topic is being imported".to_owned());
+    }
+    let topics = ids(&image, &round.report, request.is_forced);
+    if request.is_forced {
+        // The copies must stand still, or the list of transactions could be wrong.
+        end(node, &topics, false, false).await?;
+        round.partitions = memory.tracker.collect(node).await;
+        round.report.aborted = open_transactions(&image, &round, &topics);
+        round.report.notes.append(&mut round.report.problems);
+    } else if topics.is_empty() {
+        return Err("the topics' import was cancelled: resume it with 'strandline import start', or use --force".to_owned());
+    } else {
+        add_obstacles(&image, &mut round, &topics, request.allows_consumers);
+        if !round.report.problems.is_empty() || request.ends.as_ref() != Some(&round.report.ends())
+        {
+            return Ok(round.report);
+        }
+        round.report.problems =
+            moved(memory, &round, "producers still write to it at the source").await;
+        if !round.report.problems.is_empty() {
+            return Ok(round.report);
+        }
+    }
+    end(node, &topics, true, is_last).await?;
+    tracing::info!(
+        topics = topics.len(),
+        is_forced = request.is_forced,
+        "promoted imported topics: they accept producers"
+    );
+    // Clients start next, and a leader with older metadata would refuse them.
+    memory.tracker.collect(node).await;
+    if !request.is_forced {
+        round.report.problems = moved(
+            memory,
+            &round,
+            "it is promoted, but the source has newer records that it lacks",
+        )
+        .await;
+    }
+    for it in round
+        .report
+        .topics
+        .iter_mut()
+        .filter(|it| request.is_forced || it.state != State::Cancelled)
+    {
+        it.state = State::Promoted;
+    }
+    Ok(Report {
+        is_applied: true,
+        ..round.report
+    })
+}
+
+pub(super) async fn cancel(
+    node: &Node,
+    memory: &mut Memory,
+    pattern: Option<&str>,
+) -> Result<Report> {
+    let (scope, image, mut round) = (
+        Selection::new(pattern, "")?,
+        node.metadata.image(),
+        Round::default(),
+    );
+    round.compare(node, &scope);
+    if round.report.topics.is_empty() && (pattern.is_some() || image.import().is_none()) {
+        return Err("no matching topic is being imported".to_owned());
+    }
+    end(
+        node,
+        &ids(&image, &round.report, true),
+        false,
+        pattern.is_none(),
+    )
+    .await?;
+    tracing::info!(
+        topics = round.report.topics.len(),
+        "cancelled the import of topics: they stay read-only"
+    );
+    memory.tracker.collect(node).await;
+    round.compare(node, &scope);
+    round.report.source = image.import().map(|it| it.servers.clone());
+    Ok(Report {
+        is_applied: true,
+        ..round.report
+    })
+}
+
+fn ids(image: &Image, report: &Report, with_cancelled: bool) -> Vec<TopicId> {
+    let chosen = report
+        .topics
+        .iter()
+        .filter(|it| with_cancelled || it.state != State::Cancelled);
+    chosen
+        .filter_map(|it| Some(image.topics().by_name(&it.topic)?.id()))
+        .collect()
+}
+
+async fn end(node: &Node, topics: &[TopicId], promotes: bool, is_last: bool) -> Result<()> {
+    let changed = node
+        .metadata
+        .change_import(ChangeImport::End {
+            topics: topics.to_vec(),
+            promotes,
+            is_last,
+        })
+        .await;
+    changed
+        .map(drop)
+        .map_err(|it| format!("{it}; 'strandline import status' shows whether the change was made"))
+}
+
+fn add_obstacles(image: &Image, round: &mut Round, topics: &[TopicId], allows_consumers: bool) {
+    let open = open_transactions(image, round, topics);
+    let Report {
+        topics: rows,
+        problems,
+        ..
+    } = &mut round.report;
+    for it in rows.iter().filter(|it| it.state != State::Cancelled) {
+        let id = image.topics().by_name(&it.topic).map(|it| it.id());
+        let ours = (0..it.partitions as i32)
+            .map(|index| Some(round.partitions.get(&(id?, index))?.offsets.end));
+        if it.state != State::Following || ours.sum::<Option<i64>>() != it.source_end {
+            problems.push(format!(
+                "topic {} has not reached the source's end",
+                it.topic
+            ));
+        }
+    }
+    problems.extend(open.iter().map(|it| {
+        format!(
+            "partition {}-{}: a transaction is open since offset {}, by producer {}",
+            it.topic, it.partition, it.first_offset, it.producer_id
+        )
+    }));
+    let active = round.active_groups.iter().filter(|_| !allows_consumers);
+    problems.extend(active.map(|it| {
+        format!("group {it} has members at the source: stop them, or use --allow-consumers")
+    }));
+}
+
+fn open_transactions(image: &Image, round: &Round, topics: &[TopicId]) -> Vec<Aborted> {
+    let mut all = Vec::new();
+    for topic in topics.iter().filter_map(|id| image.topics().by_id(*id)) {
+        for partition in 0..topic.partitions().len() as i32 {
+            let open = round
+                .partitions
+                .get(&(topic.id(), partition))
+                .into_iter()
+                .flat_map(|it| &it.open);
+            all.extend(open.map(|&(producer_id, first_offset)| Aborted {
+                topic: topic.name().to_string(),
+                partition,
+                producer_id,
+                first_offset,
+            }));
+        }
+    }
+    all
+}
+
+/// Reads the source's ends again, and returns a problem for each topic whose end is not the round's.
+async fn moved(memory: &Memory, round: &Round, what: &str) -> Vec<String> {
+    let (Some(source), names) = (&memory.source, round.survey.names()) else {
+        return vec!["the source is unknown".to_owned()];
+    };
+    let ends = round.survey.offsets(source, &names, LATEST).await;
+    let each = names
+        .iter()
+        .filter_map(|name| match survey::sum(&ends, name) {
+            None => Some(format!(
+                "topic {name}: cannot read its end at the source again"
+            )),
+            end => (end != survey::sum(&round.ends, name)).then(|| format!("topic {name}: {what}")),
+        });
+    each.collect()
+}

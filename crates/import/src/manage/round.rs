@@ -1,0 +1,253 @@
+//! One round: follows the source's changes, and compares each copy with its original.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use strandline_metadata::{ImportRecord, TopicImage, TopicImport};
+use strandline_node::import_messages::{Report, State, TopicReport, Trouble};
+use strandline_types::{Offset, ResourceType};
+
+use crate::backend::{GroupOffsets, Node};
+use crate::manage::progress::{Partitions, Tracker};
+use crate::manage::selection::Selection;
+use crate::manage::survey::{self, Offsets, Survey};
+use crate::manage::{follow, groups};
+use crate::source::connections::{Result, Source};
+use crate::source::topics::LATEST;
+use crate::source::{self, acls};
+
+/// A copy that follows a busy source reaches its end within this time.
+const CATCH_UP: Duration = Duration::from_millis(200);
+
+/// What one round leaves to the next.
+#[derive(Default)]
+pub(super) struct Memory {
+    pub(super) source: Option<Arc<Source>>,
+    pub(super) tracker: Tracker,
+}
+
+#[derive(Default)]
+pub(super) struct Round {
+    pub(super) report: Report,
+    pub(super) survey: Survey,
+    pub(super) ends: Offsets,
+    pub(super) partitions: Partitions,
+    /// The groups with members at the source.
+    pub(super) active_groups: Vec<String>,
+}
+
+impl Round {
+    /// `is_final` says that a promotion may follow.
+    pub(super) async fn run(
+        node: &Node,
+        memory: &mut Memory,
+        scope: &Selection,
+        is_final: bool,
+    ) -> Self {
+        let (mut round, mut offsets) = (Self::default(), Vec::new());
+        if let Some(import) = node.metadata.image().import() {
+            round.report.source = Some(import.servers.clone());
+            match Box::pin(round.read_source(node, memory, import, scope, is_final)).await {
+                Ok(found) => offsets = found,
+                Err(why) => round.report.problems.push(why),
+            }
+        }
+        round.partitions = memory.tracker.collect(node).await;
+        round.compare(node, scope);
+        if round.report.has(State::Copying) {
+            node.host.clock.sleep(CATCH_UP).await;
+            round.partitions = memory.tracker.collect(node).await;
+            round.compare(node, scope);
+        }
+        let problems = groups::commit(node, offsets, &round.partitions, &mut round.report).await;
+        round.report.problems.extend(problems);
+        round.report.bytes_per_second = memory.tracker.bytes_per_second();
+        round
+    }
+
+    async fn read_source(
+        &mut self,
+        node: &Node,
+        memory: &mut Memory,
+        import: &ImportRecord,
+        scope: &Selection,
+        is_final: bool,
+    ) -> Result<Vec<GroupOffsets>> {
+        let source = match memory.source.take().filter(|it| it.serves(import)) {
+            Some(known) => known,
+            None => Arc::new(Source::new(import, &node.host.clock).await?),
+        };
+        let source = memory.source.insert(source);
+        self.survey = Survey::take(node, source, import, scope, false).await?;
+        self.report.problems = [
+            self.survey.problems.clone(),
+            follow::run(node, source, import, &self.survey).await,
+        ]
+        .concat();
+        // The offsets come first, so that none is beyond the ends.
+        let offsets = self.read_groups(source, import, is_final).await;
+        self.ends = self
+            .survey
+            .offsets(source, &self.survey.names(), LATEST)
+            .await;
+        if self.ends.values().flatten().any(|it| it.is_err()) {
+            source.choose_again();
+        }
+        Ok(offsets)
+    }
+
+    pub(super) async fn read_groups(
+        &mut self,
+        source: &Source,
+        import: &ImportRecord,
+        is_final: bool,
+    ) -> Vec<GroupOffsets> {
+        let (mut all, problems) = (Vec::new(), &mut self.report.problems);
+        if !import.copies_groups {
+            return all;
+        }
+        // Without this right, the source leaves groups out of its list and reports no error.
+        if let Err(why) = acls::read(source, Some(ResourceType::Cluster)).await {
+            problems.push(format!(
+                "cannot list all groups (--no-groups leaves them out): {why}"
+            ));
+        }
+        if self.survey.coordinators.iter().any(|it| it.broker < 0) {
+            problems.push("some groups have no coordinator at the source".to_owned());
+        }
+        for group in
+            source::groups::read(source, &BTreeSet::from_iter(self.survey.names()), is_final).await
+        {
+            match group {
+                Ok(it) => {
+                    self.active_groups
+                        .extend(it.has_members.then(|| it.offsets.0.clone()));
+                    all.push(it.offsets);
+                }
+                Err(why) => problems.push(why),
+            }
+        }
+        self.report.groups = all.len();
+        all
+    }
+
+    pub(super) fn compare(&mut self, node: &Node, scope: &Selection) {
+        let (image, mut topics, mut troubles, mut notes) =
+            (node.metadata.image(), Vec::new(), Vec::new(), Vec::new());
+        for (topic, copy) in image
+            .topics()
+            .iter()
+            .filter_map(|it| Some((it, it.import()?)))
+            .filter(|it| scope.has(it.0.name()))
+        {
+            let (name, count) = (topic.name().to_string(), topic.partitions().len());
+            let (mut state, mut remaining) = if copy.is_cancelled {
+                (State::Cancelled, None)
+            } else {
+                (State::Following, Some(0_i64))
+            };
+            for partition in (0..count as i32).filter(|_| !copy.is_cancelled) {
+                let (own, left, reason) = self.compare_partition(topic, copy, partition);
+                (state, remaining) = (
+                    state.max(own),
+                    remaining.zip(left).map(|(a, b)| a.saturating_add(b)),
+                );
+                troubles.extend(reason.map(|reason| Trouble {
+                    topic: name.clone(),
+                    partition,
+                    state: own,
+                    reason,
+                }));
+            }
+            let own = |key| image.configs().topic(&name).and_then(|it| it.get(key));
+            for (key, value) in copy
+                .settings
+                .iter()
+                .filter(|(key, value)| own(*key) != Some(value))
+            {
+                notes.push(format!(
+                    "topic {name}: {key} is {} here, and {value} at the source",
+                    own(key).map_or("the default", String::as_str)
+                ));
+            }
+            topics.push(TopicReport {
+                source_end: survey::sum(&self.ends, &name),
+                topic: name.clone(),
+                state,
+                partitions: count,
+                remaining,
+                settings: copy.settings.clone(),
+            });
+        }
+        self.report.remaining = total(&topics);
+        (
+            self.report.topics,
+            self.report.partitions,
+            self.report.notes,
+        ) = (topics, troubles, notes);
+    }
+
+    fn compare_partition(
+        &self,
+        topic: &TopicImage,
+        copy: &TopicImport,
+        index: i32,
+    ) -> (State, Option<Offset>, Option<String>) {
+        let (name, start) = (topic.name().as_str(), copy.start(index));
+        let (ours, end) = (
+            self.partitions.get(&(topic.id(), index)),
+            self.ends.get(name).and_then(|it| it.get(index as usize)),
+        );
+        let left = ours.zip(end).and_then(|(ours, end)| {
+            Some(
+                end.as_ref()
+                    .ok()?
+                    .saturating_sub(ours.offsets.end.max(start))
+                    .max(0),
+            )
+        });
+        if let Some(reason) = copy.stops.get(&index) {
+            return (State::Stopped, left, Some(reason.clone()));
+        }
+        let Some(ours) = ours else {
+            return (
+                State::Waiting,
+                left,
+                Some("it has no leader here that responds".to_owned()),
+            );
+        };
+        let unknown = end.map_or(Some("its end at the source is unknown".to_owned()), |it| {
+            it.clone().err()
+        });
+        if let Some(reason) = ours.waiting.clone().or(unknown) {
+            return (State::Waiting, left, Some(reason));
+        }
+        let theirs = self
+            .survey
+            .topics
+            .get(name)
+            .map(|it| &it.0)
+            .filter(|it| copy.source_id.is_zero() || it.id == copy.source_id);
+        let is_verified = theirs
+            .and_then(|it| it.leaders.get(index as usize))
+            .is_some_and(|it| Some(it.epoch) == ours.verified_in);
+        let is_whole = is_verified && left == Some(0) && ours.offsets.start >= start;
+        (
+            if is_whole {
+                State::Following
+            } else {
+                State::Copying
+            },
+            left,
+            None,
+        )
+    }
+}
+
+pub(super) fn total(topics: &[TopicReport]) -> Option<i64> {
+    topics
+        .iter()
+        .filter(|it| it.state != State::Cancelled)
+        .try_fold(0_i64, |sum, it| Some(sum.saturating_add(it.remaining?)))
+}

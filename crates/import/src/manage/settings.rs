@@ -1,0 +1,129 @@
+//! Decides which of the source's settings a copy gets. It does no I/O. Rules: I-6.
+
+use std::collections::BTreeMap;
+
+use strandline_wire::messages::describe_configs_response::DescribeConfigsResourceResult;
+
+pub(super) type Settings = BTreeMap<String, String>;
+
+const POLICY: &str = "cleanup.policy";
+/// Kafka 3.6 replaced it with the two settings below.
+const OLD_DIFFERENCE: &str = "message.timestamp.difference.max.ms";
+const DIFFERENCES: [&str; 2] = [
+    "message.timestamp.after.max.ms",
+    "message.timestamp.before.max.ms",
+];
+const MIN_SEGMENT_BYTES: i64 = 1 << 20;
+/// The `config_source` of a topic's own setting.
+const OWN: i8 = 1;
+
+pub(super) const KEYS: [&str; 16] = [
+    POLICY,
+    "compression.type",
+    "delete.retention.ms",
+    "max.compaction.lag.ms",
+    "max.decompressed.message.bytes",
+    "max.message.bytes",
+    DIFFERENCES[0],
+    DIFFERENCES[1],
+    OLD_DIFFERENCE,
+    "message.timestamp.type",
+    "min.cleanable.dirty.ratio",
+    "min.compaction.lag.ms",
+    "retention.bytes",
+    "retention.ms",
+    "segment.bytes",
+    "segment.ms",
+];
+
+/// Fails if the source hides a setting without which records could expire.
+pub(super) fn to_copy(described: &[DescribeConfigsResourceResult]) -> Result<Settings, String> {
+    let is_compacted = described.iter().any(|it| {
+        &*it.name == POLICY && it.value.as_ref().is_some_and(|it| it.contains("compact"))
+    });
+    // Segments decide when compaction runs. Otherwise they belong to our tiering.
+    let wanted = described.iter().filter(|it| {
+        KEYS.contains(&&*it.name)
+            && (is_compacted || it.config_source == OWN || !it.name.starts_with("segment."))
+    });
+    let mut all = Settings::from_iter(
+        wanted.filter_map(|it| Some((it.name.to_string(), it.value.as_ref()?.to_string()))),
+    );
+    if let Some(old) = all.remove(OLD_DIFFERENCE) {
+        for name in DIFFERENCES {
+            if all.get(name).is_none_or(|it| limit(it) == i64::MAX) {
+                all.insert(name.to_owned(), old.clone());
+            }
+        }
+    }
+    for (name, lowest) in [
+        ("segment.bytes", MIN_SEGMENT_BYTES),
+        ("retention.bytes", -1),
+    ] {
+        if let Some(value) = all
+            .get_mut(name)
+            .filter(|it| it.parse().is_ok_and(|it: i64| it < lowest))
+        {
+            *value = lowest.to_string();
+        }
+    }
+    match [POLICY, "retention.ms", "retention.bytes"]
+        .iter()
+        .find(|it| !all.contains_key(**it))
+    {
+        Some(name) => Err(format!("the source does not report {name}")),
+        None => Ok(all),
+    }
+}
+
+/// Returns the values that the source has changed, unless they would expire records here. An
+/// operator may shorten the source's retention because the copy has the history.
+pub(super) fn to_follow(before: &Settings, now: &Settings, own: &Settings) -> Settings {
+    let expires = |name: &str, value: &str| match (name, own.get(name)) {
+        ("retention.ms" | "retention.bytes", own) => own.is_none_or(|it| limit(value) < limit(it)),
+        (POLICY, Some(own)) => value.contains("delete") && !own.contains("delete"),
+        _ => false,
+    };
+    let changed = now
+        .iter()
+        .filter(|(name, value)| before.get(*name) != Some(value) && !expires(name, value));
+    changed
+        .map(|(name, value)| (name.clone(), value.clone()))
+        .collect()
+}
+
+fn limit(value: &str) -> i64 {
+    value
+        .trim()
+        .parse()
+        .ok()
+        .filter(|it| *it >= 0)
+        .unwrap_or(i64::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    // I-6
+    #[test]
+    fn no_change_at_the_source_expires_copied_records() {
+        let follows = |name: &str, values: [&str; 3]| {
+            let [before, now, own] =
+                values.map(|it| Settings::from([(name.to_owned(), it.to_owned())]));
+            !to_follow(&before, &now, &own).is_empty()
+        };
+        assert!(
+            follows("retention.ms", ["5", "-1", "5"])
+                && follows(POLICY, ["delete", "compact", "delete"])
+        );
+        assert!(
+            !follows("retention.bytes", ["-1", "5", "-1"])
+                && !follows("retention.ms", ["5", "7", "90"])
+        );
+        assert!(
+            !follows(POLICY, ["compact", "compact,delete", "compact"])
+                && !follows("max.message.bytes", ["5", "5", "9"])
+        );
+    }
+}

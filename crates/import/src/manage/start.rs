@@ -1,0 +1,233 @@
+//! Plans and starts an import. A plan with a problem starts nothing.
+
+use strandline_metadata::{
+    ChangeImport, HISTORY_LEVEL, ImportRecord, METADATA_VERSION, RequestError,
+};
+use strandline_node::import_messages::{Report, Start, State, TopicReport};
+use strandline_types::{Acl, TopicName};
+
+use crate::backend::Node;
+use crate::manage::follow;
+use crate::manage::round::{self, Memory, Round};
+use crate::manage::selection::Selection;
+use crate::manage::survey::{self, Survey};
+use crate::source::acls;
+use crate::source::connections::{Result, Source};
+use crate::source::topics::{self, EARLIEST, LATEST};
+
+const MAX_PATTERNS: usize = 1000;
+
+pub(super) struct Plan {
+    pub(super) round: Round,
+    import: ImportRecord,
+    scope: Selection,
+    acls: Vec<Acl>,
+}
+
+impl Plan {
+    pub(super) async fn make(node: &Node, request: &Start) -> Result<Self> {
+        let (import, scope) = merged(node, request)?;
+        let mut plan = Self {
+            round: Round::default(),
+            import,
+            scope,
+            acls: Vec::new(),
+        };
+        plan.round.report.source = Some(request.servers.clone());
+        if let Err(why) = Box::pin(plan.read_source(node, request)).await {
+            plan.round.report.problems.push(why);
+        }
+        Ok(plan)
+    }
+
+    pub(super) async fn start(self, node: &Node, memory: &mut Memory) -> Result<Report> {
+        let (planned, image) = (self.round.report, node.metadata.image());
+        if !planned.problems.is_empty() {
+            return Ok(planned);
+        }
+        follow::create_acls(node, &self.acls).await?;
+        let resumed = image
+            .topics()
+            .iter()
+            .filter(|it| it.import().is_some() && self.scope.has(it.name()))
+            .map(|it| it.id())
+            .collect();
+        node.metadata
+            .change_import(ChangeImport::Start(Box::new(self.import), resumed))
+            .await
+            .map_err(|it| it.to_string())?;
+        tracing::info!(
+            source = planned.source,
+            topics = planned.topics.len(),
+            "started an import"
+        );
+        let mut report = Round::run(node, memory, &self.scope, false).await.report;
+        // The import is running, and retries these.
+        report
+            .notes
+            .extend(planned.notes.into_iter().chain(report.problems.drain(..)));
+        Ok(Report {
+            acls: planned.acls,
+            is_applied: true,
+            ..report
+        })
+    }
+
+    async fn read_source(&mut self, node: &Node, request: &Start) -> Result<()> {
+        let earlier = std::mem::take(&mut self.import.cluster_id);
+        let source = Source::new(&self.import, &node.host.clock).await?;
+        // The list of all topics omits those that the login may not describe.
+        let literal = request
+            .topics
+            .split('|')
+            .filter(|it| TopicName::new(it).is_ok() && !it.contains('.') && self.scope.has(it));
+        let named = Vec::from_iter(
+            literal
+                .map(str::to_owned)
+                .filter(|it| !self.import.ended.contains(it)),
+        );
+        let metadata = source.metadata(Some(&named), false).await?;
+        self.import.cluster_id = metadata
+            .cluster_id
+            .as_deref()
+            .unwrap_or_default()
+            .to_owned();
+        let image = node.metadata.image();
+        let is_ours = |host: &str, port| {
+            image
+                .cluster()
+                .brokers()
+                .flat_map(|it| &it.listeners)
+                .any(|it| it.host == host && i32::from(it.port) == port)
+        };
+        // A new cluster may have taken over the source's id.
+        if self.import.cluster_id == image.cluster_id()
+            && metadata.brokers.iter().any(|it| is_ours(&it.host, it.port))
+        {
+            return Err("the source is this cluster".to_owned());
+        }
+        if !earlier.is_empty() && earlier != self.import.cluster_id {
+            return Err(format!(
+                "an import from cluster {earlier} is running: promote or cancel it first"
+            ));
+        }
+        let round = &mut self.round;
+        round.survey = Survey::take(node, &source, &self.import, &self.scope, true).await?;
+        round.report.problems = round.survey.problems.clone();
+        round.report.problems.extend(
+            topics::of(metadata)
+                .into_iter()
+                .filter_map(|(name, it)| Some(format!("topic {name}: {}", it.err()?))),
+        );
+        if round.survey.topics.is_empty() && round.report.problems.is_empty() {
+            return Err("no topic matches: the pattern is a regular expression for whole names, and the source's login needs DESCRIBE on the topics".to_owned());
+        }
+        round.read_groups(&source, &self.import, false).await;
+        self.list_topics(node, &source).await;
+        if request.copies_acls {
+            let (names, report) = (self.round.survey.names(), &mut self.round.report);
+            self.acls = acls::read(&source, None).await?;
+            self.acls.retain(|it| acls::belongs(it, &names));
+            report.acls = self.acls.iter().map(acls::describe).collect();
+            if node
+                .host
+                .config
+                .get()
+                .settings
+                .authorizer_class_name
+                .is_empty()
+            {
+                return Err("this cluster would not enforce the ACLs: set authorizer.class.name, or leave out --acls".to_owned());
+            }
+        }
+        Ok(())
+    }
+
+    async fn list_topics(&mut self, node: &Node, source: &Source) {
+        let Round { survey, report, .. } = &mut self.round;
+        let (new, image) = (survey.new_names(node), node.metadata.image());
+        let (starts, ends) = (
+            survey.offsets(source, &new, EARLIEST).await,
+            survey.offsets(source, &new, LATEST).await,
+        );
+        for (name, (topic, settings)) in &survey.topics {
+            let failure = ends
+                .get(name)
+                .into_iter()
+                .flatten()
+                .find_map(|it| it.as_ref().err());
+            report
+                .problems
+                .extend(failure.map(|why| format!("topic {name}: {why}")));
+            let source_end = survey::sum(&ends, name);
+            report.topics.push(TopicReport {
+                topic: name.clone(),
+                state: if image.topics().by_name(name).is_some() {
+                    State::Copying
+                } else {
+                    State::New
+                },
+                partitions: topic.leaders.len(),
+                remaining: source_end
+                    .zip(survey::sum(&starts, name))
+                    .map(|(end, start)| end.wrapping_sub(start)),
+                settings: settings.clone(),
+                source_end,
+            });
+        }
+        report.remaining = round::total(&report.topics);
+        if report.topics.iter().any(|it| {
+            it.settings
+                .get("cleanup.policy")
+                .is_some_and(|it| it.contains("compact"))
+        }) {
+            report
+                .notes
+                .push("compacted topics are not tiered, so they must fit on the disks".to_owned());
+        }
+    }
+}
+
+/// Adds the request to the running import.
+fn merged(node: &Node, request: &Start) -> Result<(ImportRecord, Selection)> {
+    let image = node.metadata.image();
+    if image.features().level(METADATA_VERSION) < HISTORY_LEVEL {
+        return Err(RequestError::MetadataVersionTooLow {
+            required: HISTORY_LEVEL,
+        }
+        .to_string());
+    }
+    let mut import = image.import().map_or_else(
+        || ImportRecord {
+            copies_groups: true,
+            ..ImportRecord::default()
+        },
+        |it| (**it).clone(),
+    );
+    // Stored credentials never go to another address.
+    if request.access.is_some() || import.servers != request.servers {
+        (import.servers, import.access) = (
+            request.servers.clone(),
+            Some(request.access.clone().unwrap_or_default()),
+        );
+    }
+    let except = import.patterns.entry(request.topics.clone()).or_default();
+    if let Some(new) = &request.exclude {
+        except.clone_from(new);
+    }
+    let scope = Selection::new(Some(&request.topics), except)?;
+    if import.patterns.len() > MAX_PATTERNS {
+        return Err(format!("an import has at most {MAX_PATTERNS} patterns"));
+    }
+    import.ended.retain(|name| {
+        !scope.has(name)
+            || image
+                .topics()
+                .by_name(name)
+                .is_some_and(|it| it.import().is_none())
+    });
+    import.copies_acls |= request.copies_acls;
+    import.copies_groups = request.copies_groups.unwrap_or(import.copies_groups);
+    import.bytes_per_second = request.bytes_per_second.unwrap_or(import.bytes_per_second);
+    Ok((import, scope))
+}

@@ -1,0 +1,98 @@
+//! Reads the offsets of the source's groups.
+//!
+//! It asks the broker that lists a group. FindCoordinator could create a topic at the source.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use futures::future::join_all;
+use strandline_wire::messages::list_groups_response::ListedGroup;
+use strandline_wire::messages::{ListGroupsRequest, OffsetFetchRequest};
+
+use crate::backend::{GroupOffset, GroupOffsets};
+use crate::source::connections::{Connection, Result, Source, check};
+
+const PIPELINED_REQUESTS: usize = 32;
+
+pub(crate) struct SourceGroup {
+    pub(crate) offsets: GroupOffsets,
+    /// Always false before Kafka 2.6.
+    pub(crate) has_members: bool,
+}
+
+/// Returns the groups with offsets in these topics. With `is_final`, an undecided offset is an error.
+pub(crate) async fn read(
+    source: &Source,
+    topics: &BTreeSet<String>,
+    is_final: bool,
+) -> Vec<Result<SourceGroup>> {
+    let calls = source.brokers().into_iter().map(|broker| async move {
+        let found = of_broker(&broker, topics, is_final).await;
+        found.unwrap_or_else(|why| vec![Err(format!("cannot list the groups: {why}"))])
+    });
+    let all = join_all(calls).await.into_iter().flatten();
+    all.filter(|it| !it.as_ref().is_ok_and(|it| it.offsets.1.is_empty()))
+        .collect()
+}
+
+async fn of_broker(
+    broker: &Connection,
+    topics: &BTreeSet<String>,
+    is_final: bool,
+) -> Result<Vec<Result<SourceGroup>>> {
+    let mut listed = broker.call(|_| ListGroupsRequest::default()).await?;
+    check(listed.error_code, "DESCRIBE on the cluster")?;
+    listed.groups.retain(|it| &*it.protocol_type != "share");
+    let mut groups = Vec::new();
+    for some in listed.groups.chunks(PIPELINED_REQUESTS) {
+        for (group, result) in some
+            .iter()
+            .zip(join_all(some.iter().map(|it| offsets(broker, it, topics, is_final))).await)
+        {
+            groups.push(result?.map_err(|why| format!("group {}: {why}", group.group_id.as_str())));
+        }
+    }
+    Ok(groups)
+}
+
+/// The outer error is the broker's, and the inner one the group's.
+async fn offsets(
+    broker: &Connection,
+    group: &ListedGroup,
+    topics: &BTreeSet<String>,
+    is_final: bool,
+) -> Result<Result<SourceGroup>> {
+    let request = OffsetFetchRequest::default()
+        .with_group_id(group.group_id.clone())
+        .with_topics(None);
+    let response = broker
+        .call(|version| request.with_require_stable(is_final && version >= 7))
+        .await?;
+    let (mut result, mut found) = (
+        check(response.error_code, "DESCRIBE on the group"),
+        BTreeMap::<_, Vec<_>>::new(),
+    );
+    for topic in response
+        .topics
+        .iter()
+        .filter(|it| topics.contains(it.name.as_str()))
+    {
+        for it in &topic.partitions {
+            result = result.and(check(it.error_code, "DESCRIBE on the topic"));
+            if it.committed_offset >= 0 {
+                let metadata = it.metadata.as_deref().unwrap_or_default().to_owned();
+                found
+                    .entry(topic.name.to_string())
+                    .or_default()
+                    .push(GroupOffset {
+                        partition: it.partition_index,
+                        offset: it.committed_offset,
+                        metadata,
+                    });
+            }
+        }
+    }
+    Ok(result.map(|()| SourceGroup {
+        offsets: (group.group_id.to_string(), found),
+        has_members: !matches!(&*group.group_state, "" | "Empty" | "Dead"),
+    }))
+}

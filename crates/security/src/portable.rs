@@ -1,0 +1,133 @@
+//! Packs a client's TLS settings and login into one text, so that brokers need none of its files.
+//!
+//! The text is stored in the metadata, so a new field must be optional. Unpacking reads no file
+//! that the text names.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use serde::{Deserialize, Serialize};
+use strandline_config::{ClientConfig, Secret, Sources};
+
+use crate::sasl::client::NodeLogin;
+use crate::tls::configs::ClientTls;
+use crate::tls::stores;
+
+const MAX_BYTES: usize = 512 << 10;
+
+/// The unpacked settings.
+#[derive(Debug)]
+pub struct PortableClient {
+    /// `None` for plain connections.
+    pub tls: Option<ClientTls>,
+    login: Option<ClientConfig>,
+}
+
+#[derive(Default, Serialize, Deserialize)]
+struct Packed {
+    tls: Option<PackedTls>,
+    /// The mechanism and the JAAS entry.
+    sasl: Option<(String, Option<String>)>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct PackedTls {
+    /// The setting and the base64 contents of the key store and of the trust store.
+    stores: [Option<(String, String)>; 2],
+    /// Those of the key store, of its key, and of the trust store.
+    passwords: [Option<String>; 3],
+    protocols: Vec<String>,
+    cipher_suites: Vec<String>,
+    endpoint_identification: String,
+}
+
+impl PortableClient {
+    /// Reads the client's stores. The text is empty without TLS and SASL.
+    ///
+    /// # Errors
+    /// Fails if the settings or the stores are unusable.
+    pub fn pack(config: &ClientConfig) -> Result<String, String> {
+        let (ssl, protocol) = (&config.ssl, config.security_protocol);
+        if !protocol.has_tls() && !protocol.has_sasl() {
+            return Ok(String::new());
+        }
+        let exposed = |secret: &Option<Secret>| secret.as_ref().map(|it| it.expose().to_owned());
+        let read = protocol
+            .has_tls()
+            .then(|| stores::read_client(ssl))
+            .transpose();
+        let packed = Packed {
+            tls: read.map_err(|it| it.to_string())?.map(|read| PackedTls {
+                stores: read.map(|it| it.map(|(place, bytes)| (place, STANDARD.encode(bytes)))),
+                passwords: [
+                    &ssl.keystore_password,
+                    &ssl.key_password,
+                    &ssl.truststore_password,
+                ]
+                .map(exposed),
+                protocols: ssl.enabled_protocols.clone(),
+                cipher_suites: ssl.cipher_suites.clone(),
+                endpoint_identification: ssl.endpoint_identification_algorithm.clone(),
+            }),
+            sasl: protocol
+                .has_sasl()
+                .then(|| (config.sasl_mechanism.clone(), exposed(&config.jaas_config))),
+        };
+        let text = serde_json::to_string(&packed).map_err(|it| it.to_string())?;
+        Self::unpack(&text)?.login().map(|_| text)
+    }
+
+    /// Reverses [`PortableClient::pack`]. May read the system's certificate authorities.
+    ///
+    /// # Errors
+    /// Fails if the text is unusable. The message contains no secret.
+    pub fn unpack(text: &str) -> Result<Self, String> {
+        const MALFORMED: &str = "the client's settings are malformed";
+        let packed = match text.len() {
+            0 => Packed::default(),
+            1..=MAX_BYTES => serde_json::from_str(text).map_err(|_| MALFORMED)?,
+            _ => {
+                return Err(format!(
+                    "the client's stores need more than {MAX_BYTES} bytes"
+                ));
+            }
+        };
+        let mut config = ClientConfig::load(&Sources::default()).map_err(|_| MALFORMED)?;
+        let tls = packed.tls.map(|it| {
+            let ssl = &mut config.ssl;
+            [
+                ssl.keystore_password,
+                ssl.key_password,
+                ssl.truststore_password,
+            ] = it.passwords.map(|it| it.map(Secret::from));
+            (ssl.enabled_protocols, ssl.cipher_suites) = (it.protocols, it.cipher_suites);
+            ssl.endpoint_identification_algorithm = it.endpoint_identification;
+            // An empty store is rejected.
+            ClientTls::of(
+                ssl,
+                it.stores.map(|it| {
+                    it.map(|(place, text)| (place, STANDARD.decode(text).unwrap_or_default()))
+                }),
+            )
+        });
+        Ok(Self {
+            tls: tls.transpose().map_err(|it| it.to_string())?,
+            login: packed.sasl.map(|(sasl_mechanism, jaas)| ClientConfig {
+                sasl_mechanism,
+                jaas_config: jaas.map(Secret::from),
+                ..config
+            }),
+        })
+    }
+
+    /// Returns the login for one connection.
+    ///
+    /// # Errors
+    /// Fails like [`NodeLogin::of_client`].
+    pub fn login(&self) -> Result<Option<NodeLogin>, String> {
+        self.login
+            .as_ref()
+            .map(NodeLogin::of_client)
+            .transpose()
+            .map_err(|it| it.to_string())
+    }
+}

@@ -1,0 +1,208 @@
+//! Controller logic for an import. Rules: I-1.
+//!
+//! A topic becomes a copy only in the entry that creates it. No repeated or delayed request can
+//! therefore turn a writable topic into one.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use strandline_types::TopicId;
+
+use crate::controller::topics::{
+    CreateTopics, NewPartitions, NewTopic, added_partitions, create_topics,
+};
+use crate::controller::{ConfigValidator, Decision, MAX_RECORDS_PER_USER_OP};
+use crate::error::RequestError;
+use crate::image::Image;
+use crate::record::{ImportRecord, Record, RemoveTopicRecord, TopicImport};
+
+/// A request about the import. It ignores the topics that are not copies.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub enum ChangeImport {
+    /// Stores the import, and resumes these cancelled topics.
+    Start(Box<ImportRecord>, Vec<TopicId>),
+    /// Creates copies. Each needs its id, and its numbers of partitions and replicas.
+    Add(Vec<(NewTopic, TopicImport)>),
+    /// Raises a topic's number of partitions, and notes the source's settings.
+    Follow(TopicId, i32, BTreeMap<String, String>),
+    /// Stops partitions with these reasons.
+    Stop(TopicId, BTreeMap<i32, String>),
+    /// Deletes a topic, so that it is copied again.
+    Discard(TopicId),
+    /// Stops copying some topics.
+    End {
+        /// The topics.
+        topics: Vec<TopicId>,
+        /// Whether they become writable.
+        promotes: bool,
+        /// Whether the import ends too. That cancels its other topics.
+        is_last: bool,
+    },
+}
+
+pub(crate) fn decide(
+    image: &Image,
+    request: &ChangeImport,
+    validator: &dyn ConfigValidator,
+) -> Decision<Vec<String>> {
+    let mut records = Vec::new();
+    match request {
+        ChangeImport::Start(import, resumed) => {
+            if image
+                .import()
+                .is_some_and(|it| it.cluster_id != import.cluster_id)
+            {
+                return Err(RequestError::InvalidRequest(
+                    "an import from another cluster is running".to_owned(),
+                ));
+            }
+            records.push(Record::Import(Some(import.clone())));
+            records.extend(resumed.iter().filter_map(|id| {
+                changed(image, *id, |it| {
+                    it.is_cancelled = it.cluster_id != import.cluster_id
+                })
+            }));
+        }
+        ChangeImport::Add(topics) => return add(image, topics, validator),
+        ChangeImport::Follow(id, count, settings) => {
+            let topic = image.topics().by_id(*id).filter(|it| {
+                it.import().is_some() && it.partition(count.saturating_sub(1)).is_none()
+            });
+            if let Some(topic) = topic {
+                let new = NewPartitions {
+                    name: topic.name().to_string(),
+                    count: *count,
+                    assignments: None,
+                };
+                records = added_partitions(image, &new, MAX_RECORDS_PER_USER_OP)?;
+            }
+            records.extend(changed(image, *id, |it| it.settings = settings.clone()));
+        }
+        ChangeImport::Stop(id, reasons) => {
+            records.extend(changed(image, *id, |it| it.stops.extend(reasons.clone())))
+        }
+        ChangeImport::Discard(id) => {
+            let copy = image
+                .topics()
+                .by_id(*id)
+                .and_then(|it| it.import())
+                .filter(|it| !it.is_cancelled);
+            records.extend(copy.map(|_| Record::RemoveTopic(RemoveTopicRecord { topic_id: *id })));
+        }
+        ChangeImport::End {
+            topics,
+            promotes,
+            is_last,
+        } => {
+            let cancel = |id| changed(image, id, |it| it.is_cancelled = true);
+            let mut import = image
+                .import()
+                .filter(|_| !is_last)
+                .map(|it| Box::new((**it).clone()));
+            for topic in image.topics().iter().filter(|it| it.import().is_some()) {
+                let is_named = topics.contains(&topic.id());
+                if is_named && *promotes {
+                    records.push(Record::TopicImport(topic.id(), None));
+                } else if is_named || *is_last {
+                    records.extend(cancel(topic.id()));
+                }
+                if let Some(import) = import.as_mut().filter(|_| is_named) {
+                    import.ended.insert(topic.name().to_string());
+                }
+            }
+            records.push(Record::Import(import));
+        }
+    }
+    Ok((records, Vec::new()))
+}
+
+fn add(
+    image: &Image,
+    topics: &[(NewTopic, TopicImport)],
+    validator: &dyn ConfigValidator,
+) -> Decision<Vec<String>> {
+    let wanted = topics.iter().filter(|(topic, copy)| {
+        let is_running = image
+            .import()
+            .is_some_and(|it| it.cluster_id == copy.cluster_id && !it.ended.contains(&topic.name));
+        is_running
+            && image.topics().by_id(topic.id).is_none()
+            && !image.topics().was_removed(topic.id)
+    });
+    let request = CreateTopics {
+        topics: wanted.clone().map(|it| it.0.clone()).collect(),
+        ..CreateTopics::default()
+    };
+    let ((mut records, results), mut problems) = (
+        create_topics(image, &request, validator, TopicId::random)?,
+        Vec::new(),
+    );
+    for ((topic, copy), result) in wanted.zip(results) {
+        match result {
+            Ok(created) => records.push(Record::TopicImport(
+                created.topic_id,
+                Some(Box::new(copy.clone())),
+            )),
+            Err(error) => problems.push(format!("cannot create topic {}: {error}", topic.name)),
+        }
+    }
+    Ok((records, problems))
+}
+
+fn changed(image: &Image, id: TopicId, change: impl FnOnce(&mut TopicImport)) -> Option<Record> {
+    let old = &**image.topics().by_id(id)?.import()?;
+    let mut new = old.clone();
+    change(&mut new);
+    (new != *old).then(|| Record::TopicImport(id, Some(Box::new(new))))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::tests::fixtures::{Validator, apply, brokers, new_topic};
+
+    // I-1
+    #[test]
+    fn no_delayed_request_changes_a_promoted_topic() {
+        let after = |image: Image, request: &ChangeImport| {
+            apply(&image, &decide(&image, request, &Validator).unwrap().0)
+        };
+        let id = TopicId::random();
+        let earlier = [
+            ChangeImport::Start(Box::default(), vec![id]),
+            ChangeImport::Add(vec![(
+                NewTopic {
+                    id,
+                    ..new_topic("t", 1, 1)
+                },
+                TopicImport::default(),
+            )]),
+            ChangeImport::Stop(id, [(0, "why".into())].into()),
+        ];
+        let importing = earlier.iter().fold(brokers(1), after);
+        let reloaded = Image::empty("c").after(&importing.records()).unwrap();
+        assert!(reloaded.import().is_some());
+        assert_eq!(
+            reloaded.topics().by_id(id).unwrap().import().unwrap().stops[&0],
+            "why"
+        );
+        let promoted = after(
+            importing,
+            &ChangeImport::End {
+                topics: vec![id],
+                promotes: true,
+                is_last: true,
+            },
+        );
+        assert!(promoted.import().is_none());
+        let last = earlier
+            .iter()
+            .chain([
+                &ChangeImport::Follow(id, 5, BTreeMap::new()),
+                &ChangeImport::Discard(id),
+            ])
+            .fold(promoted, after);
+        let topic = last.topics().by_id(id).unwrap();
+        assert_eq!((topic.import(), topic.partitions().len()), (None, 1));
+    }
+}

@@ -1,0 +1,142 @@
+//! Encodes the records of an import.
+
+use std::collections::BTreeMap;
+
+use strandline_types::TopicId;
+
+use crate::codec::{DecodeError, Reader, Writer};
+use crate::record::{ImportRecord, SourceAccess, TopicImport};
+
+type Decoded<T> = Result<T, DecodeError>;
+
+pub(super) fn encode(record: Option<&ImportRecord>, out: &mut Writer) {
+    out.bool(record.is_some());
+    let Some(it) = record else { return };
+    out.str(&it.servers);
+    out.str(&it.cluster_id);
+    encode_pairs(&it.patterns, out);
+    out.len(it.ended.len());
+    it.ended.iter().for_each(|name| out.str(name));
+    out.bool(it.copies_acls);
+    out.bool(it.copies_groups);
+    out.uvarint(it.bytes_per_second);
+    out.opt_str(it.access.as_ref().map(|it| &*it.0));
+}
+
+pub(super) fn decode(from: &mut Reader<'_>) -> Decoded<Option<Box<ImportRecord>>> {
+    if !from.bool()? {
+        return Ok(None);
+    }
+    Ok(Some(Box::new(ImportRecord {
+        servers: from.str()?.to_owned(),
+        cluster_id: from.str()?.to_owned(),
+        patterns: decode_pairs(from)?,
+        ended: (0..from.count()?)
+            .map(|_| Ok(from.str()?.to_owned()))
+            .collect::<Decoded<_>>()?,
+        copies_acls: from.bool()?,
+        copies_groups: from.bool()?,
+        bytes_per_second: from.uvarint()?,
+        access: from.opt_str()?.map(|it| SourceAccess(it.to_owned())),
+    })))
+}
+
+pub(super) fn encode_topic(id: TopicId, import: Option<&TopicImport>, out: &mut Writer) {
+    out.uuid(id.0);
+    out.bool(import.is_some());
+    let Some(it) = import else { return };
+    out.str(&it.cluster_id);
+    out.uuid(it.source_id.0);
+    out.varint(it.since_ms);
+    out.len(it.starts.len());
+    it.starts.iter().for_each(|offset| out.varint(*offset));
+    encode_pairs(&it.settings, out);
+    out.len(it.stops.len());
+    for (index, reason) in &it.stops {
+        out.varint((*index).into());
+        out.str(reason);
+    }
+    out.bool(it.is_cancelled);
+}
+
+/// Decodes the fields after the topic id.
+pub(super) fn decode_topic(from: &mut Reader<'_>) -> Decoded<Option<Box<TopicImport>>> {
+    if !from.bool()? {
+        return Ok(None);
+    }
+    Ok(Some(Box::new(TopicImport {
+        cluster_id: from.str()?.to_owned(),
+        source_id: TopicId(from.uuid()?),
+        since_ms: from.varint()?,
+        starts: (0..from.count()?)
+            .map(|_| from.varint())
+            .collect::<Decoded<_>>()?,
+        settings: decode_pairs(from)?,
+        stops: (0..from.count()?)
+            .map(|_| Ok((from.i32()?, from.str()?.to_owned())))
+            .collect::<Decoded<_>>()?,
+        is_cancelled: from.bool()?,
+    })))
+}
+
+fn encode_pairs(pairs: &BTreeMap<String, String>, out: &mut Writer) {
+    out.len(pairs.len());
+    for (name, value) in pairs {
+        out.str(name);
+        out.str(value);
+    }
+}
+
+fn decode_pairs(from: &mut Reader<'_>) -> Decoded<BTreeMap<String, String>> {
+    (0..from.count()?)
+        .map(|_| Ok((from.str()?.to_owned(), from.str()?.to_owned())))
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::record::{Record, decode_records, encode_records};
+
+    #[test]
+    fn the_level_2_sample_keeps_its_bytes() {
+        let sample = [
+            &b"\xf3\x07\x00\x15\x01\x03k:1\x01c\x01\x01t\x01x\x01\x01e\x01\x00\x09\x01\x01s"[..],
+            b"\xf4\x07\x00\x30",
+            &[1; 16],
+            b"\x01\x01c",
+            &[2; 16],
+            b"\x0a\x01\x0e\x01\x01t\x01x\x01\x06\x01r\x01",
+        ]
+        .concat();
+        let (pairs, id) = (BTreeMap::from([("t".into(), "x".into())]), |byte| {
+            TopicId(uuid::Uuid::from_bytes([byte; 16]))
+        });
+        let import = ImportRecord {
+            servers: "k:1".into(),
+            cluster_id: "c".into(),
+            patterns: pairs.clone(),
+            ended: ["e".into()].into(),
+            copies_acls: true,
+            copies_groups: false,
+            bytes_per_second: 9,
+            access: Some(SourceAccess("s".into())),
+        };
+        let topic = TopicImport {
+            cluster_id: "c".into(),
+            source_id: id(2),
+            since_ms: 5,
+            starts: vec![7],
+            settings: pairs,
+            stops: [(3, "r".into())].into(),
+            is_cancelled: true,
+        };
+        let records = [
+            Record::Import(Some(import.into())),
+            Record::TopicImport(id(1), Some(topic.into())),
+        ];
+        assert_eq!(encode_records(&records), sample);
+        assert_eq!(decode_records(&sample).unwrap(), records);
+        assert!(records.iter().all(|it| it.required_level() == 2));
+    }
+}

@@ -1,0 +1,64 @@
+//! The records of an import from another cluster.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+use strandline_types::{Offset, TopicId};
+
+/// What the cluster copies, and from where.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ImportRecord {
+    /// The source's bootstrap servers, separated by commas.
+    pub servers: String,
+    /// The source's cluster id.
+    pub cluster_id: String,
+    /// Each regular expression for topic names, with that for its exceptions.
+    pub patterns: BTreeMap<String, String>,
+    /// The matching topics that were promoted or cancelled. They are not created again.
+    pub ended: BTreeSet<String>,
+    /// Whether a new topic gets its ACLs.
+    pub copies_acls: bool,
+    /// Whether the groups' offsets are copied.
+    pub copies_groups: bool,
+    /// The limit for the whole cluster, or 0.
+    pub bytes_per_second: u64,
+    /// `None` after a rebuild from a catalogue without encryption.
+    pub access: Option<SourceAccess>,
+}
+
+/// The encoded TLS settings and login for the source, or an empty text. `Debug` hides it.
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SourceAccess(pub String);
+
+impl fmt::Debug for SourceAccess {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("[hidden]")
+    }
+}
+
+/// Marks a topic as a copy, which refuses producers.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TopicImport {
+    /// The source's cluster id.
+    pub cluster_id: String,
+    /// The topic's id at the source. It is zero before Kafka 2.8.
+    pub source_id: TopicId,
+    /// When the copy was created.
+    pub since_ms: i64,
+    /// The source's log start offsets at that time. A later partition starts at 0.
+    pub starts: Vec<Offset>,
+    /// The source's settings when they were last compared.
+    pub settings: BTreeMap<String, String>,
+    /// The partitions that cannot continue, with the reasons.
+    pub stops: BTreeMap<i32, String>,
+    /// Whether copying was cancelled.
+    pub is_cancelled: bool,
+}
+
+impl TopicImport {
+    /// Returns the first offset that the copy of a partition must have.
+    pub fn start(&self, index: i32) -> Offset {
+        self.starts.get(index as usize).copied().unwrap_or(0)
+    }
+}
