@@ -1,0 +1,135 @@
+// One group: its lag, its offsets and its members.
+import { useState } from "preact/hooks";
+import type { GroupDetail, Member, Position } from "../api/schema";
+import { useResource } from "../api/useResource";
+import { count, plural } from "../format/numbers";
+import { duration } from "../format/time";
+import { topicLink, useRoute, withQuery } from "../state/route";
+import { ChangeButton } from "../ui/controls";
+import { Loaded } from "../ui/Loaded";
+import { Card, Page, Stat } from "../ui/panels";
+import { type Column, Pager, Table } from "../ui/Table";
+import { Text } from "../ui/Text";
+import { GroupState } from "./GroupsPage";
+import { LagPlots } from "./LagPlots";
+import { ReplayDialog } from "./ReplayDialog";
+
+const POSITIONS: Column<Position>[] = [
+  { title: "Topic", kind: "name", cell: ({ topic }) => <a href={topicLink(topic)}>{topic}</a> },
+  { title: "Partition", kind: "number", cell: ({ partition }) => partition },
+  {
+    title: "Committed",
+    kind: "number",
+    cell: ({ topic, partition, offset }) =>
+      offset == null ? (
+        "–"
+      ) : (
+        <a
+          title="Show the unread messages"
+          href={topicLink(topic, "messages", { partitions: partition, from: offset, order: "oldest" })}
+        >
+          {count(offset)}
+        </a>
+      ),
+  },
+  { title: "End", kind: "number", cell: ({ end }) => count(end) },
+  { title: "Lag in records", kind: "number", cell: ({ lag }) => count(lag) },
+  { title: "Lag in time", kind: "number", cell: ({ lag_ms }) => duration(lag_ms) },
+  { title: "Client", kind: "name", cell: ({ client_id }) => (client_id == null ? "–" : <Text value={client_id} />) },
+];
+const MEMBERS: Column<Member>[] = [
+  { title: "Client", kind: "name", cell: ({ client_id }) => <Text value={client_id} /> },
+  {
+    title: "Member id",
+    kind: "name",
+    cell: ({ id }) => (
+      <code>
+        <Text value={id} />
+      </code>
+    ),
+  },
+  { title: "Host", cell: ({ host }) => <Text value={host} /> },
+  { title: "Partitions", kind: "number", cell: ({ partitions }) => count(partitions) },
+];
+
+export function GroupPage({ name }: { name: string }) {
+  const { page } = useRoute().query;
+  const resource = useResource<GroupDetail>(withQuery(`group?name=${encodeURIComponent(name)}`, { page }), 2000);
+  const [isReplaying, setReplaying] = useState(false);
+  const { data } = resource;
+  return (
+    <Page
+      title={name}
+      parent="Groups"
+      about={
+        data && (
+          <>
+            {plural(data.group.topic_count, "topic")}
+            <GroupState state={data.group.state} />
+          </>
+        )
+      }
+      actions={
+        data && (
+          <ChangeButton
+            may={data.may_reset}
+            needs="Read on the group and its topics"
+            kind="primary"
+            icon="undo"
+            onClick={() => setReplaying(true)}
+          >
+            Replay from…
+          </ChangeButton>
+        )
+      }
+    >
+      <Loaded resource={resource}>
+        {({ group, history, catch_up_ms, partitions, paging, members }) => (
+          <>
+            <dl class="stats">
+              <Stat label="Lag in records" value={count(group.lag)}>
+                In all partitions
+              </Stat>
+              <Stat label="Lag in time" value={duration(group.lag_ms)}>
+                Age of the oldest unread record
+              </Stat>
+              <Stat
+                label="Caught up"
+                value={group.lag === 0 ? "now" : catch_up_ms == null ? "–" : `in ${duration(catch_up_ms)}`}
+              >
+                {group.lag === 0
+                  ? "No unread records"
+                  : catch_up_ms == null
+                    ? "No estimate until the lag falls"
+                    : "At the recent rate"}
+              </Stat>
+              <Stat label="Members" value={count(group.members)}>
+                {group.members === 0 && "No consumer is running"}
+              </Stat>
+            </dl>
+            <LagPlots samples={history} />
+            <Card title="Offsets">
+              {paging.total === 0 ? (
+                <p class="empty">The group has no offsets to show.</p>
+              ) : (
+                <Table
+                  label="Offsets"
+                  columns={POSITIONS}
+                  rows={partitions}
+                  rowKey={(each) => `${each.topic}/${each.partition}`}
+                />
+              )}
+              <Pager paging={paging} />
+            </Card>
+            {members.length > 0 && (
+              <Card title="Members" about={members.length < group.members && `The first ${members.length}.`}>
+                <Table label="Members" columns={MEMBERS} rows={members} rowKey={({ id }) => id} />
+              </Card>
+            )}
+            {isReplaying && <ReplayDialog group={group} onClose={() => setReplaying(false)} />}
+          </>
+        )}
+      </Loaded>
+    </Page>
+  );
+}

@@ -1,0 +1,67 @@
+// The monthly cost beside that of three replicas on disks.
+import type { History } from "../api/schema";
+import { count, money, percent } from "../format/numbers";
+import { Badge, Card, Meter } from "../ui/panels";
+import { Swatch } from "./tiers";
+
+export function CostCard({ history, isCluster }: { history: History; isCluster?: boolean }) {
+  const { cost, prices } = history;
+  const shared = (isCluster && history.shared_fees) || 0;
+  const most = Math.max(cost.total, cost.three_replicas);
+  const price = (value: number) => money(value, prices);
+  const list = prices.is_default ? "S3 Standard and gp3 list prices" : "your price list";
+  return (
+    <Card
+      title={isCluster ? "Monthly cost of the topics" : "Monthly cost"}
+      actions={<Saving total={cost.total} other={cost.three_replicas} />}
+    >
+      <div class="cost">
+        <div class="comparison">
+          <strong>Strandline</strong>
+          <Meter
+            total={most}
+            parts={[
+              ["bucket", cost.bucket],
+              ["requests", cost.requests],
+              ["disk", cost.disks],
+            ]}
+          />
+          <span class="figure">{price(cost.total)}</span>
+          <span class="muted">3 replicas on disks</span>
+          <Meter total={most} parts={[["neutral", cost.three_replicas]]} />
+          <span class="figure muted">{price(cost.three_replicas)}</span>
+        </div>
+        <div class="legend">
+          <Swatch colour="bucket">Bucket {price(cost.bucket)}</Swatch>
+          <Swatch colour="requests">Requests {price(cost.requests)}</Swatch>
+          <Swatch colour="disk">Disks {price(cost.disks)}</Swatch>
+        </div>
+        <p class="muted small">
+          {cost.total > cost.three_replicas &&
+            (cost.requests > cost.disks
+              ? "At this size, request fees outweigh the cheaper storage. "
+              : "Savings begin when records leave the disks. ")}
+          Estimated from {list}: {price(prices.bucket_per_gib_month)} per GiB in the bucket,{" "}
+          {price(prices.disk_per_gib_month)} on disk.
+          {shared > 0 && ` The cluster adds ${price(shared)} in fees, mainly for the recovery export`}
+          {shared > 0 &&
+            (cost.total < cost.three_replicas && cost.total + shared > cost.three_replicas
+              ? ", which is more than the saving at this size."
+              : ".")}
+        </p>
+      </div>
+    </Card>
+  );
+}
+
+export function Saving({ total, other }: { total: number; other: number }) {
+  if (other === 0) return null;
+  const ratio = total / other;
+  if (Math.abs(ratio - 1) < 0.01) return <Badge>Same cost</Badge>;
+  if (ratio < 1) return <Badge tone="ok">{percent(1 - ratio)} less</Badge>;
+  return (
+    <Badge tone="warning">
+      {ratio < 3 ? `${percent(ratio - 1)} more` : ratio < 100 ? `${count(ratio)}× as much` : "Costs more"}
+    </Badge>
+  );
+}

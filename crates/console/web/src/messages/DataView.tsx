@@ -1,0 +1,80 @@
+// A key or a value as JSON, text or hex. A large one is shown in parts.
+import { useMemo, useState } from "preact/hooks";
+import type { Data } from "../api/schema";
+import { bytes, count } from "../format/numbers";
+import { Button, Copy, Segments } from "../ui/controls";
+import { Card } from "../ui/panels";
+import { Text } from "../ui/Text";
+import { decode, hexDump } from "./bytes";
+import { jsonTokens, pieces, type Token, tokenPages } from "./json";
+
+const PART_LENGTH = 16_384;
+
+export function DataView({ title, data, file }: { title: string; data: Data | null | undefined; file: string }) {
+  if (data?.bytes) return <Content title={title} data={data} file={file} />;
+  return <Card title={title} actions={<i class="muted">{data ? "empty" : "null"}</i>} />;
+}
+
+function Content({ title, data, file }: { title: string; data: Data; file: string }) {
+  const { raw, json, text } = useMemo(() => {
+    const raw = decode(data);
+    const tokens = jsonTokens(data.text ?? "");
+    const text = pieces(data.text ?? new TextDecoder().decode(raw), PART_LENGTH).map((text): Token[] => [{ text }]);
+    return { raw, text, json: tokens && tokenPages(tokens, PART_LENGTH) };
+  }, [data]);
+  const [{ view, part }, setShown] = useState({ view: json ? "json" : data.text == null ? "hex" : "text", part: 0 });
+  const pages = (view === "json" && json) || text;
+  const parts = view === "hex" ? Math.ceil(raw.length / PART_LENGTH) : pages.length;
+  const start = part * PART_LENGTH;
+  return (
+    <Card
+      title={title}
+      about={`${bytes(data.bytes)}${data.text == null ? ", not UTF-8" : ""}`}
+      actions={
+        <>
+          {data.text != null && <Copy text={data.text} />}
+          <Button kind="quiet" icon="download" onClick={() => save(raw, file)}>
+            Save
+          </Button>
+          <Segments
+            label={`${title} format`}
+            options={{ ...(json && { json: "JSON" }), text: "Text", hex: "Hex" }}
+            value={view}
+            onValue={(next) => setShown({ view: next, part: 0 })}
+          />
+        </>
+      }
+    >
+      <pre key={`${view}${part}`} class={view} tabIndex={0}>
+        {view === "hex"
+          ? hexDump(raw.subarray(start, start + PART_LENGTH), start)
+          : pages[part]?.map((token) => (
+              <span class={token.kind}>
+                <Text value={token.text} isMultiline />
+              </span>
+            ))}
+      </pre>
+      {parts > 1 && (
+        <div class="card-foot">
+          <span role="status">
+            Part {count(part + 1)} of {count(parts)}
+          </span>
+          <div class="row">
+            <Button isDisabled={part === 0} onClick={() => setShown({ view, part: part - 1 })}>
+              Previous
+            </Button>
+            <Button isDisabled={part === parts - 1} onClick={() => setShown({ view, part: part + 1 })}>
+              Next
+            </Button>
+          </div>
+        </div>
+      )}
+    </Card>
+  );
+}
+
+function save(content: Uint8Array<ArrayBuffer>, name: string) {
+  const href = URL.createObjectURL(new Blob([content], { type: "application/octet-stream" }));
+  Object.assign(document.createElement("a"), { href, download: name }).click();
+  setTimeout(() => URL.revokeObjectURL(href), 10_000);
+}

@@ -1,0 +1,101 @@
+// A topic's messages: a scan of both tiers, or a live tail.
+import { API, get, topicPath } from "../api/client";
+import { useAction } from "../api/useAction";
+import { sentence } from "../format/text";
+import { setQuery, useRoute, withQuery } from "../state/route";
+import { NoRecords } from "../topics/summary";
+import { Button, Segments } from "../ui/controls";
+import { Failure } from "../ui/Loaded";
+import { Empty, Note } from "../ui/panels";
+import { MessageDrawer } from "./MessageDrawer";
+import { MessageTable } from "./MessageTable";
+import { ScanForm } from "./ScanForm";
+import { ScanStatus } from "./ScanStatus";
+import { useScan } from "./useScan";
+
+const ORDERS = { "": "Newest first", oldest: "Oldest first", live: "Live tail" };
+
+export function Messages({ topic }: { topic: string }) {
+  const {
+    from,
+    to,
+    include_late,
+    partitions,
+    filter,
+    regex,
+    field,
+    uncommitted,
+    order = "",
+    message,
+  } = useRoute().query;
+  const isLive = order === "live";
+  const selection = { partitions, filter, regex, field, uncommitted };
+  const range = { ...selection, from, to, include_late };
+  const path = isLive ? withQuery("tail", selection) : withQuery("messages", { ...range, newest_first: !order });
+  const { scan, restart, proceed, cancel } = useScan(`${topicPath(topic)}/${path}`, isLive);
+  const exporting = useAction();
+  const isRunning = scan.phase === "starting" || scan.phase === "running";
+  const isComplete = scan.end?.reason === "complete";
+  const isRetry = !isRunning && !isComplete && !scan.end?.cursor;
+  const exportRange = () => exporting.run(() => download(withQuery(`${topicPath(topic)}/export`, range)));
+  return (
+    <>
+      <ScanForm applied={range} isLive={isLive} onRepeat={restart} />
+      <Failure message={exporting.error} />
+      <div class="card messages">
+        <header>
+          <div class="row">
+            <Segments label="Order" options={ORDERS} value={order} onValue={(next) => setQuery({ order: next })} />
+            <ScanStatus scan={scan} isLive={isLive} />
+          </div>
+          <div class="row">
+            <Button icon={isRunning ? "stop" : "play"} onClick={isRunning ? cancel : isRetry ? proceed : restart}>
+              {isRunning ? "Stop" : isRetry ? "Start again" : "Refresh"}
+            </Button>
+            {!isLive && (
+              <Button icon="download" isDisabled={exporting.isBusy} onClick={exportRange}>
+                Export
+              </Button>
+            )}
+          </div>
+        </header>
+        <Failure message={scan.error} />
+        {scan.end?.detail && (
+          <Note tone={scan.end.reason === "failed" ? "critical" : "info"}>{sentence(scan.end.detail)}</Note>
+        )}
+        {isRunning && scan.progress?.waiting && <Note tone="warning">Waiting: {sentence(scan.progress.waiting)}</Note>}
+        {scan.notices.map((notice) => (
+          <Note tone="warning">{sentence(notice)}</Note>
+        ))}
+        {scan.found > 0 && <MessageTable messages={scan.messages} />}
+        {scan.found === 0 && isLive && scan.phase === "running" && (
+          <Empty icon="health" title="Waiting for new messages" />
+        )}
+        {scan.found === 0 &&
+          isComplete &&
+          (from || to || partitions || filter || scan.progress?.total_offsets ? (
+            <Empty icon="search" title="No message matches">
+              <p>The broker has searched the whole range.</p>
+            </Empty>
+          ) : (
+            <NoRecords topic={topic} />
+          ))}
+        {!isLive && (scan.found > 0 || scan.end?.cursor) && (
+          <div class="card-foot">
+            <span>{isComplete ? "End of the range." : "The range may have more messages."}</span>
+            <Button isDisabled={isRunning || isComplete} onClick={proceed}>
+              {scan.end?.reason === "stopped" ? "Continue the search" : "Load more"}
+            </Button>
+          </div>
+        )}
+      </div>
+      {message && <MessageDrawer key={message} topic={topic} id={message} listed={scan.messages} />}
+    </>
+  );
+}
+
+/** A download cannot show a refusal, so a dry run comes first. */
+async function download(path: string) {
+  await get(withQuery(path, { dry_run: true }));
+  Object.assign(document.createElement("a"), { href: API + path, download: "" }).click();
+}

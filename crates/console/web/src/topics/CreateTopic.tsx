@@ -1,0 +1,84 @@
+// The dialog that creates a topic.
+import { useState } from "preact/hooks";
+import { send } from "../api/client";
+import type { NewTopic } from "../api/schema";
+import { navigate, topicLink } from "../state/route";
+import { useSession } from "../state/session";
+import { Field, Select } from "../ui/controls";
+import { FormDialog } from "../ui/Dialog";
+import { MoreSettings, type Pair } from "./MoreSettings";
+
+const POLICIES = {
+  "": "The cluster's default",
+  delete: "Delete old records",
+  compact: "Keep the last value of each key",
+  "compact,delete": "Compact and delete",
+};
+
+export function CreateTopic({ onClose }: { onClose: () => void }) {
+  const { cluster } = useSession();
+  const [name, setName] = useState("");
+  const [partitions, setPartitions] = useState("");
+  const [replicas, setReplicas] = useState("");
+  const [retention, setRetention] = useState("");
+  const [local, setLocal] = useState("");
+  const [policy, setPolicy] = useState("");
+  const [more, setMore] = useState<Pair[]>([]);
+  const create = async () => {
+    const usual = Object.entries({ "retention.ms": retention, "local.retention.ms": local, "cleanup.policy": policy });
+    const topic: NewTopic = {
+      name: name.trim(),
+      partitions: partitions ? Number(partitions) : null,
+      replication_factor: replicas ? Number(replicas) : null,
+      settings: Object.fromEntries([...usual.filter(([, value]) => value), ...more]),
+    };
+    await send("POST", "topics", topic);
+    navigate(topicLink(topic.name));
+    return `Created ${topic.name}.`;
+  };
+  return (
+    <FormDialog title="Create a topic" action="Create" onSubmit={create} onClose={onClose}>
+      <Field
+        label="Name"
+        required
+        value={name}
+        onValue={setName}
+        hint="Letters, digits, dots, hyphens and underscores."
+      />
+      <div class="pair">
+        <Field
+          label="Partitions"
+          type="number"
+          min={1}
+          placeholder={`${cluster?.default_partitions}`}
+          value={partitions}
+          onValue={setPartitions}
+        />
+        <Field
+          label="Replicas"
+          type="number"
+          min={1}
+          placeholder={`${cluster?.default_replication_factor}`}
+          value={replicas}
+          onValue={setReplicas}
+        />
+        <Field
+          label="Retention"
+          placeholder="default"
+          hint="Such as 90d or forever."
+          value={retention}
+          onValue={setRetention}
+        />
+        <Field
+          label="Time on disk"
+          placeholder="default"
+          hint="Older records are only in the bucket."
+          value={local}
+          onValue={setLocal}
+        />
+      </div>
+      <Select label="Cleanup policy" options={POLICIES} value={policy} onValue={setPolicy} />
+      <MoreSettings pairs={more} onPairs={setMore} />
+    </FormDialog>
+  );
+}
