@@ -30,7 +30,13 @@ export async function get<T>(path: string, signal?: AbortSignal): Promise<T> {
 
 export async function send<T = void>(method: string, path: string, content?: object): Promise<T> {
   const json = content && { headers: { "Content-Type": "application/json" }, body: JSON.stringify(content) };
-  return body<T>(await request(path, { method, ...json, signal: AbortSignal.timeout(120_000) }));
+  try {
+    return await body<T>(await request(path, { method, ...json, signal: AbortSignal.timeout(120_000) }));
+  } catch (error) {
+    throw error instanceof ApiError
+      ? error
+      : new ApiError(0, "The broker did not respond. The request may have succeeded.");
+  }
 }
 
 /** Yields the JSON lines of a response in groups, as they arrive. The first group is empty and marks the headers. */

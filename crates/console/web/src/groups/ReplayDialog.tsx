@@ -4,13 +4,13 @@ import { get, send } from "../api/client";
 import type { Group, Move, NewOffsets, ReplayPreview } from "../api/schema";
 import { count, plural } from "../format/numbers";
 import { withQuery } from "../state/route";
-import { Field, Segments } from "../ui/controls";
+import { Check, Field, Segments } from "../ui/controls";
 import { FormDialog } from "../ui/Dialog";
 import { Badge, Note, Stat } from "../ui/panels";
 import { POSITION_HINT, PositionField } from "../ui/PositionField";
 import { type Column, Pager, Table } from "../ui/Table";
 
-const PAGE_SIZE = 8;
+const PAGE_SIZE = 5;
 const PRESETS = { start: "Start", "-7d": "A week ago", "-1d": "A day ago", "-1h": "An hour ago", end: "End" };
 const COLUMNS: Column<Move>[] = [
   { title: "Topic", kind: "name", cell: ({ topic }) => topic },
@@ -25,6 +25,8 @@ export function ReplayDialog({ group, onClose }: { group: Group; onClose: () => 
   const [topic, setTopic] = useState(group.topic_count === 1 ? (group.topics[0] ?? "") : "");
   const [partitions, setPartitions] = useState("");
   const [loaded, setLoaded] = useState<{ path: string; preview: ReplayPreview }>();
+  // Without this step, a double click on Preview would move the offsets.
+  const [isAccepted, setAccepted] = useState(false);
   const path = withQuery(`group/replay?name=${encodeURIComponent(group.name)}`, {
     from: from.trim(),
     topic,
@@ -34,6 +36,7 @@ export function ReplayDialog({ group, onClose }: { group: Group; onClose: () => 
   const isReady = preview?.active_members === 0 && preview.partitions.length > 0;
   const submit = async () => {
     if (!isReady) {
+      setAccepted(false);
       setLoaded({ path, preview: await get<ReplayPreview>(path) });
       return;
     }
@@ -51,6 +54,7 @@ export function ReplayDialog({ group, onClose }: { group: Group; onClose: () => 
       kind="wide"
       action={isReady ? "Move offsets" : "Preview"}
       isDangerous={isReady}
+      isDisabled={isReady && !isAccepted}
       onSubmit={submit}
       onClose={onClose}
     >
@@ -76,6 +80,7 @@ export function ReplayDialog({ group, onClose }: { group: Group; onClose: () => 
       <div class="stack" aria-live="polite">
         {preview ? <Preview preview={preview} /> : <p class="muted">The preview changes nothing.</p>}
       </div>
+      {isReady && <Check label="Replace the committed offsets" value={isAccepted} onValue={setAccepted} />}
     </FormDialog>
   );
 }
@@ -90,7 +95,7 @@ function Preview({ preview }: { preview: ReplayPreview }) {
           The group has {plural(active_members, "active member")}. Stop its consumers, and then preview again.
         </Note>
       )}
-      <dl class="stats">
+      <dl class="stats brief">
         <Stat label="Read again" value={count(preview.repeated)} />
         <Stat label="Skipped" value={count(preview.skipped)} />
         <Stat label="From the bucket" value={count(preview.from_bucket)} />

@@ -1,6 +1,6 @@
 // The monthly cost beside that of three replicas on disks.
 import type { History } from "../api/schema";
-import { count, money, percent } from "../format/numbers";
+import { money, percent } from "../format/numbers";
 import { Badge, Card, Meter } from "../ui/panels";
 import { Swatch } from "./tiers";
 
@@ -39,10 +39,10 @@ export function CostCard({ history, isCluster }: { history: History; isCluster?:
         <p class="muted small">
           {cost.total > cost.three_replicas &&
             (cost.requests > cost.disks
-              ? "At this size, request fees outweigh the cheaper storage. "
+              ? "At this size and request rate, fees outweigh the cheaper storage. "
               : "Savings begin when records leave the disks. ")}
-          Estimated from {list}: {price(prices.bucket_per_gib_month)} per GiB in the bucket,{" "}
-          {price(prices.disk_per_gib_month)} on disk.
+          Estimated from {list} ({price(prices.bucket_per_gib_month)} per GiB in the bucket,{" "}
+          {price(prices.disk_per_gib_month)} on disk) and the requests since the brokers started.
           {shared > 0 && ` The cluster adds ${price(shared)} in fees, mainly for the recovery export`}
           {shared > 0 &&
             (cost.total < cost.three_replicas && cost.total + shared > cost.three_replicas
@@ -61,7 +61,7 @@ export function Saving({ total, other }: { total: number; other: number }) {
   if (ratio < 1) return <Badge tone="ok">{percent(1 - ratio)} less</Badge>;
   return (
     <Badge tone="warning">
-      {ratio < 3 ? `${percent(ratio - 1)} more` : ratio < 100 ? `${count(ratio)}× as much` : "Costs more"}
+      {ratio < 2 ? `${percent(ratio - 1)} more` : ratio < 99 ? `${ratio.toPrecision(2)}× as much` : "Costs more"}
     </Badge>
   );
 }

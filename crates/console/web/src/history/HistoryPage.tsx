@@ -54,7 +54,7 @@ function Figures({ history: { storage, cache_hit_ratio: hits } }: { history: His
   return (
     <dl class="stats square">
       <Stat label="In the bucket" value={bytes(storage.bucket_bytes)}>
-        The logs have {bytes(storage.bytes)}
+        Of {bytes(storage.bytes)} in total
       </Stat>
       <Stat label="On disks" value={bytes(storage.disk_bytes)}>
         All replicas together

@@ -31,7 +31,7 @@ const COLUMNS: Column<Message>[] = [
   { title: "Key", kind: "key", cell: ({ key }) => <Excerpt data={key} length={40} /> },
   { title: "Value", kind: "value", cell: ({ value }) => <Excerpt data={value} length={160} /> },
   { title: "Size", kind: "number", cell: ({ value }) => (value ? bytes(value.bytes) : "–") },
-  { title: "Tier", cell: (each) => <MessageTier message={each} /> },
+  { title: "Read from", cell: (each) => <MessageTier message={each} /> },
 ];
 
 export function MessageTable({ messages }: { messages: Message[] }) {

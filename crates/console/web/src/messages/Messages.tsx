@@ -67,6 +67,7 @@ export function Messages({ topic }: { topic: string }) {
         {scan.notices.map((notice) => (
           <Note tone="warning">{sentence(notice)}</Note>
         ))}
+        {scan.found === 0 && isRunning && !isLive && <p class="empty loading">The broker is searching…</p>}
         {scan.found > 0 && <MessageTable messages={scan.messages} />}
         {scan.found === 0 && isLive && scan.phase === "running" && (
           <Empty icon="health" title="Waiting for new messages" />

@@ -54,7 +54,7 @@ export function Settings({ topic, mayAlter }: { topic: string; mayAlter: boolean
   const refusal = useRefusal("AlterConfigs on the topic");
   const edit: Column<Setting> = {
     title: <span class="unseen">Action</span>,
-    kind: "number",
+    kind: "action",
     cell: (setting) =>
       setting.is_read_only ? (
         <span class="muted">Fixed</span>

@@ -60,7 +60,7 @@ export function TopicPage({ name, tab }: { name: string; tab?: string }) {
       <Loaded resource={resource}>
         {(detail) => (
           <>
-            <dl class="stats">
+            <dl class="stats brief">
               <Stat label="Records" value={count(detail.topic.storage?.records)} />
               <Stat label="Size" value={bytes(detail.topic.storage?.bytes)} />
               <Stat label="In the bucket" value={bytes(detail.topic.storage?.bucket_bytes)} />

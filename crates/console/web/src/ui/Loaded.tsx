@@ -26,8 +26,16 @@ export function Loaded<T>({ resource, children }: { resource: Resource<T>; child
   );
 }
 
+/** An error at the end of a long dialog, or above a long table, would go unnoticed. */
+const reveal = (element: Element | null) =>
+  void requestAnimationFrame(() => element?.scrollIntoView({ block: "nearest" }));
+
 export function Failure({ message }: { message?: string | null }) {
-  return message ? <Note tone="critical">{sentence(message)}</Note> : null;
+  return message ? (
+    <div ref={reveal} class="failure">
+      <Note tone="critical">{sentence(message)}</Note>
+    </div>
+  ) : null;
 }
 
 export function SilentBrokers({ freshness }: { freshness?: Freshness }) {

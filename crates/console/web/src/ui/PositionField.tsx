@@ -1,5 +1,6 @@
 // A field for a position in a log: a time, an age or an offset, with a calendar.
 import { useRef } from "preact/hooks";
+import { time } from "../format/time";
 import { Button, Field } from "./controls";
 
 export const POSITION_HINT = "A UTC time (2026-01-01T12:00), an age (-1h), an offset, start or end.";
@@ -15,15 +16,17 @@ interface Props {
 
 export function PositionField(props: Props) {
   const calendar = useRef<HTMLInputElement>(null);
+  const open = () => {
+    const input = calendar.current;
+    if (!input) return;
+    // An empty calendar would start at the local time.
+    input.value ||= `${time(Date.now(), "day", "")}T00:00`;
+    input.showPicker();
+  };
   return (
     <div class="position">
       <Field {...props} title={POSITION_HINT} />
-      <Button
-        kind="quiet"
-        icon="history"
-        label={`${props.label}: choose a UTC time`}
-        onClick={() => calendar.current?.showPicker()}
-      />
+      <Button kind="quiet" icon="history" label={`${props.label}: choose a UTC time`} onClick={open} />
       <input
         ref={calendar}
         type="datetime-local"

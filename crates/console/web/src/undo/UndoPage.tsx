@@ -48,10 +48,10 @@ export function UndoPage() {
                   { title: "Kept until", cell: ({ until_ms }) => time(until_ms, "minute") },
                   {
                     title: <span class="unseen">Action</span>,
-                    kind: "number",
+                    kind: "action",
                     cell: (entry) =>
                       is_read_only ? (
-                        <span class="muted">The console is read-only</span>
+                        <span class="muted">Read-only</span>
                       ) : (
                         <Button icon="undo" label={`Restore ${entry.topic}`} onClick={() => setRestoring(entry)}>
                           Restore
