@@ -7,12 +7,14 @@
 #   install.sh --python  only the Python environment, which has the S3 server and DuckDB
 #   install.sh --azurite  only the emulator of Azure
 #   install.sh --minio   only MinIO
+#   install.sh --console  only the packages that build and check the console
 #   install.sh --tiered  also a Kafka with tiered storage, to validate the tests that read tiered data
 #   install.sh --kubernetes  also Kubernetes' control plane, for tests/stories/helm_upgrades.py
 set -euo pipefail
 tests=$(cd "$(dirname "$0")" && pwd)
 tools=${STRANDLINE_TOOLS:-$tests/../.tools}
 tools=$(realpath -m "$tools")
+web=$(realpath -m "$tests/../crates/console/web")
 minio_package=minio-server=2025.01.20.14.49.07
 
 # step NAME FILE...: runs install_NAME unless it already ran with the same files and the same tools directory.
@@ -75,6 +77,15 @@ install_node() {
   (cd "$tests/clients/node" && npm ci --silent --ignore-scripts --no-audit --no-fund)
 }
 
+install_console() {
+  (cd "$web" && npm ci --silent --ignore-scripts --no-audit --no-fund)
+}
+
+# The stamp is beside the packages, because several checkouts can share one tools directory.
+provide_console() {
+  tools=$web/node_modules step console "$web/package-lock.json"
+}
+
 # Newer versions of Azurite add telemetry libraries, and take much longer to install.
 install_azurite() {
   mkdir -p "$tools/azurite"
@@ -135,8 +146,12 @@ if [ "${1:-}" = --minio ]; then
   provide_minio
   exit
 fi
+if [ "${1:-}" = --console ]; then
+  provide_console
+  exit
+fi
 packages=()
-for each in kcat valgrind ip:iproute2 iptables mkfs.ext4:e2fsprogs openssl podman runc; do
+for each in kcat valgrind ip:iproute2 iptables mkfs.ext4:e2fsprogs openssl podman runc chromium; do
   PATH=$PATH:/usr/sbin command -v "${each%:*}" >/dev/null || packages+=("${each#*:}")
 done
 [ -e /usr/include/librdkafka/rdkafka.h ] || packages+=(librdkafka-dev)
@@ -145,10 +160,10 @@ if [ "${1:-}" = --plan ] || [ ${#packages[@]} -gt 0 ] || [ ! -e "$tools/.stamp-g
 The system tests install these, unless they are already there:
   on this machine, with apt-get: ${packages[*]:-nothing}
   into $tools:
-    from PyPI: pytest, linters, Kafka clients, S3 servers and table readers (tests/requirements.txt)
+    from PyPI: pytest, linters, Playwright, Kafka clients, S3 servers and table readers (tests/requirements.txt)
     from Maven Central: Apache Kafka and its tools
     from the Go proxy: franz-go and Sarama
-    from npm: Azurite, and kafkajs (into tests/clients/node)
+    from npm: Azurite, kafkajs (into tests/clients/node), and the console's tools (into crates/console/web)
     from Debian: Prometheus
     from conda-forge: MinIO, cargo-deny, Helm and docker-compose
 TEXT
@@ -182,6 +197,7 @@ if [ "${1:-}" = --tiered ]; then step kafka_tiered "$tests/kafka/pom.xml"; fi
 step java "$tests/kafka/pom.xml" "$tests"/clients/java/*.java
 step node "$tests/clients/node/package-lock.json"
 [ -d "$tests/clients/node/node_modules" ] || { rm "$tools/.stamp-node" && step node "$tests/clients/node/package-lock.json"; }
+provide_console
 step prometheus /etc/debian_version
 step bench "$tests"/bench/load/*
 step clock "$tests/stories/histories/clock.c"

@@ -1,0 +1,508 @@
+"""The console in Chromium. `browser.Tab` also fails a test on a script error, an axe finding or a request to another host."""
+
+import datetime
+import json
+import re
+
+import pytest
+from confluent_kafka import TopicPartition
+from playwright.sync_api import expect
+
+import access
+from broker import free_ports
+from browser import chromium, open_tab
+from cluster import EXPECTED_AFTER_FAULTS, Cluster
+from console_data import Samples, order, order_ms
+from operated import eventually
+from s3_server import S3Server
+from strandline import Strandline
+
+MARKUP = "<img src=x onerror=alert(1)>"
+KEY, VALUE, TIER = 4, 5, 7
+
+
+@pytest.fixture(scope="module")
+def browser():
+    with chromium() as running:
+        yield running
+
+
+@pytest.fixture(scope="module")
+def shared():
+    """Three brokers. The tests only read `orders` and `billing`, and change topics and groups of their own."""
+    with Cluster(env=S3Server.environment()) as nodes:
+        load(nodes)
+        yield nodes
+        assert nodes.complaints() == []
+
+
+@pytest.fixture
+def data(shared):
+    return Samples(shared.bootstrap)
+
+
+@pytest.fixture
+def tab(browser, shared):
+    with open_tab(browser, shared.brokers[2].http) as opened:
+        yield opened
+
+
+def load(nodes):
+    data = Samples(nodes.bootstrap)
+    data.orders("orders")
+    data.commit("billing", "orders", [94, 95, 100])
+    return data
+
+
+def utc(ms):
+    return f"{datetime.datetime.fromtimestamp(ms / 1000, datetime.UTC):%Y-%m-%d %H:%M:%S}"
+
+
+def keys(numbers):
+    return [f"order-{each:03}" for each in numbers]
+
+
+def search(tab, **fields):
+    for label, text in fields.items():
+        tab.field(label).fill(text)
+    tab.button("Search").click()
+
+
+def test_health_and_topics_describe_the_cluster(tab):
+    tab.go("")
+    expect(tab.figure("Brokers up")).to_have_text("3 of 3")
+    expect(tab.column("Voters", 3)).to_have_text(["Responding"] * 3)
+    expect(tab.rows("Brokers", "free of")).to_have_count(3)
+    tab.audit("health")
+
+    tab.link("Topics").click()
+    size = re.compile(r"[\d.]+ KiB")
+    expect(tab.rows("Topics", "orders").locator("td")).to_have_text(
+        ["orders", "3", "3", "300", size, size, "365 days", "1", "11"]
+    )
+    tab.field("Internal topics").check()
+    tab.button("Partitions").click()
+    expect(tab.rows("Topics").first).to_contain_text("__consumer_offsets")
+    tab.audit("topics")
+    tab.field("Search topics").fill("ORD")
+    expect(tab.column("Topics", 1)).to_have_text(["orders"])
+    tab.page.reload()
+    expect(tab.field("Search topics")).to_have_value("ORD")
+
+    tab.link("orders").click()
+    tab.link("Partitions").click()
+    expect(tab.column("Partitions", 5)).to_have_text(["60"] * 3)
+    expect(tab.column("Partitions", 7)).to_have_text(["100"] * 3)
+    tab.audit("partitions")
+    tab.link("Consumers").click()
+    expect(tab.rows("Groups").locator("td")).to_have_text(["billing", "Empty", "orders", "0", "11", "5.5 days"])
+    tab.audit("consumers")
+
+
+def test_history_shows_tiers_costs_and_a_replay(tab, data):
+    tab.go("history?search=orders")
+    track = tab.rows("Time lines").get_by_role("img")
+    expect(track).to_have_accessible_name(re.compile(f"^Bucket only: {utc(order_ms(0))[:16]}.*Bucket and disk: .*Disk only: "))
+    # Sixty of the hundred days are only in the bucket.
+    assert track.locator(".bucket").bounding_box()["width"] / track.bounding_box()["width"] == pytest.approx(0.6, abs=0.02)
+    expect(tab.card("Monthly cost")).to_contain_text("fees outweigh the cheaper storage")
+    with data.consumer("unused", "backfill") as consumer:
+        consumer.assign([TopicPartition("orders", 0, 0)])
+        assert consumer.poll(60).offset() == 0
+    expect(tab.rows("Running replays", "backfill")).to_contain_text("orders")
+    expect(track.get_by_title("backfill is at")).to_be_visible()
+    expect(tab.column("Readers", 1)).to_have_text(["User:ANONYMOUS"])
+    tab.audit("history")
+    tab.button("Month").click()
+    expect(track.locator(".bucket")).to_have_count(0)
+
+    tab.link("orders").first.click()
+    expect(tab.figure("In the bucket from")).to_have_text(utc(order_ms(0))[:10])
+    plot = tab.card("Records over time")
+    expect(plot).to_contain_text(re.compile(r"Bucket only 0 B.*Disk only [1-9]"))
+    plot.locator(".u-over").hover(position={"x": 200, "y": 50})
+    expect(plot).to_contain_text(re.compile(r"Bucket only [1-9].*Disk only 0 B"))
+    tab.audit("topic-history")
+
+
+def test_messages_are_found_in_both_tiers_and_exported(tab):
+    tab.go("topics/orders")
+    found = tab.column("Messages", KEY)
+    expect(found).to_have_text(keys(range(299, 249, -1)))
+    tab.button("Load more").click()
+    expect(found).to_have_text(keys(range(299, 199, -1)))
+    search(tab, Filter="REFUNDED")
+    expect(found).to_have_text(keys([207, 107, 7]))
+    expect(tab.column("Messages", TIER)).to_have_text(["Disk", "Bucket", "Bucket"])
+    tab.shows("scanned 300 of 300 offsets")
+    tab.audit("messages")
+    with tab.page.expect_download() as download:
+        tab.button("Export").click()
+    assert sorted(json.loads(line)["key"] for line in download.value.path().read_text().splitlines()) == keys([7, 107, 207])
+
+    tab.button("Open offset 2 of partition 1").click()
+    tab.page.reload()
+    expect(tab.dialog).to_contain_text(f"{utc(order_ms(2))}.001 UTC")
+    value = tab.card("Value")
+    assert value.locator("pre").text_content() == json.dumps(json.loads(order(2, 1)["value"]), indent=2)
+    expect(tab.rows("Headers").locator("td")).to_have_text(["via", "web"])
+    tab.audit("message")
+    value.get_by_role("button", name="Hex").click()
+    expect(value).to_contain_text("00000000 7b 22 69 64 22 3a 20 37")
+    tab.button("Close").click()
+
+    tab.button("Oldest first").click()
+    search(tab, Filter="", From=utc(order_ms(58)).replace(" ", "T"), To="62", Partitions="0")
+    expect(found).to_have_text(keys([174, 177, 180, 183]))
+    tab.expected_failures += ["status of 400"]
+    tab.field("Regular expression").check()
+    search(tab, Filter="(")
+    expect(tab.page.get_by_role("alert")).to_contain_text("unclosed group")
+    tab.button("Export").click()
+    expect(tab.page.get_by_role("alert")).to_have_count(2)
+
+
+def test_a_new_topic_is_tailed_and_grows(tab, data):
+    tab.go("topics")
+    tab.button("Create topic").click()
+    tab.expected_failures += ["status of 409"]
+    tab.button("Add a setting").click()
+    fields = {"Name": "orders", "Partitions": "1", "Retention": "90d", "Setting 1": "max.message.bytes", "Value 1": "2MiB"}
+    for label, text in fields.items():
+        tab.field(label).fill(text)
+    tab.button("Create").click()
+    expect(tab.dialog.get_by_role("alert")).to_contain_text("exists")
+    tab.audit("create-topic")
+    tab.field("Name").fill("clicks")
+    tab.button("Create").click()
+    expect(tab.figure("Retention")).to_have_text("90 days")
+    tab.shows("strandline produce clicks")
+    tab.audit("empty-topic")
+
+    tab.button("Live tail").click()
+    tab.shows("Waiting for new messages")
+    for start in range(0, 240, 40):
+        data.write("clicks", [{"value": f"click {each}"} for each in range(start, start + 40)])
+        expect(tab.column("Messages", VALUE).first).to_have_text(f"click {start + 39}")
+    expect(tab.rows("Messages")).to_have_count(200)
+    with tab.page.expect_event("requestfailed", lambda request: "/tail" in request.url):
+        tab.button("Stop").click()
+    tab.button("Start again").click()
+    tab.shows("Waiting for new messages")
+    tab.audit("tail")
+
+    tab.link("Settings").click()
+    expect(tab.rows("Settings", "This topic").locator("td:nth-child(2)")).to_have_text(["2MiB", "90d"])
+    tab.button("Edit max.message.bytes").click()
+    tab.field("Return to the default").check()
+    tab.button("Save").click()
+    expect(tab.rows("Settings", "This topic")).to_have_count(1)
+    tab.link("Partitions").click()
+    tab.button("Add partitions").click()
+    tab.audit("add-partitions")
+    tab.button("Add").click()
+    expect(tab.column("Partitions", 7)).to_have_text(["240", "0"])
+
+
+def test_a_lower_retention_and_a_deletion_are_previewed_and_undone(tab, data):
+    data.orders("payments")
+    data.run("topics upload payments")
+    tab.go("topics/payments/settings?search=retention")
+    expect(tab.rows("Settings", "365d")).to_contain_text("This topic")
+    tab.audit("settings")
+    tab.button("Edit retention.ms").click()
+    tab.field("Value").fill("40d")
+    tab.button("Save").click()
+    expect(tab.dialog).to_contain_text("This removes 180 of 300 records")
+    expect(tab.button("Apply")).to_be_disabled()
+    tab.audit("lower-retention")
+    assert len(data.values("payments")) == 300
+    tab.field("I accept the removal of records").check()
+    tab.button("Apply").click()
+    expect(tab.figure("Records")).to_have_text("120")
+
+    tab.link("Undo").click()
+    expect(tab.rows("Changes", "payments")).to_contain_text("Retention lowered180")
+    tab.audit("undo")
+    tab.button("Restore payments").click()
+    tab.button("Restore").click()
+    expect(tab.figure("Records")).to_have_text("300")
+    expect(tab.figure("Retention")).to_have_text("365 days")
+
+    # A poll can meet the deletion.
+    tab.expected_failures += ["status of 404"]
+    tab.button("Delete topic").click()
+    tab.dialog.get_by_role("textbox").fill("payment")
+    expect(tab.button("Delete")).to_be_disabled()
+    tab.audit("delete-topic")
+    tab.dialog.get_by_role("textbox").fill("payments")
+    tab.button("Delete").click()
+    expect(tab.link("orders")).to_be_visible()
+    expect(tab.link("payments")).to_have_count(0)
+    tab.link("Undo").click()
+    tab.rows("Changes", "Deleted").get_by_role("button").click()
+    tab.field("Name").fill("payments-2")
+    tab.audit("restore")
+    tab.button("Restore").click()
+    expect(tab.figure("Records")).to_have_text("300")
+    assert len(data.values("payments-2")) == 300
+
+
+def test_a_group_replays_from_a_date_after_its_consumers_stop(tab, data):
+    data.orders("shipments")
+    data.commit("dispatch", "shipments", [94, 95, 100])
+    with data.consumer("dispatch") as consumer:
+        consumer.subscribe(["shipments"])
+        eventually(lambda: consumer.poll(1), "the consumer to join")
+        tab.go("groups")
+        expect(tab.rows("Groups", "dispatch")).to_contain_text("Stable")
+        tab.audit("groups")
+        tab.link("dispatch").click()
+        expect(tab.column("Offsets", 5)).to_have_text(["6", "5", "0"])
+        expect(tab.column("Members", 1)).to_have_text(["worker"])
+        expect(tab.card("Lag in time")).to_contain_text("5.5 days")
+        tab.audit("group")
+        tab.button("Replay from…").click()
+        tab.field("Replay from").fill(utc(order_ms(50)).replace(" ", "T"))
+        tab.button("Preview").click()
+        expect(tab.dialog).to_contain_text("1 active member")
+    expect(tab.figure("Members")).to_have_text("0")
+    tab.field("Partitions").fill("0, 2")
+    tab.button("Preview").click()
+    expect(tab.column("New offsets", 5)).to_have_text(["Repeats 44", "Repeats 50"])
+    expect(tab.figure("From the bucket")).to_have_text("20")
+    tab.audit("replay")
+    assert data.committed("dispatch", "shipments") == [94, 95, 100]
+    expect(tab.button("Move offsets")).to_be_disabled()
+    tab.field("Replace the committed offsets").check()
+    tab.button("Move offsets").click()
+    expect(tab.figure("Lag in records")).to_have_text("105")
+    assert data.committed("dispatch", "shipments") == [50, 95, 50]
+
+
+def test_hostile_names_and_records_stay_text(tab, data):
+    data.run(f"topics create odd --partitions 1 --set retention.ms=-1 --set message.timestamp.after.max.ms={2**63 - 1}")
+    exact = '{"n":12345678901234567890123,"n":1.0e400,"s":"\\u0041\\"{,"}'
+    records = [
+        {"key": MARKUP, "value": "a\x1b[2J\u202eb", "headers": [{"key": MARKUP, "value": None}]},
+        {"key": "", "value": None},
+        {"value": {"base64": "/wA="}},
+        {"value": exact, "timestamp": 9 * 10**18},
+        {"value": "\x01x" * 400_000},
+    ]
+    data.write("odd", records)
+    tab.go("topics/odd/messages?order=oldest")
+    expect(tab.column("Messages", KEY)).to_have_text([MARKUP, "empty", "null", "null", "null"])
+    expect(tab.column("Messages", VALUE)).to_have_text([r"a\u{1b}[2J\u{202e}b", "null", "binary ff 00", exact, re.compile("…$")])
+    expect(tab.column("Messages", 1).nth(3)).to_have_text("9.000e+18 ms")
+    tab.audit("hostile")
+    for offset, text in (
+        (0, f"{MARKUP}null"),
+        (3, '"n": 12345678901234567890123, "n": 1.0e400, "s": "\\u0041\\"{,"'),
+        (4, "1 of 49"),
+    ):
+        tab.button(f"Open offset {offset} of partition 0").click()
+        expect(tab.dialog).to_contain_text(text)
+        assert tab.dialog.locator("*").count() < 200
+        with tab.page.expect_download() as download:
+            tab.card("Value").get_by_role("button", name="Save").click()
+        assert download.value.path().read_text() == records[offset]["value"]
+        tab.button("Close").click()
+    tab.go("topics/odd/history")
+    expect(tab.card("Monthly cost")).to_be_visible()
+    tab.go("history")
+    expect(tab.rows("Time lines", "odd").get_by_role("img")).to_be_visible()
+
+    names = ("..", f"a/b#?&page=9+%2F{MARKUP}\u202e")
+    for name in names:
+        data.commit(name, "odd", [1])
+    for shown in (name.replace("\u202e", r"\u{202e}") for name in names):
+        tab.go("groups")
+        tab.link(shown).click()
+        expect(tab.page.locator("h1")).to_have_text(shown)
+        expect(tab.figure("Lag in records")).to_have_text("4")
+        expect(tab.page.locator("main img")).to_have_count(0)
+
+
+def test_the_keyboard_is_enough(tab):
+    keyboard = tab.page.keyboard
+
+    def activate(target):
+        for _ in range(60):
+            if target.evaluate("(element) => element === document.activeElement"):
+                return keyboard.press("Enter")
+            keyboard.press("Tab")
+        pytest.fail(f"Tab does not reach {target}")
+
+    tab.go("topics")
+    activate(tab.link("Skip to content"))
+    expect(tab.page.locator("h1")).to_be_focused()
+    activate(tab.button("Create topic"))
+    expect(tab.field("Name")).to_be_focused()
+    keyboard.press("Escape")
+    expect(tab.button("Create topic")).to_be_focused()
+    keyboard.type("/orders")
+    tab.shows("1 matching topic")
+    activate(tab.link("orders"))
+    expect(tab.page.get_by_role("heading", name="orders")).to_be_focused()
+    expect(tab.rows("Messages")).to_have_count(50)
+    keyboard.type("/order-007\n")
+    opener = tab.button("Open offset 2 of partition 1")
+    activate(opener)
+    expect(tab.dialog).to_contain_text("refunded")
+    activate(tab.button("Close"))
+    expect(opener).to_be_focused()
+    activate(tab.button("Dark theme"))
+    tab.page.reload()
+    expect(tab.page.locator("html")).to_have_css("color-scheme", "dark")
+
+
+def test_a_hidden_tab_does_not_poll_and_an_old_request_is_dropped(tab):
+    page, held = tab.page, []
+    page.clock.install()
+    page.route("**/topics?search=old*", lambda route: held.append(route))
+    with page.expect_request("**/topics?search=old*"):
+        tab.go("topics?search=old")
+    with page.expect_event("requestfailed", timeout=15_000):
+        tab.field("Search topics").fill("orders")
+    expect(tab.column("Topics", 1)).to_have_text(["orders"])
+
+    # Headless Chromium never hides a tab.
+    hide = """(value) => {
+        Object.defineProperty(document, "hidden", { value, configurable: true });
+        document.dispatchEvent(new Event("visibilitychange"));
+    }"""
+    page.evaluate(hide, True)
+    tab.link("Groups").click()
+    expect(tab.link("billing")).to_be_visible()
+    tab.requests.clear()
+    page.clock.run_for(10_000)
+    assert [each for each in tab.requests if "/api/" in each] == []
+    with page.expect_request("**/groups?*"):
+        page.evaluate(hide, False)
+
+
+@pytest.mark.expected_lines(*EXPECTED_AFTER_FAULTS)
+def test_every_screen_works_while_a_broker_is_dead(browser, cluster):
+    data = load(cluster.start())
+    data.run("topics create lonely --partitions 3 --replication-factor 1")
+    victim = cluster.leader("orders")
+    with (
+        open_tab(browser, cluster.brokers[victim % 3 + 1].http) as tab,
+        open_tab(browser, cluster.brokers[victim].http) as orphan,
+    ):
+        orphan.expected_failures += ["net::ERR_", "status of 503"]
+        orphan.go("topics")
+        expect(orphan.rows("Topics", "orders")).to_contain_text("300")
+        tab.go("topics/orders/messages?order=live")
+        tab.shows("Waiting for new messages")
+        cluster.kill(victim)
+
+        orphan.shows("The broker does not respond. Showing the data of")
+        expect(orphan.rows("Topics", "orders")).to_contain_text("300")
+        orphan.audit("unreachable")
+        data.write("orders", [{"partition": 0, "value": "after the kill"}])
+        expect(tab.column("Messages", VALUE)).to_have_text(["after the kill"])
+        tab.link("Health").click()
+        expect(tab.rows("Brokers", f"Broker {victim}")).to_contain_text("Down")
+        expect(tab.page.get_by_role("alert").first).to_contain_text("Next:")
+        tab.audit("degraded-health")
+        tab.go("topics")
+        expect(tab.rows("Topics", "lonely")).to_contain_text(re.compile("1 offline.*unknown"))
+        tab.audit("degraded-topics")
+        for route, text in {
+            "topics/orders/partitions": f"{victim} out of sync",
+            "topics/orders/messages?order=oldest": "order-000",
+            "topics/orders/settings": "365d",
+            "topics/lonely/history": "The plot lacks 1 partition",
+            "groups": "billing",
+            "group?name=billing": "Lag in records12",
+            "undo": "Nothing to undo",
+            "history": "The totals lack parts of 1 topic",
+        }.items():
+            tab.go(route)
+            tab.shows(text)
+        tab.audit("degraded-history")
+
+        cluster.start(victim)
+        expect(orphan.rows("Topics", "orders")).to_contain_text("301")
+        expect(orphan.page.get_by_text("Showing the data of")).to_have_count(0)
+
+
+def test_a_user_signs_in_and_gets_only_what_the_acls_allow(browser):
+    broker = Strandline(access.authorizer("ANONYMOUS"), S3Server.environment())
+    broker.settings |= {
+        "listeners": f"PLAINTEXT://{broker.bootstrap},SASL_PLAINTEXT://127.0.0.1:{free_ports(1)[0]}",
+        "sasl.enabled.mechanisms": "SCRAM-SHA-512",
+        "strandline.console.enable": "true",
+        "strandline.console.read.only": "false",
+    }
+    with broker, open_tab(browser, broker.http) as tab:
+        data = Samples(broker.bootstrap)
+        data.run("users set alice", stdin=access.PASSWORD.encode())
+        for topic in ("listed", "readable", "secret"):
+            data.run(f"topics create {topic}")
+        data.write("readable", [{"value": "for alice"}])
+        access.grant(broker.bootstrap, "alice", "Read Topic readable", "Describe Topic listed")
+
+        def sign_in(password):
+            tab.field("User name").fill("alice")
+            tab.field("Password").fill(password)
+            tab.button("Sign in").click()
+
+        tab.expected_failures += ["status of 401"]
+        tab.go("")
+        sign_in("wrong")
+        expect(tab.page.get_by_role("alert")).to_be_visible()
+        tab.audit("sign-in")
+        sign_in(access.PASSWORD)
+        expect(tab.column("Topics", 1)).to_have_text(["listed", "readable"])
+        tab.shows("User:alice")
+        expect(tab.link("Health")).to_have_count(0)
+        expect(tab.button("Create topic")).to_be_disabled()
+        tab.link("listed").click()
+        tab.link("Messages").click()
+        tab.shows("Messages need Read on the topic")
+        expect(tab.button("Delete topic")).to_have_accessible_description("This needs Delete on the topic.")
+        tab.audit("forbidden")
+
+        tab.page.context.clear_cookies()
+        tab.go("topics/readable")
+        tab.shows("Your sign-in has ended")
+        sign_in(access.PASSWORD)
+        expect(tab.column("Messages", VALUE)).to_have_text(["for alice"])
+        # Loopback always counts as secure.
+        tab.page.add_init_script("Object.defineProperty(window, 'isSecureContext', { value: false })")
+        tab.button("Sign out").click()
+        tab.shows("This connection is not encrypted")
+        expect(tab.field("Password")).to_be_empty()
+        assert broker.complaints() == []
+
+
+def test_a_read_only_console_offers_no_changes(browser):
+    with (
+        Strandline({"strandline.console.read.only": "true"}, S3Server.environment()) as broker,
+        open_tab(browser, broker.http) as tab,
+    ):
+        tab.go("history")
+        tab.shows("strandline topics create")
+        tab.audit("empty-cluster")
+        data = Samples(broker.bootstrap)
+        data.run("topics create wide --partitions 51")
+        data.commit("billing", "wide", [0])
+        for route, name in (
+            ("topics", "Create topic"),
+            ("group?name=billing", "Replay from…"),
+            ("topics/wide/partitions", "Add partitions"),
+            ("topics/wide/partitions", "Delete topic"),
+        ):
+            tab.go(route)
+            expect(tab.button(name)).to_be_disabled()
+            expect(tab.button(name)).to_have_accessible_description("The console is read-only.")
+        tab.button("Next").click()
+        expect(tab.column("Partitions", 1)).to_have_text(["50"])
+        tab.audit("read-only")
+        tab.link("Settings").click()
+        tab.shows("retention.ms")
+        expect(tab.page.get_by_role("button", name="Edit")).to_have_count(0)
+        assert broker.complaints() == []
