@@ -28,6 +28,7 @@ Each licence is the one that the crate declares. Where it offers a choice, Stran
 `cargo xtask audit` checks that. `aws-lc-sys`, `libmimalloc-sys`, `lz4-sys` and `zstd-sys` also contain C libraries, which have their
 own licence files. A release has all texts in `licences.txt`. The Debian package and the image have that file in `/usr/share/doc/strandline`.
 
+The console's page contains Preact and uPlot, both under the MIT licence.
 The container image adds Debian's C library, `libgcc` and certificate authorities. Their licences are in its `/usr/share/doc`.
 
 | crate | version | licence |
@@ -79,6 +80,9 @@ def licences(target):
             if "Apache-2.0" not in re.split(" OR |/", licence):
                 raise SystemExit(f"{name} {version} contains no text of its licence, {licence}")
             users[apache].append(f"{name} {version}")
+    page = (ROOT / "crates/console/web/dist/app.js").read_text()
+    for name, text in re.findall(r"/\*! (\S+)\n(.*?)\n\*/", page, re.DOTALL):
+        users.setdefault(text, []).append(f"{name} (in the console's page)")
     rule = "=" * 100
     return LICENCES_HEAD + "".join(f"\n{rule}\n" + "\n".join(names) + f"\n{rule}\n\n{text}\n" for text, names in users.items())
 

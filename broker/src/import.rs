@@ -12,6 +12,7 @@ use strandline_group_coordinator::{
     Reply, Request,
 };
 use strandline_import::{Backend, Committed, GroupOffsets, Importer, Node};
+use strandline_metadata::Image;
 use strandline_node::history_messages::Refusal;
 use strandline_telemetry::MetricsRegistry;
 use strandline_types::{BrokerId, CONSUMER_OFFSETS_TOPIC};
@@ -122,7 +123,7 @@ async fn commit(broker: &Broker, (name, offsets): &GroupOffsets) -> Result<Commi
         let changed = offsets
             .iter()
             .filter(|it| match own.get(&(name, it.partition)) {
-                // Only a consumer's commit has a leader epoch.
+                // A copied offset has no leader epoch. A consumer that sends none may read records again.
                 Some(own) if own.leader_epoch >= 0 && own.offset > it.offset => {
                     result = Committed::IsAhead;
                     false
@@ -143,12 +144,21 @@ async fn commit(broker: &Broker, (name, offsets): &GroupOffsets) -> Result<Commi
             partitions,
         }));
     }
-    let count = topics.len();
-    if count == 0 {
-        return Ok(result);
+    if !topics.is_empty() {
+        store(broker, &image, name, topics).await?;
     }
+    Ok(result)
+}
+
+async fn store(
+    broker: &Broker,
+    image: &Image,
+    group: &str,
+    topics: Vec<OffsetCommitTopic>,
+) -> Result<(), GroupError> {
+    let count = topics.len();
     let request = OffsetCommitRequest {
-        group_id: name.clone(),
+        group_id: group.to_owned(),
         generation_id: -1,
         member_id: String::new(),
         group_instance_id: None,
@@ -158,7 +168,7 @@ async fn commit(broker: &Broker, (name, offsets): &GroupOffsets) -> Result<Commi
     };
     match broker
         .groups
-        .commit(Request::OffsetCommit(request), &image, None)
+        .commit(Request::OffsetCommit(request), image, None)
         .await?
     {
         Reply::OffsetCommit(reply) if reply.topics.len() == count => reply
@@ -166,7 +176,7 @@ async fn commit(broker: &Broker, (name, offsets): &GroupOffsets) -> Result<Commi
             .iter()
             .flat_map(|it| &it.partitions)
             .find_map(|it| it.1)
-            .map_or(Ok(result), Err),
+            .map_or(Ok(()), Err),
         // A topic was just deleted or created again.
         _ => Err(GroupError::CoordinatorLoadInProgress),
     }

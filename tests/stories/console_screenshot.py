@@ -77,13 +77,6 @@ def load(data: Samples, topic: Topic, scale: float) -> None:
     data.commit(topic.group, topic.name, [int(count / PARTITIONS * chance.uniform(0.99, 1)) for _ in range(PARTITIONS)])
 
 
-def restart(cluster: Cluster) -> None:
-    """Resets the request counters. The estimate would otherwise assume that the import of months repeats every hour."""
-    for broker in cluster.live():
-        broker.terminate()
-    cluster.start().await_in_sync()
-
-
 @contextlib.contextmanager
 def replaying(data: Samples, group: str, topic: str, age: str, per_second: int) -> Iterator[None]:
     """Runs a consumer with a small queue, so that it keeps reading from the bucket."""
@@ -132,7 +125,6 @@ def main() -> None:
         print(f"the console is at http://{address}/", flush=True)
         for topic in TOPICS:
             load(data, topic, options.scale)
-        restart(cluster)
         with (
             replaying(data, "model-training", "clickstream", "-130d", int(1000 * options.scale)),
             replaying(data, "warehouse-backfill", "orders", "-215d", int(400 * options.scale)),

@@ -15,8 +15,6 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 
-from measure_partitions import BATCH, write_everywhere
-
 import messages
 import strandline
 import wire
@@ -25,6 +23,7 @@ from client_commands import Commands, json_lines
 from cluster import Cluster
 from console_api import Api, events
 from distant_store import DistantStore
+from measure_partitions import BATCH, write_everywhere
 from seaweed import SeaweedFS
 
 PARTITIONS = 5

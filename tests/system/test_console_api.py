@@ -196,7 +196,8 @@ def test_bad_and_large_requests_are_refused_with_their_cause(operate):
         ("topics/t/export", "limit", 5),
     ]:
         refusal = api.refusal(route, **{name: value})
-        assert refusal[0] == "4" and name in refusal
+        assert refusal[0] == "4"
+        assert name in refusal
     assert "size limit" in api.refusal("topics/t/messages", filter=r"\w{900}{900}", regex=True)
     assert api.refusal("POST topics", {"name": "t"}).startswith("409")
     assert api.refusal("POST topics", {"name": "v"}, dry_run=True).startswith("400")

@@ -33,7 +33,8 @@ def test_a_cluster_of_an_earlier_version_needs_the_setting(operate):
     paths = api("openapi.json")["paths"]
     changes = [f"{method.upper()} {path[8:]}" for path in paths for method in paths[path] if method != "get"]
     refusals = [api.refusal(each.format(topic="t"), {}) for each in changes if not each.endswith("session")]
-    assert len(refusals) >= 6 and all(each.startswith("403 the console is read-only") for each in refusals)
+    assert len(refusals) >= 6
+    assert all(each.startswith("403 the console is read-only") for each in refusals)
 
 
 def test_requests_from_other_sites_are_refused():
@@ -121,7 +122,8 @@ def test_a_user_sees_and_changes_only_what_the_acls_allow(secured, tmp_path):
     assert (listed["policy"], mine["groups"], api("history")["storage"]["records"]) == (None, 1, 40)
     assert [each["lag"] for each in api("groups")["groups"] + api("group", name="ours")["history"]] == [15, 15]
     shown = [api("history"), api("undo"), api("groups"), api("group", name="ours"), api("group/replay", name="ours", from_=0)]
-    assert "secret" not in json.dumps(shown) and api("groups", topic="secret")["groups"] == []
+    assert "secret" not in json.dumps(shown)
+    assert api("groups", topic="secret")["groups"] == []
     move = {"topic": "mine", "partition": 0, "offset": 1}
     for route, body in [
         ("health", None),

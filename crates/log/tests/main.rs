@@ -9,6 +9,7 @@
 mod compaction;
 mod damage;
 mod following;
+mod importing;
 mod model;
 mod moving;
 mod recovery;

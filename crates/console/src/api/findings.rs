@@ -4,7 +4,7 @@
 use strandline_types::BrokerId;
 
 use crate::model::health::Severity::{Critical, Warning};
-use crate::model::health::{BrokerState, Finding, Health, Severity};
+use crate::model::health::{Broker, BrokerState, Finding, Health, Severity};
 use crate::reports::messages::Status;
 
 const MIN_FREE_PERCENT: u64 = 15;
@@ -118,42 +118,7 @@ pub(super) fn of(
             });
         }
     }
-    for (affected, severity, what, action) in [
-        (
-            &partitions.offline,
-            Critical,
-            "no leader, so clients can neither read nor write",
-            "Start the brokers that have these replicas.",
-        ),
-        (
-            &partitions.under_minimum,
-            Critical,
-            "too few in-sync replicas for acks=all",
-            "Pause any rolling restart, and start the missing brokers.",
-        ),
-        (
-            &partitions.under_replicated,
-            Warning,
-            "a replica that is out of sync",
-            "Stop no further broker. A running replica catches up by itself; if it does not, check its disk and network.",
-        ),
-        (
-            &partitions.stopped_imports,
-            Warning,
-            "an import that cannot continue",
-            "Run strandline import status for the reasons.",
-        ),
-    ] {
-        let summary = match affected.count {
-            0 => continue,
-            1 => format!("1 partition has {what}."),
-            count => format!("{count} partitions have {what}."),
-        };
-        all.push(Finding {
-            topics: affected.topics.clone(),
-            ..finding(severity, summary, action)
-        });
-    }
+    all.extend(of_partitions(partitions));
     let since_ms = health
         .recovery_point_ms
         .or(reports.iter().map(|it| it.1.started_ms).min());
@@ -203,37 +168,7 @@ fn of_nodes(health: &Health) -> Vec<Finding> {
             ),
             BrokerState::Up | BrokerState::Cordoned => {}
         }
-        for disk in &broker.disks {
-            let summary =
-                |what: &str| format!("The disk of {} on broker {id} is {what}.", disk.path);
-            let is_low = disk
-                .free_bytes
-                .zip(disk.total_bytes)
-                .is_some_and(|(free, total)| free < total / 100 * MIN_FREE_PERCENT);
-            match disk.fault.as_deref() {
-                Some("full") => add(
-                    Critical,
-                    summary("full"),
-                    "Enlarge it. The broker recovers without a restart. Never delete segment files.",
-                ),
-                Some("hanging") => add(
-                    Critical,
-                    summary("hanging"),
-                    "Check the volume and the kernel's log.",
-                ),
-                Some(fault) => add(
-                    Critical,
-                    summary(fault),
-                    "Repair or replace it, and restart the broker.",
-                ),
-                None if is_low => add(
-                    Warning,
-                    summary("almost full"),
-                    "Check that uploads work. Then lower the local retention of the largest topics, or enlarge the disk.",
-                ),
-                None => {}
-            }
-        }
+        add_disks(broker, &mut add);
     }
     let is_named = |id| {
         health
@@ -252,6 +187,81 @@ fn of_nodes(health: &Health) -> Vec<Finding> {
             format!("Voter {} does not respond.", voter.id),
             "Start it, and stop no other voter until then.",
         );
+    }
+    all
+}
+
+fn add_disks(broker: &Broker, add: &mut dyn FnMut(Severity, String, &'static str)) {
+    let id = broker.id;
+    for disk in &broker.disks {
+        let summary = |what: &str| format!("The disk of {} on broker {id} is {what}.", disk.path);
+        let is_low = disk
+            .free_bytes
+            .zip(disk.total_bytes)
+            .is_some_and(|(free, total)| free < total / 100 * MIN_FREE_PERCENT);
+        match disk.fault.as_deref() {
+            Some("full") => add(
+                Critical,
+                summary("full"),
+                "Enlarge it. The broker recovers without a restart. Never delete segment files.",
+            ),
+            Some("hanging") => add(
+                Critical,
+                summary("hanging"),
+                "Check the volume and the kernel's log.",
+            ),
+            Some(fault) => add(
+                Critical,
+                summary(fault),
+                "Repair or replace it, and restart the broker.",
+            ),
+            None if is_low => add(
+                Warning,
+                summary("almost full"),
+                "Check that uploads work. Then lower the local retention of the largest topics, or enlarge the disk.",
+            ),
+            None => {}
+        }
+    }
+}
+
+fn of_partitions(partitions: &Partitions) -> Vec<Finding> {
+    let mut all = Vec::new();
+    for (affected, severity, what, action) in [
+        (
+            &partitions.offline,
+            Critical,
+            "no leader, so clients can neither read nor write",
+            "Start the brokers that have these replicas.",
+        ),
+        (
+            &partitions.under_minimum,
+            Critical,
+            "too few in-sync replicas for acks=all",
+            "Pause any rolling restart, and start the missing brokers.",
+        ),
+        (
+            &partitions.under_replicated,
+            Warning,
+            "a replica that is out of sync",
+            "Stop no further broker. A running replica catches up by itself; if it does not, check its disk and network.",
+        ),
+        (
+            &partitions.stopped_imports,
+            Warning,
+            "an import that cannot continue",
+            "Run strandline import status for the reasons.",
+        ),
+    ] {
+        let summary = match affected.count {
+            0 => continue,
+            1 => format!("1 partition has {what}."),
+            count => format!("{count} partitions have {what}."),
+        };
+        all.push(Finding {
+            topics: affected.topics.clone(),
+            ..finding(severity, summary, action)
+        });
     }
     all
 }

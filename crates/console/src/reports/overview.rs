@@ -117,9 +117,7 @@ async fn quorum(node: &Node) -> Quorum {
         let id = it.node_id.unwrap_or(node.id);
         Voter {
             id: id.0,
-            lag: newest
-                .zip(it.last_entry)
-                .map(|(newest, own)| (newest - own) as i64),
+            lag: newest.zip(it.last_entry).map(|(newest, own)| newest - own),
             is_responding: id == node.id || it.heard_ago.is_some_and(|ago| ago <= MAX_SILENCE),
         }
     }));

@@ -173,7 +173,7 @@ mod tests {
         #[test]
         fn damage_never_gets_a_new_checksum(at in 0..78_usize, bit in 0..8) {
             let mut bytes = marker(5);
-            bytes[at] ^= 1 << bit;
+            bytes[at] ^= 1_u8 << bit;
             let result = parse(bytes.into()).and_then(|it| continuing(0, it, 0));
             prop_assert!(at < MAGIC_AT || result.is_err());
         }

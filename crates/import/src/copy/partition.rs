@@ -59,6 +59,17 @@ impl State {
         }
     }
 
+    /// Returns `true` if the source has repeatedly had no records below this end.
+    fn note_response(&mut self, end: Offset, is_idle: bool) -> bool {
+        self.empty_responses = if is_idle && self.source_end == end {
+            self.empty_responses.saturating_add(1)
+        } else {
+            0
+        };
+        (self.source_end, self.fault) = (end, None);
+        self.empty_responses >= EMPTY_RESPONSES
+    }
+
     pub(super) fn has_stopped(&self) -> bool {
         matches!(self.fault, Some(Fault::Stop(_)))
     }
@@ -160,20 +171,12 @@ impl PartitionCopy {
             self.next(),
             node.host.clock.now_ms(),
         );
-        let (stage, is_exhausted) = {
-            let mut state = self.state.lock();
-            state.empty_responses = if is_idle && state.source_end == data.high_watermark {
-                state.empty_responses.saturating_add(1)
-            } else {
-                0
-            };
-            (state.source_end, state.fault) = (data.high_watermark, None);
-            (
-                state.stage,
-                is_compacted && state.empty_responses >= EMPTY_RESPONSES,
-            )
-        };
-        if stage == Stage::LastBatch {
+        let is_exhausted = self
+            .state
+            .lock()
+            .note_response(data.high_watermark, is_idle)
+            && is_compacted;
+        if self.state.lock().stage == Stage::LastBatch {
             if fetched.is_empty() && !is_exhausted {
                 return Ok(());
             }

@@ -12,18 +12,6 @@ use crate::progress::{count, size};
 const MAX_LINES: usize = 50;
 
 pub(super) fn report(report: &Report, outcome: &str) -> String {
-    let title = match &report.source {
-        None => "no import is running".to_owned(),
-        Some(source) if report.topics.iter().all(|it| it.state == State::Cancelled) => {
-            format!("import from {source}")
-        }
-        Some(source) => format!(
-            "import from {source}: {}, {}, {}",
-            count(report.topics.len() as u64, "topic"),
-            count(report.groups as u64, "group"),
-            remainder(report)
-        ),
-    };
     let mut rows = vec![
         [
             "topic",
@@ -71,7 +59,7 @@ pub(super) fn report(report: &Report, outcome: &str) -> String {
         (!outcome.is_empty(), outcome),
     ];
     let paragraphs = [
-        list("", &[title]),
+        list("", &[title(report)]),
         if report.topics.is_empty() {
             String::new()
         } else {
@@ -97,6 +85,21 @@ pub(super) fn progress(report: &Report) -> String {
         .or(report.problems.first())
         .map(|it| format!("; waiting: {it}"));
     printable::text((remainder(report) + &reason.unwrap_or_default()).as_bytes())
+}
+
+fn title(report: &Report) -> String {
+    match &report.source {
+        None => "no import is running".to_owned(),
+        Some(source) if report.topics.iter().all(|it| it.state == State::Cancelled) => {
+            format!("import from {source}")
+        }
+        Some(source) => format!(
+            "import from {source}: {}, {}, {}",
+            count(report.topics.len() as u64, "topic"),
+            count(report.groups as u64, "group"),
+            remainder(report)
+        ),
+    }
 }
 
 fn remainder(report: &Report) -> String {

@@ -19,6 +19,7 @@ export function TopicBadges({ topic }: { topic: Topic }) {
   return (
     <>
       {topic.is_internal && <Badge>Internal</Badge>}
+      {topic.is_importing && <Badge>Read-only import</Badge>}
       {policy?.is_compacted && <Badge>Compacted</Badge>}
       {policy && !policy.is_tiered && !policy.is_compacted && <Badge>Not tiered</Badge>}
       {offline > 0 && <Badge tone="critical">{count(offline)} offline</Badge>}
