@@ -8,8 +8,8 @@ use futures::future::BoxFuture;
 use serde_json::Value;
 use strandline_env::Shutdown;
 use strandline_group_coordinator::{
-    GroupError, OffsetCommitPartition, OffsetCommitRequest, OffsetCommitTopic, OffsetFetchQuery,
-    Reply, Request,
+    FetchedOffset, GroupError, OffsetCommitPartition, OffsetCommitRequest, OffsetCommitTopic,
+    OffsetFetchQuery, Reply, Request,
 };
 use strandline_import::{Backend, Committed, GroupOffsets, Importer, Node};
 use strandline_metadata::Image;
@@ -123,8 +123,10 @@ async fn commit(broker: &Broker, (name, offsets): &GroupOffsets) -> Result<Commi
         let changed = offsets
             .iter()
             .filter(|it| match own.get(&(name, it.partition)) {
-                // A copied offset has no leader epoch. A consumer that sends none may read records again.
-                Some(own) if own.leader_epoch >= 0 && own.offset > it.offset => {
+                Some(own)
+                    if own.leader_epoch != FetchedOffset::COPIED_EPOCH
+                        && own.offset > it.offset =>
+                {
                     result = Committed::IsAhead;
                     false
                 }
@@ -135,7 +137,7 @@ async fn commit(broker: &Broker, (name, offsets): &GroupOffsets) -> Result<Commi
         let partitions = Vec::from_iter(changed.map(|it| OffsetCommitPartition {
             partition: it.partition,
             offset: it.offset,
-            leader_epoch: -1,
+            leader_epoch: FetchedOffset::COPIED_EPOCH,
             metadata: it.metadata.clone(),
         }));
         topics.extend((!partitions.is_empty()).then(|| OffsetCommitTopic {

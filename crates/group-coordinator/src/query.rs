@@ -49,6 +49,9 @@ pub struct FetchedOffset {
 }
 
 impl FetchedOffset {
+    /// The stored leader epoch of an offset that an import has copied. Clients get -1 (I-5).
+    pub const COPIED_EPOCH: LeaderEpoch = LeaderEpoch::MIN;
+
     /// Creates the result for a partition with or without a committed offset (G-55).
     pub(crate) fn new(partition: i32, committed: Option<&CommittedOffset>) -> Self {
         Self {

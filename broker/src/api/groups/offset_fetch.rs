@@ -76,8 +76,12 @@ fn fetch(context: &RequestContext, query: &OffsetFetchQuery) -> Result<Vec<Fetch
         let denial = context
             .require(Describe, Resource::topic(&topic.name))
             .err();
-        for p in topic.partitions.iter_mut().filter(|_| denial.is_some()) {
-            (p.offset, p.leader_epoch, p.metadata) = (-1, -1, String::new());
+        for p in &mut topic.partitions {
+            if denial.is_some() {
+                (p.offset, p.leader_epoch, p.metadata) = (-1, -1, String::new());
+            } else if p.leader_epoch == FetchedOffset::COPIED_EPOCH {
+                p.leader_epoch = -1;
+            }
         }
         (topic, denial)
     };

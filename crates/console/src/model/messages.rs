@@ -89,7 +89,7 @@ pub(crate) struct Data {
     pub(crate) bytes: usize,
 }
 
-/// Sent at the start, every 200 ms, and before the end.
+/// Sent at the start, every 100 ms, and before the end.
 #[derive(Serialize, Clone, Default)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct Progress {

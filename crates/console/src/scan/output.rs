@@ -17,7 +17,7 @@ use crate::console::{Console, Proof};
 use crate::error::{ApiError, ErrorKind, Result, json_line, unavailable};
 use crate::model::messages::{End, EndReason, Event, Progress};
 
-const PROGRESS_INTERVAL: Duration = Duration::from_millis(200);
+const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
 const LOGIN_INTERVAL: Duration = Duration::from_secs(2);
 /// A scan ends if its client reads nothing for this long.
 const SEND_TIMEOUT: Duration = Duration::from_secs(60);
