@@ -41,12 +41,13 @@
   </build>
   <profiles>
     <profile>
-      <!-- A Connect worker with the file source and sink, which are not available for 4.4.0. -->
+      <!-- A Connect worker with the file source and sink, which are not available for 4.4.0, and MirrorMaker 2. -->
       <id>connect</id>
       <properties><kafka.version>4.3.1</kafka.version></properties>
       <dependencies>
         <dependency><groupId>org.apache.kafka</groupId><artifactId>connect-runtime</artifactId><version>${kafka.version}</version></dependency>
         <dependency><groupId>org.apache.kafka</groupId><artifactId>connect-file</artifactId><version>${kafka.version}</version></dependency>
+        <dependency><groupId>org.apache.kafka</groupId><artifactId>connect-mirror</artifactId><version>${kafka.version}</version></dependency>
       </dependencies>
     </profile>
     <profile>
