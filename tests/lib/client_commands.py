@@ -40,6 +40,13 @@ class Commands:
     def error(self, line: str, *words: object, stdin: bytes = b"", code: int = 1) -> str:
         return self.run(line, *words, stdin=stdin, code=code).decode()
 
+    def warnings(self, line: str, stdin: bytes = b"") -> str:
+        """Returns the standard error of a command that succeeds."""
+        with self.start(line) as process:
+            errors = process.communicate(stdin, timeout=90)[1]
+        require(process.returncode == 0, f"{line}: exit code {process.returncode}: {errors!r}")
+        return errors.decode()
+
     def result(self, line: str, *words: object) -> Any:
         return json.loads(self.run(line, *words, "--json"))
 

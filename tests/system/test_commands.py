@@ -304,3 +304,21 @@ def test_commands(kind, tmp_path, subtests):
             with subtests.test(step.__name__):
                 step(site)
         assert site.broker.complaints() == []
+
+
+def test_mistakes_that_the_protocol_accepts_are_named(site):
+    site.run("topics create mistaken")
+    new, old = {"value": "new"}, {"value": "old", "timestamp": NEW_YEAR_MS}
+    assert "older" not in site.warnings("produce mistaken --json", json_lines([new]))
+    warnings = site.warnings("produce mistaken --json", json_lines([new, old, old]))
+    assert "line 2 is older than the topic's retention.ms" in warnings
+    assert "line 3" not in warnings
+    assert "after the end" in site.warnings("consume mistaken --from 20261210")
+    assert "after the end" not in site.warnings("consume mistaken --from 1")
+    assert "has no setting retension.ms" in site.error("configs unset --topic mistaken retension.ms")
+    assert "has no setting retension.ms" in site.warnings("configs unset --cluster retension.ms")
+
+
+def test_an_http_port_is_named():
+    with Strandline({}, S3Server.environment()) as broker:
+        assert "serves HTTP" in Commands(broker.http).error("topics list --timeout 1")

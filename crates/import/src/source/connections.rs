@@ -209,7 +209,7 @@ impl Connection {
             .find(|it| it.api_key == key && it.min_version <= max && it.max_version >= min);
         let offer = offer.ok_or_else(|| {
             format!(
-                "the source has no usable version of {}: an import needs Kafka 2.2 or later",
+                "the source has no usable version of {}: an import needs a broker's listener of Kafka 2.2 or later, not a controller's",
                 api.name
             )
         })?;

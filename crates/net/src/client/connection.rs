@@ -18,6 +18,8 @@ use crate::client::error::CallError;
 const QUEUE: usize = 64;
 /// Maximum response size in bytes. It is large because a follower fetches batches of any size.
 const MAX_RESPONSE: FrameLimit = FrameLimit(1 << 30);
+/// A response up to this size gets its whole buffer at once, which saves copies.
+const MAX_RESERVED: usize = 16 << 20;
 
 type CallResult = Result<Bytes, CallError>;
 
@@ -135,16 +137,21 @@ async fn serve(
     }
 }
 
-/// Delivers each response to its call. The buffer grows with the bytes received, not with the
-/// announced length.
+/// Delivers each response to its call. Beyond [`MAX_RESERVED`], the buffer grows with the bytes
+/// received, not with the announced length.
 async fn read(from: &mut (impl AsyncRead + Unpin), written: &Written) -> io::Result<()> {
     let invalid = |why: String| io::Error::new(io::ErrorKind::InvalidData, why);
     loop {
         let mut length = [0; 4];
         from.read_exact(&mut length).await?;
+        if &length == b"HTTP" {
+            return Err(invalid(
+                "the port serves HTTP, not Kafka's protocol".to_owned(),
+            ));
+        }
         let length = frame_length(&length, MAX_RESPONSE);
         let length = length.map_err(|e| invalid(e.to_string()))?.unwrap_or(0);
-        let mut frame = Vec::new();
+        let mut frame = Vec::with_capacity(length.min(MAX_RESERVED));
         let limited = &mut (&mut *from).take(length as u64);
         if limited.read_to_end(&mut frame).await? < length {
             return Err(io::ErrorKind::UnexpectedEof.into());

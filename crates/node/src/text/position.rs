@@ -63,6 +63,7 @@ pub fn duration_ms(text: &str) -> Result<i64, String> {
 /// A time without a zone is in UTC.
 fn date_ms(text: &str) -> Option<i64> {
     let time = DateTime::parse_from_rfc3339(text)
+        .or_else(|_| DateTime::parse_from_str(text, "%Y-%m-%dT%H:%M%#z"))
         .map(|it| it.naive_utc())
         .or_else(|_| text.parse())
         .or_else(|_| NaiveDateTime::parse_from_str(text, "%Y-%m-%dT%H:%M"))
@@ -86,6 +87,8 @@ mod tests {
             "1970-01-02 00:00",
             "1970-01-02T00:00:00",
             "1970-01-02T02:00:00+02:00",
+            "1970-01-02T02:00+02:00",
+            "1970-01-02T00:00Z",
             "@86400000",
         ] {
             assert_eq!(parse(text), Some(Position::Time(86_400_000)), "{text}");

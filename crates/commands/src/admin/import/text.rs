@@ -18,8 +18,8 @@ pub(super) fn report(report: &Report, outcome: &str) -> String {
             "state",
             "partitions",
             "offsets left",
-            "cleanup",
-            "retention",
+            "source's cleanup",
+            "source's retention",
         ]
         .map(str::to_owned)
         .to_vec(),

@@ -13,6 +13,7 @@ use strandline_wire::messages::list_offsets_request::{ListOffsetsPartition, List
 use crate::admin::client::AdminError;
 use crate::admin::kafka::codes::{check, incomplete, worst};
 use crate::admin::kafka::router::{Router, To, string};
+use crate::exit::print_error;
 
 pub(crate) const LATEST: i64 = -1;
 pub(crate) const EARLIEST: i64 = -2;
@@ -52,6 +53,14 @@ impl<'a> Lookup<'a> {
         };
         // The end comes first, so that a record that arrives between the requests is not skipped.
         let ends = self.list(LATEST).await?;
+        if let Position::Offset(wanted) = position
+            && ends.values().all(|end| wanted > *end)
+        {
+            print_error(&format!(
+                "offset {wanted} is after the end of topic {}, so the end applies; write a time as 2026-01-01, or as @ and ms",
+                self.topic
+            ));
+        }
         let mut found = self.list(timestamp).await?;
         for (offset, end) in found.values_mut().zip(ends.into_values()) {
             match position {

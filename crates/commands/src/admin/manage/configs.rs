@@ -14,7 +14,7 @@ use crate::admin::kafka::codes::{check_existing, only};
 use crate::admin::kafka::router::{Router, To, string, with_router};
 use crate::admin::manage::listing::{Listing, sorted};
 use crate::admin::options::ConnectOptions;
-use crate::exit::Output;
+use crate::exit::{Output, print_error};
 
 pub(super) const COLUMNS: &[&str] = &["name", "value", "with_unit", "source"];
 const TOPIC: i8 = 2;
@@ -90,7 +90,7 @@ struct Target {
 }
 
 /// The owner of settings.
-pub(super) struct Resource {
+pub(crate) struct Resource {
     kind: i8,
     name: String,
     title: String,
@@ -130,6 +130,7 @@ pub(crate) fn configs(options: &ConfigsOptions) -> Result<Output, AdminError> {
                 resource.alter(router, changes, *dry_run).await
             }
             Action::Unset { names, dry_run, .. } => {
+                resource.check_names(router, names).await?;
                 let changes = names.iter().map(|it| change(it, None)).collect();
                 resource.alter(router, changes, *dry_run).await
             }
@@ -139,7 +140,7 @@ pub(crate) fn configs(options: &ConfigsOptions) -> Result<Output, AdminError> {
 }
 
 impl Resource {
-    pub(super) fn topic(name: &str) -> Self {
+    pub(crate) fn topic(name: &str) -> Self {
         Self {
             kind: TOPIC,
             name: name.to_owned(),
@@ -174,7 +175,7 @@ impl Resource {
     }
 
     /// Returns all settings, with the fields in [`COLUMNS`].
-    pub(super) async fn describe(&self, router: &Router) -> Result<Vec<Value>, AdminError> {
+    pub(crate) async fn describe(&self, router: &Router) -> Result<Vec<Value>, AdminError> {
         let resource = DescribeConfigsResource::default()
             .with_resource_type(self.kind)
             .with_resource_name(string(&self.name))
@@ -201,6 +202,22 @@ impl Resource {
             })
         });
         Ok(sorted(rows.collect(), &["name"]))
+    }
+
+    /// The cluster removes unknown settings without an error. Only a topic lists all its valid names.
+    async fn check_names(&self, router: &Router, names: &[String]) -> Result<(), AdminError> {
+        let rows = self.describe(router).await?;
+        for name in names
+            .iter()
+            .filter(|&name| rows.iter().all(|it| it["name"] != *name))
+        {
+            let why = format!("{} has no setting {name}", self.title);
+            if self.kind == TOPIC {
+                return Err(AdminError::Refused(why));
+            }
+            print_error(&why);
+        }
+        Ok(())
     }
 
     async fn get(

@@ -20,11 +20,12 @@ use tokio::sync::mpsc::Receiver;
 use crate::admin::client::AdminError;
 use crate::admin::kafka::codes::{check, incomplete, worst};
 use crate::admin::kafka::router::{Router, To, string, with_router};
+use crate::admin::manage::configs::Resource;
 use crate::admin::options::ConnectOptions;
 use crate::admin::records::accumulator::Accumulator;
 use crate::admin::records::input::{self, CHUNKS, Format, Line};
 use crate::admin::session::output;
-use crate::exit::Output;
+use crate::exit::{Output, print_error};
 use crate::progress::{ProgressDisplay, count};
 
 const ACKS_ALL: i16 = -1;
@@ -66,6 +67,8 @@ struct Producer<'a> {
     options: &'a ProduceOptions,
     accumulator: Accumulator,
     acknowledged: &'a Cell<u64>,
+    /// The first record before this time gets a warning.
+    expiry_ms: Option<i64>,
 }
 
 pub(crate) fn produce(options: &ProduceOptions) -> Result<Output, AdminError> {
@@ -86,6 +89,11 @@ pub(crate) fn produce(options: &ProduceOptions) -> Result<Output, AdminError> {
             options,
             accumulator,
             acknowledged,
+            expiry_ms: if options.connect.json {
+                expiry_ms(router, topic).await
+            } else {
+                None
+            },
         };
         let chunks = input::start(source, format, router.clock.clone())?;
         let summary = || {
@@ -144,6 +152,17 @@ async fn register(router: &Router, options: &ProduceOptions) -> Result<Accumulat
     ))
 }
 
+/// Returns the oldest timestamp that the topic keeps, if it has a limit that the user may see.
+async fn expiry_ms(router: &Router, topic: &str) -> Option<i64> {
+    let rows = Resource::topic(topic).describe(router).await.ok()?;
+    let value = |name: &str| rows.iter().find(|it| it["name"] == name)?["value"].as_str();
+    let retention_ms: i64 = value("retention.ms")?.parse().ok()?;
+    let applies = retention_ms >= 0
+        && value("cleanup.policy")?.contains("delete")
+        && value("message.timestamp.type")? == "CreateTime";
+    applies.then(|| router.clock.now_ms().saturating_sub(retention_ms))
+}
+
 impl Producer<'_> {
     async fn run(&mut self, mut receiver: Receiver<Vec<Line>>) -> Result<(), AdminError> {
         let (router, mut chunks) = (self.router, Vec::new());
@@ -162,6 +181,9 @@ impl Producer<'_> {
         self.accumulator.rotate();
         for Line { number, parsed } in chunk {
             let added = parsed.and_then(|(record, partition)| {
+                if self.expiry_ms.take_if(|it| (0..*it).contains(&record.timestamp)).is_some() {
+                    print_error(&format!("line {number} is older than the topic's retention.ms, so such records can expire at once; raise that setting to keep them"));
+                }
                 let partition = partition.filter(|_| !self.options.repartition);
                 self.accumulator
                     .add(number, record, self.options.partition.or(partition))
