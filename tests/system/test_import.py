@@ -2,7 +2,6 @@
 
 import base64
 import os
-import signal
 import struct
 import threading
 import time
@@ -317,24 +316,31 @@ def test_the_rate_limits_the_whole_cluster_and_can_be_lifted(kafka, operate):
     eventually(lambda: moving.wait() and committed(site, "ahead", "slow") == 200, "the whole offset")
 
 
-def test_local_offsets_stay_if_they_have_members_or_a_leader_epoch(kafka, site, moving):
+def test_local_consumers_keep_their_offsets_and_copied_ones_follow_a_reset(kafka, site, moving):
+    groups = ("further", "no-epoch", "joined", "copied")
     fill(kafka, "shared")
     moving.copy("shared")
     with consumer(site, "further") as member:
         member.subscribe(["shared"])
         member.commit(member.consume(15, LIMIT_S)[-1], asynchronous=False)
-    # The brokers cannot tell a commit without a leader epoch from a copied one.
     commit(site, "no-epoch", "shared", 15)
     commit(site, "joined", "shared", 2)
     with consumer(site, "joined") as member:
         member.subscribe(["shared"])
         assert Row.of(member.poll(LIMIT_S)).offset == 2
-        for group in ("further", "joined", "no-epoch"):
+        for group in groups:
             commit(kafka, group, "shared", 10)
         notes = " ".join(moving.report("status")["notes"])
-        assert [committed(site, group, "shared") for group in ("further", "joined", "no-epoch")] == [15, 2, 10]
-    assert "further" in notes
-    assert "joined" in notes
+        assert [committed(site, group, "shared") for group in groups] == [15, 15, 2, 10]
+    assert [f"group {group} " in notes for group in groups] == [True, True, True, False]
+    site.kill()
+    commit(kafka, "copied", "shared", 4)
+    site.start()
+    eventually(lambda: moving.wait() and committed(site, "copied", "shared") == 4, "the lower offset")
+    assert committed(site, "no-epoch", "shared") == 15
+    for topics in (None, [{"Name": "shared", "PartitionIndexes": [0]}]):
+        [topic] = site.call("OffsetFetch", 7, {"GroupId": "copied", "Topics": topics})["Topics"]
+        assert [(it["CommittedOffset"], it["CommittedLeaderEpoch"]) for it in topic["Partitions"]] == [(4, -1)]
 
 
 def test_groups_can_be_left_out(kafka, site, moving):
@@ -614,11 +620,11 @@ def test_a_promotion_waits_for_producers_transactions_and_consumers(kafka, site,
 def test_a_forced_promotion_needs_no_source_and_aborts_open_transactions(kafka, site, moving):
     open_transaction(kafka, "forced")
     moving.copy("forced")
-    kafka.node.freeze()
+    kafka.node.kill()
     try:
         aborted = moving.promote("--force")["aborted"]
     finally:
-        kafka.node.process.send_signal(signal.SIGCONT)
+        kafka.node.start()
     assert [(it["topic"], it["partition"], it["first_offset"]) for it in aborted] == [("forced", 0, 12)]
     producer = transactional(site, "forced")
     producer.begin_transaction()
