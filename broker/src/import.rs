@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, join_all};
 use serde_json::Value;
 use strandline_env::Shutdown;
 use strandline_group_coordinator::{
@@ -71,7 +71,6 @@ impl Backend for BrokerBackend {
                     {
                         clock.sleep(BACKOFF).await
                     }
-                    Err(GroupError::UnknownMemberId) => return Ok(Committed::HasMembers),
                     result => return result.map_err(|it| it.to_string()),
                 }
             }
@@ -146,8 +145,12 @@ async fn commit(broker: &Broker, (name, offsets): &GroupOffsets) -> Result<Commi
             partitions,
         }));
     }
-    if !topics.is_empty() {
-        store(broker, &image, name, topics).await?;
+    // Members refuse only their own topics.
+    for stored in join_all(topics.into_iter().map(|it| store(broker, &image, name, it))).await {
+        match stored {
+            Err(GroupError::UnknownMemberId) => result = Committed::HasMembers,
+            other => other?,
+        }
     }
     Ok(result)
 }
@@ -156,9 +159,8 @@ async fn store(
     broker: &Broker,
     image: &Image,
     group: &str,
-    topics: Vec<OffsetCommitTopic>,
+    topic: OffsetCommitTopic,
 ) -> Result<(), GroupError> {
-    let count = topics.len();
     let request = OffsetCommitRequest {
         group_id: group.to_owned(),
         generation_id: -1,
@@ -166,14 +168,15 @@ async fn store(
         group_instance_id: None,
         retention_time_ms: None,
         supports_group_id_not_found: true,
-        topics,
+        is_copy: true,
+        topics: vec![topic],
     };
     match broker
         .groups
         .commit(Request::OffsetCommit(request), image, None)
         .await?
     {
-        Reply::OffsetCommit(reply) if reply.topics.len() == count => reply
+        Reply::OffsetCommit(reply) if !reply.topics.is_empty() => reply
             .topics
             .iter()
             .flat_map(|it| &it.partitions)

@@ -250,6 +250,24 @@ def a_closed_pipe_is_a_normal_end(site):
             assert b"strandline:" not in process.stderr.read()
 
 
+def mistakes_that_the_protocol_accepts_are_named(site):
+    site.run("topics create mistaken")
+    new, old = {"value": "new"}, {"value": "old", "timestamp": NEW_YEAR_MS}
+    assert "older" not in site.warnings("produce mistaken --json", json_lines([new]))
+    warnings = site.warnings("produce mistaken --json", json_lines([new, old, old]))
+    assert "line 2 is older than the topic's retention.ms" in warnings
+    assert "line 3" not in warnings
+    assert "after the end" in site.warnings("consume mistaken --from 20261210")
+    assert "after the end" not in site.warnings("consume mistaken --from 1")
+    assert "has no setting retension.ms" in site.error("configs unset --topic mistaken retension.ms")
+    assert "has no setting retension.ms" in site.warnings("configs unset --cluster retension.ms")
+    site.write_days("aged", [1, 2])
+    assert "expire up to 2 records" in site.warnings("configs set --topic aged retention.ms=1d --dry-run")
+    adding = "acls add --dry-run --operation read"
+    assert site.warnings(f"{adding} --principal user:a --topic a* --host localhost").count("may match nothing") == 3
+    assert site.warnings(f"{adding} --principal a --topic * --host ::1") == ""
+
+
 def users_log_in_and_acls_limit_them(site):
     site.write_days("team-a", [1])
     assert "empty" in site.error("users set alice", code=2)
@@ -277,7 +295,9 @@ def users_log_in_and_acls_limit_them(site):
     else:
         assert "lacks ALTER on the topic" in alice.error("topics upload team-a")
         site.run("acls add --principal alice --topic team-a --operation alter")
-        alice.run("topics upload team-a")
+        alice.run("topics upload team-a --timeout 1m")
+    site.run("acls add --principal alice --cluster --operation alter")
+    eventually(lambda: "would lock you out" in alice.error("users delete alice"), "the refusal")
     site.run("users delete alice")
     eventually(lambda: site.result("users list") == [], "no users")
 
@@ -299,6 +319,7 @@ def test_commands(kind, tmp_path, subtests):
             groups_show_their_lag_and_are_reset_when_idle,
             a_terminal_gets_text_and_a_pipe_gets_bytes,
             a_closed_pipe_is_a_normal_end,
+            mistakes_that_the_protocol_accepts_are_named,
             users_log_in_and_acls_limit_them,
         ):
             with subtests.test(step.__name__):
@@ -306,19 +327,6 @@ def test_commands(kind, tmp_path, subtests):
         assert site.broker.complaints() == []
 
 
-def test_mistakes_that_the_protocol_accepts_are_named(site):
-    site.run("topics create mistaken")
-    new, old = {"value": "new"}, {"value": "old", "timestamp": NEW_YEAR_MS}
-    assert "older" not in site.warnings("produce mistaken --json", json_lines([new]))
-    warnings = site.warnings("produce mistaken --json", json_lines([new, old, old]))
-    assert "line 2 is older than the topic's retention.ms" in warnings
-    assert "line 3" not in warnings
-    assert "after the end" in site.warnings("consume mistaken --from 20261210")
-    assert "after the end" not in site.warnings("consume mistaken --from 1")
-    assert "has no setting retension.ms" in site.error("configs unset --topic mistaken retension.ms")
-    assert "has no setting retension.ms" in site.warnings("configs unset --cluster retension.ms")
-
-
 def test_an_http_port_is_named():
     with Strandline({}, S3Server.environment()) as broker:
-        assert "serves HTTP" in Commands(broker.http).error("topics list --timeout 1")
+        assert "serves HTTP" in Commands(broker.http).error("topics list")

@@ -19,7 +19,7 @@ def tiered_ends(commands, topic):
 
 
 def test_the_readmes_tour_works(operate, tmp_path):
-    site = operate(1).start()
+    site = operate(1, {"log.retention.check.interval.ms": 300_000}).start()
     [tour] = re.findall(r"```sh\n(strandline topics create.*?)```", (ROOT / "README.md").read_text(), re.DOTALL)
     script = f'strandline() {{ "$0" "$@" --bootstrap-server {site.bootstrap}; }}\n{tour}'
     subprocess.run(["bash", "-eo", "pipefail", "-c", script, binary()], cwd=tmp_path, env=inherited(), check=True)

@@ -76,6 +76,14 @@ def test_any_broker_finds_every_message_also_while_one_dies(operate):
     eventually(lambda: "Start voters" in api("health")["findings"][0]["action"], "the lost quorum")
 
 
+def test_a_time_line_on_disk_begins_at_its_first_record(operate):
+    site = operate(1).start()
+    api = Api(site.nodes[1].http)
+    api("POST topics", {"name": "t", "partitions": 3, "settings": {"retention.ms": "90d", "remote.storage.enable": "false"}})
+    Commands(site.bootstrap).run("produce t --json", stdin=hourly(range(60)))
+    assert api("history", topic="t")["storage"]["disk"] == {"from_ms": START_MS, "to_ms": START_MS + 59 * HOUR_MS}
+
+
 def test_history_shows_the_tiers_and_a_preview_matches_what_retention_removes(operate):
     site = operate().start()
     api, commands = fill(site)

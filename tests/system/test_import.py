@@ -20,6 +20,7 @@ import wire
 from broker import free_ports
 from certificates import Authority
 from checks import Failed, wait_until
+from client_commands import Commands
 from import_page import Page
 from import_source import AUTHORIZER, SecuredSource, batch_of, password
 from import_steps import (
@@ -343,6 +344,18 @@ def test_local_consumers_keep_their_offsets_and_copied_ones_follow_a_reset(kafka
         assert [(it["CommittedOffset"], it["CommittedLeaderEpoch"]) for it in topic["Partitions"]] == [(4, -1)]
 
 
+def test_local_members_keep_only_the_offsets_of_their_topics(kafka, site, moving):
+    fill(kafka, "steps.first", "steps.second")
+    moving.copy("steps.*")
+    with consumer(site, "stepwise") as member:
+        member.subscribe(["steps.first"])
+        assert Row.of(member.poll(LIMIT_S)).offset == 0
+        for topic in ("steps.first", "steps.second"):
+            commit(kafka, "stepwise", topic, 10)
+        moving.promote()
+        assert [committed(site, "stepwise", it) for it in ("steps.first", "steps.second")] == [None, 10]
+
+
 def test_groups_can_be_left_out(kafka, site, moving):
     fill(kafka, "groupless")
     commit(kafka, "left-out", "groupless", 10)
@@ -617,6 +630,39 @@ def test_a_promotion_waits_for_producers_transactions_and_consumers(kafka, site,
 
 
 @pytest.mark.expected_lines(WAITING_LINE)
+def test_a_promotion_waits_for_consumers_that_have_not_committed(kafka, moving):
+    fill(kafka, "unread.busy", "unread.idle")
+    moving.copy("unread.*")
+    with consumer(kafka, "old-kind") as old, consumer(kafka, "new-kind", {"group.protocol": "consumer"}) as new:
+        for member in (old, new):
+            member.subscribe(["unread.busy"])
+            assert Row.of(member.poll(LIMIT_S)).offset == 0
+        refusal = moving.refusal("promote", "--timeout", 1)
+        assert [f"group {it} has members" in refusal for it in ("old-kind", "new-kind")] == [True, True]
+        moving.promote("--topics", "unread.idle")
+
+
+def test_a_promotion_refuses_a_copy_that_was_trimmed_here(kafka, site, moving):
+    fill(kafka, "clipped")
+    moving.copy("clipped")
+    commit(site, "overtaken", "clipped", 2)
+    assert site.delete_records("clipped", 5) == set()
+    assert Commands(site.bootstrap).result("groups describe overtaken")["partitions"][0]["deleted_unread"] == 3
+    assert "offsets 0 to 4 were deleted here" in moving.refusal("promote", "--timeout", 1)
+    succeeded(site.command("configs", "set", "--topic", "clipped", "retention.ms=200d"))
+    assert "offsets 0 to 4 were deleted here" in " ".join(moving.promote()["notes"])
+
+
+def test_a_cold_copy_that_becomes_compacted_gets_a_note(kafka, site, moving):
+    fill(kafka, "turned")
+    moving.copy("turned")
+    succeeded(site.command("configs", "set", "--topic", "turned", "local.retention.ms=0"))
+    succeeded(site.command("topics", "upload", "turned"))
+    eventually(lambda: wire.list_offset(site.bootstrap, "turned", 0, wire.EARLIEST_LOCAL) > 0, "the local retention")
+    kafka.run("configs", "set", "--topic", "turned", "cleanup.policy=compact")
+    eventually(lambda: "is not compacted here" in " ".join(moving.report("status")["notes"]), "the note")
+
+
 def test_a_forced_promotion_needs_no_source_and_aborts_open_transactions(kafka, site, moving):
     open_transaction(kafka, "forced")
     moving.copy("forced")

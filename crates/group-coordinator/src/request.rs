@@ -182,6 +182,8 @@ pub struct OffsetCommitRequest {
     /// True from v9: an unknown group returns GROUP_ID_NOT_FOUND instead of ILLEGAL_GENERATION, and
     /// the generation may be a member epoch (G-51).
     pub supports_group_id_not_found: bool,
+    /// Whether an import sends it. Members then refuse it only for the topics that they subscribe to (I-5).
+    pub is_copy: bool,
     /// The offsets to commit.
     pub topics: Vec<OffsetCommitTopic>,
 }

@@ -89,7 +89,7 @@ pub struct GroupOffset {
 pub enum Committed {
     /// The group has them all.
     All,
-    /// The group has members here, and keeps its own offsets.
+    /// The group has members here, and keeps its own offsets in their topics.
     HasMembers,
     /// A consumer here has read further in some partitions, which keep their offsets.
     IsAhead,
@@ -111,6 +111,8 @@ pub(crate) struct PartitionProgress {
     /// The source's leader epoch in which both logs were found to agree.
     pub(crate) verified_in: Option<LeaderEpoch>,
     pub(crate) waiting: Option<String>,
+    /// Whether records that are only in the bucket prevent its compaction.
+    pub(crate) is_uncompactable: bool,
     /// The producer and the first offset of each open transaction.
     pub(crate) open: Vec<(ProducerId, Offset)>,
 }

@@ -12,3 +12,4 @@ mod selection;
 mod settings;
 mod start;
 mod survey;
+mod trimmed;

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use strandline_records::BatchHeader;
-use strandline_types::{NO_TIMESTAMP, Offset};
+use strandline_types::{NO_TIMESTAMP, Offset, TimestampType};
 
 use crate::config::LogConfig;
 use crate::index::Index;
@@ -84,6 +84,8 @@ pub(crate) struct Segment {
     pub(crate) offset_of_max_timestamp: Offset,
     /// Maximum timestamp of the first batch, -1 for none (L-2).
     pub(crate) first_timestamp: i64,
+    /// Timestamp of the first record. It is not stored, so a restart may leave `i64::MAX`.
+    pub(crate) base_timestamp: i64,
     pub(crate) created_ms: i64,
     /// When the first batch arrived; meaningless while the segment is empty.
     pub(crate) first_append_ms: i64,
@@ -112,6 +114,7 @@ impl Segment {
             max_timestamp: NO_TIMESTAMP,
             offset_of_max_timestamp: -1,
             first_timestamp: NO_TIMESTAMP,
+            base_timestamp: i64::MAX,
             created_ms: now_ms,
             first_append_ms: now_ms,
             modified_ms: now_ms,
@@ -137,6 +140,10 @@ impl Segment {
         if self.size == 0 {
             self.first_timestamp = h.max_timestamp;
             self.first_append_ms = now_ms;
+            self.base_timestamp = match h.attributes.timestamp_type() {
+                TimestampType::CreateTime => h.base_timestamp,
+                TimestampType::LogAppendTime => h.max_timestamp,
+            };
         }
         if timestamp_of_records(h) > self.max_timestamp {
             self.max_timestamp = h.max_timestamp;

@@ -26,7 +26,7 @@ pub enum ForeignDirectory {
     /// The directory has Kafka's partitions or metadata.
     #[error(
         "{0} has data of Apache Kafka, which Strandline cannot take over: give this node empty \
-         directories, and copy the topics with a tool such as MirrorMaker"
+         directories, and copy the topics with 'strandline import'"
     )]
     Kafka(PathBuf),
 }

@@ -71,7 +71,10 @@ pub(super) async fn find(
         let (seen, of_quorum) = ask(&peers, listed).await;
         let why = match complete(listed, &[seen, of_quorum.clone()].concat()) {
             _ if !is_voter && !of_quorum.is_empty() => return Ok(of_quorum),
-            _ if !is_voter => "waiting for a controller that is in a quorum".to_owned(),
+            _ if !is_voter => {
+                "waiting for a controller that is in a quorum; it must be a Strandline node"
+                    .to_owned()
+            }
             Ok(voters) => return Ok(voters),
             Err(Gap::Silent(address)) => format!("waiting for {address} to respond"),
             Err(Gap::Duplicate(id)) => {

@@ -37,6 +37,7 @@ pub(crate) async fn handle(
         retention_time_ms: (version <= 4 && request.retention_time_ms != -1)
             .then_some(request.retention_time_ms),
         supports_group_id_not_found: version >= 9,
+        is_copy: false,
         topics: committing.existing(topics),
     };
     let outcome = context

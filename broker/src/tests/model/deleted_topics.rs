@@ -52,6 +52,7 @@ async fn commit(world: &World, image: &Image, offset: i64) -> bool {
         group_instance_id: None,
         retention_time_ms: None,
         supports_group_id_not_found: false,
+        is_copy: false,
         topics: vec![OffsetCommitTopic {
             name: TOPIC.to_owned(),
             id: image.topics().by_name(TOPIC).map(|topic| topic.id()),

@@ -85,6 +85,12 @@ impl Connector {
         Ok(Self { config, tls })
     }
 
+    pub(super) fn login(&self) -> Option<NodeLogin> {
+        NodeLogin::of_client(&self.config)
+            .ok()
+            .filter(|_| self.config.security_protocol.has_sasl())
+    }
+
     /// Returns a client that connects on its first use.
     pub(super) fn client(&self, at: &HostPort) -> Result<BrokerClient, AdminError> {
         let has_sasl = self.config.security_protocol.has_sasl();

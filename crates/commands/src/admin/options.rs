@@ -26,7 +26,7 @@ pub(crate) struct WaitOptions {
     #[arg(long)]
     pub(super) no_wait: bool,
     /// Stops waiting after this time, with exit code 1. The cluster continues.
-    #[arg(long, value_name = "SECONDS", conflicts_with = "no_wait")]
+    #[arg(long, value_name = "SECONDS", value_parser = seconds, conflicts_with = "no_wait")]
     pub(super) timeout: Option<u32>,
 }
 
@@ -122,4 +122,19 @@ pub struct CutOptions {
 pub(super) fn address(text: &str) -> Result<HostPort, &'static str> {
     let address = HostPort::parse(text).filter(|address| !address.host.is_empty());
     address.ok_or("must be HOST:PORT")
+}
+
+fn seconds(text: &str) -> Result<u32, &'static str> {
+    let with_unit = || {
+        humantime::parse_duration(text)
+            .ok()?
+            .as_millis()
+            .div_ceil(1000)
+            .try_into()
+            .ok()
+    };
+    text.parse()
+        .ok()
+        .or_else(with_unit)
+        .ok_or("must be seconds, or a duration such as 5m")
 }

@@ -131,7 +131,7 @@ impl Partitions {
         }
     }
 
-    async fn list_once(&self, indexes: &[i32], timestamp: i64) -> Result<Vec<Offset>> {
+    pub(crate) async fn list_once(&self, indexes: &[i32], timestamp: i64) -> Result<Vec<Offset>> {
         let mut by_leader = BTreeMap::<_, Vec<_>>::new();
         for &index in indexes {
             by_leader

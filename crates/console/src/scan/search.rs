@@ -10,6 +10,7 @@ use strandline_records::Record;
 use strandline_types::Offset;
 
 use crate::error::{Result, json_line};
+use crate::kafka::partitions::LATEST;
 use crate::model::messages::{Event, Message};
 use crate::scan::merge::{Merge, Step};
 use crate::scan::preview::{self, PREVIEW_BYTES};
@@ -78,12 +79,10 @@ impl Search {
         let Reader {
             output, partitions, ..
         } = &self.reader;
-        let leaderless = self
-            .selection
-            .indexes
-            .iter()
-            .find_map(|it| partitions.leader(*it).err());
-        output.progress.lock().waiting = leaderless.map(|it| it.message);
+        let probe = Box::pin(partitions.list_once(&self.selection.indexes, LATEST)).await;
+        output.progress.lock().waiting = probe
+            .err()
+            .map(|it| format!("{}; you can select other partitions", it.message));
         let (parts, later) = self.selection.resolve(partitions).await?;
         output.progress.lock().total_offsets = range::count(&parts);
         if later > 0 {

@@ -33,6 +33,14 @@ pub(crate) fn validate(
     } else if is_anonymous && group.state() == GroupState::Empty {
         return Ok(());
     }
+    if request.is_copy
+        && !request
+            .topics
+            .iter()
+            .any(|it| group.is_subscribed_to(&it.name))
+    {
+        return Ok(());
+    }
     if is_anonymous && request.member_id.is_empty() && request.group_instance_id.is_none() {
         return Err(GroupError::UnknownMemberId);
     }

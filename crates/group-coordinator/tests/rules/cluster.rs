@@ -160,6 +160,7 @@ pub(crate) fn member_commit(member_id: &str, epoch: i32, index: i32) -> OffsetCo
     topic.id = Some(T);
     OffsetCommitRequest {
         supports_group_id_not_found: true,
+        is_copy: false,
         topics: vec![topic],
         ..commit(epoch, member_id, 0)
     }

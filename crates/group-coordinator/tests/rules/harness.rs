@@ -525,6 +525,7 @@ pub(crate) fn commit(generation_id: i32, member_id: &str, offset: i64) -> Offset
         group_instance_id: None,
         retention_time_ms: None,
         supports_group_id_not_found: false,
+        is_copy: false,
         topics: vec![commit_topic("t", &[(0, offset)])],
     }
 }

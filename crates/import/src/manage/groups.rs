@@ -63,7 +63,7 @@ pub(super) async fn commit(
                 match result {
                     Ok(Committed::All) => {}
                     Ok(Committed::HasMembers) => report.notes.push(format!(
-                        "group {name} has members here, so it keeps its own offsets"
+                        "group {name} has members here, so it keeps its own offsets in their topics"
                     )),
                     Ok(Committed::IsAhead) => report.notes.push(format!(
                         "group {name} has read further here, and keeps those offsets"

@@ -9,7 +9,7 @@ use strandline_types::TopicId;
 use crate::backend::Node;
 use crate::manage::round::{Memory, Round};
 use crate::manage::selection::Selection;
-use crate::manage::survey;
+use crate::manage::{survey, trimmed};
 use crate::source::connections::Result;
 use crate::source::topics::LATEST;
 
@@ -26,11 +26,20 @@ pub(super) async fn promote(node: &Node, memory: &mut Memory, request: &Promote)
         end(node, &topics, false, false).await?;
         round.partitions = memory.tracker.collect(node).await;
         round.report.aborted = open_transactions(&image, &round, &topics);
+        if round.report.has(State::Cancelled) {
+            round.report.remaining = None;
+            round.report.notes.push(
+                "cancelled topics lack the source's later records and group offsets".to_owned(),
+            );
+        }
         round.report.notes.append(&mut round.report.problems);
     } else if topics.is_empty() {
         return Err("the topics' import was cancelled: resume it with 'strandline import start', or use --force".to_owned());
     } else {
         add_obstacles(&image, &mut round, &topics, request.allows_consumers);
+        if let Some(source) = &memory.source {
+            Box::pin(trimmed::check(node, source, &mut round)).await;
+        }
         if !round.report.problems.is_empty() || request.ends.as_ref() != Some(&round.report.ends())
         {
             return Ok(round.report);

@@ -160,6 +160,12 @@ impl Round {
                     reason,
                 }));
             }
+            if (0..count as i32)
+                .filter_map(|it| self.partitions.get(&(topic.id(), it)))
+                .any(|it| it.is_uncompactable)
+            {
+                notes.push(format!("topic {name} is not compacted here, because some records are only in the bucket: delete it here to copy it again"));
+            }
             let own = |key| image.configs().topic(&name).and_then(|it| it.get(key));
             for (key, value) in copy
                 .settings

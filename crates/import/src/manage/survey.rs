@@ -140,7 +140,7 @@ fn check_name(node: &Node, import: &ImportRecord, name: &str) -> Result<()> {
         .or(image.topics().colliding(&name))
     {
         Some(other) => Err(format!(
-            "the name {other} already exists here: delete that topic, or leave this one out with --exclude"
+            "the name {other} already exists here: it may hold records that the source lacks; leave this topic out with --exclude, or delete that one if you do not need it"
         )),
         None => Ok(()),
     }

@@ -199,7 +199,9 @@ impl Connection {
             Api::Metadata => (7, 12),
             Api::ListOffsets => (5, 7),
             Api::OffsetFetch => (2, 7),
-            Api::ListGroups | Api::DescribeConfigs => (1, 4),
+            Api::DescribeConfigs => (1, 4),
+            Api::ListGroups | Api::DescribeGroups => (1, 5),
+            Api::ConsumerGroupDescribe => (0, 0),
             Api::DescribeAcls => (1, 3),
             _ => return Err(format!("an import must not send {}", api.name)),
         };

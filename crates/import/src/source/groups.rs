@@ -5,8 +5,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures::future::join_all;
+use strandline_group_coordinator::assigned_partitions;
 use strandline_wire::messages::list_groups_response::ListedGroup;
-use strandline_wire::messages::{ListGroupsRequest, OffsetFetchRequest};
+use strandline_wire::messages::{
+    ConsumerGroupDescribeRequest, DescribeGroupsRequest, ListGroupsRequest, OffsetFetchRequest,
+};
 
 use crate::backend::{GroupOffset, GroupOffsets};
 use crate::source::connections::{Connection, Result, Source, check};
@@ -19,7 +22,8 @@ pub(crate) struct SourceGroup {
     pub(crate) has_members: bool,
 }
 
-/// Returns the groups with offsets in these topics. With `is_final`, an undecided offset is an error.
+/// Returns the groups with offsets in these topics. With `is_final`, an undecided offset is an error,
+/// and a group also counts if its members read these topics.
 pub(crate) async fn read(
     source: &Source,
     topics: &BTreeSet<String>,
@@ -30,8 +34,11 @@ pub(crate) async fn read(
         found.unwrap_or_else(|why| vec![Err(format!("cannot list the groups: {why}"))])
     });
     let all = join_all(calls).await.into_iter().flatten();
-    all.filter(|it| !it.as_ref().is_ok_and(|it| it.offsets.1.is_empty()))
-        .collect()
+    all.filter(|it| {
+        !it.as_ref()
+            .is_ok_and(|it| it.offsets.1.is_empty() && !it.has_members)
+    })
+    .collect()
 }
 
 async fn of_broker(
@@ -91,8 +98,38 @@ async fn offsets(
             }
         }
     }
+    let has_members = !matches!(&*group.group_state, "" | "Empty" | "Dead")
+        && (!found.is_empty() || is_final && Box::pin(is_assigned(broker, group, topics)).await?);
     Ok(result.map(|()| SourceGroup {
         offsets: (group.group_id.to_string(), found),
-        has_members: !matches!(&*group.group_state, "" | "Empty" | "Dead"),
+        has_members,
     }))
+}
+
+/// Returns `true` if a member has a partition of these topics.
+async fn is_assigned(
+    broker: &Connection,
+    group: &ListedGroup,
+    topics: &BTreeSet<String>,
+) -> Result<bool> {
+    let ids = vec![group.group_id.clone()];
+    if group.group_type.eq_ignore_ascii_case("consumer") {
+        let groups = broker
+            .call(|_| ConsumerGroupDescribeRequest::default().with_group_ids(ids))
+            .await?
+            .groups;
+        let members = groups.iter().flat_map(|it| &it.members);
+        return Ok(members
+            .flat_map(|it| &it.assignment.topic_partitions)
+            .any(|it| topics.contains(it.topic_name.as_str())));
+    }
+    let groups = broker
+        .call(|_| DescribeGroupsRequest::default().with_groups(ids))
+        .await?
+        .groups;
+    let members = groups.iter().flat_map(|it| &it.members);
+    Ok(members
+        .filter_map(|it| assigned_partitions(&it.member_assignment))
+        .flatten()
+        .any(|it| topics.contains(&it.0)))
 }

@@ -67,6 +67,7 @@ pub(crate) fn of(metadata: MetadataResponse) -> BTreeMap<String, Result<SourceTo
 }
 
 /// Returns one result for each place. The latest offset is the high watermark.
+/// The offset of a time after all records is -1.
 pub(crate) async fn offsets(
     source: &Source,
     places: &[Place],
@@ -93,7 +94,9 @@ pub(crate) async fn offsets(
         let found = responses.get(&route.broker).ok_or(INCOMPLETE)?.as_ref()?;
         let &(code, offset) = found.get(&(topic.clone(), *index)).ok_or(INCOMPLETE)?;
         check(code, "DESCRIBE on the topic")?;
-        Ok(Some(offset).filter(|it| *it >= 0).ok_or(INCOMPLETE)?)
+        Ok(Some(offset)
+            .filter(|it| *it >= 0 || timestamp >= 0)
+            .ok_or(INCOMPLETE)?)
     });
     each.collect()
 }

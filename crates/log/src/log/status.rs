@@ -35,7 +35,7 @@ pub struct SegmentStatus {
     pub first_append_ms: i64,
     /// Whether it contains the marker of an aborted transaction.
     pub has_aborts: bool,
-    /// The maximum timestamp of its first batch, or -1.
+    /// The oldest known timestamp of its first batch, or -1.
     pub first_timestamp: i64,
     /// The timestamp from which retention measures its age.
     pub largest_timestamp: i64,
@@ -52,7 +52,7 @@ impl Log {
                 bytes: segment.size,
                 first_append_ms: segment.first_append_ms,
                 has_aborts: segment.has_aborts,
-                first_timestamp: segment.first_timestamp,
+                first_timestamp: segment.first_timestamp.min(segment.base_timestamp),
                 largest_timestamp: segment.largest_timestamp(),
             })
             .collect()

@@ -87,6 +87,11 @@ impl NodeLogin {
             == (other.mechanism, &other.user, &other.password)
     }
 
+    /// Returns the user's name.
+    pub fn user(&self) -> &str {
+        &self.user
+    }
+
     /// Returns the mechanism's name.
     pub fn mechanism(&self) -> &'static str {
         self.mechanism.name()

@@ -18,6 +18,9 @@ pub(crate) fn check(subject: &str, code: i16, message: Option<&str>) -> Result<(
         Some(ErrorCode::NonEmptyGroup | ErrorCode::UnknownMemberId) => {
             "it has active members: stop them first"
         }
+        Some(ErrorCode::NotEnoughReplicas | ErrorCode::NotEnoughReplicasAfterAppend) => {
+            "fewer replicas are in sync than min.insync.replicas"
+        }
         Some(ErrorCode::MessageTooLarge) => "the record is larger than max.message.bytes",
         _ => message
             .filter(|it| !it.is_empty())

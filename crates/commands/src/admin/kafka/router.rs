@@ -212,6 +212,13 @@ impl Router {
         Ok(groups)
     }
 
+    /// Returns `true` if the command logs in with this credential.
+    pub(crate) fn logs_in_as(&self, user: &str, mechanism: &str) -> bool {
+        self.connector
+            .login()
+            .is_some_and(|it| (it.user(), it.mechanism()) == (user, mechanism))
+    }
+
     async fn leaders(&self, topic: &str) -> Result<Rc<[i32]>, AdminError> {
         if let Some(known) = self.leaders.borrow().get(topic) {
             return Ok(Rc::clone(known));
@@ -229,7 +236,7 @@ impl Router {
         match to {
             To::Any => self.any().await,
             To::Broker(id) => known(id).ok_or_else(|| {
-                AdminError::Unavailable("a partition has no live leader".to_owned())
+                AdminError::Unavailable("a partition has no live leader: 'topics describe' shows which, and --partition selects others".to_owned())
             }),
             To::Controller => match known(self.metadata(Some(&[])).await?.controller_id.0) {
                 Some(node) => Ok(node),

@@ -12,7 +12,7 @@ use crate::admin::kafka::codes::check;
 use crate::admin::kafka::router::{Router, To, string, with_router};
 use crate::admin::manage::listing::{Listing, sorted};
 use crate::admin::options::ConnectOptions;
-use crate::exit::Output;
+use crate::exit::{Output, print_error};
 use crate::progress::count;
 
 const COLUMNS: &[&str] = &[
@@ -188,6 +188,31 @@ async fn add(router: &Router, change: &Change) -> Result<Vec<AclCreation>, Admin
             "an ACL needs --principal, --operation and a resource such as --topic".to_owned(),
         ));
     };
+    let is_address = |it: &str| {
+        it == "*"
+            || it
+                .split('/')
+                .next()
+                .is_some_and(|it| it.parse::<std::net::IpAddr>().is_ok())
+    };
+    for (is_doubtful, why) in [
+        (
+            resource.name.len() > 1 && resource.name.contains('*'),
+            "a * within a name is no wildcard: use --prefixed",
+        ),
+        (
+            !principal.starts_with("User:"),
+            "a user's principal starts with User:",
+        ),
+        (
+            !it.host.as_deref().is_none_or(is_address),
+            "--host must be an IP address",
+        ),
+    ] {
+        if is_doubtful {
+            print_error(&format!("this ACL may match nothing, because {why}"));
+        }
+    }
     let acls = it.operation.iter().map(|operation| {
         AclCreation::default()
             .with_resource_type(resource.kind.id())

@@ -44,15 +44,20 @@ pub(crate) fn cluster(options: &ClusterOptions) -> Result<Output, AdminError> {
             .filter(|it| it.isr_nodes.len() < it.replica_nodes.len())
             .count();
         let (id, voters) = (metadata.cluster_id.as_deref(), voters(router).await);
+        let topics = metadata.topics.iter().filter(|it| !it.is_internal).count();
+        let mut down = std::collections::BTreeSet::from_iter(
+            all().flat_map(|it| &it.replica_nodes).map(|it| it.0),
+        );
+        down.retain(|id| metadata.brokers.iter().all(|it| it.node_id.0 != *id));
         let title = format!(
             "cluster {}: {}, {}, {offline} offline, {short} under-replicated",
             id.unwrap_or("without an id"),
-            count(metadata.topics.len() as u64, "topic"),
+            count(topics as u64, "topic"),
             count(all().count() as u64, "partition"),
         );
         let mut listing = Listing::new(json!({
             "cluster_id": id, "brokers": brokers, "voters": voters.as_ref().ok(),
-            "topics": metadata.topics.len(), "partitions": all().count(),
+            "down": down, "topics": topics, "partitions": all().count(),
             "offline": offline, "under_replicated": short,
         }));
         listing.has_problems = options.check && offline + short > 0;
@@ -60,6 +65,9 @@ pub(crate) fn cluster(options: &ClusterOptions) -> Result<Output, AdminError> {
             "brokers",
             &["broker", "host", "port", "rack", "leaders", "replicas"],
         );
+        let listing = down.iter().fold(listing, |it, id| {
+            it.line(&format!("broker {id} has replicas, and is down"))
+        });
         let listing = match voters {
             Ok(_) => listing.table("voters", &["voter", "role", "lag"]),
             Err(error) => listing.line(&format!("the voters are unknown: {error}")),

@@ -2,6 +2,7 @@
 
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
+use strandline_node::text::position::Position;
 use strandline_node::text::setting;
 use strandline_wire::messages::describe_configs_request::DescribeConfigsResource;
 use strandline_wire::messages::incremental_alter_configs_request::{
@@ -11,10 +12,12 @@ use strandline_wire::messages::{DescribeConfigsRequest, IncrementalAlterConfigsR
 
 use crate::admin::client::AdminError;
 use crate::admin::kafka::codes::{check_existing, only};
+use crate::admin::kafka::offsets::Lookup;
 use crate::admin::kafka::router::{Router, To, string, with_router};
 use crate::admin::manage::listing::{Listing, sorted};
 use crate::admin::options::ConnectOptions;
 use crate::exit::{Output, print_error};
+use crate::progress::count;
 
 pub(super) const COLUMNS: &[&str] = &["name", "value", "with_unit", "source"];
 const TOPIC: i8 = 2;
@@ -127,6 +130,18 @@ pub(crate) fn configs(options: &ConfigsOptions) -> Result<Output, AdminError> {
                     })?;
                     changes.push(change(name, Some(value.trim_end_matches(['\r', '\n']))));
                 }
+                let retention = settings
+                    .iter()
+                    .find(|it| it.0 == "retention.ms")
+                    .and_then(|it| it.1.parse().ok());
+                if let (true, Some(topic), Some(ms @ 0..)) = (dry_run, &target.topic, retention) {
+                    // The user may lack DESCRIBE, which the change does not need.
+                    print_error(
+                        &expiring(router, topic, ms)
+                            .await
+                            .unwrap_or_else(|why| format!("cannot count the older records: {why}")),
+                    );
+                }
                 resource.alter(router, changes, *dry_run).await
             }
             Action::Unset { names, dry_run, .. } => {
@@ -137,6 +152,25 @@ pub(crate) fn configs(options: &ConfigsOptions) -> Result<Output, AdminError> {
         };
         listing?.output(&options.connect)
     })
+}
+
+async fn expiring(router: &Router, topic: &str, retention_ms: i64) -> Result<String, AdminError> {
+    let partitions = router.partitions(topic, &[]).await?;
+    let lookup = Lookup::new(router, topic, &partitions);
+    let starts = lookup.resolve(Position::Start).await?;
+    let kept = lookup
+        .resolve(Position::Time(
+            (router.clock.now_ms() - retention_ms).max(0),
+        ))
+        .await?;
+    let older = kept
+        .values()
+        .zip(starts.values())
+        .map(|(kept, start)| kept.abs_diff(*start));
+    Ok(format!(
+        "this retention would expire up to {} now",
+        count(older.sum(), "record")
+    ))
 }
 
 impl Resource {

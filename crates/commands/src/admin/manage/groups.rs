@@ -11,7 +11,7 @@ use strandline_wire::messages::{DeleteGroupsRequest, ListGroupsRequest, OffsetCo
 
 use crate::admin::client::AdminError;
 use crate::admin::kafka::codes::{check, only};
-use crate::admin::kafka::offsets::{LATEST, Lookup};
+use crate::admin::kafka::offsets::{EARLIEST, LATEST, Lookup};
 use crate::admin::kafka::router::{Router, To, string, with_router};
 use crate::admin::manage::group_state::Group;
 use crate::admin::manage::listing::{Listing, sorted};
@@ -113,15 +113,15 @@ async fn describe(router: &Router, name: &str, group: &Group) -> Result<Listing,
     let (mut rows, mut total) = (Vec::new(), Some(0_i64));
     for (topic, indexes) in group.partitions() {
         let indexes = Vec::from_iter(indexes);
-        let ends = Lookup::new(router, &topic, &indexes)
-            .available(LATEST)
-            .await;
+        let lookup = Lookup::new(router, &topic, &indexes);
+        let (starts, ends) = tokio::join!(lookup.available(EARLIEST), lookup.available(LATEST));
         for index in indexes {
             let (offset, end) = (group.offset(&topic, index), ends.get(&index));
             let lag = offset.zip(end).map(|(offset, end)| (end - offset).max(0));
             total = end.and(total).map(|it| it.saturating_add(lag.unwrap_or(0)));
             rows.push(json!({
                 "topic": topic, "partition": index, "offset": offset, "end": end, "lag": lag,
+                "deleted_unread": offset.zip(starts.get(&index)).map(|(offset, start)| (start - offset).max(0)),
                 "member": group.owner(&topic, index),
             }));
         }
@@ -136,7 +136,15 @@ async fn describe(router: &Router, name: &str, group: &Group) -> Result<Listing,
         "group": name, "state": group.state, "lag": total,
         "partitions": rows, "members": group.members,
     }));
-    let columns = ["topic", "partition", "offset", "end", "lag", "member"];
+    let columns = [
+        "topic",
+        "partition",
+        "offset",
+        "end",
+        "lag",
+        "deleted_unread",
+        "member",
+    ];
     Ok(listing
         .line(&title)
         .table("partitions", &columns)

@@ -134,8 +134,18 @@ async fn delete(
     let mechanisms = found
         .flat_map(|it| it.credential_infos)
         .filter_map(|it| ScramMechanism::from_id(it.mechanism));
+    let mechanisms =
+        Vec::from_iter(mechanisms.filter(|it| chosen.is_none_or(|chosen| chosen == *it)));
+    if mechanisms
+        .iter()
+        .any(|it| router.logs_in_as(user, it.name()))
+    {
+        return Err(AdminError::Refused(format!(
+            "this command logs in as {user}, and would lock you out: use another administrator's login"
+        )));
+    }
     let mut names = Vec::new();
-    for mechanism in mechanisms.filter(|it| chosen.is_none_or(|chosen| chosen == *it)) {
+    for mechanism in mechanisms {
         names.push(mechanism.name());
         // A request may name a user only once.
         let deletion = ScramCredentialDeletion::default()

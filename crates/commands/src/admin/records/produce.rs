@@ -139,7 +139,7 @@ async fn register(router: &Router, options: &ProduceOptions) -> Result<Accumulat
     let step = async || {
         let it = router.send(To::Any, &request).await?;
         check(
-            &format!("writing to topic {}", options.topic),
+            &format!("WRITE on topic {}", options.topic),
             it.error_code,
             None,
         )?;
