@@ -25,7 +25,7 @@ def order(offset: int, partition: int) -> dict[str, object]:
         "partition": partition,
         "timestamp": order_ms(offset) + partition,
         "key": f"order-{number:03}",
-        "value": json.dumps({"id": number, "status": "refunded" if number % 100 == 7 else "paid", "items": [{"sku": "A-17"}]}),
+        "value": json.dumps({"id": number, "status": "refunded" if number % 100 == 7 else "paid", "items": [{"sku": "A17"}]}),
         "headers": [{"key": "via", "value": "web"}],
     }
 

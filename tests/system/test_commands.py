@@ -251,7 +251,7 @@ def a_closed_pipe_is_a_normal_end(site):
 
 
 def mistakes_that_the_protocol_accepts_are_named(site):
-    site.run("topics create mistaken")
+    site.run("topics create mistaken --set retention.ms=7d")
     new, old = {"value": "new"}, {"value": "old", "timestamp": NEW_YEAR_MS}
     assert "older" not in site.warnings("produce mistaken --json", json_lines([new]))
     warnings = site.warnings("produce mistaken --json", json_lines([new, old, old]))

@@ -111,8 +111,8 @@ pub(crate) struct PartitionProgress {
     /// The source's leader epoch in which both logs were found to agree.
     pub(crate) verified_in: Option<LeaderEpoch>,
     pub(crate) waiting: Option<String>,
-    /// Whether records that are only in the bucket prevent its compaction.
-    pub(crate) is_uncompactable: bool,
+    /// Whether some records are only in the bucket.
+    pub(crate) is_cold: bool,
     /// The producer and the first offset of each open transaction.
     pub(crate) open: Vec<(ProducerId, Offset)>,
 }

@@ -115,8 +115,7 @@ impl Copier {
             let state = copy.as_ref().map(|it| it.state.lock());
             let progress = PartitionProgress {
                 offsets: log.log_start_offset()..log.high_watermark(),
-                is_uncompactable: partition.config().cleanup_policy.compact
-                    && log.log_start_offset() < log.local_log_start_offset(),
+                is_cold: log.log_start_offset() < log.local_log_start_offset(),
                 verified_in: state
                     .as_ref()
                     .filter(|it| it.stage == Stage::Verified)

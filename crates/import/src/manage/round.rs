@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use strandline_metadata::{ImportRecord, TopicImage, TopicImport};
+use strandline_metadata::{Image, ImportRecord, TopicImage, TopicImport};
 use strandline_node::import_messages::{Report, State, TopicReport, Trouble};
 use strandline_types::{Offset, ResourceType};
 
@@ -160,23 +160,7 @@ impl Round {
                     reason,
                 }));
             }
-            if (0..count as i32)
-                .filter_map(|it| self.partitions.get(&(topic.id(), it)))
-                .any(|it| it.is_uncompactable)
-            {
-                notes.push(format!("topic {name} is not compacted here, because some records are only in the bucket: delete it here to copy it again"));
-            }
-            let own = |key| image.configs().topic(&name).and_then(|it| it.get(key));
-            for (key, value) in copy
-                .settings
-                .iter()
-                .filter(|(key, value)| own(*key) != Some(value))
-            {
-                notes.push(format!(
-                    "topic {name}: {key} is {} here, and {value} at the source",
-                    own(key).map_or("the default", String::as_str)
-                ));
-            }
+            notes.extend(self.setting_notes(&image, topic, copy));
             topics.push(TopicReport {
                 source_end: survey::sum(&self.ends, &name),
                 topic: name.clone(),
@@ -192,6 +176,27 @@ impl Round {
             self.report.partitions,
             self.report.notes,
         ) = (topics, troubles, notes);
+    }
+
+    fn setting_notes(&self, image: &Image, topic: &TopicImage, copy: &TopicImport) -> Vec<String> {
+        let name = topic.name().as_str();
+        let own = |key: &str| image.configs().topic(name).and_then(|it| it.get(key));
+        let different = copy
+            .settings
+            .iter()
+            .filter(|(key, value)| own(key) != Some(value));
+        let mut notes = Vec::from_iter(different.map(|(key, value)| {
+            let own = own(key).map_or("the default", String::as_str);
+            format!("topic {name}: {key} is {own} here, and {value} at the source")
+        }));
+        let mut ours = (0..topic.partitions().len() as i32)
+            .filter_map(|it| self.partitions.get(&(topic.id(), it)));
+        if own("cleanup.policy").is_some_and(|it| it.contains("compact"))
+            && ours.any(|it| it.is_cold)
+        {
+            notes.push(format!("topic {name} is not compacted here, because some records are only in the bucket: delete it here to copy it again"));
+        }
+        notes
     }
 
     fn compare_partition(

@@ -122,6 +122,7 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 31] = [
         &[
             "config",
             "coordinator",
+            "group-coordinator",
             "env",
             "hosting",
             "log",
