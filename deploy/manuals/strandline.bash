@@ -52,6 +52,9 @@ _strandline() {
             strandline,help)
                 cmd="strandline__subcmd__help"
                 ;;
+            strandline,import)
+                cmd="strandline__subcmd__import"
+                ;;
             strandline,metadata)
                 cmd="strandline__subcmd__metadata"
                 ;;
@@ -202,6 +205,9 @@ _strandline() {
             strandline__subcmd__help,help)
                 cmd="strandline__subcmd__help__subcmd__help"
                 ;;
+            strandline__subcmd__help,import)
+                cmd="strandline__subcmd__help__subcmd__import"
+                ;;
             strandline__subcmd__help,metadata)
                 cmd="strandline__subcmd__help__subcmd__metadata"
                 ;;
@@ -268,6 +274,21 @@ _strandline() {
             strandline__subcmd__help__subcmd__groups,reset)
                 cmd="strandline__subcmd__help__subcmd__groups__subcmd__reset"
                 ;;
+            strandline__subcmd__help__subcmd__import,cancel)
+                cmd="strandline__subcmd__help__subcmd__import__subcmd__cancel"
+                ;;
+            strandline__subcmd__help__subcmd__import,plan)
+                cmd="strandline__subcmd__help__subcmd__import__subcmd__plan"
+                ;;
+            strandline__subcmd__help__subcmd__import,promote)
+                cmd="strandline__subcmd__help__subcmd__import__subcmd__promote"
+                ;;
+            strandline__subcmd__help__subcmd__import,start)
+                cmd="strandline__subcmd__help__subcmd__import__subcmd__start"
+                ;;
+            strandline__subcmd__help__subcmd__import,status)
+                cmd="strandline__subcmd__help__subcmd__import__subcmd__status"
+                ;;
             strandline__subcmd__help__subcmd__metadata,recover)
                 cmd="strandline__subcmd__help__subcmd__metadata__subcmd__recover"
                 ;;
@@ -297,6 +318,42 @@ _strandline() {
                 ;;
             strandline__subcmd__help__subcmd__users,set)
                 cmd="strandline__subcmd__help__subcmd__users__subcmd__set"
+                ;;
+            strandline__subcmd__import,cancel)
+                cmd="strandline__subcmd__import__subcmd__cancel"
+                ;;
+            strandline__subcmd__import,help)
+                cmd="strandline__subcmd__import__subcmd__help"
+                ;;
+            strandline__subcmd__import,plan)
+                cmd="strandline__subcmd__import__subcmd__plan"
+                ;;
+            strandline__subcmd__import,promote)
+                cmd="strandline__subcmd__import__subcmd__promote"
+                ;;
+            strandline__subcmd__import,start)
+                cmd="strandline__subcmd__import__subcmd__start"
+                ;;
+            strandline__subcmd__import,status)
+                cmd="strandline__subcmd__import__subcmd__status"
+                ;;
+            strandline__subcmd__import__subcmd__help,cancel)
+                cmd="strandline__subcmd__import__subcmd__help__subcmd__cancel"
+                ;;
+            strandline__subcmd__import__subcmd__help,help)
+                cmd="strandline__subcmd__import__subcmd__help__subcmd__help"
+                ;;
+            strandline__subcmd__import__subcmd__help,plan)
+                cmd="strandline__subcmd__import__subcmd__help__subcmd__plan"
+                ;;
+            strandline__subcmd__import__subcmd__help,promote)
+                cmd="strandline__subcmd__import__subcmd__help__subcmd__promote"
+                ;;
+            strandline__subcmd__import__subcmd__help,start)
+                cmd="strandline__subcmd__import__subcmd__help__subcmd__start"
+                ;;
+            strandline__subcmd__import__subcmd__help,status)
+                cmd="strandline__subcmd__import__subcmd__help__subcmd__status"
                 ;;
             strandline__subcmd__metadata,help)
                 cmd="strandline__subcmd__metadata__subcmd__help"
@@ -383,7 +440,7 @@ _strandline() {
 
     case "${cmd}" in
         strandline)
-            opts="-h -V --config --set --help --version server topics groups configs acls users cluster produce consume settings doctor copy-bucket rebuild verify tier drain undrain balance undelete restore cut format metadata help"
+            opts="-h -V --config --set --help --version server topics groups configs acls users cluster produce consume import settings doctor copy-bucket rebuild verify tier drain undrain balance undelete restore cut format metadata help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 1 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1263,7 +1320,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__help)
-            opts="server topics groups configs acls users cluster produce consume settings doctor copy-bucket rebuild verify tier drain undrain balance undelete restore cut format metadata help"
+            opts="server topics groups configs acls users cluster produce consume import settings doctor copy-bucket rebuild verify tier drain undrain balance undelete restore cut format metadata help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1584,6 +1641,90 @@ _strandline() {
             COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
             return 0
             ;;
+        strandline__subcmd__help__subcmd__import)
+            opts="plan start status promote cancel"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__help__subcmd__import__subcmd__cancel)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__help__subcmd__import__subcmd__plan)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__help__subcmd__import__subcmd__promote)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__help__subcmd__import__subcmd__start)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__help__subcmd__import__subcmd__status)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
         strandline__subcmd__help__subcmd__metadata)
             opts="recover"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
@@ -1885,6 +2026,296 @@ _strandline() {
                 return 0
             fi
             case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__import)
+            opts="-h --bootstrap-server --command-config --json --help plan start status promote cancel help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --bootstrap-server)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__import__subcmd__cancel)
+            opts="-h --topics --bootstrap-server --command-config --json --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --topics)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --bootstrap-server)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__import__subcmd__help)
+            opts="plan start status promote cancel help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__import__subcmd__help__subcmd__cancel)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__import__subcmd__help__subcmd__help)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__import__subcmd__help__subcmd__plan)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__import__subcmd__help__subcmd__promote)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__import__subcmd__help__subcmd__start)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__import__subcmd__help__subcmd__status)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__import__subcmd__plan)
+            opts="-h --from --topics --exclude --source-config --acls --no-groups --groups --rate --bootstrap-server --command-config --json --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --from)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --topics)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --exclude)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --source-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --rate)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --bootstrap-server)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__import__subcmd__promote)
+            opts="-h --topics --quiet-period --timeout --allow-consumers --force --bootstrap-server --command-config --json --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --topics)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --quiet-period)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --timeout)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --bootstrap-server)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__import__subcmd__start)
+            opts="-h --from --topics --exclude --source-config --acls --no-groups --groups --rate --bootstrap-server --command-config --json --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --from)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --topics)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --exclude)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --source-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --rate)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --bootstrap-server)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__import__subcmd__status)
+            opts="-h --wait --timeout --bootstrap-server --command-config --json --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --timeout)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --bootstrap-server)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
                 *)
                     COMPREPLY=()
                     ;;
