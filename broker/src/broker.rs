@@ -6,7 +6,9 @@ use std::time::{Duration, Instant};
 use strandline_config::LiveConfig;
 use strandline_console::Console;
 use strandline_env::{Clock, Pool, Tasks};
-use strandline_hosting::{CleanerThreads, Controller, Host, LogDirs, ProducerIds, ReplicaManager};
+use strandline_hosting::{
+    CleanerThreads, Controller, Host, LogDirs, ProducerIds, ReplicaManager, TableScheduler,
+};
 use strandline_import::Importer;
 use strandline_log::TailBudget;
 use strandline_metadata::{CreateTopics, CreatedTopic, Image, Metadata, NewTopic, RequestError};
@@ -76,6 +78,8 @@ pub(crate) struct Broker {
     pub(crate) tasks: Tasks,
     /// Pool for decompression.
     pub(crate) cpu: Pool,
+    /// The tables, once tiering has started.
+    pub(crate) tables: OnceLock<TableScheduler>,
     /// Limits the warnings about slow remote reads.
     pub(crate) slow_bucket: Throttle,
 }

@@ -4,6 +4,7 @@
 pub(crate) mod calls;
 pub(crate) mod lines;
 pub(crate) mod listing;
+pub(crate) mod repair_table;
 mod tasks;
 pub(crate) mod upload;
 mod waiting;

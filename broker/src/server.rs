@@ -253,7 +253,7 @@ fn start_tasks(
 ) -> Arc<Console> {
     broker.host().expect_cut();
     history::start(broker, shutdown);
-    tier::start_tiering(&broker.host(), &broker.metadata, registry, shutdown);
+    tier::start_tiering(broker, registry, shutdown);
     bucket_survey::start(&broker.host(), &broker.metadata, shutdown);
     let questions = Questions {
         quick: broker.peers(),

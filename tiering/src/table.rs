@@ -29,7 +29,7 @@ pub struct TableFile {
     pub leader_epoch: LeaderEpoch,
     /// The version of the state that added the file, or that reopened it.
     pub version: u64,
-    /// Days since 1970-01-01, in UTC.
+    /// Days since 1970-01-01 in UTC, or [`TableFile::MIXED_DAYS`].
     pub day: i32,
     /// Offset of the first row.
     pub first_offset: Offset,
@@ -53,6 +53,18 @@ pub struct TableFile {
     pub is_small: bool,
     /// Whether the file has become small again. Older snapshots use it without a copy.
     pub is_reopened: bool,
+    /// Whether the object is gone, and the log no longer has its records.
+    pub is_lost: bool,
+}
+
+impl TableFile {
+    /// The day of a file whose rows have scattered timestamps.
+    pub const MIXED_DAYS: i32 = i32::MIN;
+
+    /// Returns `true` if the file has rows of several days.
+    pub fn is_mixed(&self) -> bool {
+        self.day == Self::MIXED_DAYS
+    }
 }
 
 /// A file that has left the table, but may still have objects in the bucket.

@@ -99,6 +99,7 @@ pub(crate) async fn open(
     let ids = Arc::new(ProducerIds::new(node_id, &host));
     let (groups, markers, transactions) = coordinators(&host, &metadata, &ids, &security, shutdown);
     let broker = Arc::new(Broker {
+        tables: Default::default(),
         contacts: contacts(&host),
         started: host.clock.instant(),
         quotas: Quotas::new(registry, &host.clock),

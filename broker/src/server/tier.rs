@@ -2,18 +2,18 @@
 
 use std::sync::Arc;
 
-use strandline_bucket::Bucket;
-use strandline_config::BrokerConfig;
+use strandline_bucket::{Bucket, CloudService, CloudSigner};
+use strandline_config::{BrokerConfig, CatalogAuth};
 use strandline_env::{Background, Clock, Shutdown};
+use strandline_hosting::TableScheduler;
 use strandline_hosting::tiering::scheduler;
-use strandline_hosting::{Host, TableScheduler};
 use strandline_lake::{Catalog, CatalogLogin, CatalogOptions, Lake, LakeMetrics};
-use strandline_metadata::Metadata;
-use strandline_node::bucket_options;
+use strandline_node::{bucket_options, schema_registry};
 use strandline_telemetry::MetricsRegistry;
 use strandline_tiering::{RemoteTier, RemoteTierOptions};
 use strandline_types::BrokerId;
 
+use crate::broker::Broker;
 use crate::server::disk_cache;
 use crate::server::error::ServerError;
 
@@ -66,28 +66,25 @@ pub(super) fn open_tier(
 }
 
 /// Starts the uploads and the conversions to tables, if the cold tier is enabled.
-pub(super) fn start_tiering(
-    host: &Host,
-    metadata: &Metadata,
-    registry: &MetricsRegistry,
-    shutdown: &Shutdown,
-) {
+pub(super) fn start_tiering(broker: &Broker, registry: &MetricsRegistry, shutdown: &Shutdown) {
+    let (host, metadata) = (&broker.host(), &broker.metadata);
     let Some(tier) = host.replicas.tier() else {
         return;
     };
     let lake = Lake {
         bucket: Arc::clone(tier.bucket()),
         cpu: background("table", &host.clock),
+        registry: schema_registry(&host.config.get(), &host.clock),
         metrics: LakeMetrics::register(&mut registry.raw().lock()),
     };
-    let catalog =
-        catalog_options(&host.config.get()).map(|it| Catalog::new(it, host.clock.clone()));
+    let catalog = catalog_options(&host.config.get(), &host.clock)
+        .map(|it| Catalog::new(it, host.clock.clone()));
     let tables = TableScheduler::new(host, metadata, lake, catalog, shutdown);
-    scheduler::start(host, tables, shutdown);
+    scheduler::start(host, broker.tables.get_or_init(|| tables).clone(), shutdown);
 }
 
 /// Returns `None` if the broker has no Iceberg catalogue.
-fn catalog_options(config: &BrokerConfig) -> Option<CatalogOptions> {
+fn catalog_options(config: &BrokerConfig, clock: &Clock) -> Option<CatalogOptions> {
     let ours = &config.strandline;
     let url = ours.table_catalog_url.clone()?;
     let client = ours.table_catalog_oauth_client_id.clone();
@@ -101,6 +98,22 @@ fn catalog_options(config: &BrokerConfig) -> Option<CatalogOptions> {
         },
         (None, Some(token)) => CatalogLogin::Token(token.expose().to_owned()),
         (None, None) => CatalogLogin::None,
+    };
+    let cloud = |service| {
+        CatalogLogin::Cloud(Arc::new(CloudSigner::new(
+            service,
+            bucket_options(config, clock),
+        )))
+    };
+    let login = match ours.table_catalog_auth {
+        CatalogAuth::OAuth => login,
+        CatalogAuth::SigV4 => cloud(CloudService::Aws {
+            name: ours.table_catalog_sigv4_service.clone(),
+            region: ours.table_catalog_sigv4_region.clone(),
+        }),
+        CatalogAuth::Google => cloud(CloudService::Google {
+            project: ours.table_catalog_google_project.clone(),
+        }),
     };
     let bucket_url = ours.table_catalog_bucket_url.as_ref();
     Some(CatalogOptions {

@@ -1,6 +1,7 @@
 //! Opens a store from its URL: `file://`, `s3://`, `gs://`, `az://` or `memory:`.
 
 mod azure;
+pub(crate) mod cloud_signer;
 mod credentials;
 mod gcs;
 mod reload;

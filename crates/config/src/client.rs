@@ -16,6 +16,10 @@ const PROTOCOL: &str = "security.protocol";
 /// How a command secures its connection.
 #[derive(Debug, Clone)]
 pub struct ClientConfig {
+    /// `basic.auth.user.info`, for a schema registry.
+    pub registry_user_info: Option<Secret>,
+    /// `bearer.auth.token`, for a schema registry.
+    pub registry_token: Option<Secret>,
     /// `security.protocol`.
     pub security_protocol: SecurityProtocol,
     /// The `ssl.*` settings.
@@ -55,7 +59,15 @@ impl ClientConfig {
             errors.0.push(error);
             None
         });
+        let of_registry = |name: &str| {
+            let last = properties
+                .iter()
+                .rfind(|it| it.name.trim_start_matches("schema.registry.") == name);
+            last.map(|it| Secret::from(it.value.trim().to_owned()))
+        };
         errors.into_result(Self {
+            registry_user_info: of_registry("basic.auth.user.info"),
+            registry_token: of_registry("bearer.auth.token"),
             security_protocol: protocol.unwrap_or(SecurityProtocol::Plaintext),
             ssl: SslSettings::of(&SslSettings::lookup(&merged.layers, "", false, true)),
             sasl_mechanism: own("sasl.mechanism").unwrap_or_default(),

@@ -44,6 +44,8 @@ choice! {
         Bytes = "bytes",
         /// One column for each field of a JSON object.
         Json = "json",
+        /// One column for each field of the schema in the registry.
+        Registry = "registry",
     }
 }
 
@@ -55,5 +57,29 @@ choice! {
         Oldest = "oldest",
         /// At the newest records.
         Newest = "newest",
+    }
+}
+
+choice! {
+    /// `strandline.table.key`: how a table stores the keys of records.
+    TableKey {
+        /// One binary column.
+        #[default]
+        Bytes = "bytes",
+        /// Also a column with the type of the schema in the registry.
+        Registry = "registry",
+    }
+}
+
+choice! {
+    /// `strandline.table.catalog.auth`: how the broker logs in to the Iceberg catalogue.
+    CatalogAuth {
+        /// With OAuth client credentials or a token, if they are set.
+        #[default]
+        OAuth = "oauth",
+        /// With its credentials for AWS.
+        SigV4 = "sigv4",
+        /// With its credentials for Google Cloud.
+        Google = "google",
     }
 }

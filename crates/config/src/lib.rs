@@ -64,7 +64,7 @@ pub use describe::{
 };
 pub use error::{ConfigError, ConfigErrors, ConfigWarning, Conflict, Origin};
 pub use group::ConsumerGroupSettings;
-pub use lake::{HistoryOrder, TableFormat, TableValue};
+pub use lake::{CatalogAuth, HistoryOrder, TableFormat, TableKey, TableValue};
 pub use layers::{ConfigSource, DynamicConfigs, DynamicFor};
 pub use listeners::{HostPort, Listener};
 pub use live::LiveConfig;

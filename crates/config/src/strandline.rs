@@ -1,6 +1,7 @@
 //! The table of Strandline-specific settings (`strandline.*`).
 
 use crate::def::{boolean, derived, list, long, one_of, optional, string};
+use crate::lake::CatalogAuth;
 use crate::storage_class;
 use crate::table::settings;
 use crate::value::ConfigType::{Boolean, Long, Password, String as Text};
@@ -105,6 +106,12 @@ settings! {
     recovery_untiered_enable: bool = boolean("strandline.recovery.untiered.enable", "true").dynamic();
     "Passphrase that encrypts the metadata in the recovery catalogue. A rebuild needs it. If not set, the catalogue holds the salted SCRAM credentials without encryption."
     recovery_secret: Option<Secret> = optional("strandline.recovery.secret", Password).check("PASSWORD, not empty", is_not_empty);
+    "URL of a Confluent-compatible schema registry, for tables and the console. Commas separate its servers. See `docs/operations/schemas.md`."
+    schema_registry_url: Option<String> = optional("strandline.schema.registry.url", Text).check("`http://` or `https://` URLs; a list takes no login or query", is_registry_url);
+    "Login for the schema registry, as `USER:PASSWORD`."
+    schema_registry_user_info: Option<Secret> = optional("strandline.schema.registry.user.info", Password).check("PASSWORD, as `USER:PASSWORD`", |it| it.contains(':'));
+    "Bearer token for the schema registry. The login takes precedence."
+    schema_registry_token: Option<Secret> = optional("strandline.schema.registry.token", Password).check("PASSWORD, printable ASCII without spaces", is_token);
     "Base URL of the Iceberg REST catalogue, without `/v1`. See `docs/operations/iceberg.md`."
     table_catalog_url: Option<String> = optional("strandline.table.catalog.url", Text).check("`http://` or `https://` URL", is_http_url);
     "Warehouse to request from the catalogue."
@@ -115,6 +122,14 @@ settings! {
     table_catalog_bucket_url: Option<String> = optional("strandline.table.catalog.bucket.url", Text).check("STRING, not empty", is_not_empty);
     "Time between a broker's commits to one Iceberg table, in ms."
     table_catalog_commit_interval_ms: u64 = long("strandline.table.catalog.commit.interval.ms", "60000").at_least(100).dynamic();
+    "How the broker logs in to the catalogue. `oauth` uses the client credentials or the token, if they are set. `sigv4` (Glue) and `google` (BigLake) use the broker's cloud credentials."
+    table_catalog_auth: CatalogAuth = one_of("strandline.table.catalog.auth", "oauth", CatalogAuth::NAMES);
+    "Signing name of the catalogue's service, for `sigv4`."
+    table_catalog_sigv4_service: String = string("strandline.table.catalog.sigv4.service", "glue").check("STRING, printable ASCII without spaces", is_token);
+    "Region of the catalogue, for `sigv4`. Defaults to the store's region."
+    table_catalog_sigv4_region: Option<String> = optional("strandline.table.catalog.sigv4.region", Text).check("STRING, printable ASCII without spaces", is_token);
+    "Project that pays for the requests to the catalogue, for `google`."
+    table_catalog_google_project: Option<String> = optional("strandline.table.catalog.google.project", Text).check("STRING, printable ASCII without spaces", is_token);
     "Bearer token for the catalogue."
     table_catalog_token: Option<Secret> = optional("strandline.table.catalog.token", Password).check("PASSWORD, printable ASCII without spaces", is_token);
     "OAuth client id for the catalogue. Together with the secret, it takes precedence over the token."
@@ -125,6 +140,8 @@ settings! {
     table_catalog_oauth_token_url: Option<String> = optional("strandline.table.catalog.oauth.token.url", Text).check("`http://` or `https://` URL", is_http_url);
     "OAuth scope to request."
     table_catalog_oauth_scope: String = string("strandline.table.catalog.oauth.scope", "catalog").check("STRING, not empty", is_not_empty);
+    "Time between a broker's checks of one table for lost files and schemas, in ms. A check lists the table's files."
+    table_check_interval_ms: i64 = long("strandline.table.check.interval.ms", "3600000").at_least(1000).dynamic();
     "Bytes per second of history that the broker converts for all tables together. New records have no limit. 0 pauses the conversion of history."
     table_history_bytes_per_second: u64 = long("strandline.table.history.bytes.per.second", "20971520").at_least(0).dynamic();
     "Number of partitions whose tables the broker works on at the same time. Each needs up to twice `strandline.table.file.bytes` plus 100 MiB of memory. A batch that is larger after decompression needs several times its size, and may have up to 256 MiB."
@@ -169,6 +186,12 @@ fn is_not_empty(text: &str) -> bool {
 
 fn is_token(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_graphic())
+}
+
+/// Only a single URL has its secrets hidden.
+fn is_registry_url(text: &str) -> bool {
+    text.split(',').all(|it| is_http_url(it.trim()))
+        && !(text.contains(',') && text.contains(['@', '?']))
 }
 
 fn is_http_url(text: &str) -> bool {

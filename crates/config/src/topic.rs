@@ -6,6 +6,7 @@ pub(crate) mod cheap;
 pub(crate) mod inheritance;
 mod resolve;
 mod rules;
+mod table_columns;
 
 use std::collections::BTreeMap;
 
@@ -13,7 +14,7 @@ use strandline_types::{TimestampType, TopicName};
 
 use crate::def::{Setting, Synonym, boolean, derived, fraction, int, list, long, one_of, string};
 use crate::error::{ConfigError, Origin, quote};
-use crate::lake::{HistoryOrder, TableFormat, TableValue};
+use crate::lake::{HistoryOrder, TableFormat, TableKey, TableValue};
 use crate::nearest::nearest;
 use crate::storage_class;
 use crate::table::settings;
@@ -126,6 +127,8 @@ settings! {
     segment_jitter_ms: i64 = long("segment.jitter.ms", "0").at_least(0).inherits(&[same("log.roll.jitter.ms"), hours("log.roll.jitter.hours")]);
     "Age at which a segment is rolled, in ms."
     segment_ms: i64 = long("segment.ms", "604800000").at_least(1).inherits(&[same("log.roll.ms"), hours("log.roll.hours")]);
+    "Types for some fields of the values, such as `price decimal(10,2), at timestamp, tags list<string>, user struct<id long>`. See `docs/operations/table-columns.md`."
+    strandline_table_columns: String = string("strandline.table.columns", "");
     "Intended size of a table's files, in bytes. Files below half of this size are merged."
     strandline_table_file_bytes: u64 = long("strandline.table.file.bytes", "67108864").between(16_384, 268_435_456);
     "Whether tiered records are also written as a table. With `none`, existing files stay until they expire. See `docs/operations/tables.md`."
@@ -138,15 +141,19 @@ settings! {
     strandline_table_iceberg_format_version: i32 = int("strandline.table.iceberg.format.version", "2").between(2, 3);
     "How long a replaced Iceberg snapshot and its files stay readable, in ms. Choose more than the longest query takes."
     strandline_table_iceberg_snapshot_retention_ms: i64 = long("strandline.table.iceberg.snapshot.retention.ms", "3600000").at_least(0);
+    "How the table stores keys. `bytes` uses one binary column. `registry` adds the column `key_data`, which has the type of the key's schema."
+    strandline_table_key: TableKey = one_of("strandline.table.key", "bytes", TableKey::NAMES);
+    "Number of a partition's files below 1 MiB at which only the last week gets further files per day. Other rows then share files, whose `timestamp_day` is null."
+    strandline_table_max_tiny_files: usize = long("strandline.table.max.tiny.files", "10000").between(1, 50_000);
     "How long a past day must get no new rows before its remaining small files are merged, in ms."
     strandline_table_merge_delay_ms: i64 = long("strandline.table.merge.delay.ms", "3600000").at_least(0);
     "Age up to which the table keeps files whose records have left the log, in ms. -2 deletes the files with the records, and -1 means no limit."
     strandline_table_retention_ms: i64 = long("strandline.table.retention.ms", "-2").at_least(-2);
-    "How the table stores values. `bytes` uses one binary column. `json` adds a typed column for each field of a JSON object."
+    "How the table stores values. `bytes` uses one binary column. `json` adds a typed column for each field of a JSON object. `registry` does that for Avro, Protobuf and JSON Schema, and needs `strandline.schema.registry.url`."
     strandline_table_value: TableValue = one_of("strandline.table.value", "bytes", TableValue::NAMES);
     "Whether the topic has the defaults that keep local disks small and uploads rare. See `docs/operations/cost.md`."
     strandline_tier_cheap_defaults_enable: bool = derived("strandline.tier.cheap.defaults.enable", Boolean, "true, or false in a cluster that release 0.3.3 or an earlier one has created").inherits(&[same("strandline.tier.cheap.defaults.enable")]);
-    "Maximum time before a record is uploaded to the bucket, in ms. With 0, records are uploaded only after their segment is rolled. The cheap default is a seventh of `retention.ms`, between an hour and a day."
+    "Maximum time before a record is uploaded to the bucket, in ms. With 0, records are uploaded only after their segment is rolled. The cheap default is a seventh of `retention.ms`, between an hour and a day, and two minutes for a topic with a table."
     strandline_tier_max_delay_ms: i64 = long("strandline.tier.max.delay.ms", "3600000").at_least(0).inherits(&[same("strandline.tier.max.delay.ms")]);
     "What happens if the object store is down or too slow, and the disk is above `strandline.disk.watermark.percent`. `refuse` rejects new records. `drop` deletes the oldest un-tiered records, although they were acknowledged, unless another replica can upload them."
     strandline_tier_outage_policy: OutagePolicy = one_of("strandline.tier.outage.policy", "refuse", &["refuse", "drop"]).inherits(&[same("strandline.tier.outage.policy")]);

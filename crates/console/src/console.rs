@@ -7,6 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use strandline_env::Shutdown;
 use strandline_node::features::CONSOLE_VERSION;
+use strandline_schemas::Registry;
 use strandline_security::HttpLogin;
 use strandline_types::{BrokerId, CONSUMER_OFFSETS_TOPIC, Principal};
 use tokio::sync::Semaphore;
@@ -35,6 +36,7 @@ pub struct Console {
     pub(crate) max_scans: usize,
     pub(crate) scans: Arc<Semaphore>,
     pub(crate) decoders: Arc<Semaphore>,
+    pub(crate) registry: Option<Arc<Registry>>,
     pub(crate) metrics_login: Option<HttpLogin>,
     pub(crate) shutdown: Shutdown,
 }
@@ -63,6 +65,7 @@ impl Console {
             requests: Arc::new(Semaphore::new(MAX_REQUESTS)),
             scans: Arc::new(Semaphore::new(max_scans)),
             decoders: Arc::new(Semaphore::new(DECODERS)),
+            registry: strandline_node::schema_registry(&config, &node.host.clock),
             metrics_login: HttpLogin::of(&config.strandline),
             shutdown: shutdown.clone(),
             node,

@@ -2,6 +2,7 @@
 //!
 //! **Cancellation**: a scan ends when its client disconnects. It changes nothing.
 
+mod decoding;
 pub(crate) mod export;
 pub(crate) mod filter;
 pub(crate) mod merge;

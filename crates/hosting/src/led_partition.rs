@@ -105,6 +105,11 @@ impl LedPartition {
         lag::untiered_bytes(&self.partition)
     }
 
+    /// Returns the age of the oldest append that is not tiered.
+    pub(crate) fn untiered_age_ms(&self) -> i64 {
+        lag::tier_lag(&self.partition, self.partition.clock.now_ms()).age_ms
+    }
+
     /// Returns `true` if nothing keeps tiering from uploading the records below `end`.
     pub(crate) fn can_tier_now(&self, end: Offset) -> bool {
         let partition = &self.partition;

@@ -62,4 +62,4 @@ pub use restore::chain_log::{remote_start, start_after_chain};
 pub use restore::error::RestoreError;
 pub use restore::task as restore_task;
 pub use restore::waiting::Obstacle;
-pub use tables::TableScheduler;
+pub use tables::{RepairRequest, RepairStatus, TableScheduler};

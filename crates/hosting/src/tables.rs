@@ -3,7 +3,11 @@
 //! The tier scheduler offers the partitions. Without a table, there is no task and no timer. Tiering
 //! never waits for a worker.
 
+mod exchange;
+mod gauges;
 mod registration;
+mod repairs;
+mod shared;
 mod source;
 mod worker;
 
@@ -22,8 +26,10 @@ use tokio::sync::{Notify, Semaphore};
 
 use crate::host::Host;
 use crate::led_partition::LedPartition;
-use registration::Exchange;
-use worker::{Shared, Worker};
+use exchange::Exchange;
+pub use repairs::{RepairRequest, RepairStatus};
+use shared::Shared;
+use worker::Worker;
 
 /// The tables of a broker. Cheap to clone.
 #[derive(Debug, Clone)]
@@ -88,9 +94,7 @@ impl TableScheduler {
     /// Starts or wakes the partition's worker, if the partition has a table.
     pub(crate) fn offer(&self, partition: LedPartition) {
         let (topic_id, index) = partition.identity();
-        if partition.config().strandline_table_format == TableFormat::None
-            && !self.shared.with_files.lock().contains(&(topic_id, index))
-        {
+        if !self.has_table(&partition) {
             return;
         }
         let mut topics = self.topics.lock();
@@ -117,6 +121,59 @@ impl TableScheduler {
             task.join().await;
             scheduler.ended(topic_id, index);
         });
+    }
+
+    /// Starts the repair of some partitions of one topic. A partition that is busy with another request ignores it.
+    pub fn start_repair(&self, partitions: &[LedPartition], request: RepairRequest) {
+        partitions.iter().for_each(|it| self.offer(it.clone()));
+        let topics = self.topics.lock();
+        let Some(topic) = partitions
+            .first()
+            .and_then(|it| topics.get(&it.identity().0))
+        else {
+            return;
+        };
+        let (mut exchange, mut is_new) = (topic.exchange.lock(), false);
+        for (_, index) in partitions.iter().map(LedPartition::identity) {
+            if let Some(wake) = topic.workers.get(&index)
+                && exchange.repairs.start(index, request)
+            {
+                is_new = true;
+                wake.notify_one();
+            }
+        }
+        if is_new {
+            exchange.tables.values().for_each(|it| it.request_check());
+            self.shared.lake.registry.iter().for_each(|it| it.forget());
+        }
+    }
+
+    /// Returns `None` unless the partition has accepted the request with this id. One without a table is done.
+    pub fn repair_status(&self, partition: &LedPartition, id: u64) -> Option<RepairStatus> {
+        let (topic_id, index) = partition.identity();
+        if !self.has_table(partition) {
+            return Some(RepairStatus {
+                is_done: true,
+                ..RepairStatus::default()
+            });
+        }
+        self.topics
+            .lock()
+            .get(&topic_id)?
+            .exchange
+            .lock()
+            .repairs
+            .status(index, id)
+    }
+
+    /// Returns `true` if the partition's table is enabled, or has files.
+    pub fn has_table(&self, partition: &LedPartition) -> bool {
+        partition.config().strandline_table_format != TableFormat::None
+            || self
+                .shared
+                .with_files
+                .lock()
+                .contains(&partition.identity())
     }
 
     fn ended(&self, topic_id: TopicId, index: i32) {

@@ -10,8 +10,8 @@ use strandline_records::{
 use strandline_tiering::RemotePartition;
 use strandline_types::{Offset, ProducerId};
 
+use crate::columns::rows::Row;
 use crate::error::LakeError;
-use crate::rows::Row;
 
 const READ_BYTES: usize = 4 << 20;
 /// A batch that is larger after decompression is skipped.
@@ -76,6 +76,16 @@ impl Committed {
             ..Self::default()
         };
         Ok((committed, bytes as u64))
+    }
+
+    /// Returns the records of one batch.
+    #[cfg(feature = "testing")]
+    pub(crate) fn of_batch(batch: Batch) -> Self {
+        Self {
+            offsets: batch.header().base_offset..batch.header().next_offset(),
+            batches: [batch].into(),
+            ..Self::default()
+        }
     }
 
     /// Returns the next row. After the last one, `offsets` is empty.

@@ -4,23 +4,27 @@
 //! are large enough. It may end before the range does, even inside a batch.
 
 use std::collections::btree_map::Entry;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Range;
+use std::sync::Arc;
 
 use parquet::errors::ParquetError;
-use parquet::schema::types::SchemaDescriptor;
 use strandline_env::yield_processor;
+use strandline_schemas::{Resolved, Wanted};
 use strandline_tiering::TableFile;
 use strandline_types::Offset;
 
+use crate::columns::file::{Encoded, FileWriter, Layout};
+use crate::columns::record::{Decoding, RowWriter};
+use crate::columns::rows::{GROUP_BYTES, Row, Rows};
 use crate::committed::Committed;
-use crate::file::{Encoded, FileWriter};
-use crate::json::Splitter;
-use crate::rows::{GROUP_BYTES, Row, Rows, SLICE_BYTES};
-use crate::schema::{Kind, Schema};
+use crate::placement::Placement;
+use crate::schema::Schema;
+use crate::schema::evolve::Wish;
+use crate::schema::physical::FIXED_LEAVES;
 
-/// Maximum number of files of one conversion.
-const MAX_DAYS: usize = 100;
+/// Maximum number of files of one conversion. A wide table has fewer.
+const MAX_DAYS: usize = 1000;
 /// The open files keep the metadata of each column of each row group in memory.
 const MAX_COLUMN_CHUNKS: usize = 20_000;
 /// Maximum size of the batches that the rows of a row group keep in memory.
@@ -33,14 +37,20 @@ pub(crate) enum Need {
     /// A read that starts at this offset.
     Records(Offset),
     /// Columns for these fields.
-    Columns(Vec<(String, Kind)>),
+    Columns(Vec<Wish>),
+    /// These schemas from the registry.
+    Schemas(Wanted),
     /// Nothing, because it is complete.
     Nothing,
 }
 
-/// The limits of a conversion.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct Limits {
+/// What a conversion must do.
+#[derive(Debug, Clone)]
+pub(crate) struct Task {
+    pub(crate) partition: i32,
+    pub(crate) offsets: Range<Offset>,
+    pub(crate) decoding: Decoding,
+    pub(crate) placement: Placement,
     /// Size at which the files together are large enough.
     pub(crate) file_bytes: u64,
     /// Size of the batches after which the conversion ends.
@@ -59,11 +69,9 @@ pub(crate) struct Covered {
 /// A conversion in progress.
 #[derive(Debug)]
 pub(crate) struct Conversion {
-    partition: i32,
-    /// `None` if the values stay as they are.
-    schema: Option<Schema>,
-    limits: Limits,
-    end: Offset,
+    task: Task,
+    schema: Arc<Schema>,
+    resolved: Resolved,
     input: Committed,
     group: Group,
     days: BTreeSet<i32>,
@@ -76,7 +84,8 @@ pub(crate) struct Conversion {
 /// The rows of the next row groups.
 #[derive(Debug, Default)]
 struct Group {
-    rows: Vec<Row>,
+    /// Each has the day of its file.
+    rows: VecDeque<(i32, Row)>,
     bytes: usize,
     source_bytes: u64,
     unreadable: u64,
@@ -86,20 +95,14 @@ struct Group {
 }
 
 impl Conversion {
-    pub(crate) fn new(
-        partition: i32,
-        offsets: Range<Offset>,
-        schema: Option<Schema>,
-        limits: Limits,
-    ) -> Self {
-        let nothing = offsets.start..offsets.start;
+    pub(crate) fn new(task: Task, schema: Arc<Schema>) -> Self {
+        let nothing = task.offsets.start..task.offsets.start;
         let mut input = Committed::default();
         input.offsets = nothing.clone();
         Self {
-            partition,
+            task,
             schema,
-            limits,
-            end: offsets.end,
+            resolved: Resolved::default(),
             input,
             group: Group::default(),
             days: BTreeSet::new(),
@@ -121,9 +124,22 @@ impl Conversion {
 
     /// Provides the columns of [`Need::Columns`]. A file has one schema, so this ends a conversion
     /// that has begun its files.
-    pub(crate) fn set_schema(&mut self, schema: Schema) {
-        self.is_complete |= !self.files.is_empty();
-        self.schema = Some(schema);
+    pub(crate) fn set_schema(&mut self, schema: Arc<Schema>) {
+        self.is_complete |= self.has_files();
+        self.schema = schema;
+    }
+
+    /// Provides the schemas of [`Need::Schemas`].
+    pub(crate) fn set_resolved(&mut self, resolved: Resolved) {
+        self.resolved = resolved;
+    }
+
+    pub(crate) fn has_files(&self) -> bool {
+        !self.files.is_empty()
+    }
+
+    pub(crate) fn has_misfits(&self) -> bool {
+        self.covered.misfits > 0
     }
 
     /// Works until the conversion needs something.
@@ -133,9 +149,11 @@ impl Conversion {
                 return Ok(Need::Records(self.input.offsets.end));
             };
             self.group.end = Some(end);
-            let new_fields = self.encode(end)?;
-            if !new_fields.is_empty() {
-                return Ok(Need::Columns(new_fields));
+            if let Some(wanted) = self.missing_schemas() {
+                return Ok(Need::Schemas(wanted));
+            }
+            if let Some(wishes) = self.encode(end)? {
+                return Ok(Need::Columns(wishes));
             }
         }
         Ok(Need::Nothing)
@@ -144,7 +162,7 @@ impl Conversion {
     pub(crate) fn finish(self, now_ms: i64) -> Result<(Vec<Encoded>, Covered), ParquetError> {
         let finish = |(mut file, writer): (TableFile, FileWriter)| {
             file.converted_ms = now_ms;
-            writer.finish(file, self.limits.file_bytes)
+            writer.finish(file, self.task.file_bytes)
         };
         let files: Result<_, _> = self.files.into_values().map(finish).collect();
         Ok((files?, self.covered))
@@ -152,7 +170,7 @@ impl Conversion {
 
     /// Collects rows. Returns the offset after the group if it is full, or `None` to read more.
     fn fill(&mut self) -> Option<Offset> {
-        let columns = self.schema.as_ref().map_or(0, |s| s.columns.len());
+        let max_days = MAX_DAYS.min(MAX_COLUMN_CHUNKS / (FIXED_LEAVES + self.schema.leaves()));
         let group = &mut self.group;
         while group.bytes < GROUP_BYTES {
             let row = self.input.next();
@@ -160,80 +178,118 @@ impl Conversion {
             let Some(row) = row else {
                 let next = self.input.offsets.end;
                 let read = self.covered.source_bytes + group.source_bytes;
-                group.is_last = next >= self.end || read >= self.limits.source_bytes;
+                group.is_last = next >= self.task.offsets.end || read >= self.task.source_bytes;
                 return (group.is_last || group.source_bytes >= MAX_PINNED_BYTES).then_some(next);
             };
-            if self.days.insert(row.day()) && self.days.len() > MAX_DAYS {
+            // A row that is left out still counts, because its neighbours keep its batch in memory.
+            group.bytes += row.memory_bytes();
+            let Some(day) = self.task.placement.day(row.record.offset, row.day()) else {
+                continue;
+            };
+            if self.days.insert(day) && self.days.len() > max_days {
                 group.is_last = true;
                 return Some(row.record.offset);
             }
-            // A field takes at least six bytes of the value.
-            let fields = row.record.value.as_ref().map_or(0, |value| value.len() / 6);
-            group.bytes += row.memory_bytes(columns) + fields.min(columns) * SLICE_BYTES;
-            group.rows.push(row);
+            group.rows.push_back((day, row));
         }
         Some(self.input.offsets.start)
     }
 
-    /// Writes the group to the files, unless it has fields that need columns. Returns these.
-    fn encode(&mut self, end: Offset) -> Result<Vec<(String, Kind)>, ParquetError> {
-        let empty = Schema::default();
-        let schema = self.schema.as_ref().unwrap_or(&empty);
-        let descriptor = SchemaDescriptor::new(schema.to_parquet()?);
-        let (mut splitter, mut misfits) = (Splitter::new(&schema.columns), 0);
-        let mut days = BTreeMap::new();
-        for (number, row) in self.group.rows.iter().enumerate() {
-            let mut value = row.record.value.as_ref();
-            if let Some(json) = value.filter(|_| self.schema.is_some()) {
-                let fits = splitter.split(json);
-                misfits += u64::from(!fits);
-                // Without any cell, the row would look like a tombstone.
-                value = value.filter(|_| !fits || splitter.cells.iter().all(Option::is_none));
+    /// Returns the schemas of the group, unless its first row can be decoded.
+    fn missing_schemas(&self) -> Option<Wanted> {
+        let (parts, mut wanted) = (self.task.decoding.parts(), Wanted::default());
+        self.group
+            .rows
+            .front()
+            .filter(|it| !self.resolved.covers(&it.1.record, parts))?;
+        self.group
+            .rows
+            .iter()
+            .for_each(|it| wanted.add(&it.1.record, parts));
+        Some(wanted)
+    }
+
+    /// Writes the first rows of the group to the files, unless they need columns. Returns these.
+    fn encode(&mut self, end: Offset) -> Result<Option<Vec<Wish>>, ParquetError> {
+        let (layout, decoding) = (Layout::of(&self.schema)?, &self.task.decoding);
+        let mut writer = RowWriter::new(&self.schema, decoding, &self.resolved);
+        let (mut days, mut bytes, mut count) = (BTreeMap::new(), 0, 0);
+        for (day, row) in &self.group.rows {
+            let is_full = bytes >= GROUP_BYTES
+                || !days.contains_key(day)
+                    && days.len() * layout.descriptor.num_columns() >= MAX_COLUMN_CHUNKS;
+            if is_full || !self.resolved.covers(&row.record, decoding.parts()) {
+                break;
             }
-            let rows = days.entry(row.day());
-            let rows = rows.or_insert_with(|| Rows::new(&descriptor));
-            rows.push(self.partition, row, value, &mut splitter.cells);
-            if number % ROWS_PER_YIELD == 0 {
+            let rows = days
+                .entry(*day)
+                .or_insert_with(|| Rows::new(&layout.descriptor));
+            bytes -= rows.bytes;
+            writer.write(rows, self.task.partition, row);
+            (bytes, count) = (bytes + rows.bytes, count + 1);
+            if count % ROWS_PER_YIELD == 0 {
                 yield_processor();
             }
         }
-        if !splitter.new_fields.is_empty() {
-            return Ok(splitter.new_fields);
+        let misfits = writer.misfits;
+        if let Some(wishes) = writer.wishes() {
+            return Ok(Some(wishes));
         }
-        let group = std::mem::take(&mut self.group);
-        for row in &group.rows {
-            let (file, _) = match self.files.entry(row.day()) {
+        self.covered.misfits += misfits;
+        self.write(&layout, days, count, end).map(|()| None)
+    }
+
+    /// `days` has the group's first `count` rows.
+    fn write(
+        &mut self,
+        layout: &Layout,
+        mut days: BTreeMap<i32, Rows>,
+        count: usize,
+        end: Offset,
+    ) -> Result<(), ParquetError> {
+        let group = &mut self.group;
+        let source_bytes = (group.source_bytes * count as u64)
+            .checked_div(group.rows.len() as u64)
+            .unwrap_or(group.source_bytes);
+        for (day, row) in group.rows.drain(..count) {
+            let (file, _) = match self.files.entry(day) {
                 Entry::Occupied(known) => known.into_mut(),
-                Entry::Vacant(new) => new.insert((begin(row), FileWriter::new(&descriptor)?)),
+                Entry::Vacant(new) => new.insert((begin(day, &row), FileWriter::new(layout)?)),
             };
             file.rows += 1;
             file.last_offset = row.record.offset;
             file.min_timestamp = file.min_timestamp.min(row.timestamp());
             file.max_timestamp = file.max_timestamp.max(row.timestamp());
+            group.bytes -= row.memory_bytes();
         }
         let mut bytes = 0;
         for (day, (_, writer)) in &mut self.files {
             if let Some(rows) = days.remove(day) {
                 writer.write(rows)?;
-                self.column_chunks += descriptor.num_columns();
+                self.column_chunks += layout.descriptor.num_columns();
             }
             bytes += writer.size_in_bytes();
         }
-        self.covered.offsets.end = end;
-        self.covered.source_bytes += group.source_bytes;
-        self.covered.unreadable += group.unreadable;
-        self.covered.misfits += misfits;
-        self.is_complete = group.is_last
-            || bytes >= self.limits.file_bytes
+        group.source_bytes -= source_bytes;
+        self.covered.source_bytes += source_bytes;
+        self.covered.offsets.end = group.rows.front().map_or(end, |it| it.1.record.offset);
+        self.covered.unreadable += std::mem::take(&mut group.unreadable);
+        self.is_complete = group.is_last && group.rows.is_empty()
+            || bytes >= self.task.file_bytes
             || self.column_chunks >= MAX_COLUMN_CHUNKS;
-        Ok(Vec::new())
+        // The remaining rows start the next row group.
+        group.end = group.end.filter(|_| group.is_last);
+        if group.rows.is_empty() {
+            group.bytes = 0;
+        }
+        Ok(())
     }
 }
 
 /// Describes a file that will start with `row`.
-fn begin(row: &Row) -> TableFile {
+fn begin(day: i32, row: &Row) -> TableFile {
     TableFile {
-        day: row.day(),
+        day,
         first_offset: row.record.offset,
         min_timestamp: row.timestamp(),
         max_timestamp: row.timestamp(),

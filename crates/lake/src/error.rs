@@ -26,19 +26,20 @@ pub enum LakeError {
     Transactions(String),
     /// More files would make the manifests too large.
     #[error(
-        "the partition's table has too many files: {files} for {days} days, and {retired} that wait for the Iceberg catalogue. Lower the retention, or repair the catalogue"
+        "the partition's table has too many files: {files} for {days} days. Raise strandline.table.file.bytes or the feature level, or lower the retention"
     )]
     TooManyFiles {
         /// The files in the table.
         files: usize,
         /// The days that they cover.
         days: usize,
-        /// The files that a snapshot may still need.
-        retired: usize,
     },
-    /// An Iceberg manifest cannot be compressed.
+    /// An Iceberg manifest cannot be encoded.
     #[error(transparent)]
-    Compression(#[from] std::io::Error),
+    Avro(#[from] apache_avro::Error),
+    /// The rows wait for the schema registry.
+    #[error(transparent)]
+    Registry(#[from] strandline_schemas::RegistryUnavailable),
     /// The catalogue is unreachable, or its response is invalid.
     #[error("cannot use the catalogue: {0}")]
     Catalog(String),
@@ -51,14 +52,14 @@ pub enum LakeError {
         message: String,
     },
     /// The broker does not change a table that it cannot fully understand.
-    #[error(
-        "cannot use the Iceberg table '{table}', because {why}: drop it without purging its files, and the brokers create it again"
-    )]
+    #[error("cannot use the Iceberg table '{table}', because {why}: {fix}")]
     ForeignTable {
         /// Its name.
         table: String,
         /// The reason.
         why: &'static str,
+        /// What the operator can do.
+        fix: String,
     },
 }
 

@@ -2,33 +2,38 @@
 //!
 //! Each partition's leader has a [`PartitionTable`], and calls [`PartitionTable::step`] until it is
 //! idle. `plan.rs` decides what a step does: convert records, merge small files, or remove expired
-//! ones. The manifest chain holds all progress, so any leader can continue. `docs/formats/table.md`
+//! ones. Other steps find and repair lost files.
+//! The manifest chain holds all progress, so any leader can continue. `docs/formats/table.md`
 //! describes the files and the protocol.
 #![cfg_attr(
     test,
     allow(clippy::disallowed_methods, reason = "tests may use the real time")
 )]
 
+mod columns;
 mod committed;
 mod convert;
 mod error;
-mod file;
+mod footer;
 mod iceberg;
-mod json;
-mod merge;
+mod lake;
 mod metrics;
 mod partition_table;
+mod placement;
 mod plan;
-mod rows;
 mod schema;
 #[cfg(feature = "testing")]
 pub mod testing;
+mod topic_table;
 
+pub use columns::record::{Decoding, ValueFormat};
 pub use committed::{Aborted, Transactions};
 pub use error::LakeError;
 pub use iceberg::{
     Catalog, CatalogLogin, CatalogOptions, CatalogServer, IcebergSettings, IcebergTable, Registered,
 };
+pub use lake::Lake;
 pub use metrics::LakeMetrics;
-pub use partition_table::{Lake, PartitionTable, Progress};
+pub use partition_table::{PartitionTable, Progress, RepairOptions};
 pub use plan::{Situation, TableSettings, lasting_log_start};
+pub use topic_table::TopicTable;

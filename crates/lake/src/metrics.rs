@@ -7,6 +7,7 @@ use prometheus_client::registry::Registry;
 use strandline_tiering::TopicLabel;
 
 type Counters = Family<TopicLabel, Counter>;
+type Gauges = Family<TopicLabel, Gauge>;
 
 /// The metrics of a broker's tables.
 #[derive(Debug, Clone, Default)]
@@ -17,13 +18,18 @@ pub struct LakeMetrics {
     pub(crate) source_bytes: Counters,
     pub(crate) written_bytes: Counters,
     pub(crate) merges: Counters,
+    pub(crate) repaired_files: Counters,
     pub(crate) snapshots: Counters,
     /// Failed updates of the catalogue.
     pub catalog_errors: Counters,
     /// Failed steps.
     pub errors: Counters,
-    /// Tiered offsets that await their conversion.
-    pub lag_offsets: Family<TopicLabel, Gauge>,
+    /// Offsets that await their conversion.
+    pub lag_offsets: Gauges,
+    /// The age of the oldest new append without its rows.
+    pub lag_seconds: Gauges,
+    /// Rows that cannot be repaired.
+    pub lost_rows: Gauges,
 }
 
 impl LakeMetrics {
@@ -33,11 +39,9 @@ impl LakeMetrics {
         for (name, help, counters) in metrics.counters() {
             registry.register(format!("strandline_table_{name}"), help, counters.clone());
         }
-        registry.register(
-            "strandline_table_lag_offsets",
-            "Tiered offsets that are not in the table yet",
-            metrics.lag_offsets.clone(),
-        );
+        for (name, help, gauges) in metrics.gauges() {
+            registry.register(format!("strandline_table_{name}"), help, gauges.clone());
+        }
         metrics
     }
 
@@ -53,7 +57,29 @@ impl LakeMetrics {
         for (_, _, counters) in self.counters() {
             counters.remove(topic);
         }
-        self.lag_offsets.remove(topic);
+        for (_, _, gauges) in self.gauges() {
+            gauges.remove(topic);
+        }
+    }
+
+    fn gauges(&self) -> [(&'static str, &'static str, &Gauges); 3] {
+        [
+            (
+                "lag_offsets",
+                "Committed offsets that are not in the table yet",
+                &self.lag_offsets,
+            ),
+            (
+                "lag_seconds",
+                "Age of the oldest append that is not in the table yet, without the history",
+                &self.lag_seconds,
+            ),
+            (
+                "lost_rows",
+                "Rows of lost files whose records have left the log",
+                &self.lost_rows,
+            ),
+        ]
     }
 
     fn counters(&self) -> Vec<(&'static str, &'static str, &Counters)> {
@@ -61,7 +87,7 @@ impl LakeMetrics {
             ("rows", "Rows added to the table", &self.rows),
             (
                 "misfits",
-                "Rows whose value did not fit the columns",
+                "Rows whose key or value did not fit the columns",
                 &self.misfits,
             ),
             (
@@ -80,6 +106,11 @@ impl LakeMetrics {
                 &self.written_bytes,
             ),
             ("merges", "Merges of small files", &self.merges),
+            (
+                "repaired_files",
+                "Files that were written again",
+                &self.repaired_files,
+            ),
             ("errors", "Failed steps of the table", &self.errors),
             ("snapshots", "Committed Iceberg snapshots", &self.snapshots),
             (

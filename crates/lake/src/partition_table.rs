@@ -3,52 +3,23 @@
 //! **Crash safety**: each step starts from the state in the manifest, and takes effect with one
 //! commit. **Cancellation**: as after a crash, staged files may remain. The next step removes them.
 
-use std::collections::{HashMap, HashSet};
-use std::ops::Range;
-use std::sync::Arc;
+mod check;
+mod converter;
+mod repair;
+mod turn;
 
 use bytes::Bytes;
-use futures::{StreamExt, TryStreamExt, stream};
-use strandline_bucket::Bucket;
-use strandline_env::Background;
 use strandline_tiering::{RemotePartition, TableFile, TableState, TieringError, TopicLabel};
-use strandline_types::Offset;
 
-use crate::committed::{Committed, Transactions};
-use crate::convert::{Conversion, Covered, Limits, Need};
+use crate::committed::Transactions;
 use crate::error::LakeError;
-use crate::file::Encoded;
-use crate::merge::merge;
-use crate::metrics::LakeMetrics;
 use crate::plan::{PAUSED, Situation, Step};
-use crate::schema::{Schema, store};
-
-/// Every manifest lists the files, with about 50 bytes each.
-const MAX_FILES: usize = 50_000;
-const PARALLEL_PUTS: usize = 4;
-/// After this many, merges leave a file out. The first may mean that another leader has merged it.
-const MAX_BAD_READS: u32 = 2;
-
-/// What all tables of a broker share.
-#[derive(Debug, Clone)]
-pub struct Lake {
-    /// The bucket of the cold tier.
-    pub bucket: Arc<Bucket>,
-    /// Encodes and decodes the files.
-    pub cpu: Background,
-    /// The metrics.
-    pub metrics: LakeMetrics,
-}
-
-impl Lake {
-    async fn compute<T: Send + 'static>(
-        &self,
-        work: impl FnOnce() -> T + Send + 'static,
-    ) -> Result<T, LakeError> {
-        let done = self.cpu.run("encode a table", async move { work() }).await;
-        Ok(done.ok_or(TieringError::Cancelled)?)
-    }
-}
+use crate::topic_table::TopicTable;
+pub use check::RepairOptions;
+use check::{Depth, Fault, Findings};
+use converter::Converter;
+use repair::Repair;
+use turn::Turn;
 
 /// The result of a step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -57,14 +28,15 @@ pub struct Progress {
     pub is_idle: bool,
     /// Bytes of history that the step has converted.
     pub history_bytes: u64,
+    /// Files that the step has repaired.
+    pub repaired_files: u64,
 }
 
 /// A leader's handle to the table of its partition. A partition must have only one per leader epoch.
 #[derive(Debug)]
 pub struct PartitionTable {
-    lake: Lake,
-    /// The newest known schema.
-    schema: Option<Schema>,
+    converter: Converter,
+    findings: Findings,
     /// Whether all staged files are known to be committed.
     is_swept: bool,
     /// Whether the table was enabled before any record was tiered.
@@ -72,36 +44,40 @@ pub struct PartitionTable {
     /// Cleared from a failed merge until all other work is done, so that it cannot stop the
     /// conversion.
     may_merge: bool,
-    /// How often a merge has found each file missing or damaged since the last periodic sweep.
-    bad_reads: HashMap<u64, u32>,
+    /// Checks and repairs alternate with the other work, so that neither can stop the other.
+    has_mended_last: bool,
 }
 
-/// The arguments of one step.
-struct Turn<'a> {
-    remote: &'a RemotePartition,
-    situation: &'a Situation,
-    state: TableState,
-    label: TopicLabel,
-    now_ms: i64,
-}
-
-impl PartitionTable {
-    /// Creates a handle without accessing the bucket.
-    pub fn new(lake: Lake) -> Self {
+impl Default for PartitionTable {
+    fn default() -> Self {
         Self {
-            lake,
-            schema: None,
+            converter: Converter::default(),
+            findings: Findings::default(),
             is_swept: false,
             has_no_history: false,
             may_merge: true,
-            bad_reads: HashMap::new(),
+            has_mended_last: false,
         }
     }
+}
 
+impl PartitionTable {
     /// Makes the next step look for staged files that a deposed leader has left.
     pub fn request_sweep(&mut self) {
         self.is_swept = false;
-        self.bad_reads.clear();
+    }
+
+    /// Makes the next steps read and repair all files.
+    pub fn request_repair(&mut self, options: RepairOptions) {
+        self.findings.requested = Some(options);
+    }
+
+    /// Returns the number of files that await their check or repair, or `None` before they are known.
+    pub fn open_files(&self) -> Option<usize> {
+        self.findings
+            .requested
+            .is_none()
+            .then(|| self.findings.open_files())
     }
 
     /// Records that no record is tiered yet. If the table is enabled by now, it has no history.
@@ -112,6 +88,7 @@ impl PartitionTable {
     /// Does the most urgent piece of work. An idle step sends no request.
     pub async fn step(
         &mut self,
+        topic: &TopicTable,
         remote: &RemotePartition,
         transactions: &impl Transactions,
         situation: &Situation,
@@ -122,6 +99,7 @@ impl PartitionTable {
             remote.refresh().await?;
         }
         let Some(state) = remote.table()? else {
+            self.findings.requested = None;
             return self.begin(remote, situation, now_ms).await;
         };
         let mut progress = Progress::default();
@@ -131,14 +109,11 @@ impl PartitionTable {
             self.is_swept = true;
             return Ok(progress);
         }
-        let may_merge = |file: &TableFile| {
-            self.may_merge && self.bad_reads.get(&file.id) < Some(&MAX_BAD_READS)
-        };
-        let Some(step) = situation.next_step(&state, may_merge, now_ms) else {
-            progress.is_idle = std::mem::replace(&mut self.may_merge, true);
-            return Ok(progress);
-        };
+        self.findings.retain(&state);
+        let may_merge = |file: &TableFile| self.may_merge && !self.findings.has(file);
+        let step = situation.next_step(&state, may_merge, now_ms);
         let turn = Turn {
+            topic,
             remote,
             situation,
             state,
@@ -147,9 +122,56 @@ impl PartitionTable {
         };
         // The flag stays cleared if the step fails or is cancelled.
         let was_swept = std::mem::take(&mut self.is_swept);
-        progress.history_bytes = self.execute(&turn, step, transactions).await?;
+        let mut repaired = None;
+        if step != Some(Step::Publish) {
+            self.has_mended_last = step.is_none() || !self.has_mended_last;
+            if self.has_mended_last {
+                repaired = Box::pin(self.mend(&turn, transactions)).await?;
+            }
+        }
+        match (repaired, step) {
+            (Some(files), _) => progress.repaired_files = files,
+            (None, Some(step)) => {
+                progress.history_bytes = self.execute(&turn, step, transactions).await?
+            }
+            (None, None) => progress.is_idle = std::mem::replace(&mut self.may_merge, true),
+        }
         self.is_swept = was_swept;
         Ok(progress)
+    }
+
+    /// Checks or repairs some files. Returns the number of repaired ones, or `None` if there is nothing to do.
+    async fn mend(
+        &mut self,
+        turn: &Turn<'_>,
+        log: &impl Transactions,
+    ) -> Result<Option<u64>, LakeError> {
+        let findings = &mut self.findings;
+        if findings.has_suspects() {
+            return findings.examine_some(turn).await.map(|()| Some(0));
+        }
+        if findings.needs_round(turn.topic.round()) {
+            return findings.begin_round(turn).await.map(|()| Some(0));
+        }
+        let Some((fault, files)) =
+            repair::choose(turn, findings).filter(|_| !turn.situation.is_store_full)
+        else {
+            return Ok(None);
+        };
+        let repaired = Repair::new(turn)
+            .run(fault, &files, &mut self.converter, log)
+            .await;
+        for file in &files {
+            match repaired {
+                Ok(_) => drop(findings.faults.remove(&file.id)),
+                // It may have another fault by now.
+                Err(_) => findings.suspect(file, Depth::Size),
+            }
+        }
+        if findings.open_files() == 0 && fault != Fault::Outdated {
+            turn.topic.suspect();
+        }
+        repaired.map(Some)
     }
 
     /// Commits the first state, once the partition has tiered records.
@@ -194,16 +216,20 @@ impl PartitionTable {
         let (remote, situation, state) = (turn.remote, turn.situation, &turn.state);
         let (epoch, now_ms) = (situation.epoch, turn.now_ms);
         match step {
-            Step::Publish => remote.publish_table(state, epoch, now_ms).await?,
+            Step::Publish => {
+                if !remote.publish_table(state, epoch, now_ms).await? {
+                    turn.topic.request_check();
+                }
+            }
             Step::Expire => {
                 let mut next = state.successor();
                 next.retire(|file| situation.is_expired(file, now_ms));
                 turn.commit(&next).await?;
             }
-            Step::DeleteRetired => {
-                let released = situation.released_version;
-                let deleted = remote.delete_retired_files(state, released, epoch, now_ms);
-                deleted.await?;
+            Step::DeleteRetired(ids) => {
+                remote
+                    .delete_retired_files(state, &ids, epoch, now_ms)
+                    .await?
             }
             Step::Pause => {
                 let mut next = state.successor();
@@ -221,7 +247,7 @@ impl PartitionTable {
                 next.mark_done(0..situation.log_start_offset);
                 turn.commit(&next).await?;
                 let why = "retention or DeleteRecords removed them before their conversion";
-                self.note_skipped(turn, situation.lost_offsets(state), why);
+                turn.note_skipped(situation.lost_offsets(state), why);
             }
             Step::Merge { parts, is_last } => {
                 self.may_merge = false;
@@ -242,92 +268,22 @@ impl PartitionTable {
                 turn.commit(&next).await?;
             }
             Step::Convert(offsets) => {
-                self.convert(turn, offsets, u64::MAX, transactions).await?;
+                self.converter
+                    .convert(turn, offsets, u64::MAX, transactions)
+                    .await?;
             }
             Step::ConvertHistory(mut offsets) => {
                 if situation.settings.is_newest_first {
                     offsets.start = turn.start_of_last_part(&offsets).await?;
                 }
                 let limit = situation.history_bytes;
-                return self.convert(turn, offsets, limit, transactions).await;
+                return self
+                    .converter
+                    .convert(turn, offsets, limit, transactions)
+                    .await;
             }
         }
         Ok(0)
-    }
-
-    /// Converts the first part of `offsets`, and returns the size of its batches.
-    async fn convert(
-        &mut self,
-        turn: &Turn<'_>,
-        offsets: Range<Offset>,
-        source_bytes: u64,
-        transactions: &impl Transactions,
-    ) -> Result<u64, LakeError> {
-        let (files, retired) = (&turn.state.files, turn.state.retired.len());
-        if files.len() + retired >= MAX_FILES {
-            return Err(LakeError::TooManyFiles {
-                files: files.len(),
-                days: files.chunk_by(|a, b| a.day == b.day).count(),
-                retired,
-            });
-        }
-        let limits = Limits {
-            file_bytes: turn.situation.settings.file_bytes,
-            source_bytes,
-        };
-        let (files, covered) = self.encode(turn, offsets, limits, transactions).await?;
-        let rows = files.iter().map(|(file, _)| file.rows).sum();
-        let mut next = turn.state.successor();
-        next.mark_done(covered.offsets);
-        self.add_files(turn, next, files).await?;
-        let metrics = &self.lake.metrics;
-        for (counters, count) in [
-            (&metrics.rows, rows),
-            (&metrics.misfits, covered.misfits),
-            (&metrics.source_bytes, covered.source_bytes),
-        ] {
-            counters.get_or_create(&turn.label).inc_by(count);
-        }
-        let why = "their batches are malformed or too large";
-        self.note_skipped(turn, covered.unreadable, why);
-        Ok(covered.source_bytes)
-    }
-
-    async fn encode(
-        &mut self,
-        turn: &Turn<'_>,
-        offsets: Range<Offset>,
-        limits: Limits,
-        transactions: &impl Transactions,
-    ) -> Result<(Vec<Encoded>, Covered), LakeError> {
-        let (lake, remote, keys) = (&self.lake, turn.remote, turn.remote.table_keys());
-        let is_json = turn.situation.settings.is_json;
-        if is_json && self.schema.is_none() {
-            self.schema = Some(store::load(&lake.bucket, &keys).await?);
-        }
-        let (schema, end) = (self.schema.clone().filter(|_| is_json), offsets.end);
-        let mut conversion = Conversion::new(remote.id().partition, offsets, schema, limits);
-        loop {
-            let advance = move || (conversion.advance(), conversion);
-            let need;
-            (need, conversion) = lake.compute(advance).await?;
-            match need? {
-                Need::Records(start) => {
-                    let (input, bytes) = Committed::read(remote, transactions, start..end).await?;
-                    conversion.set_input(input, bytes);
-                }
-                Need::Columns(fields) => {
-                    let known = self.schema.clone().unwrap_or_default();
-                    let schema = store::extend(&lake.bucket, &keys, known, &fields).await?;
-                    conversion.set_schema(schema.clone());
-                    self.schema = Some(schema);
-                }
-                Need::Nothing => {
-                    let now_ms = turn.now_ms;
-                    return Ok(lake.compute(move || conversion.finish(now_ms)).await??);
-                }
-            }
-        }
     }
 
     async fn merge(
@@ -336,102 +292,50 @@ impl PartitionTable {
         parts: &[TableFile],
         is_last: bool,
     ) -> Result<(), LakeError> {
-        let mut contents = Vec::new();
-        for part in parts {
-            contents.push(self.read(turn, part).await?);
-        }
-        let (described, file_bytes) = (parts.to_vec(), turn.situation.settings.file_bytes);
-        let merging = move || merge(&described, contents, file_bytes);
-        let (mut file, content) = self.lake.compute(merging).await??;
+        let (mut file, content) = turn.merge(parts, self.read(turn, parts).await?).await?;
         file.is_small &= !is_last;
-        let mut next = turn.state.successor();
-        next.retire(|file| parts.contains(file));
-        self.add_files(turn, next, vec![(file, content)]).await?;
-        self.lake.metrics.merges.get_or_create(&turn.label).inc();
+        turn.replace(parts, vec![(file, content)]).await?;
+        turn.topic
+            .lake
+            .metrics
+            .merges
+            .get_or_create(&turn.label)
+            .inc();
         Ok(())
     }
 
     /// The copies get new names, so the retirement of the originals also removes the objects that
     /// snapshots have used.
     async fn close(&mut self, turn: &Turn<'_>, positions: Vec<usize>) -> Result<(), LakeError> {
-        let (mut ids, mut copies) = (HashSet::new(), Vec::new());
-        for at in positions {
-            let mut file = turn.state.files[at].clone();
-            let content = self.read(turn, &file).await?;
-            ids.insert(file.id);
-            (file.is_small, file.is_reopened) = (false, false);
-            file.merges = file.merges.saturating_add(1);
-            copies.push((file, content));
-        }
-        let mut next = turn.state.successor();
-        next.retire(|file| ids.contains(&file.id));
-        self.add_files(turn, next, copies).await?;
-        self.lake.metrics.merges.get_or_create(&turn.label).inc();
+        let files = Vec::from_iter(positions.into_iter().map(|at| turn.state.files[at].clone()));
+        let contents = self.read(turn, &files).await?;
+        let closed = |it: &TableFile| TableFile {
+            is_small: false,
+            is_reopened: false,
+            merges: it.merges.saturating_add(1),
+            ..it.clone()
+        };
+        let copies = files.iter().map(closed).zip(contents).collect();
+        turn.replace(&files, copies).await?;
+        turn.topic
+            .lake
+            .metrics
+            .merges
+            .get_or_create(&turn.label)
+            .inc();
         Ok(())
     }
 
-    async fn read(&mut self, turn: &Turn<'_>, file: &TableFile) -> Result<Bytes, TieringError> {
-        let read = turn.remote.read_table_file(file).await;
-        let is_bad = |error: &&TieringError| error.is_gone() || error.is_corruption();
-        if let Some(error) = read.as_ref().err().filter(is_bad) {
-            let count = self.bad_reads.entry(file.id).or_default();
-            *count += 1;
-            if *count == MAX_BAD_READS {
-                let (topic, partition) = (&turn.remote.id().topic, turn.remote.id().partition);
-                tracing::warn!(topic, partition, %error, "a file of the table is missing or damaged, so merges leave it out");
-            }
-        }
-        read
-    }
-
-    /// Stages `files`, and commits `next` with them.
-    async fn add_files(
-        &self,
+    async fn read(
+        &mut self,
         turn: &Turn<'_>,
-        mut next: TableState,
-        files: Vec<Encoded>,
-    ) -> Result<(), LakeError> {
-        let (remote, epoch) = (turn.remote, turn.situation.epoch);
-        let files = files.into_iter();
-        let puts = files.map(|(file, content)| remote.stage_table_file(file, content, epoch));
-        let puts = stream::iter(puts.collect::<Vec<_>>()).buffer_unordered(PARALLEL_PUTS);
-        let staged: Vec<TableFile> = puts.try_collect().await?;
-        let bytes = staged.iter().map(|file| file.bytes).sum();
-        let written = &self.lake.metrics.written_bytes;
-        written.get_or_create(&turn.label).inc_by(bytes);
-        next.add(staged);
-        turn.commit(&next).await
-    }
-
-    fn note_skipped(&self, turn: &Turn<'_>, offsets: u64, why: &str) {
-        if offsets > 0 {
-            let skipped = &self.lake.metrics.skipped_offsets;
-            skipped.get_or_create(&turn.label).inc_by(offsets);
-            let (topic, partition) = (&turn.remote.id().topic, turn.remote.id().partition);
-            tracing::warn!(topic, partition, offsets, why, "the table skips records");
+        files: &[TableFile],
+    ) -> Result<Vec<Bytes>, TieringError> {
+        let mut contents = Vec::new();
+        for file in files {
+            let read = turn.remote.read_table_file(file).await;
+            contents.push(read.inspect_err(|_| self.findings.suspect(file, Depth::Content))?);
         }
-    }
-}
-
-impl Turn<'_> {
-    async fn commit(&self, next: &TableState) -> Result<(), LakeError> {
-        let epoch = self.situation.epoch;
-        Ok(self.remote.commit_table(next, epoch, self.now_ms).await?)
-    }
-
-    /// Returns the start of the last segments of `offsets` that one step can convert.
-    async fn start_of_last_part(&self, offsets: &Range<Offset>) -> Result<Offset, LakeError> {
-        let (view, mut start, mut bytes) = (self.remote.view(), offsets.end, 0);
-        while start > offsets.start
-            && let Some(segment) = view.segment_for_offset(start - 1).await?
-        {
-            bytes += segment.log_bytes;
-            let is_too_much = bytes > self.situation.history_bytes && start < offsets.end;
-            if is_too_much || segment.base_offset >= start {
-                break;
-            }
-            start = segment.base_offset;
-        }
-        Ok(start.clamp(offsets.start, offsets.end - 1))
+        Ok(contents)
     }
 }

@@ -1,11 +1,15 @@
 //! Decides the next step of a partition's table, without any I/O.
 
+use std::collections::HashSet;
 use std::ops::Range;
 
 use strandline_tiering::{TableFile, TableState};
-use strandline_types::{LeaderEpoch, Offset};
+use strandline_types::{LeaderEpoch, Offset, Retention};
 
-use crate::rows::day_of;
+use crate::columns::record::Decoding;
+use crate::columns::rows::day_of;
+use crate::error::LakeError;
+use crate::placement::{Placement, may_join_mixed};
 
 /// Small files are merged once this many have passed the same number of merges. Each row is
 /// therefore rewritten only a few times.
@@ -14,20 +18,25 @@ const MERGE_FILES: usize = 8;
 const MAX_MERGE_FILES: usize = 64;
 /// Maximum number of files that one step closes.
 const MAX_CLOSED_FILES: usize = 100;
-/// With more retired files, the catalogue is far behind, and small files become less frequent.
-const USUAL_RETIRED_FILES: usize = 10_000;
-/// Each further retired file adds this much to the time between two small files.
-const DELAY_PER_RETIRED_FILE_MS: i64 = 100;
+/// Every manifest lists the files, with about 50 bytes each. Tiny files have their own limit.
+const MAX_FILES: usize = 50_000;
+const TINY_BYTES: u64 = 1 << 20;
+/// Maximum number of merged files that wait for the catalogue.
+const MAX_RETIRED_SMALL_FILES: usize = 10_000;
 /// The end of the history while the conversion is disabled.
 pub(crate) const PAUSED: Offset = Offset::MAX;
 
 /// The table settings of a topic.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TableSettings {
     /// Whether to convert records. Retention applies in any case.
     pub is_converting: bool,
-    /// Whether the fields of JSON values become columns.
-    pub is_json: bool,
+    /// How records become columns.
+    pub decoding: Decoding,
+    /// With this many tiny files, only recent days get further files of their own.
+    pub max_tiny_files: usize,
+    /// The retention of the log.
+    pub log_retention: Retention,
     /// Whether the history is converted from its end.
     pub is_newest_first: bool,
     /// Intended size of a file.
@@ -40,7 +49,7 @@ pub struct TableSettings {
 }
 
 /// The inputs of a step, apart from the manifest and the time.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Situation {
     /// The topic's settings.
     pub settings: TableSettings,
@@ -74,8 +83,8 @@ pub(crate) enum Step {
     Publish,
     /// Retire the expired files.
     Expire,
-    /// Delete the objects of retired files.
-    DeleteRetired,
+    /// Delete the objects of the retired files with these ids.
+    DeleteRetired(HashSet<u64>),
     /// Record that the conversion is disabled, so that later records count as history.
     Pause,
     /// Record that the conversion is enabled again.
@@ -109,9 +118,9 @@ impl Situation {
         if state.files.iter().any(|file| self.is_expired(file, now_ms)) {
             return Some(Step::Expire);
         }
-        let mut retired = state.retired.iter();
-        if retired.any(|retired| retired.version <= self.released_version) {
-            return Some(Step::DeleteRetired);
+        let due = self.due_retired_files(state);
+        if !due.is_empty() {
+            return Some(Step::DeleteRetired(due));
         }
         match (self.settings.is_converting, state.history_end == PAUSED) {
             (true, false) => {}
@@ -134,10 +143,9 @@ impl Situation {
             history.first()
         };
         let history = history.filter(|_| self.history_bytes > 0);
-        let new = new.first().filter(|_| !must_save_files(state, now_ms));
         self.next_merge(state, may_merge, now_ms)
             .or_else(|| self.next_reopening(state))
-            .or_else(|| new.cloned().map(Step::Convert))
+            .or_else(|| new.first().cloned().map(Step::Convert))
             .or_else(|| history.cloned().map(Step::ConvertHistory))
     }
 
@@ -157,10 +165,48 @@ impl Situation {
         count(&state.missing(0..self.log_start_offset))
     }
 
-    /// Returns the number of offsets that await their conversion.
-    pub fn lag_offsets(&self, state: &TableState) -> u64 {
-        let missing = state.missing(self.log_start_offset..self.stable_end);
-        count(&missing) * u64::from(self.settings.is_converting)
+    /// Returns the files that new rows get. Fails if the manifest has no room for more.
+    pub(crate) fn placement(
+        &self,
+        state: &TableState,
+        now_ms: i64,
+    ) -> Result<Placement, LakeError> {
+        let (settings, files) = (&self.settings, &state.files);
+        let is_tiny = |it: &&TableFile| {
+            settings.decoding.has_format_2 && it.bytes < TINY_BYTES.min(settings.file_bytes / 2)
+        };
+        let tiny = files.iter().filter(is_tiny).count();
+        if files.len() - tiny >= MAX_FILES {
+            return Err(LakeError::TooManyFiles {
+                files: files.len(),
+                days: files.chunk_by(|a, b| a.day == b.day).count(),
+            });
+        }
+        Ok(if tiny >= settings.max_tiny_files {
+            Placement::Crowded { now_ms }
+        } else {
+            Placement::ByDay
+        })
+    }
+
+    /// Retired files pile up while the catalogue is down, or has a tag. Its stale snapshot lists the
+    /// oldest of them, and running queries the newest, so an excess is taken from the middle.
+    fn due_retired_files(&self, state: &TableState) -> HashSet<u64> {
+        let (released, held): (Vec<_>, Vec<_>) = state
+            .retired
+            .iter()
+            .partition(|it| it.version <= self.released_version);
+        let mut due = HashSet::from_iter(released.iter().map(|it| it.file.id));
+        for (is_small, limit) in [(true, MAX_RETIRED_SMALL_FILES), (false, MAX_FILES)] {
+            let mut held = Vec::from_iter(held.iter().filter(|it| it.file.is_small == is_small));
+            if held.len() > limit {
+                let kept = limit * 2 / 5;
+                held.truncate(held.len() - kept);
+                held.sort_by_key(|it| it.file.version);
+                due.extend(held[kept..].iter().map(|it| it.file.id));
+            }
+        }
+        due
     }
 
     fn next_merge(
@@ -173,6 +219,7 @@ impl Situation {
         // A merge deletes its inputs at once, so all snapshots must list their copies.
         let is_ready = |file: &TableFile| {
             file.is_small
+                && !file.is_lost
                 && may_merge(file)
                 && (!file.is_reopened || file.version <= self.released_version)
         };
@@ -206,11 +253,14 @@ impl Situation {
     fn next_reopening(&self, state: &TableState) -> Option<Step> {
         let (mut positions, mut at) = (Vec::new(), 0);
         while let Some(run) = state.files.get(at..at + MERGE_FILES) {
-            let is_closed = run.iter().all(|file| !file.is_small);
+            let is_closed = run.iter().all(|file| !file.is_small && !file.is_lost);
             let bytes: u64 = run.iter().map(|file| file.bytes).sum();
             if is_closed
                 && bytes < self.settings.file_bytes / 2
-                && are_neighbours(state, &run[0], &run[MERGE_FILES - 1])
+                && run[0].day == run[MERGE_FILES - 1].day
+                && run
+                    .windows(2)
+                    .all(|it| are_neighbours(state, &it[0], &it[1]))
             {
                 positions.extend(at..at + MERGE_FILES);
                 at += MERGE_FILES;
@@ -251,17 +301,7 @@ fn are_neighbours(state: &TableState, earlier: &TableFile, later: &TableFile) ->
         && state
             .missing(earlier.last_offset..later.first_offset)
             .is_empty()
-}
-
-/// Returns `true` if new records must wait, so that they fill fewer files. Each small file ends as a
-/// retired one, and these stay in the manifest while the catalogue is down.
-fn must_save_files(state: &TableState, now_ms: i64) -> bool {
-    let excess = state.retired.len().saturating_sub(USUAL_RETIRED_FILES) as i64;
-    let newest = state.files.iter().max_by_key(|file| file.last_offset);
-    newest.is_some_and(|file| {
-        let age_ms = now_ms.saturating_sub(file.converted_ms);
-        file.is_small && (0..excess * DELAY_PER_RETIRED_FILE_MS).contains(&age_ms)
-    })
+        && (!earlier.is_mixed() || may_join_mixed(state, earlier, later))
 }
 
 fn count(ranges: &[Range<Offset>]) -> u64 {

@@ -1,60 +1,76 @@
-//! The columns of a table: seven fixed ones, followed by one for each known JSON field.
+//! The columns of a table that follow its seven fixed ones.
 //!
-//! Columns are only ever appended. The columns of each file are therefore a prefix of the newest
-//! schema, and a column's position determines its field id.
+//! Columns are only ever added, and keep their ids, names and types. A field whose type changes
+//! gets a further column.
 
+pub(crate) mod evolve;
+mod names;
+pub(crate) mod physical;
 pub(crate) mod store;
 
-use std::sync::Arc;
+use std::ops::Not;
 
-use parquet::basic::{LogicalType, Repetition, TimeUnit, Type as Physical};
-use parquet::errors::ParquetError;
-use parquet::schema::types::{Type, TypePtr};
 use serde::{Deserialize, Serialize};
+use strandline_types::{DataField, DataType, Scalar};
 
-/// Maximum number of columns for JSON fields.
-pub(crate) const MAX_COLUMNS: usize = 500;
-/// Field id of the first JSON column.
+/// Field id of the first column after the fixed ones.
 pub(crate) const FIRST_COLUMN_ID: i32 = 11;
-/// The fixed columns, and the name of the partition directories.
-const RESERVED: [&str; 8] = [
-    "partition",
-    "offset",
-    "timestamp",
-    "leader_epoch",
-    "key",
-    "value",
-    "headers",
-    "timestamp_day",
-];
 
-const REQUIRED: Repetition = Repetition::REQUIRED;
-const OPTIONAL: Repetition = Repetition::OPTIONAL;
-const REPEATED: Repetition = Repetition::REPEATED;
-
-/// The type of a JSON column.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+/// The type of a column, without its parts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, Default)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Kind {
-    Boolean,
-    Long,
-    Double,
-    String,
-    /// Any JSON, as text.
-    Json,
+    #[default]
+    Struct,
+    /// Its part is the element.
+    List,
+    /// Its parts are the key and the value.
+    Map,
+    #[serde(untagged)]
+    Scalar(Scalar),
 }
 
-/// The column of a JSON field.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+/// What a column holds.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, Default)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Role {
+    #[default]
+    Field,
+    /// The decoded key.
+    Key,
+    /// A decoded value that is not a record.
+    Value,
+    /// Why the columns do not hold the key.
+    KeyError,
+    /// Why the columns do not hold the value.
+    ValueError,
+}
+
+/// A column, or a part of one.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, Default)]
 pub(crate) struct Column {
+    #[serde(default)]
+    pub(crate) id: i32,
     pub(crate) name: String,
-    /// The name in the JSON object.
+    /// The name in the record.
     pub(crate) field: String,
     #[serde(rename = "type")]
     pub(crate) kind: Kind,
+    #[serde(default, skip_serializing_if = "Role::is_field")]
+    pub(crate) role: Role,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) aliases: Vec<String>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) parts: Vec<Column>,
+    /// Whether a declaration or a registry has given the type.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub(crate) is_declared: bool,
+    /// Whether only a file of release 0.3.3 describes it. That has no `field`, and JSON text looks like a string.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub(crate) is_guessed: bool,
 }
 
-/// The JSON columns of a table.
+/// The columns of a table.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Schema {
     /// 0 for the empty schema, which is not stored.
@@ -62,111 +78,137 @@ pub(crate) struct Schema {
     pub(crate) columns: Vec<Column>,
 }
 
+impl Role {
+    pub(crate) fn is_field(&self) -> bool {
+        *self == Self::Field
+    }
+}
+
 impl Schema {
-    /// Returns the next schema, with columns for the unknown `fields`. Returns `None` if it would
-    /// add nothing.
-    pub(crate) fn with(&self, fields: &[(String, Kind)]) -> Option<Self> {
-        let mut next = self.clone();
-        next.number += 1;
-        for (field, kind) in fields {
-            let is_known = next.columns.iter().any(|column| column.field == *field);
-            if !is_known && next.columns.len() < MAX_COLUMNS {
-                next.columns.push(Column {
-                    name: next.free_name(field),
-                    field: field.clone(),
-                    kind: *kind,
-                });
+    /// Returns `None` if the text is no valid schema.
+    pub(crate) fn decode(text: &[u8]) -> Option<Self> {
+        let mut schema: Self = serde_json::from_slice(text).ok()?;
+        // Release 0.3.3 numbers the columns by their position.
+        for (id, column) in (FIRST_COLUMN_ID..)
+            .zip(&mut schema.columns)
+            .filter(|it| it.1.id == 0)
+        {
+            column.id = id;
+        }
+        schema
+            .columns
+            .iter()
+            .all(Column::is_valid)
+            .then_some(schema)
+    }
+
+    pub(crate) fn encode(&self) -> String {
+        // These types always encode.
+        serde_json::to_string(self).unwrap_or_default()
+    }
+
+    pub(crate) fn last_id(&self) -> i32 {
+        self.columns
+            .iter()
+            .map(Column::last_id)
+            .fold(FIRST_COLUMN_ID - 1, i32::max)
+    }
+
+    pub(crate) fn leaves(&self) -> usize {
+        self.columns.iter().map(Column::leaves).sum()
+    }
+
+    /// Returns `true` if each column of `other` is also here, with the same id and meaning.
+    pub(crate) fn extends(&self, other: &Self) -> bool {
+        extends(&self.columns, &other.columns)
+    }
+
+    /// Takes the meaning of the columns that either schema has guessed from `known`, by their names.
+    pub(crate) fn explained_by(mut self, known: &Self) -> Self {
+        for column in &mut self.columns {
+            if let Some(same) = known.columns.iter().find(|it| it.may_be(column)) {
+                *column = Column {
+                    id: column.id,
+                    ..same.clone()
+                };
             }
         }
-        (next.columns.len() > self.columns.len()).then_some(next)
-    }
-
-    /// Query engines ignore the case of names, and treat some punctuation as syntax.
-    fn free_name(&self, field: &str) -> String {
-        let plain = |c: char| if c.is_ascii_alphanumeric() { c } else { '_' };
-        let base: String = field.chars().map(plain).collect();
-        let is_free = |name: &String| {
-            let taken = self.columns.iter().map(|column| column.name.as_str());
-            let mut taken = taken.chain(RESERVED);
-            !name.is_empty() && !taken.any(|other| other.eq_ignore_ascii_case(name))
-        };
-        let numbered = (2..).map(|number| format!("value_{base}_{number}"));
-        let mut names = [base.clone(), format!("value_{base}")]
-            .into_iter()
-            .chain(numbered);
-        names.find(is_free).unwrap_or_default()
-    }
-
-    /// Returns the schema of a Parquet file with all columns.
-    pub(crate) fn to_parquet(&self) -> Result<TypePtr, ParquetError> {
-        use Physical::{BOOLEAN, BYTE_ARRAY, DOUBLE, INT32, INT64};
-        let time = LogicalType::timestamp(true, TimeUnit::MICROS);
-        let mut fields = vec![
-            leaf((1, "partition"), REQUIRED, INT32, None)?,
-            leaf((2, "offset"), REQUIRED, INT64, None)?,
-            leaf((3, "timestamp"), REQUIRED, INT64, Some(time))?,
-            leaf((4, "leader_epoch"), REQUIRED, INT32, None)?,
-            leaf((5, "key"), OPTIONAL, BYTE_ARRAY, None)?,
-            leaf((6, "value"), OPTIONAL, BYTE_ARRAY, None)?,
-            headers()?,
-        ];
-        for (id, column) in (FIRST_COLUMN_ID..).zip(&self.columns) {
-            let (physical, logical) = match column.kind {
-                Kind::Boolean => (BOOLEAN, None),
-                Kind::Long => (INT64, None),
-                Kind::Double => (DOUBLE, None),
-                Kind::String | Kind::Json => (BYTE_ARRAY, Some(LogicalType::String)),
-            };
-            fields.push(leaf((id, &column.name), OPTIONAL, physical, logical)?);
-        }
-        let root = Type::group_type_builder("record").with_fields(fields);
-        root.build().map(Arc::new)
+        self
     }
 }
 
-fn leaf(
-    (id, name): (i32, &str),
-    repetition: Repetition,
-    physical: Physical,
-    logical: Option<LogicalType>,
-) -> Result<TypePtr, ParquetError> {
-    let field = Type::primitive_type_builder(name, physical).with_id(Some(id));
-    let field = field.with_repetition(repetition).with_logical_type(logical);
-    field.build().map(Arc::new)
-}
-
-/// A list of pairs, because a map could not keep duplicate keys.
-fn headers() -> Result<TypePtr, ParquetError> {
-    let group = |name, repetition, fields| {
-        let group = Type::group_type_builder(name).with_repetition(repetition);
-        group.with_fields(fields)
+fn extends(ours: &[Column], theirs: &[Column]) -> bool {
+    let is_same = |a: &Column, b: &Column| {
+        (&a.name, &a.field, a.role, a.kind) == (&b.name, &b.field, b.role, b.kind)
     };
-    let text = Some(LogicalType::String);
-    let pair = vec![
-        leaf((9, "key"), REQUIRED, Physical::BYTE_ARRAY, text)?,
-        leaf((10, "value"), OPTIONAL, Physical::BYTE_ARRAY, None)?,
-    ];
-    let element = group("element", REQUIRED, pair).with_id(Some(8)).build()?;
-    let list = group("list", REPEATED, vec![Arc::new(element)]).build()?;
-    let headers = group("headers", REQUIRED, vec![Arc::new(list)]).with_id(Some(7));
-    let headers = headers.with_logical_type(Some(LogicalType::List));
-    headers.build().map(Arc::new)
+    ours.len() >= theirs.len()
+        && ours.iter().zip(theirs).all(|(a, b)| {
+            a.id == b.id && (is_same(a, b) || a.may_be(b)) && extends(&a.parts, &b.parts)
+        })
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
+impl Column {
+    pub(crate) fn leaves(&self) -> usize {
+        self.parts.iter().map(Self::leaves).sum::<usize>().max(1)
+    }
 
-    #[test]
-    fn columns_get_distinct_plain_names() {
-        let fields = ["a.b", "a_b", "A_B", "Offset", "", "a.b"];
-        let fields = fields.map(|field| (field.to_owned(), Kind::Long));
-        let schema = Schema::default().with(&fields).unwrap();
-        let names: Vec<_> = schema.columns.iter().map(|column| &column.name).collect();
-        assert_eq!(
-            names,
-            ["a_b", "value_a_b", "value_A_B_2", "value_Offset", "value_"]
-        );
-        assert_eq!(schema.with(&fields), None);
+    pub(crate) fn to_field(&self) -> DataField {
+        let last = || {
+            Box::new(
+                self.parts
+                    .last()
+                    .map_or(DataType::JSON, |it| it.to_field().kind),
+            )
+        };
+        let kind = match self.kind {
+            Kind::Scalar(scalar) => DataType::Scalar(scalar),
+            Kind::List => DataType::List(last()),
+            Kind::Map => DataType::Map(last()),
+            Kind::Struct => DataType::Struct(self.parts.iter().map(Self::to_field).collect()),
+        };
+        DataField {
+            name: self.field.clone(),
+            aliases: self.aliases.clone(),
+            kind,
+        }
+    }
+
+    /// Returns the type without the fields of structs. A field has at most one column per signature.
+    pub(crate) fn signature(&self) -> String {
+        let last = || self.parts.last().map(Self::signature).unwrap_or_default();
+        match self.kind {
+            Kind::Scalar(scalar) => scalar.to_string(),
+            Kind::List => format!("list<{}>", last()),
+            Kind::Map => format!("map<{}>", last()),
+            Kind::Struct => "struct".to_owned(),
+        }
+    }
+
+    fn may_be(&self, other: &Self) -> bool {
+        let is_text = |it: &Self| matches!(it.kind, Kind::Scalar(Scalar::String | Scalar::Json));
+        (self.is_guessed || other.is_guessed)
+            && (&self.name, self.role) == (&other.name, other.role)
+            && (self.kind == other.kind || is_text(self) && is_text(other))
+    }
+
+    fn last_id(&self) -> i32 {
+        self.parts.iter().map(Self::last_id).fold(self.id, i32::max)
+    }
+
+    fn is_valid(&self) -> bool {
+        let has_parts = match self.kind {
+            Kind::Scalar(Scalar::Decimal(precision, scale))
+                if !(scale.max(1)..=38).contains(&precision) =>
+            {
+                false
+            }
+            Kind::Scalar(_) => self.parts.is_empty(),
+            Kind::List => self.parts.len() == 1,
+            Kind::Map => self.parts.len() == 2,
+            Kind::Struct => !self.parts.is_empty(),
+        };
+        has_parts
+            && (FIRST_COLUMN_ID..1 << 20).contains(&self.id)
+            && self.parts.iter().all(Self::is_valid)
     }
 }

@@ -1,10 +1,22 @@
-//! Lets tests and the fuzzer use the parsers of JSON values and of Iceberg's files.
+//! Lets tests and the fuzzer use the conversion and the parsers of Iceberg's files.
+#![allow(clippy::unwrap_used, reason = "a failure must fail the test")]
+
+use std::sync::Arc;
 
 use bytes::Bytes;
+use parquet::file::reader::{FileReader, SerializedFileReader};
+use parquet::record::Field;
+use strandline_records::{BatchBuilder, Compression};
+use strandline_schemas::{Frame, Resolved, without_bom};
+use strandline_types::{Scalar, TimestampType};
 
+use crate::columns::file::Encoded;
+use crate::columns::record::{Decoding, ValueFormat};
+use crate::committed::Committed;
+use crate::convert::{Conversion, Need, Task};
 use crate::iceberg::manifest::{Listed, decode_list, decode_manifest};
-use crate::json::{Cell, Splitter};
-use crate::schema::{Kind, Schema};
+use crate::placement::Placement;
+use crate::schema::{Kind, Schema, evolve};
 
 /// Returns the URLs of the manifests in a manifest list, or `None` if it is invalid.
 pub fn manifests_in(list: &[u8]) -> Option<Vec<String>> {
@@ -17,41 +29,115 @@ pub fn files_in(manifest: &[u8]) -> Option<Vec<String>> {
     Some(entries.into_iter().map(|entry| entry.url).collect())
 }
 
-/// Splits each line of `data` into cells, as a conversion does. Panics if the table would drop a
-/// value whose cells lack one of its fields, or differ from it.
+/// A table without a bucket.
+#[derive(Debug, Default)]
+pub(crate) struct MemoryTable {
+    pub(crate) decoding: Decoding,
+    pub(crate) schema: Arc<Schema>,
+    pub(crate) resolved: Resolved,
+    pub(crate) misfits: u64,
+}
+
+impl MemoryTable {
+    pub(crate) fn of_json(declared: &str) -> Self {
+        let decoding = Decoding {
+            value: ValueFormat::Json,
+            declared: declared.to_owned(),
+            has_format_2: true,
+            ..Decoding::default()
+        };
+        Self {
+            decoding,
+            ..Self::default()
+        }
+    }
+
+    pub(crate) fn convert(&mut self, values: &[impl AsRef<[u8]>]) -> Encoded {
+        let mut batch = BatchBuilder::new(Compression::None, TimestampType::CreateTime, 0);
+        for value in values {
+            batch.append(0, None, Some(value.as_ref()), &[]).unwrap();
+        }
+        let task = Task {
+            partition: 0,
+            offsets: 0..values.len() as i64,
+            decoding: self.decoding.clone(),
+            placement: Placement::ByDay,
+            file_bytes: u64::MAX,
+            source_bytes: u64::MAX,
+        };
+        let mut conversion = Conversion::new(task, Arc::clone(&self.schema));
+        conversion.set_input(Committed::of_batch(batch.build().unwrap()), 0);
+        conversion.set_resolved(self.resolved.clone());
+        while let Need::Columns(wishes) = conversion.advance().unwrap() {
+            self.schema =
+                Arc::new(evolve::next(&self.schema, &wishes, self.decoding.has_format_2).unwrap());
+            conversion.set_schema(Arc::clone(&self.schema));
+        }
+        let (mut files, covered) = conversion.finish(0).unwrap();
+        self.misfits += covered.misfits;
+        files.remove(0)
+    }
+}
+
+/// Returns the columns of each row.
+pub(crate) fn rows_in(file: Bytes) -> Vec<Vec<(String, Field)>> {
+    let reader = SerializedFileReader::new(file).unwrap();
+    reader
+        .get_row_iter(None)
+        .unwrap()
+        .map(|it| it.unwrap().into_columns())
+        .collect()
+}
+
+/// Converts each line of `data`. Panics if the table would drop a value whose cells lack one of its
+/// fields, or differ from it.
 pub fn split_json_lines(data: &[u8]) {
-    let mut schema = Schema::default();
-    for line in data.split(|byte| *byte == b'\n') {
-        let value = Bytes::copy_from_slice(line);
-        let mut first = Splitter::new(&schema.columns);
-        first.split(&value);
-        schema = schema.with(&first.new_fields).unwrap_or(schema);
-        let mut splitter = Splitter::new(&schema.columns);
+    let lines = Vec::from_iter(data.split(|byte| *byte == b'\n'));
+    rows_in(
+        MemoryTable::of_json("a list<struct<a decimal(20,2), b timestamp>>, b map<string,date>")
+            .convert(&lines)
+            .1,
+    );
+    let mut table = MemoryTable::of_json("");
+    for (line, row) in lines.iter().zip(rows_in(table.convert(&lines).1)) {
         // This parser rejects some valid values, such as very deep ones.
-        let parsed = serde_json::from_slice::<serde_json::Map<_, _>>(line);
-        let (true, Ok(mut fields)) = (splitter.split(&value), parsed) else {
+        let parsed = serde_json::from_slice::<serde_json::Map<_, _>>(without_bom(
+            Frame::prefixed(line).map_or(line, |it| it.payload),
+        ));
+        let (Field::Null, Ok(fields)) = (&row[5].1, parsed) else {
             continue;
         };
-        for (column, cell) in schema.columns.iter().zip(&splitter.cells) {
-            let field = fields.remove(&column.field).unwrap_or_default();
-            let is_same = match (cell, column.kind) {
-                (None, _) => field.is_null(),
-                (Some(Cell::Boolean(cell)), _) => field == *cell,
-                // The parser reads -0 as a float.
-                (Some(Cell::Long(cell)), _) => field == *cell || *cell == 0 && field == 0.0,
-                // The parser does not round floats exactly.
-                (Some(Cell::Double(cell)), _) => field
+        let columns = || {
+            table
+                .schema
+                .columns
+                .iter()
+                .zip(&row[7..])
+                .filter(|it| it.0.role.is_field())
+        };
+        for (column, (_, cell)) in columns() {
+            let field = fields.get(&column.field).unwrap_or_default();
+            // The parser does not round floats exactly.
+            let is_near = |cell: f64| {
+                field
                     .as_f64()
-                    .is_some_and(|number| (number - cell).abs() <= cell.abs() * 1e-9 + 1e-300),
-                (Some(Cell::Text(cell)), Kind::String) => {
-                    field.as_str().is_some_and(|text| cell == text)
-                }
-                (Some(Cell::Text(cell)), _) => {
-                    serde_json::from_slice(cell).ok().as_ref() == Some(&field)
-                }
+                    .is_some_and(|it| (it - cell).abs() <= cell.abs() * 1e-9 + 1e-300)
+            };
+            let is_same = match (cell, column.kind) {
+                (Field::Bool(cell), _) => field == *cell,
+                (Field::Long(cell), _) => field == *cell || field.is_f64() && is_near(*cell as f64),
+                (Field::Double(cell), _) => is_near(*cell),
+                (Field::Str(cell), Kind::Scalar(Scalar::String)) => field == cell,
+                (Field::Str(cell), _) => serde_json::from_str(cell).ok().as_ref() == Some(field),
+                _ => field.is_null(),
             };
             assert!(is_same, "{field} became {cell:?}");
         }
-        assert!(fields.values().all(|f| f.is_null()), "{fields:?} are lost");
+        assert!(
+            fields
+                .iter()
+                .all(|(name, it)| it.is_null() || columns().any(|it| it.0.field == *name)),
+            "{fields:?} are lost"
+        );
     }
 }

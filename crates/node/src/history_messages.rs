@@ -1,4 +1,4 @@
-//! The requests of `strandline undelete`, `restore`, `cut`, `import` and `topics upload`. They travel as JSON
+//! The requests of `strandline undelete`, `restore`, `cut`, `import` and `topics`. They travel as JSON
 //! in a tagged field of CreateTopics; see `docs/formats/broker-requests.md`.
 
 use std::collections::BTreeMap;
@@ -9,6 +9,7 @@ use strandline_metadata::UndoKey;
 use strandline_types::{Offset, TopicId};
 
 use crate::import_messages;
+use crate::table_messages::RepairTable;
 
 /// The field's tag, in requests and in responses.
 pub const HISTORY_TAG: i32 = 21_370;
@@ -45,6 +46,10 @@ pub enum Request {
     Upload(Upload),
     /// Reports the progress of such an upload: `Vec<Uploading>`.
     DescribeUpload(Upload),
+    /// Makes the leader check and repair a table: `Vec<Repairing>`.
+    RepairTable(RepairTable),
+    /// Reports the progress of such a repair: `Vec<Repairing>`.
+    DescribeRepair(RepairTable),
     /// A request of `strandline import`: [`import_messages::Report`].
     Import(Box<import_messages::Command>),
 }

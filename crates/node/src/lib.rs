@@ -10,11 +10,14 @@ mod foreign_directories;
 pub mod history_messages;
 pub mod import_messages;
 pub mod place;
+mod registry;
 mod signal;
 mod store;
+pub mod table_messages;
 pub mod text;
 
 pub use dynamic::dynamic_configs;
 pub use foreign_directories::{ForeignDirectory, check_directories};
+pub use registry::{registry_login, schema_registry};
 pub use signal::stop_signal;
 pub use store::bucket_options;

@@ -5,6 +5,8 @@
 mod acl;
 mod broker_list;
 mod cluster_id;
+mod data_type;
+mod declaration;
 mod id;
 mod isolation;
 mod offset;
@@ -23,6 +25,8 @@ pub use acl::{
 };
 pub use broker_list::BrokerList;
 pub use cluster_id::is_cluster_id;
+pub use data_type::{DataField, DataType, MAX_COLUMNS, MAX_TYPE_DEPTH, Scalar};
+pub use declaration::{InvalidDeclaration, parse_declaration};
 pub use id::{BrokerId, ParseTopicIdError, TopicId};
 pub use isolation::{IsolationLevel, RequiredAcks, TimestampType};
 pub use offset::{

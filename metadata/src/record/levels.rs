@@ -1,7 +1,7 @@
 //! The name of each record, and the feature level that a cluster needs to write it.
 
-use crate::record::Record;
 use crate::record::kinds::kind_of;
+use crate::record::{HISTORY_LEVEL, Record};
 
 impl Record {
     /// Returns the name of the record type. Types that exist in Kafka have Kafka's name.
@@ -16,7 +16,24 @@ impl Record {
             Self::Config(it) if it.name == "strandline.table.format" => {
                 i16::from(it.value.as_ref().is_some_and(|v| v.trim() != "none"))
             }
+            // An older version would write the rows without these columns.
+            Self::Config(it)
+                if needs_table_format_2(
+                    &it.name,
+                    it.value.as_deref().unwrap_or_default().trim(),
+                ) =>
+            {
+                HISTORY_LEVEL
+            }
             _ => kind_of(self).level,
         }
+    }
+}
+
+fn needs_table_format_2(name: &str, value: &str) -> bool {
+    match name {
+        "strandline.table.key" | "strandline.table.value" => value == "registry",
+        "strandline.table.columns" => !value.is_empty(),
+        _ => false,
     }
 }

@@ -79,13 +79,13 @@ impl RemotePartition {
     }
 
     /// Makes the staged files of the committed `state` visible, after removing the files that they
-    /// replace.
+    /// replace. Returns `false` if one of them was deleted or changed since an earlier attempt.
     pub async fn publish_table(
         &self,
         state: &TableState,
         epoch: LeaderEpoch,
         now_ms: i64,
-    ) -> Result<(), TieringError> {
+    ) -> Result<bool, TieringError> {
         let upload = self.uploads.read().await;
         self.check_may_write(epoch)?;
         let (keys, partition) = (&self.table_keys(), self.id.partition);
@@ -94,26 +94,30 @@ impl RemotePartition {
         self.bucket().delete_many(&replaced).await?;
         let copies: Vec<_> = state.staged().map(|f| self.reveal(keys, f)).collect();
         let copies = stream::iter(copies).buffer_unordered(PARALLEL_COPIES);
-        copies.try_collect::<()>().await?;
+        let are_present: Vec<bool> = copies.try_collect().await?;
         let staged: Vec<_> = state.staged().map(|file| self.staged_key(file)).collect();
         self.bucket().delete_many(&staged).await?;
         drop(upload);
         let mut next = state.successor();
         next.is_publishing = false;
-        self.commit_table(&next, epoch, now_ms).await
+        self.commit_table(&next, epoch, now_ms).await?;
+        Ok(!are_present.contains(&false))
     }
 
-    async fn reveal(&self, keys: &TableKeys, file: &TableFile) -> Result<(), TieringError> {
+    async fn reveal(&self, keys: &TableKeys, file: &TableFile) -> Result<bool, TieringError> {
         let (from, to) = (self.staged_key(file), keys.data(self.id.partition, file));
-        match self.bucket().copy_within(&from, &to, file.bytes).await {
+        let is_copied = match self.bucket().copy_within(&from, &to, file.bytes).await {
             // An earlier attempt has deleted the staged object if it has completed the copy.
             Err(error) if !error.is_not_found() => return Err(error.into()),
-            _ => {}
+            copied => copied.is_ok(),
+        };
+        match self.bucket().head(&to).await {
+            Ok(found) if is_copied && found.size != file.bytes => {
+                Err(TieringError::corrupt(&to, "the copy is incomplete"))
+            }
+            Err(error) if !is_copied && error.is_not_found() => Ok(false),
+            found => Ok(found?.size == file.bytes),
         }
-        if self.bucket().head(&to).await?.size != file.bytes {
-            return Err(TieringError::corrupt(&to, "the copy is incomplete"));
-        }
-        Ok(())
     }
 
     /// Reads a published file and verifies it.
@@ -125,22 +129,27 @@ impl RemotePartition {
         Ok(content.into())
     }
 
-    /// Deletes the objects of the files that the versions up to `version` have retired.
+    /// Deletes the objects of the retired files with these ids.
     pub async fn delete_retired_files(
         &self,
         state: &TableState,
-        version: u64,
+        ids: &HashSet<u64>,
         epoch: LeaderEpoch,
         now_ms: i64,
     ) -> Result<(), TieringError> {
         let (keys, partition) = (self.table_keys(), self.id.partition);
         let mut next = state.successor();
-        let is_due = |retired: &mut RetiredFile| retired.version <= version;
+        let is_due = |retired: &mut RetiredFile| ids.contains(&retired.file.id);
         let due: Vec<_> = next.retired.extract_if(.., is_due).collect();
         let data: Vec<_> = due.iter().map(|r| keys.data(partition, &r.file)).collect();
         let small = due.iter().filter(|retired| retired.file.is_small);
         let copies: Vec<_> = small
             .map(|r| keys.snapshot_copy(partition, &r.file))
+            .chain(
+                due.iter()
+                    .filter(|r| r.file.is_lost)
+                    .map(|r| keys.damaged(partition, &r.file)),
+            )
             .collect();
         // The originals go first, so that no new copy can appear.
         self.bucket().delete_many(&data).await?;

@@ -63,7 +63,7 @@ fn fields(file: &TableFile) -> [i64; 14] {
         file.crc.into(),
         file.converted_ms,
         file.merges.into(),
-        i64::from(file.is_small) | i64::from(file.is_reopened) << 1,
+        i64::from(file.is_small) | i64::from(file.is_reopened) << 1 | i64::from(file.is_lost) << 2,
     ]
 }
 
@@ -103,6 +103,7 @@ impl Numbers<'_> {
         };
         let flags: u8 = self.next()?;
         (file.is_small, file.is_reopened) = (flags & 1 != 0, flags & 2 != 0);
+        file.is_lost = flags & 4 != 0;
         Ok(file)
     }
 }
@@ -116,10 +117,10 @@ mod tests {
     proptest! {
         #[test]
         fn state_round_trips_and_damage_does_not_panic(
-            id: u64, day: i32, is_reopened: bool, at: prop::sample::Index, byte: u8,
+            id: u64, day: i32, is_reopened: bool, is_lost: bool, at: prop::sample::Index, byte: u8,
         ) {
             let mut state = TableState::default().successor();
-            let file = |id| TableFile { id, day, crc: u32::MAX, is_small: true, is_reopened, ..TableFile::default() };
+            let file = |id| TableFile { id, day, crc: u32::MAX, is_small: true, is_reopened, is_lost, ..TableFile::default() };
             state.mark_done(3..9);
             state.add(vec![file(id), file(!id)]);
             state.retire(|file| file.id == id);

@@ -51,7 +51,11 @@ impl TableKeys {
 
     /// Returns the key at which readers find a file.
     pub fn data(&self, partition: i32, file: &TableFile) -> String {
-        let day = NaiveDate::from_epoch_days(file.day).unwrap_or_default();
+        // Readers take this name for null.
+        let day = NaiveDate::from_epoch_days(file.day).map_or_else(
+            || "__HIVE_DEFAULT_PARTITION__".to_owned(),
+            |it| it.to_string(),
+        );
         let (prefix, name) = (self.prefix(), self.name(partition, file));
         format!("{prefix}/data/timestamp_day={day}/{name}.parquet")
     }
@@ -60,6 +64,36 @@ impl TableKeys {
     pub fn snapshot_copy(&self, partition: i32, file: &TableFile) -> String {
         let (prefix, name) = (self.prefix(), self.name(partition, file));
         format!("{prefix}/iceberg/small/{name}.copy")
+    }
+
+    /// Returns the key of a damaged file whose rows the log cannot provide again.
+    pub fn damaged(&self, partition: i32, file: &TableFile) -> String {
+        format!(
+            "{}/damaged/{}.damaged",
+            self.prefix(),
+            self.name(partition, file)
+        )
+    }
+
+    /// Returns the partition, the last offset and the id in a key from [`TableKeys::data`].
+    pub fn parse_data(key: &str) -> Option<(i32, i64, u64)> {
+        let name = key
+            .rsplit('/')
+            .next()?
+            .strip_prefix("part-")?
+            .strip_suffix(".parquet")?;
+        let mut parts = name.rsplit('-');
+        let id = u64::from_str_radix(parts.next()?, 16).ok()?;
+        let last_offset = parts.next().filter(|it| it.len() == 20)?.parse().ok()?;
+        Some((parts.nth(1)?.parse().ok()?, last_offset, id))
+    }
+
+    /// Returns the prefix that other engines write to. No reader of the topic's files lists it.
+    pub fn other_writers(&self) -> String {
+        format!(
+            "{TABLES}/=other-writers/{}.{}",
+            self.topic_id, self.cluster_id
+        )
     }
 
     /// Readers skip names that start with `_` or `.`, so the topic does not come first.

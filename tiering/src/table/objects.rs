@@ -7,7 +7,7 @@ use crate::error::TieringError;
 
 impl TableFile {
     /// Passes the object at `key` to `keep` in pieces. Fails afterwards if it is not this file.
-    pub(crate) async fn read(
+    pub async fn read(
         &self,
         bucket: &Bucket,
         key: &str,
@@ -34,10 +34,15 @@ impl TableKeys {
     /// Deletes the objects of a deleted topic's table. The files of an Iceberg catalogue stay,
     /// because it needs them to drop the table.
     pub async fn delete_own_objects(&self, bucket: &Bucket) -> Result<(), TieringError> {
-        for directory in ["data", "iceberg", "schema"] {
+        for directory in ["data", "damaged", "iceberg", "schema"] {
             delete_below(bucket, &format!("{}/{directory}", self.prefix())).await?;
         }
-        Ok(())
+        self.delete_files_of_other_writers(bucket).await
+    }
+
+    /// Deletes the data files that other engines have written for the table.
+    pub async fn delete_files_of_other_writers(&self, bucket: &Bucket) -> Result<(), TieringError> {
+        delete_below(bucket, &self.other_writers()).await
     }
 
     /// Deletes the files of an Iceberg catalogue that has dropped the table.

@@ -1,4 +1,4 @@
-//! The requests of `strandline undelete`, `restore`, `cut`, `import` and `topics upload`, which travel in CreateTopics.
+//! The requests of `strandline undelete`, `restore`, `cut`, `import` and `topics`, which travel in CreateTopics.
 
 use serde_json::{Value, json};
 use strandline_metadata::{RequestError, Undo, UndoKey};
@@ -15,7 +15,7 @@ use strandline_wire::messages::CreateTopicsResponse;
 use crate::api::context::RequestContext;
 use crate::api::security::audit;
 use crate::history::calls::{self, Call, unavailable};
-use crate::history::{listing, upload};
+use crate::history::{listing, repair_table, upload};
 
 /// Executes the request in the tagged field.
 pub(super) async fn handle(context: &RequestContext, field: &[u8]) -> CreateTopicsResponse {
@@ -40,9 +40,13 @@ fn target(request: &Request) -> Option<Value> {
         Request::ListUndo(_)
         | Request::ListWaiting
         | Request::ListKeptCuts
+        | Request::DescribeRepair(_)
         | Request::DescribeUpload(_) => return None,
         Request::Undo { key, name } => json!({"undo": {"key": key, "name": short_name(name)}}),
         Request::Upload(it) => json!({"upload": {"topic": short_name(&it.topic)}}),
+        Request::RepairTable(it) => {
+            json!({"repair_table": {"topic": short_name(&it.topic), "rewrite": it.must_rewrite, "recreate": it.must_recreate, "accept_loss": it.accepts_loss}})
+        }
         // A start carries credentials.
         Request::Import(command) => match &**command {
             Command::Start(it) => {
@@ -93,6 +97,12 @@ fn authorize(context: &RequestContext, request: &Request) -> Result<(), Refusal>
             require(context, Alter, Resource::CLUSTER, "ALTER on the cluster")
         }
         Request::Upload(it) => require(
+            context,
+            Alter,
+            Resource::topic(&it.topic),
+            "ALTER on the topic",
+        ),
+        Request::RepairTable(it) | Request::DescribeRepair(it) => require(
             context,
             Alter,
             Resource::topic(&it.topic),
@@ -152,6 +162,8 @@ async fn execute(context: &RequestContext, request: &Request) -> Result<Value, R
         }
         Request::Upload(ref it) => json!(upload::start(broker, it)?),
         Request::DescribeUpload(ref it) => json!(upload::describe(broker, it)?),
+        Request::RepairTable(ref it) => json!(repair_table::start(broker, it)?),
+        Request::DescribeRepair(ref it) => json!(repair_table::describe(broker, it)?),
         Request::Import(ref it) => {
             calls::ask_exporter(
                 broker,

@@ -102,6 +102,16 @@ pub(super) fn open(bucket: &str, options: &BucketOptions) -> Result<(AmazonS3, R
     Ok((builder.build()?, rest))
 }
 
+/// Returns the configured region.
+pub(super) fn region(bucket: &str, options: &BucketOptions) -> Result<String> {
+    locate(
+        bucket,
+        options,
+        &profile::load(|name| options.environment.get(name)),
+    )
+    .map(|it| it.1)
+}
+
 /// Returns the addresses and the configured region.
 fn locate(bucket: &str, options: &BucketOptions, profile: &Profile) -> Result<(Endpoints, String)> {
     let (s3, env) = (&options.s3, &options.environment);

@@ -6,6 +6,7 @@ pub(super) mod configs;
 mod group_state;
 pub(super) mod groups;
 mod listing;
+mod repair_table;
 pub(super) mod topics;
 mod upload;
 pub(super) mod users;

@@ -2,6 +2,7 @@
 
 mod accumulator;
 pub(super) mod consume;
+mod decoder;
 mod fetcher;
 mod input;
 mod partitioner;

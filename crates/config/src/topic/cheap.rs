@@ -7,6 +7,8 @@ use crate::topic::{Overrides, TopicConfig, topic_setting};
 
 const HOUR_MS: i64 = 3_600_000;
 const DAY_MS: i64 = 24 * HOUR_MS;
+/// With a cut, a scan of the scheduler and a commit to the catalogue, a row takes less than five minutes.
+const TABLE_DELAY_MS: i64 = 120_000;
 /// The default of `local.retention.ms`.
 pub(crate) const LOCAL_RETENTION_MS: i64 = HOUR_MS;
 
@@ -34,12 +36,13 @@ impl CheapDefaults {
             && !(0..=LOCAL_RETENTION_MS).contains(&topic.retention_ms);
         // Without the export, the delay is the recovery point. For a table, it is the freshness.
         let may_wait = broker.strandline.recovery_interval_ms > 0
-            && broker.strandline.recovery_untiered_enable
-            && topic.strandline_table_format == TableFormat::None
-            && !is_set("strandline.tier.max.delay.ms");
+            && broker.strandline.recovery_untiered_enable;
+        let has_table = topic.strandline_table_format != TableFormat::None;
+        let is_derived = (may_wait || has_table) && !is_set("strandline.tier.max.delay.ms");
         Self {
             local_retention_ms: is_shortened.then_some(LOCAL_RETENTION_MS),
-            max_delay_ms: may_wait.then_some(match topic.retention().ms {
+            max_delay_ms: is_derived.then_some(match topic.retention().ms {
+                _ if has_table => TABLE_DELAY_MS,
                 ..0 => DAY_MS,
                 ms => (ms / 7).clamp(HOUR_MS, DAY_MS),
             }),

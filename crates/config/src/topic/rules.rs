@@ -8,9 +8,9 @@ use crate::lake::TableFormat;
 use crate::rules::{LOCAL_ABOVE_TOTAL, exceeds_total};
 use crate::storage_class;
 use crate::table::Given;
-use crate::topic::cheap;
 use crate::topic::inheritance::inherited;
 use crate::topic::{Overrides, TOPIC_SETTINGS, TopicConfig, TopicKind, topic_setting};
+use crate::topic::{cheap, table_columns};
 
 /// Checks a topic's settings against each other. `config` holds the configured values, not the
 /// effective values.
@@ -57,6 +57,7 @@ pub(crate) fn check_topic(
             "the broker has no strandline.table.catalog.url",
         ));
     }
+    errors.extend(table_columns::check(config, broker));
     errors
 }
 

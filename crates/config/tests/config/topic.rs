@@ -467,7 +467,7 @@ fn cheap_defaults_apply_where_the_user_has_set_nothing() {
     }
     for (own, expected) in [
         ((CHEAP, "false"), [168, 1]),
-        (("strandline.table.format", "parquet"), [1, 1]),
+        (("strandline.table.format", "parquet"), [1, 0]),
         (("remote.storage.enable", "false"), [168, 1]),
         (("remote.log.copy.disable", "true"), [168, 1]),
     ] {

@@ -85,6 +85,12 @@ pub(crate) struct Header {
 pub(crate) struct Data {
     pub(crate) text: Option<String>,
     pub(crate) base64: Option<String>,
+    /// The content as JSON, if it names a schema in the registry.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) decoded: Option<String>,
+    /// Why it cannot be decoded, although it seems to name a schema.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) decode_error: Option<String>,
     /// The whole size.
     pub(crate) bytes: usize,
 }

@@ -5,6 +5,7 @@ use std::ops::ControlFlow;
 use strandline_node::cursor::Cursor;
 use strandline_node::text::json_line;
 use strandline_records::Record;
+use strandline_schemas::Texts;
 
 use crate::error::{ErrorKind, Result};
 use crate::scan::range::{self, Part, Selection};
@@ -26,10 +27,11 @@ struct Lines {
 }
 
 impl Sink for Lines {
-    fn accept(&mut self, partition: i32, record: Record) -> ControlFlow<()> {
+    fn accept(&mut self, partition: i32, record: Record, texts: Texts) -> ControlFlow<()> {
         // A record always encodes.
-        self.text
-            .push_str(&json_line::format(&self.topic, partition, record).unwrap_or_default());
+        self.text.push_str(
+            &json_line::format(&self.topic, partition, record, texts).unwrap_or_default(),
+        );
         self.text.push('\n');
         if self.text.len() < CHUNK_BYTES {
             ControlFlow::Continue(())

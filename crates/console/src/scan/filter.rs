@@ -2,6 +2,7 @@
 
 use regex::bytes::{Regex, RegexBuilder};
 use strandline_records::Record;
+use strandline_schemas::Texts;
 
 use crate::error::{ErrorKind, Result};
 use crate::model::messages::{Field, ScanQuery};
@@ -52,12 +53,17 @@ impl Filter {
         }))
     }
 
-    pub(crate) fn matches(&self, record: &Record) -> bool {
+    pub(crate) fn matches(&self, record: &Record, texts: &Texts) -> bool {
+        let [key, value] = texts
+            .each_ref()
+            .map(|it| it.as_ref()?.as_ref().ok().map(String::as_bytes));
         let has = |field, bytes: Option<&[u8]>| {
             [Field::Any, field].contains(&self.field)
                 && bytes.is_some_and(|it| self.pattern.is_match(it))
         };
-        has(Field::Key, record.key.as_deref())
+        has(Field::Key, key)
+            || has(Field::Value, value)
+            || has(Field::Key, record.key.as_deref())
             || has(Field::Value, record.value.as_deref())
             || record.headers.iter().any(|(key, value)| {
                 has(Field::Headers, Some(key)) || has(Field::Headers, value.as_deref())

@@ -3,6 +3,7 @@
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use strandline_records::Record;
+use strandline_schemas::Texts;
 
 use crate::model::messages::{Data, Header, Message};
 
@@ -15,6 +16,7 @@ const HEADER_BYTES: usize = 64;
 pub(crate) fn message(
     partition: i32,
     record: &Record,
+    texts: Texts,
     is_cold: bool,
     value_bytes: usize,
 ) -> Message {
@@ -25,11 +27,11 @@ pub(crate) fn message(
         *room -= shown;
         data(bytes, shown)
     };
-    let key = record
+    let mut key = record
         .key
         .as_ref()
         .map(|it| part(it, &mut (value_bytes / 4)));
-    let value = record
+    let mut value = record
         .value
         .as_ref()
         .map(|it| part(it, &mut { value_bytes }));
@@ -41,6 +43,19 @@ pub(crate) fn message(
             value: value.as_ref().map(|it| part(it, &mut room)),
         })
     }));
+    for ((data, room), text) in [(&mut key, value_bytes / 4), (&mut value, value_bytes)]
+        .into_iter()
+        .zip(texts)
+    {
+        match (data, text) {
+            (Some(data), Some(Ok(json))) => {
+                is_truncated |= json.len() > room;
+                data.decoded = Some(json[..json.floor_char_boundary(room)].to_owned());
+            }
+            (Some(data), Some(Err(why))) => data.decode_error = Some(why.to_string()),
+            _ => {}
+        }
+    }
     Message {
         is_truncated: is_truncated || headers.len() < record.headers.len(),
         offset: record.offset,
@@ -74,6 +89,8 @@ fn data(bytes: &[u8], shown: usize) -> Data {
             .is_none()
             .then(|| BASE64_STANDARD.encode(&bytes[..shown])),
         text,
+        decoded: None,
+        decode_error: None,
         bytes: bytes.len(),
     }
 }

@@ -8,12 +8,14 @@ use std::time::{Duration, Instant};
 
 use strandline_node::cursor::Cursor;
 use strandline_records::Record;
+use strandline_schemas::Texts;
 use strandline_wire::ErrorCode;
 use strandline_wire::messages::fetch_response::PartitionData;
 
 use crate::error::{ApiError, ErrorKind, Result, unavailable};
 use crate::kafka::client::{Retry, only};
 use crate::kafka::partitions::{EARLIEST, Partitions};
+use crate::scan::decoding::Decoding;
 use crate::scan::filter::Filter;
 use crate::scan::output::Output;
 use crate::scan::preview;
@@ -24,6 +26,8 @@ const MAX_SCANNED_BYTES: u64 = 10 << 30;
 const MAX_DECOMPRESSED_BYTES: usize = 32 << 20;
 /// A decoder serves another scan after this many bytes of records.
 const TURN_BYTES: usize = 8 << 20;
+/// What a key or value counts that cannot be decoded, because it may have cost a request to the registry.
+const UNDECODED_BYTES: usize = 4 << 10;
 
 pub(crate) struct Reader {
     pub(crate) partitions: Partitions,
@@ -34,7 +38,7 @@ pub(crate) struct Reader {
 
 /// Receives the matches on a decoder's thread. It must copy what it keeps, because a record pins its whole batch.
 pub(crate) trait Sink: Default + Send + 'static {
-    fn accept(&mut self, partition: i32, record: Record) -> ControlFlow<()>;
+    fn accept(&mut self, partition: i32, record: Record, texts: Texts) -> ControlFlow<()>;
 }
 
 /// What a read has passed over.
@@ -145,12 +149,17 @@ impl Reader {
             .await;
         let (mut own, mut filled, filter) =
             (cursor.clone(), std::mem::take(sink), self.filter.clone());
+        let mut decoding = Decoding::new(self.output.console.registry.clone());
         let job = tokio::task::spawn_blocking(move || {
             let (_turn, clock) = (turn, &client.node.host.clock);
             let began = clock.instant();
-            let passed = pass(data, &mut own, filter.as_deref(), &mut |it| {
-                filled.accept(index, it)
-            });
+            let passed = pass(
+                data,
+                &mut own,
+                filter.as_deref(),
+                &mut decoding,
+                &mut |it, texts| filled.accept(index, it, texts),
+            );
             // The next fetch waits out the pause.
             client
                 .node
@@ -199,19 +208,33 @@ fn pass(
     data: PartitionData,
     cursor: &mut Cursor,
     filter: Option<&Filter>,
-    accept: &mut dyn FnMut(Record) -> ControlFlow<()>,
+    decoding: &mut Decoding,
+    accept: &mut dyn FnMut(Record, Texts) -> ControlFlow<()>,
 ) -> (Passed, String) {
     // Records outside the times also count toward the turn.
     let (times, mut passed) = (
         std::mem::replace(&mut cursor.times, i64::MIN..=i64::MAX),
         Passed::default(),
     );
+    let mut undecoded = None;
     let result = cursor.read(data, MAX_DECOMPRESSED_BYTES, &mut |record| {
         passed.bytes += preview::size(&record);
         passed.last_ms = Some(record.timestamp);
         passed.first_ms = passed.first_ms.or(passed.last_ms);
-        if times.contains(&record.timestamp) && filter.is_none_or(|it| it.matches(&record)) {
-            accept(record)?;
+        if times.contains(&record.timestamp) {
+            let texts = decoding.texts(&record);
+            if filter.is_some() && decoding.outage.is_some() {
+                undecoded = Some(record.offset);
+                return ControlFlow::Break(());
+            }
+            passed.bytes += texts
+                .iter()
+                .flatten()
+                .map(|it| it.as_ref().map_or(UNDECODED_BYTES, String::len))
+                .sum::<usize>();
+            if filter.is_none_or(|it| it.matches(&record, &texts)) {
+                accept(record, texts)?;
+            }
         }
         if passed.bytes < TURN_BYTES {
             ControlFlow::Continue(())
@@ -220,6 +243,11 @@ fn pass(
         }
     });
     cursor.times = times;
+    // A filter would miss the matches in records that it cannot decode.
+    if let (Some(offset), Some(outage)) = (undecoded, &decoding.outage) {
+        cursor.next = offset;
+        return (passed, outage.to_string());
+    }
     (
         passed,
         result.map_or_else(|it| it.to_string(), |()| "it is incomplete".to_owned()),

@@ -7,6 +7,7 @@ use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use strandline_node::cursor::Cursor;
 use strandline_records::Record;
+use strandline_schemas::Texts;
 use strandline_types::Offset;
 
 use crate::error::{Result, json_line};
@@ -42,7 +43,7 @@ pub(crate) struct Matches {
 }
 
 impl Sink for Matches {
-    fn accept(&mut self, partition: i32, record: Record) -> ControlFlow<()> {
+    fn accept(&mut self, partition: i32, record: Record, texts: Texts) -> ControlFlow<()> {
         if self.messages.len() == self.limit {
             self.messages.pop_front();
             self.omitted += 1;
@@ -51,6 +52,7 @@ impl Sink for Matches {
         self.messages.push_back(preview::message(
             partition,
             &record,
+            texts,
             record.offset < self.disk_start,
             value_bytes,
         ));

@@ -2,17 +2,18 @@
 //!
 //! It runs beside the workers, so a slow catalogue delays no conversion.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use strandline_env::{Backoff, BackoffOptions};
-use strandline_lake::{Catalog, IcebergSettings, IcebergTable, Lake, LakeError, Registered};
+use strandline_lake::{Catalog, IcebergSettings, IcebergTable, Lake, LakeError, TopicTable};
 use strandline_metadata::Metadata;
 use strandline_tiering::{TableKeys, TableState, TopicLabel};
 use strandline_types::TopicId;
 
+use super::exchange::Exchange;
 use crate::host::Host;
 
 /// An unchanged table is checked after this many intervals, in case an operator has dropped it.
@@ -27,54 +28,67 @@ const BACKOFF: BackoffOptions = BackoffOptions {
     jitter: 0.5,
 };
 
-/// What the workers of a topic and its registration exchange.
-#[derive(Debug, Default)]
-pub(super) struct Exchange {
-    /// The newest published state of each partition. Empty if the topic has no Iceberg table.
-    pub(super) states: BTreeMap<i32, Arc<TableState>>,
-    pub(super) settings: Option<IcebergSettings>,
-    pub(super) released_versions: HashMap<i32, u64>,
-    /// Whether a [`Registration`] is running.
-    pub(super) is_served: bool,
-}
-
 /// The work on one topic's table in the catalogue.
 #[derive(Debug)]
 pub(super) struct Registration {
     pub(super) host: Host,
     pub(super) metadata: Metadata,
     pub(super) lake: Lake,
+    pub(super) topic: Arc<TopicTable>,
     pub(super) keys: TableKeys,
     pub(super) exchange: Arc<Mutex<Exchange>>,
+}
+
+struct Inputs {
+    states: BTreeMap<i32, Arc<TableState>>,
+    settings: IcebergSettings,
+    ticket: u64,
+    must_recreate: bool,
 }
 
 impl Registration {
     /// Runs until no worker provides a state.
     pub(super) async fn run(self, catalog: Arc<Catalog>) {
-        let mut table = IcebergTable::new(self.lake.clone(), catalog, self.keys.clone());
+        let mut table = IcebergTable::new(Arc::clone(&self.topic), catalog);
+        let (wake, mut last_ticket) = (Arc::clone(&self.exchange.lock().wake), 0);
         let (mut backoff, mut idle) = (Backoff::new(BACKOFF), 0);
         // The inputs of the last update, if nothing was left to do.
         let mut settled = None;
-        while let Some((states, settings)) = self.inputs() {
+        while let Some(Inputs {
+            states,
+            settings,
+            ticket,
+            must_recreate,
+        }) = self.inputs()
+        {
+            if std::mem::replace(&mut last_ticket, ticket) != ticket {
+                table.request_repair(must_recreate);
+                (settled, backoff) = (None, Backoff::new(BACKOFF));
+            }
             let versions: Vec<_> = states.iter().map(|(at, s)| (*at, s.version)).collect();
-            let (inputs, mut wait) = (Some((versions, settings)), self.interval());
+            let (inputs, mut wait) = (
+                Some((versions, settings, self.topic.round())),
+                self.interval(),
+            );
             idle += 1;
             if inputs != settled || idle >= IDLE_INTERVALS {
                 let (is_deleted, now_ms) = (|id| self.is_deleted(id), self.host.clock.now_ms());
                 table.keep_files_of(self.kept());
                 match table.update(&states, settings, is_deleted, now_ms).await {
                     Ok(registered) => {
-                        settled = inputs.filter(|_| !registered.has_old_snapshots);
+                        settled = inputs.filter(|_| !registered.has_more_work);
                         (backoff, idle) = (Backoff::new(BACKOFF), 0);
-                        self.release(registered);
+                        let mut exchange = self.exchange.lock();
+                        exchange.released_versions = registered.released_versions;
+                        exchange.repairs.end_update(ticket, Ok(()));
                     }
                     Err(error) => {
                         (settled, wait) = (None, backoff.next_delay());
-                        self.report(&error, backoff.attempts()).await;
+                        self.report(&error, backoff.attempts(), ticket).await;
                     }
                 }
             }
-            self.host.clock.sleep(wait).await;
+            let _ = self.host.clock.timeout(wait, wake.notified()).await;
         }
         self.host.controller.has_newest_metadata().await;
         if self.is_deleted(self.keys.topic_id) {
@@ -83,15 +97,20 @@ impl Registration {
         }
     }
 
-    fn inputs(&self) -> Option<(BTreeMap<i32, Arc<TableState>>, IcebergSettings)> {
+    fn inputs(&self) -> Option<Inputs> {
         let mut exchange = self.exchange.lock();
         exchange.is_served = !exchange.states.is_empty();
+        let (ticket, must_recreate) = exchange.repairs.begin_update();
+        if !exchange.is_served {
+            exchange.repairs.end_update(ticket, Ok(()));
+        }
         let settings = exchange.settings.filter(|_| exchange.is_served)?;
-        Some((exchange.states.clone(), settings))
-    }
-
-    fn release(&self, registered: Registered) {
-        self.exchange.lock().released_versions = registered.released_versions;
+        Some(Inputs {
+            states: exchange.states.clone(),
+            settings,
+            ticket,
+            must_recreate,
+        })
     }
 
     async fn unregister(&self, table: &IcebergTable) {
@@ -105,10 +124,18 @@ impl Registration {
         }
     }
 
-    async fn report(&self, error: &LakeError, attempts: u32) {
+    async fn report(&self, error: &LakeError, attempts: u32, ticket: u64) {
         let topic = &self.keys.topic;
         if attempts <= QUIET_ATTEMPTS {
             return tracing::debug!(topic, %error, "an update of the Iceberg table failed");
+        }
+        self.exchange
+            .lock()
+            .repairs
+            .end_update(ticket, Err(error.to_string()));
+        if attempts.is_power_of_two() && matches!(error, LakeError::Tiering(_)) {
+            // A small file may be lost.
+            self.topic.request_check();
         }
         self.host.controller.has_newest_metadata().await;
         // The series exists only while the topic has workers.

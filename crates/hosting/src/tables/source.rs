@@ -2,19 +2,32 @@
 
 use std::ops::Range;
 
-use strandline_config::{HistoryOrder, TableFormat, TableValue, TopicConfig};
+use strandline_config::{HistoryOrder, TableFormat, TableKey, TableValue, TopicConfig};
 use strandline_env::Pool;
-use strandline_lake::{Aborted, IcebergSettings, LakeError, TableSettings, Transactions};
+use strandline_lake::{
+    Aborted, Decoding, IcebergSettings, LakeError, TableSettings, Transactions, ValueFormat,
+};
 use strandline_types::Offset;
 
 use crate::led_partition::LedPartition;
 
-pub(super) fn table_settings(config: &TopicConfig) -> TableSettings {
+pub(super) fn table_settings(config: &TopicConfig, has_format_2: bool) -> TableSettings {
     let retention_ms = config.strandline_table_retention_ms;
     TableSettings {
         is_converting: config.strandline_table_format != TableFormat::None
             && config.remote_storage_enable,
-        is_json: config.strandline_table_value == TableValue::Json,
+        decoding: Decoding {
+            value: match config.strandline_table_value {
+                TableValue::Bytes => ValueFormat::Bytes,
+                TableValue::Json => ValueFormat::Json,
+                TableValue::Registry => ValueFormat::Registry,
+            },
+            has_key_schemas: config.strandline_table_key == TableKey::Registry,
+            declared: config.strandline_table_columns.clone(),
+            has_format_2,
+        },
+        max_tiny_files: config.strandline_table_max_tiny_files,
+        log_retention: config.retention(),
         is_newest_first: config.strandline_table_history_order == HistoryOrder::Newest,
         file_bytes: config.strandline_table_file_bytes,
         merge_delay_ms: config.strandline_table_merge_delay_ms,
@@ -23,10 +36,14 @@ pub(super) fn table_settings(config: &TopicConfig) -> TableSettings {
 }
 
 /// Returns `None` unless the table is registered in the catalogue.
-pub(super) fn iceberg_settings(config: &TopicConfig) -> Option<IcebergSettings> {
+pub(super) fn iceberg_settings(
+    config: &TopicConfig,
+    has_format_2: bool,
+) -> Option<IcebergSettings> {
     let settings = IcebergSettings {
         format_version: u8::try_from(config.strandline_table_iceberg_format_version).unwrap_or(2),
         snapshot_retention_ms: config.strandline_table_iceberg_snapshot_retention_ms,
+        has_format_2,
     };
     config.strandline_table_iceberg_enable.then_some(settings)
 }

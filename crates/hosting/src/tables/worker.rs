@@ -1,57 +1,35 @@
 //! Repeats the steps of one partition's table while this broker leads the partition.
 
-use std::collections::HashSet;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use prometheus_client::metrics::gauge::Gauge;
-use strandline_env::{Backoff, BackoffOptions, Shutdown};
+use strandline_env::{Backoff, BackoffOptions};
 use strandline_lake::{
-    Catalog, IcebergSettings, Lake, LakeError, PartitionTable, Situation, lasting_log_start,
+    IcebergSettings, LakeError, PartitionTable, Progress, Situation, TopicTable, lasting_log_start,
 };
-use strandline_metadata::Metadata;
 use strandline_partition::Periodic;
-use strandline_tiering::{RemotePartition, TableState, TieringError, TopicLabel};
-use strandline_types::TopicId;
-use tokio::sync::{Notify, Semaphore};
+use strandline_tiering::{RemotePartition, TableKeys, TableState, TieringError, TopicLabel};
+use tokio::sync::Notify;
 
-use super::registration::{Exchange, Registration};
+use super::exchange::Exchange;
+use super::gauges::Gauges;
+use super::registration::Registration;
+use super::shared::Shared;
 use super::source::{LoggedTransactions, iceberg_settings, table_settings};
-use crate::host::Host;
 use crate::led_partition::{LedPartition, StoreSpace};
-use crate::tiering::pace::Pace;
 use crate::tiering::snapshot;
 
 /// Maximum time between two looks at an idle partition.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Merges and retention also depend on the time, so an unchanged table is planned again after this.
 const MAX_IDLE_MS: i64 = 60_000;
-/// One step converts as much history as the rate allows in this time.
-const HISTORY_SECONDS: u64 = 10;
 const BACKOFF: BackoffOptions = BackoffOptions {
     base: Duration::from_millis(200),
     max: Duration::from_secs(30),
     jitter: 0.2,
 };
-
-/// What the workers of a broker share.
-#[derive(Debug)]
-pub(super) struct Shared {
-    pub(super) host: Host,
-    pub(super) metadata: Metadata,
-    pub(super) shutdown: Shutdown,
-    pub(super) lake: Lake,
-    pub(super) catalog: Option<Arc<Catalog>>,
-    /// Limits the steps in progress, and therefore their memory.
-    pub(super) turns: Semaphore,
-    /// The bytes of history that were converted since the start.
-    pub(super) history_bytes: AtomicU64,
-    pub(super) pace: Mutex<Pace>,
-    /// The partitions whose chains are known to have files of a table.
-    pub(super) with_files: Mutex<HashSet<(TopicId, i32)>>,
-}
 
 /// The work on one partition's table during one leader epoch.
 #[derive(Debug)]
@@ -67,9 +45,12 @@ pub(super) struct Worker {
     sweeps: Periodic,
     sweep_phase_ms: u32,
     /// The inputs of the last idle step, and its monotonic time.
-    idle: Option<((Situation, u64), i64)>,
-    /// The topic's lag, and this partition's share of it.
-    lag: (Gauge, i64),
+    idle: Option<((Situation, [u64; 2]), i64)>,
+    gauges: Arc<Mutex<Gauges>>,
+    /// The last request for a repair that the table has got.
+    request_id: Option<u64>,
+    /// Whether the Iceberg table may list files that a repair has replaced.
+    has_repaired: bool,
 }
 
 /// What follows a step.
@@ -87,28 +68,44 @@ impl Worker {
         wake: Arc<Notify>,
     ) -> Self {
         let label = TopicLabel::of(partition.id().topic.as_str());
-        let lag = shared
-            .lake
-            .metrics
-            .lag_offsets
-            .get_or_create(&label)
-            .clone();
+        let gauges = Gauges::new(
+            &shared.lake.metrics,
+            &label,
+            partition.clone(),
+            Arc::clone(exchange),
+        );
         Self {
             shared: Arc::clone(shared),
             partition,
             label,
-            table: PartitionTable::new(shared.lake.clone()),
+            table: PartitionTable::default(),
             exchange: Arc::clone(exchange),
             iceberg: None,
             wake,
             sweeps: Periodic::default(),
             sweep_phase_ms: strandline_env::random(),
             idle: None,
-            lag: (lag, 0),
+            gauges: Arc::new(Mutex::new(gauges)),
+            request_id: None,
+            has_repaired: false,
         }
     }
 
-    pub(super) async fn run(mut self) {
+    pub(super) async fn run(self) {
+        let (clock, gauges) = (self.shared.host.clock.clone(), Arc::clone(&self.gauges));
+        let measure = async {
+            loop {
+                gauges.lock().update(clock.now_ms());
+                clock.sleep(CHECK_INTERVAL).await;
+            }
+        };
+        tokio::select! {
+            () = self.work() => {}
+            () = measure => {}
+        }
+    }
+
+    async fn work(mut self) {
         let (clock, mut backoff) = (self.shared.host.clock.clone(), Backoff::new(BACKOFF));
         while self.is_leader() {
             match self.turn().await {
@@ -140,12 +137,19 @@ impl Worker {
     async fn turn(&mut self) -> Result<Next, LakeError> {
         let (shared, partition) = (Arc::clone(&self.shared), self.partition.clone());
         let (host, clock) = (&shared.host, &shared.host.clock);
-        let is_converting = table_settings(&partition.config()).is_converting;
+        let is_converting = table_settings(&partition.config(), false).is_converting;
+        self.take_request();
         if partition.log().log_end_offset() == 0 {
             self.table.note_nothing_tiered(is_converting);
+            self.exchange.lock().repairs.finish_files(
+                partition.identity().1,
+                self.request_id,
+                false,
+            );
             return Ok(Next::Wait);
         }
         if partition.is_contested() {
+            self.fail_request("another cluster writes to the partition's manifests".to_owned());
             return Ok(Next::Wait);
         }
         let remote = partition.chain().open().await?;
@@ -153,7 +157,16 @@ impl Worker {
         if remote.view().end_offset().is_none() {
             self.table.note_nothing_tiered(is_converting);
         }
-        if self.is_still_idle(&remote) {
+        let new = |keys: &TableKeys| TopicTable::new(shared.lake.clone(), keys.clone());
+        let topic = Arc::clone(
+            self.exchange
+                .lock()
+                .tables
+                .entry(remote.table_keys())
+                .or_insert_with_key(new),
+        );
+        topic.schedule_checks(host.config.get().strandline.table_check_interval_ms);
+        if self.is_still_idle(&remote, &topic) {
             return Ok(Next::Wait);
         }
         let _turn = shared.turns.acquire().await;
@@ -161,29 +174,117 @@ impl Worker {
             return Ok(Next::Continue);
         }
         partition.check_chain(&remote).await?;
-        let (situation, number) = self.inputs(&remote);
+        let (situation, numbers) = self.inputs(&remote, &topic);
         let log = LoggedTransactions(&partition, &host.io);
         let began_ms = clock.monotonic_ms();
-        let step = self.table.step(&remote, &log, &situation, clock.now_ms());
-        let progress = step.await;
-        let state = remote.table()?;
-        self.set_lag(state.as_ref().map_or(0, |s| situation.lag_offsets(s)));
-        let is_empty = !state.as_ref().is_some_and(TableState::has_files);
-        self.register(&remote, state);
-        let progress = progress?;
+        let progress = self
+            .table
+            .step(&topic, &remote, &log, &situation, clock.now_ms())
+            .await;
+        let state = remote.table()?.map(Arc::new);
+        self.register(&remote, &topic, state.clone());
+        let state = state.unwrap_or_default();
+        self.measure(&remote, &state, &situation).await;
+        let (progress, is_over) = (
+            progress?,
+            !state.has_files() && !situation.settings.is_converting,
+        );
+        self.follow_repairs(&remote, &state, progress);
         let converted = &shared.history_bytes;
         converted.fetch_add(progress.history_bytes, Ordering::Relaxed);
-        self.idle = progress.is_idle.then_some(((situation, number), began_ms));
+        self.idle = progress.is_idle.then_some(((situation, numbers), began_ms));
         Ok(match progress.is_idle {
             false => Next::Continue,
-            true if is_empty && !situation.settings.is_converting => Next::End,
+            true if is_over => Next::End,
             true => Next::Wait,
         })
     }
 
+    async fn measure(&self, remote: &RemotePartition, state: &TableState, situation: &Situation) {
+        self.gauges
+            .lock()
+            .set_state(state, situation.log_start_offset);
+        let unmarked = self.gauges.lock().unmarked();
+        // A new leader knows only the time of the upload.
+        if let Some(offset) = unmarked
+            && let Ok(Some(segment)) = remote.view().segment_for_offset(offset).await
+        {
+            self.gauges.lock().mark_first(offset, segment.created_ms);
+        }
+        self.gauges.lock().update(self.shared.host.clock.now_ms());
+    }
+
+    fn take_request(&mut self) {
+        let request = self
+            .exchange
+            .lock()
+            .repairs
+            .open(self.partition.identity().1)
+            .map(|it| it.request);
+        if let Some(request) = request {
+            self.idle = None;
+            if self.request_id.replace(request.id) != Some(request.id)
+                && let Some(options) = request.files
+            {
+                self.table.request_repair(options);
+            }
+        }
+    }
+
+    fn fail_request(&self, why: String) {
+        if let Some(job) = self
+            .exchange
+            .lock()
+            .repairs
+            .open(self.partition.identity().1)
+        {
+            job.status.error = Some(why);
+        }
+    }
+
+    /// Reports the progress of a request, and makes the Iceberg table follow any repair at once.
+    fn follow_repairs(&mut self, remote: &RemotePartition, state: &TableState, progress: Progress) {
+        let (index, mut exchange) = (remote.id().partition, self.exchange.lock());
+        let (is_registered, open_files) = (
+            exchange.states.contains_key(&index),
+            self.table.open_files(),
+        );
+        self.has_repaired |= progress.repaired_files > 0;
+        if let Some(job) = exchange.repairs.open(index) {
+            let status = &mut job.status;
+            (status.files, status.open_files) =
+                (state.files.len(), open_files.unwrap_or(state.files.len()));
+            status.repaired_files += progress.repaired_files;
+            if open_files == Some(0) && !state.is_publishing {
+                let lost = state.files.iter().filter(|it| it.is_lost);
+                status.lost = lost
+                    .map(|it| (remote.table_keys().data(index, it), it.clone()))
+                    .collect();
+                exchange
+                    .repairs
+                    .finish_files(index, self.request_id, is_registered);
+                self.has_repaired = true;
+            } else if progress.is_idle {
+                status.error = Some("the store is full, or a transaction is open".to_owned());
+            }
+        }
+        if !state.is_publishing && open_files == Some(0) && std::mem::take(&mut self.has_repaired) {
+            exchange.wake.notify_one();
+        }
+    }
+
+    fn iceberg_settings(&self) -> Option<IcebergSettings> {
+        iceberg_settings(&self.partition.config(), self.shared.has_format_2())
+    }
+
     /// Passes a published state to the topic's registration, and starts that if needed.
-    fn register(&mut self, remote: &RemotePartition, state: Option<TableState>) {
-        self.iceberg = iceberg_settings(&self.partition.config());
+    fn register(
+        &mut self,
+        remote: &RemotePartition,
+        topic: &Arc<TopicTable>,
+        state: Option<Arc<TableState>>,
+    ) {
+        self.iceberg = self.iceberg_settings();
         let (shared, index) = (&self.shared, remote.id().partition);
         let mut exchange = self.exchange.lock();
         let (Some(settings), Some(catalog)) = (self.iceberg, shared.catalog.clone()) else {
@@ -193,7 +294,7 @@ impl Worker {
         let Some(state) = state.filter(|state| !state.is_publishing) else {
             return;
         };
-        exchange.states.insert(index, Arc::new(state));
+        exchange.states.insert(index, state);
         exchange.settings = Some(settings);
         if std::mem::replace(&mut exchange.is_served, true) {
             return;
@@ -202,6 +303,7 @@ impl Worker {
             host: shared.host.clone(),
             metadata: shared.metadata.clone(),
             lake: shared.lake.clone(),
+            topic: Arc::clone(topic),
             keys: remote.table_keys(),
             exchange: Arc::clone(&self.exchange),
         };
@@ -219,14 +321,14 @@ impl Worker {
 
     /// Returns the version up to which no snapshot needs the retired files.
     fn released_version(&self) -> u64 {
-        if iceberg_settings(&self.partition.config()).is_none() {
+        if self.iceberg_settings().is_none() {
             return u64::MAX;
         }
         let (exchange, (_, index)) = (self.exchange.lock(), self.partition.identity());
         exchange.released_versions.get(&index).map_or(0, |at| *at)
     }
 
-    fn is_still_idle(&mut self, remote: &RemotePartition) -> bool {
+    fn is_still_idle(&mut self, remote: &RemotePartition, topic: &TopicTable) -> bool {
         let (host, clock) = (&self.shared.host, &self.shared.host.clock);
         let interval_ms = host.config.sweep_interval_ms();
         let now = snapshot::now(clock);
@@ -236,46 +338,34 @@ impl Worker {
             self.table.request_sweep();
             return false;
         }
-        self.idle.is_some_and(|(inputs, since_ms)| {
-            let settings = inputs.0.settings;
+        self.idle.as_ref().is_some_and(|(inputs, since_ms)| {
+            let settings = &inputs.0.settings;
             let keep_ms = settings.retention_ms.filter(|ms| *ms >= 0);
             let wait_ms = settings.merge_delay_ms.min(keep_ms.unwrap_or(i64::MAX));
             let idle_ms = clock.monotonic_ms() - since_ms;
-            inputs == self.inputs(remote)
-                && self.iceberg == iceberg_settings(&self.partition.config())
+            *inputs == self.inputs(remote, topic)
+                && self.iceberg == self.iceberg_settings()
                 && idle_ms < wait_ms.min(MAX_IDLE_MS)
         })
     }
 
-    /// Returns the situation and the number of the manifest.
-    fn inputs(&self, remote: &RemotePartition) -> (Situation, u64) {
+    /// Returns the situation, and the numbers of the manifest and of the round of checks.
+    fn inputs(&self, remote: &RemotePartition, topic: &TopicTable) -> (Situation, [u64; 2]) {
         let (partition, view) = (&self.partition, remote.view());
         let offsets = partition.log().offsets();
         let tiered_end = view.end_offset().unwrap_or(0);
-        let config = self.shared.host.config.get();
-        let rate = config.strandline.table_history_bytes_per_second;
-        let now_ms = self.shared.host.clock.monotonic_ms();
-        let converted = self.shared.history_bytes.load(Ordering::Relaxed);
-        let may_convert_history = self.shared.pace.lock().allows(converted, rate, now_ms);
-        let history_bytes = rate.saturating_mul(HISTORY_SECONDS);
         let tiered = view.log_start_offset()..tiered_end;
         let situation = Situation {
-            settings: table_settings(&partition.config()),
+            settings: table_settings(&partition.config(), self.shared.has_format_2()),
             epoch: self.partition.epoch(),
             log_start_offset: lasting_log_start(partition.log().stored_start_offset(), tiered),
             // A new leader may not know yet how the tiered transactions have ended.
             stable_end: tiered_end.min(offsets.high_watermark.min(offsets.last_stable)),
-            history_bytes: history_bytes * u64::from(may_convert_history),
+            history_bytes: self.shared.allowed_history_bytes(),
             released_version: self.released_version(),
             is_store_full: partition.store_space() == StoreSpace::Full,
         };
-        (situation, view.manifest().number)
-    }
-
-    fn set_lag(&mut self, offsets: u64) {
-        let (gauge, share) = &mut self.lag;
-        let offsets = i64::try_from(offsets).unwrap_or(0);
-        gauge.inc_by(offsets - std::mem::replace(share, offsets));
+        (situation, [view.manifest().number, topic.round()])
     }
 
     async fn report(&self, error: &LakeError, attempts: u32) {
@@ -291,6 +381,7 @@ impl Worker {
         }
         self.shared.host.controller.has_newest_metadata().await;
         if self.is_leader() {
+            self.fail_request(error.to_string());
             let errors = &self.shared.lake.metrics.errors;
             errors.get_or_create(&self.label).inc();
             if attempts.is_power_of_two() {
@@ -302,8 +393,9 @@ impl Worker {
 
 impl Drop for Worker {
     fn drop(&mut self) {
-        self.set_lag(0);
         let (_, index) = self.partition.identity();
-        self.exchange.lock().states.remove(&index);
+        let mut exchange = self.exchange.lock();
+        exchange.states.remove(&index);
+        exchange.repairs.forget(index);
     }
 }

@@ -1,19 +1,20 @@
-//! Writes and reads Avro container files. The callers know the layout of their records.
-//!
-//! Avro encodes integers as Kafka's records do. The reader accepts only files from this writer.
+//! Writes and reads Avro container files whose fields have Iceberg's ids.
 
-use std::io::{self, Read, Write};
-
-use flate2::Compression;
-use flate2::read::DeflateDecoder;
-use flate2::write::DeflateEncoder;
+use apache_avro::{AvroResult, Codec, Reader, Schema, Writer};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use strandline_records::{put_varlong, read_varlong};
+use strandline_schemas::configure_avro;
 
-const MAGIC: &[u8; 4] = b"Obj\x01";
-/// Separates the blocks. A file has at most one, so no reader needs to search for this.
-const SYNC: &[u8; 16] = b"strandline-avro1";
-const MAX_BLOCK_BYTES: u64 = 256 << 20;
+/// Release 0.3.3 reads only files with this marker and with one block.
+const SYNC: [u8; 16] = *b"strandline-avro1";
+/// No record without column statistics is larger.
+const MAX_PLAIN_RECORD_BYTES: usize = 2048;
+
+/// A value of Avro's type `bytes`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(transparent)]
+pub(super) struct Binary(#[serde(with = "apache_avro::serde::bytes")] pub(super) Vec<u8>);
 
 /// Returns the schema of a record field that has an Iceberg field id.
 pub(super) fn field(id: i32, name: &str, kind: impl Into<Value>) -> Value {
@@ -29,105 +30,35 @@ pub(super) fn record(name: &str, fields: &[Value]) -> Value {
     json!({"type": "record", "name": name, "fields": fields})
 }
 
-/// Encodes values.
-#[derive(Debug, Default)]
-pub(super) struct Writer(Vec<u8>);
-
-impl Writer {
-    pub(super) fn long(&mut self, value: impl Into<i64>) -> &mut Self {
-        put_varlong(&mut self.0, value.into());
-        self
+/// Returns a file. A tuple stands for a record.
+pub(super) fn write_file(
+    schema: &Value,
+    records: impl ExactSizeIterator<Item = impl Serialize>,
+    metadata: &[(&str, String)],
+    has_format_2: bool,
+) -> AvroResult<Vec<u8>> {
+    configure_avro();
+    let schema = Schema::parse_str(&schema.to_string())?;
+    let block_bytes = MAX_PLAIN_RECORD_BYTES * if has_format_2 { 128 } else { records.len() };
+    let mut writer = Writer::builder()
+        .schema(&schema)
+        .writer(Vec::new())
+        .codec(Codec::Deflate(Default::default()))
+        .marker(SYNC)
+        .block_size(block_bytes)
+        .build()?;
+    for (name, value) in metadata {
+        writer.add_user_metadata((*name).to_owned(), value)?;
     }
-
-    pub(super) fn bytes(&mut self, value: impl AsRef<[u8]>) -> &mut Self {
-        let value = value.as_ref();
-        self.long(value.len() as i64).0.extend_from_slice(value);
-        self
+    for record in records {
+        writer.append_ser(record)?;
     }
-
-    pub(super) fn optional(&mut self, value: Option<i64>) -> &mut Self {
-        match value {
-            Some(value) => self.long(1).long(value),
-            None => self.long(0),
-        }
-    }
-
-    /// Returns a file with the `count` records that were written.
-    pub(super) fn into_file(
-        self,
-        schema: &Value,
-        count: usize,
-        metadata: &[(&str, String)],
-    ) -> io::Result<Vec<u8>> {
-        let mut file = Self(MAGIC.to_vec());
-        file.long(metadata.len() as i64 + 2);
-        file.bytes("avro.schema").bytes(schema.to_string());
-        file.bytes("avro.codec").bytes("deflate");
-        for (name, value) in metadata {
-            file.bytes(name).bytes(value);
-        }
-        file.long(0).0.extend_from_slice(SYNC);
-        if count > 0 {
-            let mut block = DeflateEncoder::new(Vec::new(), Compression::fast());
-            block.write_all(&self.0)?;
-            file.long(count as i64).bytes(block.finish()?);
-            file.0.extend_from_slice(SYNC);
-        }
-        Ok(file.0)
-    }
+    writer.into_inner()
 }
 
-/// Decodes values. Each method returns `None` if the input is invalid.
-#[derive(Debug)]
-pub(super) struct Reader<'a>(&'a [u8]);
-
-impl<'a> Reader<'a> {
-    pub(super) fn long<T: TryFrom<i64>>(&mut self) -> Option<T> {
-        let (value, used) = read_varlong(self.0).ok()?;
-        self.0 = self.0.get(used..)?;
-        value.try_into().ok()
-    }
-
-    pub(super) fn bytes(&mut self) -> Option<&'a [u8]> {
-        let length: usize = self.long()?;
-        self.0.split_off(..length)
-    }
-
-    pub(super) fn text(&mut self) -> Option<String> {
-        String::from_utf8(self.bytes()?.to_vec()).ok()
-    }
-
-    pub(super) fn optional(&mut self) -> Option<Option<i64>> {
-        match self.long::<i64>()? {
-            0 => Some(None),
-            _ => self.long().map(Some),
-        }
-    }
-
-    /// Reads a number that must be `expected`.
-    pub(super) fn expect_long(&mut self, expected: i64) -> Option<&mut Self> {
-        (self.long::<i64>()? == expected).then_some(self)
-    }
-}
-
-/// Decodes all records of a file.
-pub(super) fn read_file<T>(
-    file: &[u8],
-    mut record: impl FnMut(&mut Reader<'_>) -> Option<T>,
-) -> Option<Vec<T>> {
-    let mut r = Reader(file.strip_prefix(MAGIC)?);
-    for _ in 0..r.long::<u16>()? {
-        r.bytes().and(r.bytes())?;
-    }
-    r.expect_long(0)?;
-    r.0 = r.0.strip_prefix(SYNC)?;
-    if r.0.is_empty() {
-        return Some(Vec::new());
-    }
-    let (count, mut block) = (r.long::<u32>()?, Vec::new());
-    let mut compressed = DeflateDecoder::new(r.bytes()?).take(MAX_BLOCK_BYTES);
-    compressed.read_to_end(&mut block).ok()?;
-    let mut records = Reader(&block);
-    let decoded: Option<_> = (0..count).map(|_| record(&mut records)).collect();
-    decoded.filter(|_| records.0.is_empty() && r.0 == SYNC)
+/// Returns `None` if the file is invalid.
+pub(super) fn read_file<T: DeserializeOwned>(file: &[u8]) -> Option<Vec<T>> {
+    configure_avro();
+    let reader = Reader::new(file).ok().filter(|_| file.ends_with(&SYNC))?;
+    reader.into_deser_iter().collect::<AvroResult<_>>().ok()
 }

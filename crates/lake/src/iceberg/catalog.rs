@@ -76,7 +76,10 @@ impl Catalog {
             {"type": "assert-ref-snapshot-id", "ref": "main", "snapshot-id": snapshot_id},
             {"type": "assert-current-schema-id", "current-schema-id": base.current_schema_id},
         ]);
-        let request = json!({"requirements": requirements, "updates": updates});
+        let identifier =
+            json!({"namespace": Vec::from_iter(self.namespace.split('.')), "name": table});
+        let request =
+            json!({"identifier": identifier, "requirements": requirements, "updates": updates});
         let response = self.call_table(Method::POST, Some(table), Some(&request));
         Ok(parse::<Loaded>(&response.await?)?.metadata)
     }

@@ -8,7 +8,7 @@ use strandline_tiering::{TableFile, TableKeys};
 use super::metadata::TableMetadata;
 
 /// The locations of one table.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(super) struct Locations {
     pub(super) keys: TableKeys,
     /// It ends with a slash.

@@ -1,15 +1,18 @@
 //! Iceberg's manifests, which list data files, and its manifest lists.
 //!
 //! Both format versions use the same layout. Readers of version 2 ignore the row ids.
+//! Release 0.3.3 reads neither column statistics nor partition summaries, so they need format 2 of the tables.
 
-use std::io;
-
+use apache_avro::AvroResult;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use strandline_tiering::TableFile;
 
-use super::avro::{Reader, Writer, field, optional, read_file, record};
+use super::avro::{Binary, field, optional, read_file, record, write_file};
+use super::statistics::Statistics;
 
-/// Field ids of the columns with bounds: the partition, the offset and the timestamp.
-const BOUNDED: [i64; 3] = [1, 2, 3];
+/// Whether a partition field has nulls and NaNs, and its bounds.
+pub(super) type Summary = (bool, Option<bool>, Option<Binary>, Option<Binary>);
 
 /// What a snapshot has done to a file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -31,8 +34,7 @@ pub(crate) struct Entry {
     pub(super) day: i32,
     pub(super) rows: i64,
     pub(super) bytes: i64,
-    /// The encoded lower and upper bounds of the [`BOUNDED`] columns.
-    pub(super) bounds: [[Vec<u8>; 3]; 2],
+    pub(super) statistics: Statistics,
     /// `None` if the file inherits it from the manifest.
     pub(super) first_row_id: Option<i64>,
 }
@@ -50,6 +52,7 @@ pub(crate) struct Listed {
     pub(super) files: [i64; 3],
     /// The rows of these files.
     pub(super) rows: [i64; 3],
+    pub(super) partitions: Option<Vec<Summary>>,
     pub(super) first_row_id: Option<i64>,
 }
 
@@ -59,31 +62,123 @@ impl Listed {
     }
 }
 
-pub(super) fn encode_manifest(entries: &[Entry], header: &[(&str, String)]) -> io::Result<Vec<u8>> {
-    let mut w = Writer::default();
-    for entry in entries {
-        let sequence = Some(entry.sequence);
-        w.long(entry.status as i64)
-            .optional(Some(entry.snapshot_id));
-        w.optional(sequence).optional(sequence);
-        w.long(0).bytes(&entry.url).bytes("PARQUET");
-        w.optional(Some(entry.day.into()));
-        w.long(entry.rows).long(entry.bytes);
-        for bounds in &entry.bounds {
-            w.long(1).long(BOUNDED.len() as i64);
-            for (id, bound) in BOUNDED.iter().zip(bounds) {
-                w.long(*id).bytes(bound);
-            }
-            w.long(0);
-        }
-        w.optional(entry.first_row_id);
-    }
-    w.into_file(&manifest_schema(), entries.len(), header)
+#[derive(Deserialize)]
+#[serde(rename = "r2")]
+struct StoredFile {
+    file_path: String,
+    partition: StoredPartition,
+    record_count: i64,
+    file_size_in_bytes: i64,
+    lower_bounds: Option<Vec<(i32, Binary)>>,
+    upper_bounds: Option<Vec<(i32, Binary)>>,
+    first_row_id: Option<i64>,
+    column_sizes: Option<Vec<(i32, i64)>>,
+    value_counts: Option<Vec<(i32, i64)>>,
+    null_value_counts: Option<Vec<(i32, i64)>>,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(rename = "r102")]
+struct StoredPartition {
+    timestamp_day: Option<i32>,
+}
+
+/// The partition of a file with mixed days.
+#[derive(Serialize)]
+#[serde(rename = "r102")]
+struct Unpartitioned {}
+
+#[derive(Serialize)]
+#[serde(untagged)]
+enum Either<A, B> {
+    First(A),
+    Second(B),
+}
+
+#[derive(Deserialize)]
+#[serde(rename = "manifest_file")]
+struct StoredManifest {
+    manifest_path: String,
+    manifest_length: i64,
+    partition_spec_id: i32,
+    sequence_number: i64,
+    min_sequence_number: i64,
+    added_snapshot_id: i64,
+    added_files_count: i32,
+    existing_files_count: i32,
+    deleted_files_count: i32,
+    added_rows_count: i64,
+    existing_rows_count: i64,
+    deleted_rows_count: i64,
+    first_row_id: Option<i64>,
+    partitions: Option<Vec<Summary>>,
+}
+
+/// Either all entries have mixed days, or none.
+pub(super) fn encode_manifest(
+    entries: &[Entry],
+    header: &[(&str, String)],
+    has_format_2: bool,
+) -> AvroResult<Vec<u8>> {
+    let is_mixed = entries
+        .first()
+        .is_some_and(|it| it.day == TableFile::MIXED_DAYS);
+    let records = entries.iter().map(|it| {
+        let Statistics {
+            sizes,
+            values,
+            nulls,
+            lower,
+            upper,
+        } = &it.statistics;
+        let day = if is_mixed {
+            Either::First(Unpartitioned {})
+        } else {
+            Either::Second(StoredPartition {
+                timestamp_day: Some(it.day),
+            })
+        };
+        let (url, lower, upper, row) = (&it.url, Some(lower), Some(upper), it.first_row_id);
+        let file = match has_format_2 {
+            false => Either::First((0, url, "PARQUET", day, it.rows, it.bytes, lower, upper, row)),
+            true => Either::Second((
+                0,
+                url,
+                "PARQUET",
+                day,
+                it.rows,
+                it.bytes,
+                lower,
+                upper,
+                row,
+                Some(sizes),
+                Some(values),
+                Some(nulls),
+                Some(&nulls[..0]),
+            )),
+        };
+        (
+            it.status as i32,
+            Some(it.snapshot_id),
+            Some(it.sequence),
+            Some(it.sequence),
+            file,
+        )
+    });
+    write_file(
+        &manifest_schema(is_mixed, has_format_2),
+        records,
+        header,
+        has_format_2,
+    )
 }
 
 /// Returns the files that are not deleted, with their inherited row ids.
 pub(crate) fn decode_manifest(file: &[u8], listed: &Listed) -> Option<Vec<Entry>> {
-    let mut entries = read_file(file, decode_entry)?;
+    let mut entries = read_file(file)?
+        .into_iter()
+        .map(decode_entry)
+        .collect::<Option<Vec<_>>>()?;
     entries.retain(|entry| entry.status != Status::Deleted);
     let mut next_row_id = listed.first_row_id;
     for entry in entries.iter_mut().filter(|e| e.first_row_id.is_none()) {
@@ -93,46 +188,72 @@ pub(crate) fn decode_manifest(file: &[u8], listed: &Listed) -> Option<Vec<Entry>
     Some(entries)
 }
 
-fn decode_entry(r: &mut Reader<'_>) -> Option<Entry> {
-    let bounds = |r: &mut Reader<'_>| {
-        r.expect_long(1)?.expect_long(BOUNDED.len() as i64)?;
-        let mut bound = |at: usize| Some(r.expect_long(BOUNDED[at])?.bytes()?.to_vec());
-        let bounds = [bound(0)?, bound(1)?, bound(2)?];
-        r.expect_long(0).map(|_| bounds)
-    };
-    let statuses = [Status::Existing, Status::Added, Status::Deleted];
+fn decode_entry(
+    (status, snapshot_id, _, sequence, file): (
+        i32,
+        Option<i64>,
+        Option<i64>,
+        Option<i64>,
+        StoredFile,
+    ),
+) -> Option<Entry> {
+    let [sizes, values, nulls] = [file.column_sizes, file.value_counts, file.null_value_counts]
+        .map(Option::unwrap_or_default);
     Some(Entry {
-        status: *statuses.get(r.long::<usize>()?)?,
-        snapshot_id: r.optional()??,
-        sequence: r.optional().and(r.optional())??,
-        url: r.expect_long(0)?.text()?,
-        day: r.bytes().and(r.optional())??.try_into().ok()?,
-        rows: r.long()?,
-        bytes: r.long()?,
-        bounds: [bounds(r)?, bounds(r)?],
-        first_row_id: r.optional()?,
+        status: *[Status::Existing, Status::Added, Status::Deleted]
+            .get(usize::try_from(status).ok()?)?,
+        snapshot_id: snapshot_id?,
+        sequence: sequence?,
+        url: file.file_path,
+        day: file
+            .partition
+            .timestamp_day
+            .unwrap_or(TableFile::MIXED_DAYS),
+        rows: file.record_count,
+        bytes: file.file_size_in_bytes,
+        statistics: Statistics {
+            sizes,
+            values,
+            nulls,
+            lower: file.lower_bounds?,
+            upper: file.upper_bounds?,
+        },
+        first_row_id: file.first_row_id,
     })
 }
 
-fn manifest_schema() -> Value {
-    let map = |key: i32, value: i32| {
-        let pair = [field(key, "key", "int"), field(value, "value", "bytes")];
+fn manifest_schema(is_mixed: bool, has_format_2: bool) -> Value {
+    let map = |key: i32, value: i32, kind: &str| {
+        let pair = [field(key, "key", "int"), field(value, "value", kind)];
         let items = record(&format!("k{key}_v{value}"), &pair);
         json!({"type": "array", "logicalType": "map", "items": items})
     };
     let date = json!({"type": "int", "logicalType": "date"});
-    let partition = record("r102", &[optional(1000, "timestamp_day", date)]);
-    let file = [
+    let partition = record(
+        "r102",
+        (!is_mixed)
+            .then(|| optional(1000, "timestamp_day", date))
+            .as_slice(),
+    );
+    let mut file = vec![
         field(134, "content", "int"),
         field(100, "file_path", "string"),
         field(101, "file_format", "string"),
         field(102, "partition", partition),
         field(103, "record_count", "long"),
         field(104, "file_size_in_bytes", "long"),
-        optional(125, "lower_bounds", map(126, 127)),
-        optional(128, "upper_bounds", map(129, 130)),
+        optional(125, "lower_bounds", map(126, 127, "bytes")),
+        optional(128, "upper_bounds", map(129, 130, "bytes")),
         optional(142, "first_row_id", "long"),
     ];
+    if has_format_2 {
+        file.extend([
+            optional(108, "column_sizes", map(117, 118, "long")),
+            optional(109, "value_counts", map(119, 120, "long")),
+            optional(110, "null_value_counts", map(121, 122, "long")),
+            optional(137, "nan_value_counts", map(138, 139, "long")),
+        ]);
+    }
     let entry = [
         field(0, "status", "int"),
         optional(1, "snapshot_id", "long"),
@@ -143,18 +264,48 @@ fn manifest_schema() -> Value {
     record("manifest_entry", &entry)
 }
 
-pub(super) fn encode_list(list: &[Listed], header: &[(&str, String)]) -> io::Result<Vec<u8>> {
-    let mut w = Writer::default();
-    for listed in list {
-        w.bytes(&listed.url).long(listed.bytes);
-        w.long(listed.spec_id).long(0).long(listed.sequence);
-        w.long(listed.min_sequence).long(listed.snapshot_id);
-        for count in listed.files.iter().chain(&listed.rows) {
-            w.long(*count);
+pub(super) fn encode_list(
+    list: &[Listed],
+    header: &[(&str, String)],
+    has_format_2: bool,
+) -> AvroResult<Vec<u8>> {
+    let records = list.iter().map(|it| {
+        let (url, [a, b, c], [d, e, f]) = (&it.url, it.files.map(|it| it as i32), it.rows);
+        let Listed {
+            bytes,
+            spec_id: spec,
+            sequence: at,
+            min_sequence: min,
+            snapshot_id: id,
+            first_row_id: row,
+            ..
+        } = *it;
+        match has_format_2 {
+            false => Either::First((url, bytes, spec, 0, at, min, id, a, b, c, d, e, f, row)),
+            true => Either::Second((
+                url,
+                bytes,
+                spec,
+                0,
+                at,
+                min,
+                id,
+                a,
+                b,
+                c,
+                d,
+                e,
+                f,
+                row,
+                &it.partitions,
+            )),
         }
-        w.optional(listed.first_row_id);
-    }
-    let fields = [
+    });
+    write_file(&list_schema(has_format_2), records, header, has_format_2)
+}
+
+fn list_schema(has_format_2: bool) -> Value {
+    let mut fields = vec![
         field(500, "manifest_path", "string"),
         field(501, "manifest_length", "long"),
         field(502, "partition_spec_id", "int"),
@@ -170,23 +321,45 @@ pub(super) fn encode_list(list: &[Listed], header: &[(&str, String)]) -> io::Res
         field(514, "deleted_rows_count", "long"),
         optional(520, "first_row_id", "long"),
     ];
-    w.into_file(&record("manifest_file", &fields), list.len(), header)
+    if has_format_2 {
+        let summary = [
+            field(509, "contains_null", "boolean"),
+            optional(518, "contains_nan", "boolean"),
+            optional(510, "lower_bound", "bytes"),
+            optional(511, "upper_bound", "bytes"),
+        ];
+        fields.push(optional(
+            507,
+            "partitions",
+            json!({"type": "array", "element-id": 508, "items": record("r508", &summary)}),
+        ));
+    }
+    record("manifest_file", &fields)
 }
 
 pub(crate) fn decode_list(file: &[u8]) -> Option<Vec<Listed>> {
-    read_file(file, |r| {
-        Some(Listed {
-            url: r.text()?,
-            bytes: r.long()?,
-            spec_id: r.long()?,
-            sequence: r.expect_long(0)?.long()?,
-            min_sequence: r.long()?,
-            snapshot_id: r.long()?,
-            files: [r.long()?, r.long()?, r.long()?],
-            rows: [r.long()?, r.long()?, r.long()?],
-            first_row_id: r.optional()?,
-        })
-    })
+    let listed = |it: StoredManifest| Listed {
+        url: it.manifest_path,
+        bytes: it.manifest_length,
+        spec_id: it.partition_spec_id,
+        sequence: it.sequence_number,
+        min_sequence: it.min_sequence_number,
+        snapshot_id: it.added_snapshot_id,
+        files: [
+            it.added_files_count,
+            it.existing_files_count,
+            it.deleted_files_count,
+        ]
+        .map(i64::from),
+        rows: [
+            it.added_rows_count,
+            it.existing_rows_count,
+            it.deleted_rows_count,
+        ],
+        partitions: it.partitions,
+        first_row_id: it.first_row_id,
+    };
+    Some(read_file(file)?.into_iter().map(listed).collect())
 }
 
 #[cfg(test)]
@@ -204,10 +377,14 @@ mod tests {
             snapshot_id: 4,
             files: [5, 6, 7],
             rows: [8, 9, 10],
+            partitions: Some(vec![(false, None, Some(Binary(vec![1])), None)]),
             first_row_id: Some(100),
         };
         let list = vec![listed.clone()];
-        assert_eq!(decode_list(&encode_list(&list, &[]).unwrap()), Some(list));
+        assert_eq!(
+            decode_list(&encode_list(&list, &[], true).unwrap()),
+            Some(list)
+        );
         let entry = |status, first_row_id| Entry {
             status,
             snapshot_id: 1,
@@ -216,7 +393,10 @@ mod tests {
             day: -1,
             rows: 10,
             bytes: 3,
-            bounds: [[vec![1], vec![2], vec![]], [vec![3], vec![4], vec![5]]],
+            statistics: Statistics {
+                sizes: vec![(1, 2)],
+                ..Statistics::of_state(1, &TableFile::default())
+            },
             first_row_id,
         };
         use Status::{Added, Deleted, Existing};
@@ -227,7 +407,7 @@ mod tests {
             (Added, None),
         ];
         let written = written.map(|(status, id)| entry(status, id));
-        let file = encode_manifest(&written, &[("a", "b".into())]).unwrap();
+        let file = encode_manifest(&written, &[("a", "b".into())], true).unwrap();
         let read = [(Added, 100), (Existing, 7), (Added, 110)];
         let read = read.map(|(status, id)| entry(status, Some(id)));
         assert_eq!(decode_manifest(&file, &listed).unwrap(), read);

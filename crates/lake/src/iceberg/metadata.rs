@@ -5,7 +5,13 @@ use std::collections::HashMap;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use crate::schema::{FIRST_COLUMN_ID, Kind, Schema};
+use super::columns::{leaves, to_iceberg};
+use crate::schema::Schema;
+
+/// With `false`, Spark refuses to expire snapshots, to remove orphans and to purge the table.
+pub(super) const GC_ENABLED: &str = "gc.enabled";
+/// A checksum of the columns that a broker has last set.
+const COLUMNS: &str = "strandline.columns";
 
 /// A table in the catalogue.
 #[derive(Debug, Default, Deserialize)]
@@ -13,6 +19,8 @@ use crate::schema::{FIRST_COLUMN_ID, Kind, Schema};
 pub(super) struct TableMetadata {
     pub(super) format_version: u8,
     pub(super) table_uuid: String,
+    #[serde(default)]
+    pub(super) location: String,
     pub(super) last_updated_ms: i64,
     pub(super) last_sequence_number: i64,
     pub(super) last_column_id: i32,
@@ -24,7 +32,7 @@ pub(super) struct TableMetadata {
     #[serde(default)]
     pub(super) properties: HashMap<String, String>,
     #[serde(default)]
-    snapshots: Vec<Snapshot>,
+    pub(super) snapshots: Vec<Snapshot>,
     current_snapshot_id: Option<i64>,
     #[serde(default)]
     refs: HashMap<String, Reference>,
@@ -39,6 +47,8 @@ pub(super) struct Snapshot {
     pub(super) sequence_number: i64,
     timestamp_ms: i64,
     pub(super) manifest_list: String,
+    #[serde(default)]
+    pub(super) summary: Value,
 }
 
 /// A branch or a tag.
@@ -59,7 +69,7 @@ impl TableMetadata {
     }
 
     /// Returns the current snapshot and its remaining ancestors, newest first.
-    fn lineage(&self) -> Vec<&Snapshot> {
+    pub(super) fn lineage(&self) -> Vec<&Snapshot> {
         let parent = |child: &&Snapshot| self.snapshot(child.parent_snapshot_id?);
         let ancestors = std::iter::successors(self.current(), parent);
         ancestors.take(self.snapshots.len()).collect()
@@ -99,28 +109,66 @@ impl TableMetadata {
         current.unwrap_or(&Value::Null)
     }
 
-    /// Returns `true` if the table has the broker's partitioning, and a prefix of these columns.
+    /// Returns `true` if the table has the broker's partitioning, and only some of these columns.
     pub(super) fn has_structure_of(&self, schema: &Schema) -> bool {
-        let columns = |schema: &Value| select(&schema["fields"], &["id", "name"]);
         let transforms = |fields: &Value| select(fields, &["field-id", "source-id", "transform"]);
         let mut specs = self.partition_specs.iter();
         let spec = specs.find(|spec| spec["spec-id"] == self.default_spec_id);
-        columns(&to_iceberg(schema, 0)).starts_with(&columns(self.current_schema()))
-            && self.last_column_id <= last_column_id(schema)
+        leaves(&to_iceberg(schema, 0)).is_superset(&leaves(self.current_schema()))
+            && self.last_column_id <= schema.last_id()
             && spec.is_some_and(|s| transforms(&s["fields"]) == transforms(&partition_fields()))
     }
 
-    /// Returns the updates that give the table all columns of `schema`, and the format version.
-    pub(super) fn updates_for(&self, schema: &Schema, format_version: u8) -> Vec<Value> {
-        let mut updates = Vec::new();
+    /// Returns `true` if a broker has set columns that `schema` lacks. They were lost with all their files.
+    pub(super) fn has_lost_columns(&self, schema: &Schema) -> bool {
+        self.properties.get(COLUMNS) == Some(&checksum(self.current_schema()))
+            && !leaves(&to_iceberg(schema, 0)).is_superset(&leaves(self.current_schema()))
+    }
+
+    /// Returns the id of the partitioning for files of mixed days.
+    pub(super) fn unpartitioned_spec(&self) -> Option<i32> {
+        let spec = self
+            .partition_specs
+            .iter()
+            .find(|it| it["fields"] == json!([]))?;
+        spec["spec-id"].as_i64()?.try_into().ok()
+    }
+
+    /// Returns the update that sets a property, unless the table has this value.
+    pub(super) fn setting(&self, name: &str, value: &str) -> Option<Value> {
+        (self.properties.get(name).is_none_or(|it| it != value))
+            .then(|| json!({"action": "set-properties", "updates": {name: value}}))
+    }
+
+    /// Returns the updates that give the table all columns of `schema`, the format version, and its protection.
+    pub(super) fn updates_for(
+        &self,
+        schema: &Schema,
+        format_version: u8,
+        has_mixed_days: bool,
+    ) -> Vec<Value> {
+        let mut updates = Vec::from_iter(self.setting(GC_ENABLED, "false"));
+        if has_mixed_days && self.unpartitioned_spec().is_none() {
+            let id = self
+                .partition_specs
+                .iter()
+                .filter_map(|it| it["spec-id"].as_i64())
+                .max()
+                .unwrap_or(0)
+                + 1;
+            updates.push(json!({"action": "add-spec", "spec": {"spec-id": id, "fields": []}}));
+        }
         if self.format_version < format_version {
             let version = format_version;
             updates.push(json!({"action": "upgrade-format-version", "format-version": version}));
         }
-        let last_id = last_column_id(schema);
-        if self.last_column_id < last_id {
-            let ids = self.schemas.iter().filter_map(|s| s["schema-id"].as_i64());
-            let schema = to_iceberg(schema, ids.max().unwrap_or(0) + 1);
+        let ids = self.schemas.iter().filter_map(|s| s["schema-id"].as_i64());
+        let (last_id, schema) = (
+            schema.last_id(),
+            to_iceberg(schema, ids.max().unwrap_or(0) + 1),
+        );
+        updates.extend(self.setting(COLUMNS, &checksum(&schema)));
+        if leaves(&schema) != leaves(self.current_schema()) {
             updates.extend([
                 json!({"action": "add-schema", "schema": schema, "last-column-id": last_id}),
                 json!({"action": "set-current-schema", "schema-id": -1}),
@@ -141,39 +189,8 @@ pub(super) fn partition_fields() -> Value {
     json!([{"source-id": 3, "field-id": 1000, "name": "timestamp_day", "transform": "day"}])
 }
 
-fn last_column_id(schema: &Schema) -> i32 {
-    FIRST_COLUMN_ID - 1 + schema.columns.len() as i32
-}
-
-/// A catalogue renumbers the fields of a new table: first the columns, then the nested fields. The
-/// fixed columns already have these numbers, so a table starts without JSON columns.
-pub(super) fn to_iceberg(schema: &Schema, schema_id: i64) -> Value {
-    let field = |id: i32, name: &str, is_required: bool, kind: Value| json!({"id": id, "name": name, "required": is_required, "type": kind});
-    let pair = [
-        field(9, "key", true, "string".into()),
-        field(10, "value", false, "binary".into()),
-    ];
-    let pair = json!({"type": "struct", "fields": pair});
-    let list = json!({"type": "list", "element-id": 8, "element-required": true, "element": pair});
-    let mut fields = vec![
-        field(1, "partition", true, "int".into()),
-        field(2, "offset", true, "long".into()),
-        field(3, "timestamp", true, "timestamptz".into()),
-        field(4, "leader_epoch", true, "int".into()),
-        field(5, "key", false, "binary".into()),
-        field(6, "value", false, "binary".into()),
-        field(7, "headers", true, list),
-    ];
-    for (id, column) in (FIRST_COLUMN_ID..).zip(&schema.columns) {
-        let kind = match column.kind {
-            Kind::Boolean => "boolean",
-            Kind::Long => "long",
-            Kind::Double => "double",
-            Kind::String | Kind::Json => "string",
-        };
-        fields.push(field(id, &column.name, false, kind.into()));
-    }
-    json!({"type": "struct", "schema-id": schema_id, "fields": fields})
+fn checksum(schema: &Value) -> String {
+    crc32c::crc32c(String::from_iter(leaves(schema)).as_bytes()).to_string()
 }
 
 #[cfg(test)]

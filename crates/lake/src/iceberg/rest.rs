@@ -3,6 +3,7 @@
 //! **Retries**: only a rejected token is renewed here. Errors contain no URL, because it may have a
 //! password.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
@@ -12,6 +13,7 @@ use reqwest::{Client, Method, RequestBuilder, StatusCode, Url, redirect};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
+use strandline_bucket::CloudSigner;
 use strandline_env::{Clock, USER_AGENT};
 
 use crate::error::LakeError;
@@ -27,6 +29,8 @@ pub enum CatalogLogin {
     None,
     /// A fixed bearer token.
     Token(String),
+    /// The broker's credentials for AWS or Google Cloud.
+    Cloud(Arc<CloudSigner>),
     /// OAuth client credentials.
     Client {
         /// The token endpoint. `None` selects the catalogue's own endpoint.
@@ -122,7 +126,9 @@ impl RestClient {
     ) -> Result<Vec<u8>, LakeError> {
         let attempt = async || {
             let session = self.session().await?;
-            let url = joined(&session.namespaces, path)?;
+            let mut url = joined(&session.namespaces, path)?;
+            // Lakekeeper purges the files unless the request forbids it.
+            url.set_query((method == Method::DELETE).then_some("purgeRequested=false"));
             let mut request = session.request(method.clone(), url);
             if let Some(body) = body {
                 request = request.header(CONTENT_TYPE, "application/json");
@@ -192,7 +198,7 @@ impl RestClient {
             expires_in: Option<i64>,
         }
         let (token_url, id, secret, scope) = match &self.options.login {
-            CatalogLogin::None => return Ok((None, i64::MAX)),
+            CatalogLogin::None | CatalogLogin::Cloud(_) => return Ok((None, i64::MAX)),
             CatalogLogin::Token(token) => return Ok((Some(token.clone()), i64::MAX)),
             CatalogLogin::Client {
                 token_url,
@@ -227,7 +233,19 @@ impl RestClient {
 
     async fn send(&self, request: RequestBuilder) -> Result<Vec<u8>, LakeError> {
         let exchange = async {
-            let mut response = request.send().await.map_err(unreachable)?;
+            let (client, request) = request.build_split();
+            let mut request = request.map_err(unreachable)?;
+            if let CatalogLogin::Cloud(signer) = &self.options.login {
+                let body = request
+                    .body()
+                    .and_then(|it| it.as_bytes())
+                    .unwrap_or_default();
+                let headers = signer
+                    .headers(request.method(), request.url().as_str(), body)
+                    .await;
+                request.headers_mut().extend(headers.map_err(invalid)?);
+            }
+            let mut response = client.execute(request).await.map_err(unreachable)?;
             let mut body = Vec::new();
             while let Some(chunk) = response.chunk().await.map_err(unreachable)? {
                 body.extend_from_slice(&chunk);
@@ -257,7 +275,11 @@ fn check(status: StatusCode, body: Vec<u8>) -> Result<Vec<u8>, LakeError> {
         return Ok(body);
     }
     let body: Value = serde_json::from_slice(&body).unwrap_or_default();
-    let message = body["error"]["message"].as_str().unwrap_or_default();
+    // AWS rejects a signature in a form of its own.
+    let message = body["error"]["message"]
+        .as_str()
+        .or(body["message"].as_str())
+        .unwrap_or_default();
     Err(LakeError::Rejected {
         status: status.as_u16(),
         message: message.chars().take(MAX_MESSAGE_CHARS).collect(),

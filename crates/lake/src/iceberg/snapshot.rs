@@ -1,20 +1,36 @@
-//! Builds a snapshot, without any I/O. It has one Iceberg manifest for each Kafka partition.
+//! Builds a snapshot, without any I/O. It has one Iceberg manifest for each Kafka partition,
+//! and a second one if the partition has files of mixed days.
 
-use std::collections::{BTreeMap, HashSet};
-use std::io;
+use std::collections::{BTreeMap, HashMap};
 
+use apache_avro::AvroResult;
 use serde_json::{Value, json};
 use strandline_tiering::{TableFile, TableState};
 
+use super::avro::Binary;
 use super::locations::Locations;
 use super::manifest::{Entry, Listed, Status, encode_list, encode_manifest};
 use super::metadata::{TableMetadata, partition_fields};
+use super::statistics::Statistics;
 
-/// The manifest of each partition, and the version of the state that it shows.
-pub(super) type Manifests = BTreeMap<i32, (u64, Listed)>;
+/// The manifests of each partition, and the version of the state that they show.
+pub(super) type Manifests = BTreeMap<i32, (u64, Vec<Listed>)>;
 
 /// The key and the content of an object to write.
 pub(super) type Object = (String, Vec<u8>);
+
+/// What a snapshot needs to know about one partition.
+#[derive(Debug)]
+pub(super) struct Share<'s> {
+    pub(super) partition: i32,
+    pub(super) state: &'s TableState,
+    /// The files in the parent snapshot, by their URLs.
+    pub(super) entries: HashMap<String, Entry>,
+    /// New statistics, by the ids of the files.
+    pub(super) statistics: HashMap<u64, Statistics>,
+    /// Whether the parent's manifests are missing or damaged.
+    pub(super) is_damaged: bool,
+}
 
 /// A snapshot that is not committed yet.
 #[derive(Debug)]
@@ -26,6 +42,9 @@ pub(super) struct NewSnapshot<'a> {
     manifests: Manifests,
     /// Whether an added file has rows that are new to the table.
     has_conversions: bool,
+    /// Whether it must replace a snapshot that is damaged or that another writer has made.
+    pub(super) is_repair: bool,
+    has_format_2: bool,
 }
 
 impl<'a> NewSnapshot<'a> {
@@ -35,6 +54,7 @@ impl<'a> NewSnapshot<'a> {
         locations: &'a Locations,
         manifests: Manifests,
         id: i64,
+        has_format_2: bool,
     ) -> Self {
         Self {
             table,
@@ -43,52 +63,65 @@ impl<'a> NewSnapshot<'a> {
             sequence: table.last_sequence_number + 1,
             manifests,
             has_conversions: false,
+            is_repair: false,
+            has_format_2,
         }
     }
 
-    /// Replaces the `old` files of a partition with those of `state`. Returns the new manifest and
-    /// the added files, or `None` if the table would not change.
-    pub(super) fn replace<'s>(
-        &mut self,
-        partition: i32,
-        state: &'s TableState,
-        mut entries: Vec<Entry>,
-    ) -> io::Result<Option<(Object, Vec<&'s TableFile>)>> {
-        let url = |file| self.locations.data_url(partition, file);
-        let wanted: HashSet<_> = state.files.iter().map(url).collect();
-        let known: HashSet<_> = entries.iter().map(|entry| entry.url.clone()).collect();
+    /// Gives a partition the files of its state. Returns the new manifests, or none if the table would not change.
+    pub(super) fn replace(&mut self, mut share: Share<'_>) -> AvroResult<Vec<Object>> {
+        let (partition, state, mut entries) = (share.partition, share.state, Vec::new());
+        let (version, listed) = self.manifests.get(&partition).cloned().unwrap_or_default();
         // Retired files wait for a snapshot with their version, even if no snapshot had them.
-        let version = self.manifests.get(&partition).map_or(0, |(at, _)| *at);
-        if wanted == known && state.retired.iter().all(|old| old.version <= version) {
-            return Ok(None);
+        let is_stale = share.is_damaged
+            || !share.statistics.is_empty()
+            || state.retired.iter().any(|old| old.version > version)
+            || self.has_format_2 && listed.iter().any(|it| it.partitions.is_none());
+        for file in state.files.iter().filter(|it| !it.is_lost) {
+            let known = share
+                .entries
+                .remove(&self.locations.data_url(partition, file));
+            self.has_conversions |= known.is_none() && file.merges == 0;
+            let mut entry = known.map_or_else(
+                || self.entry(partition, file),
+                |it| Entry {
+                    status: Status::Existing,
+                    ..it
+                },
+            );
+            entry.statistics = share
+                .statistics
+                .remove(&file.id)
+                .unwrap_or(entry.statistics);
+            entries.push(entry);
         }
-        for entry in &mut entries {
-            entry.status = Status::Existing;
-            if !wanted.contains(&entry.url) {
-                (entry.status, entry.snapshot_id) = (Status::Deleted, self.id);
-            }
+        entries.extend(share.entries.into_values().map(|it| Entry {
+            status: Status::Deleted,
+            snapshot_id: self.id,
+            ..it
+        }));
+        if !is_stale && entries.iter().all(|it| it.status == Status::Existing) {
+            return Ok(Vec::new());
         }
-        let added = state.files.iter().filter(|f| !known.contains(&url(f)));
-        let added: Vec<_> = added.collect();
-        entries.extend(added.iter().map(|file| self.entry(partition, file)));
-        self.has_conversions |= added.iter().any(|file| file.merges == 0);
-        let manifest = self.add_manifest(partition, state.version, &entries)?;
-        Ok(Some((manifest, added)))
-    }
-
-    /// Gives a partition the manifest that it has in `parent` again, or none.
-    pub(super) fn restore(&mut self, partition: i32, parent: &Manifests) {
-        match parent.get(&partition) {
-            Some(manifest) => self.manifests.insert(partition, manifest.clone()),
-            None => self.manifests.remove(&partition),
-        };
+        self.is_repair |= share.is_damaged;
+        let (mixed, daily): (Vec<_>, Vec<_>) = entries
+            .into_iter()
+            .partition(|it| it.day == TableFile::MIXED_DAYS);
+        let name = format!("{partition}-{}", state.version);
+        let mut manifests = vec![self.manifest(&name, self.table.default_spec_id, &daily)?];
+        if let Some(spec_id) = self
+            .table
+            .unpartitioned_spec()
+            .filter(|_| !mixed.is_empty())
+        {
+            manifests.push(self.manifest(&format!("mixed-{name}"), spec_id, &mixed)?);
+        }
+        let (listed, objects) = manifests.into_iter().unzip();
+        self.manifests.insert(partition, (state.version, listed));
+        Ok(objects)
     }
 
     fn entry(&self, partition: i32, file: &TableFile) -> Entry {
-        let bounds = |offset: i64, timestamp_ms: i64| {
-            let (index, micros) = (partition.to_le_bytes(), timestamp_ms.saturating_mul(1000));
-            [&index[..], &offset.to_le_bytes(), &micros.to_le_bytes()].map(<[u8]>::to_vec)
-        };
         Entry {
             status: Status::Added,
             snapshot_id: self.id,
@@ -97,34 +130,52 @@ impl<'a> NewSnapshot<'a> {
             day: file.day,
             rows: file.rows.cast_signed(),
             bytes: file.bytes.cast_signed(),
-            bounds: [
-                bounds(file.first_offset, file.min_timestamp),
-                bounds(file.last_offset, file.max_timestamp),
-            ],
+            statistics: Statistics::of_state(partition, file),
             first_row_id: None,
         }
     }
 
-    fn add_manifest(&mut self, index: i32, version: u64, entries: &[Entry]) -> io::Result<Object> {
-        let table = self.table;
+    fn manifest(
+        &self,
+        name: &str,
+        spec_id: i32,
+        entries: &[Entry],
+    ) -> AvroResult<(Listed, Object)> {
+        let (table, is_daily) = (self.table, spec_id == self.table.default_spec_id);
+        let days = || entries.iter().map(|it| it.day);
+        let [first, last] =
+            [days().min(), days().max()].map(|day| Some(Binary(day?.to_le_bytes().to_vec())));
         let header = [
             ("schema", table.current_schema().to_string()),
             ("schema-id", table.current_schema_id.to_string()),
-            ("partition-spec", partition_fields().to_string()),
-            ("partition-spec-id", table.default_spec_id.to_string()),
+            (
+                "partition-spec",
+                if is_daily {
+                    partition_fields()
+                } else {
+                    json!([])
+                }
+                .to_string(),
+            ),
+            ("partition-spec-id", spec_id.to_string()),
             ("format-version", table.format_version.to_string()),
             ("content", "data".to_owned()),
         ];
-        let content = encode_manifest(entries, &header)?;
-        let name = format!("{index}-{version}");
-        let key = self.locations.avro(table, self.sequence, self.id, &name);
+        let content = encode_manifest(entries, &header, self.has_format_2)?;
+        let key = self.locations.avro(table, self.sequence, self.id, name);
         let statuses = [Status::Added, Status::Existing, Status::Deleted];
         let having = |status| entries.iter().filter(move |entry| entry.status == status);
         let live = entries.iter().filter(|e| e.status != Status::Deleted);
         let listed = Listed {
             url: self.locations.url(&key),
             bytes: content.len() as i64,
-            spec_id: table.default_spec_id,
+            spec_id,
+            partitions: Some(Vec::from_iter(is_daily.then_some((
+                false,
+                Some(false),
+                first,
+                last,
+            )))),
             sequence: self.sequence,
             min_sequence: live.map(|e| e.sequence).min().unwrap_or(self.sequence),
             snapshot_id: self.id,
@@ -132,15 +183,18 @@ impl<'a> NewSnapshot<'a> {
             rows: statuses.map(|status| having(status).map(|entry| entry.rows).sum()),
             first_row_id: None,
         };
-        self.manifests.insert(index, (version, listed));
-        Ok((key, content))
+        Ok((listed, (key, content)))
     }
 
     /// Returns the manifest list and the updates for the catalogue, or `None` if nothing changed.
-    pub(super) fn finish(self, now_ms: i64) -> io::Result<Option<(Object, [Value; 2])>> {
+    pub(super) fn finish(self, now_ms: i64) -> AvroResult<Option<(Object, [Value; 2])>> {
         let (table, id) = (self.table, self.id);
-        let mut list: Vec<_> = self.manifests.values().map(|(_, m)| m.clone()).collect();
-        if list.iter().all(|listed| listed.snapshot_id != id) {
+        let mut list: Vec<_> = self
+            .manifests
+            .values()
+            .flat_map(|(_, m)| m.clone())
+            .collect();
+        if !self.is_repair && list.iter().all(|listed| listed.snapshot_id != id) {
             return Ok(None);
         }
         let key = self.locations.avro(table, self.sequence, id, "list");
@@ -176,7 +230,10 @@ impl<'a> NewSnapshot<'a> {
             json!({"action": "add-snapshot", "snapshot": snapshot}),
             json!({"action": "set-snapshot-ref", "ref-name": "main", "type": "branch", "snapshot-id": id}),
         ];
-        Ok(Some(((key, encode_list(&list, &header)?), updates)))
+        Ok(Some((
+            (key, encode_list(&list, &header, self.has_format_2)?),
+            updates,
+        )))
     }
 
     fn summary(&self, list: &[Listed]) -> Value {
@@ -184,6 +241,7 @@ impl<'a> NewSnapshot<'a> {
         let sum = |count: fn(&Listed) -> i64| new.clone().map(count).sum::<i64>();
         let (added, deleted) = (sum(|m| m.rows[0]), sum(|m| m.rows[2]));
         let operation = match (added, deleted) {
+            _ if self.is_repair => "overwrite",
             (_, 0) => "append",
             (0, _) => "delete",
             _ if added == deleted && !self.has_conversions => "replace",

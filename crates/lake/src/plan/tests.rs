@@ -1,10 +1,18 @@
 use super::*;
+use crate::ValueFormat;
 
 const DAY_MS: i64 = 86_400_000;
 const SITUATION: Situation = Situation {
     settings: TableSettings {
         is_converting: true,
-        is_json: false,
+        decoding: Decoding {
+            value: ValueFormat::Bytes,
+            has_key_schemas: false,
+            declared: String::new(),
+            has_format_2: true,
+        },
+        max_tiny_files: 100,
+        log_retention: Retention::UNLIMITED,
         is_newest_first: false,
         file_bytes: 2000,
         merge_delay_ms: 100,
@@ -80,7 +88,7 @@ fn full_store_gets_no_files_but_loses_the_expired_ones() {
     assert_eq!(situation.next_step(&state, |_| true, 0), Some(Step::Expire));
     state.retire(|_| true);
     let step = situation.next_step(&state, |_| true, 0);
-    assert_eq!(step, Some(Step::DeleteRetired));
+    assert_eq!(step, Some(Step::DeleteRetired([0].into())));
 }
 
 #[test]
@@ -169,22 +177,41 @@ fn tiny_files_of_late_rows_are_merged_once_no_snapshot_uses_them_directly() {
 }
 
 #[test]
-fn long_outage_of_the_catalogue_spaces_small_files_but_not_large_ones() {
+fn long_outage_of_the_catalogue_keeps_the_oldest_and_newest_retired_files_and_stops_nothing() {
     let situation = Situation {
-        stable_end: 20_000,
+        stable_end: 70_000,
         released_version: 0,
         ..SITUATION
     };
-    let converts = |retired: usize, is_small, age_ms: i64| {
-        let mut state = state_with(&vec![(1, 0); retired + 1]).successor();
-        state.retire(|file| file.first_offset > 0);
-        (state.files[0].is_small, state.files[0].converted_ms) = (is_small, 0);
-        matches!(
-            situation.next_step(&state, |_| true, age_ms),
-            Some(Step::Convert(_))
-        )
+    let mut state = state_with(&vec![(1, 0); 60_000]).successor();
+    for (id, file) in (0..).zip(&mut state.files) {
+        (file.id, file.version) = (id, id);
+    }
+    state.retire(|_| true);
+    assert!(situation.placement(&state, 0).is_ok());
+    assert_eq!(
+        situation.next_step(&state, |_| true, 0),
+        Some(Step::DeleteRetired((4_000..56_000).collect()))
+    );
+    state.retired.drain(4_000..56_000);
+    assert_eq!(
+        situation.next_step(&state, |_| true, 0),
+        Some(Step::Convert(60_000..70_000))
+    );
+}
+
+#[test]
+fn many_tiny_files_make_old_days_share_files_instead_of_stopping_the_table() {
+    let days = |files: usize, bytes| {
+        let placement = SITUATION
+            .placement(&state_with(&vec![(bytes, 0); files]), 100 * DAY_MS)
+            .ok()?;
+        Some([92, 93, 101, 102].map(|day| placement.day(0, day).unwrap()))
     };
-    assert!(converts(10_000, true, 0));
-    assert!(!converts(10_600, true, 59_999) && converts(10_600, true, 60_000));
-    assert!(converts(10_600, false, 0));
+    assert_eq!(days(99, 1), Some([92, 93, 101, 102]));
+    assert_eq!(
+        days(MAX_FILES, 1),
+        Some([TableFile::MIXED_DAYS, 93, 101, TableFile::MIXED_DAYS])
+    );
+    assert_eq!(days(MAX_FILES, 2000), None);
 }

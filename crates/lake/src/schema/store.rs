@@ -1,50 +1,56 @@
 //! Keeps a table's schemas in the bucket, so that all partitions agree on the columns.
 //!
-//! **Consistency**: schema n+1 extends schema n, and is written with put-if-absent. Schemas are
+//! **Consistency**: a schema extends the newest one, and is written with put-if-absent. Schemas are
 //! never replaced, so a stale writer can only add columns.
 
 use strandline_bucket::{Bucket, PutNew};
 use strandline_tiering::TableKeys;
 
-use super::{Kind, Schema};
+use super::Schema;
 use crate::error::LakeError;
 
-/// Reads the newest schema.
-pub(crate) async fn load(bucket: &Bucket, keys: &TableKeys) -> Result<Schema, LakeError> {
-    let listed = bucket.list(&prefix(keys), None).await?;
-    match listed.last() {
-        Some(newest) => decode(&newest.key, &bucket.get(&newest.key).await?),
-        None => Ok(Schema::default()),
+/// Returns the newest readable schema, and the greatest number that is in use.
+pub(crate) async fn newest(bucket: &Bucket, keys: &TableKeys) -> Result<(Schema, u32), LakeError> {
+    let mut last_number = 0;
+    for object in bucket
+        .list(&format!("{}/schema", keys.prefix()), None)
+        .await?
+        .into_iter()
+        .rev()
+    {
+        let name = object
+            .key
+            .rsplit('/')
+            .next()
+            .and_then(|it| it.strip_suffix(".json"));
+        let Some(number) = name
+            .and_then(|it| it.parse().ok())
+            .filter(|it| key(keys, *it) == object.key)
+        else {
+            continue;
+        };
+        last_number = last_number.max(number);
+        if let Some(schema) =
+            Schema::decode(&bucket.get(&object.key).await?).filter(|it| it.number == number)
+        {
+            return Ok((schema, last_number));
+        }
     }
+    Ok((Schema::default(), last_number))
 }
 
-/// Returns a schema that has columns for `fields`, as far as there is room. Another partition may
-/// have chosen their types.
-pub(crate) async fn extend(
+/// Returns `false` if another schema has the number.
+pub(crate) async fn put(
     bucket: &Bucket,
     keys: &TableKeys,
-    mut schema: Schema,
-    fields: &[(String, Kind)],
-) -> Result<Schema, LakeError> {
-    while let Some(next) = schema.with(fields) {
-        let key = format!("{}/{:010}.json", prefix(keys), next.number);
-        let text = serde_json::to_vec(&next).map_err(|error| LakeError::corrupt(&key, error))?;
-        schema = match bucket.put_new(&key, text.into()).await? {
-            PutNew::Created | PutNew::Ours => next,
-            PutNew::Theirs(text) => decode(&key, &text)?,
-        };
-    }
-    Ok(schema)
+    schema: &Schema,
+) -> Result<bool, LakeError> {
+    let put = bucket
+        .put_new(&key(keys, schema.number), schema.encode().into())
+        .await?;
+    Ok(!matches!(put, PutNew::Theirs(_)))
 }
 
-fn prefix(keys: &TableKeys) -> String {
-    format!("{}/schema", keys.prefix())
-}
-
-fn decode(key: &str, text: &[u8]) -> Result<Schema, LakeError> {
-    let schema: Schema = serde_json::from_slice(text).map_err(|e| LakeError::corrupt(key, e))?;
-    if !key.ends_with(&format!("/{:010}.json", schema.number)) {
-        return Err(LakeError::corrupt(key, "it has another number"));
-    }
-    Ok(schema)
+fn key(keys: &TableKeys, number: u32) -> String {
+    format!("{}/schema/{number:010}.json", keys.prefix())
 }

@@ -38,6 +38,9 @@ pub(crate) struct Table {
     /// Snapshots may lose the rows below this offset.
     pub(crate) deleted_below: Offset,
     pub(crate) is_down: bool,
+    /// Whether another program deletes objects, so that only the last snapshot must be whole.
+    pub(crate) is_tampered: bool,
+    drops: u32,
 }
 
 impl ChaoticCatalog {
@@ -46,7 +49,9 @@ impl ChaoticCatalog {
         let watched = Arc::clone(&table);
         store.after_deletions(move |store, key| {
             let table = watched.lock();
-            if let Some((id, _)) = table.needed.iter().find(|(_, keys)| keys.contains(key)) {
+            if let Some((id, _)) = table.needed.iter().find(|(_, keys)| keys.contains(key))
+                && !table.is_tampered
+            {
                 store.report(format!("{key} was deleted, but snapshot {id} needs it"));
             }
         });
@@ -61,7 +66,18 @@ impl ChaoticCatalog {
 
     /// Returns the rows of the current snapshot. Panics if the schema lacks one of their columns.
     pub(crate) fn rows(&self) -> BTreeMap<Offset, Row> {
-        let table = self.table.lock();
+        let mut table = self.table.lock();
+        if table.is_tampered {
+            let mut last = table.metadata["snapshots"]
+                .as_array()
+                .unwrap()
+                .last()
+                .unwrap()
+                .clone();
+            last["parent-snapshot-id"] = last["snapshot-id"].clone();
+            table.files.clear();
+            table.watch(&last, &self.store).unwrap();
+        }
         let read = |key: &String| decode(self.store.peek(key).unwrap());
         let rows: BTreeMap<_, _> = table.files.iter().flat_map(read).collect();
         let schema = table.metadata["schemas"].as_array().unwrap().last();
@@ -87,7 +103,13 @@ impl ChaoticCatalog {
             ("POST", false, false) => return Err(409),
             (_, _, true) => return Err(404),
             ("POST", ..) => table.commit(body, &self.store)?,
-            ("DELETE", ..) => *table = Table::default(),
+            ("DELETE", ..) => {
+                *table = Table {
+                    is_tampered: table.is_tampered,
+                    drops: table.drops + 1,
+                    ..Table::default()
+                }
+            }
             _ => {}
         }
         Ok(table.metadata.clone())
@@ -120,7 +142,8 @@ impl Table {
     fn create(&mut self, request: &Value) {
         self.metadata = json!({
             "format-version": 2,
-            "table-uuid": "uuid",
+            "table-uuid": format!("uuid{}", self.drops),
+            "location": request["location"],
             "last-updated-ms": 0,
             "last-sequence-number": 0,
             "last-column-id": 10,
@@ -149,6 +172,7 @@ impl Table {
             self.apply(update);
             if update["action"] == "add-snapshot"
                 && let Err(violation) = self.watch(&update["snapshot"], store)
+                && (!self.is_tampered || violation.ends_with("twice"))
             {
                 store.report(violation);
             }
@@ -171,6 +195,11 @@ impl Table {
                 let newest = metadata["schemas"].as_array().unwrap().last().unwrap();
                 metadata["current-schema-id"] = newest["schema-id"].clone();
             }
+            "set-properties" => metadata["properties"]
+                .as_object_mut()
+                .unwrap()
+                .extend(update["updates"].as_object().unwrap().clone()),
+            "add-spec" => push(&mut metadata["partition-specs"], &update["spec"]),
             "add-snapshot" => {
                 push(&mut metadata["snapshots"], &update["snapshot"]);
                 metadata["last-sequence-number"] = update["snapshot"]["sequence-number"].clone();

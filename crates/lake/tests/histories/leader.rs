@@ -12,11 +12,11 @@ use strandline_bucket::Bucket;
 use strandline_env::Background;
 use strandline_lake::{
     Aborted, IcebergSettings, IcebergTable, Lake, LakeError, LakeMetrics, PartitionTable,
-    Situation, TableSettings, Transactions,
+    RepairOptions, Situation, TableSettings, TopicTable, Transactions,
 };
 use strandline_tiering::{
     ExpireRequest, Leadership, MergeLimits, RemotePartition, RemotePartitionId, RemoteTier,
-    RemoteTierOptions, TableState, TieringError,
+    RemoteTierOptions, TableKeys, TableState, TieringError,
 };
 use strandline_types::{BrokerId, Offset, TopicId};
 use tokio::task::AbortHandle;
@@ -52,6 +52,13 @@ pub(crate) struct Exchange {
     released_version: u64,
 }
 
+/// A broker's memory of the table.
+#[derive(Debug)]
+pub(crate) struct Table {
+    pub(crate) topic: Arc<TopicTable>,
+    pub(crate) partition: PartitionTable,
+}
+
 impl World {
     pub(crate) fn new(
         store: &ChaoticStore,
@@ -71,23 +78,32 @@ impl World {
 
     /// The time starts in 1970, a few days after the newest record.
     fn now_ms(&self) -> i64 {
-        1_000_000_000 + self.bucket.clock().monotonic_ms()
+        700_000_000 + self.bucket.clock().monotonic_ms()
     }
 
     fn lake(&self) -> Lake {
         Lake {
             bucket: Arc::clone(&self.bucket),
             cpu: Background::default(),
+            registry: None,
             metrics: LakeMetrics::default(),
         }
     }
 
-    pub(crate) fn table(&self) -> PartitionTable {
-        PartitionTable::new(self.lake())
+    pub(crate) fn table(&self) -> Table {
+        let keys = TableKeys {
+            topic: "t".into(),
+            topic_id: TopicId(Uuid::from_u128(7)),
+            cluster_id: "c".into(),
+        };
+        Table {
+            topic: TopicTable::new(self.lake(), keys),
+            partition: PartitionTable::default(),
+        }
     }
 
-    pub(crate) fn iceberg_table(&self, remote: &RemotePartition) -> IcebergTable {
-        IcebergTable::new(self.lake(), self.catalog.client(), remote.table_keys())
+    pub(crate) fn iceberg_table(&self, table: &Table) -> IcebergTable {
+        IcebergTable::new(Arc::clone(&table.topic), self.catalog.client())
     }
 
     /// Registers the last published state. Returns `true` if nothing is left to do.
@@ -105,20 +121,20 @@ impl World {
         let registered = update.await?;
         let released = *registered.released_versions.get(&PARTITION).unwrap_or(&0);
         let before = std::mem::replace(&mut exchange.lock().released_version, released);
-        Ok(before == released && !registered.has_old_snapshots)
+        Ok(before == released && !registered.has_more_work)
     }
 
     /// Returns `true` if the table is idle.
     pub(crate) async fn step(
         &self,
-        table: &mut PartitionTable,
+        table: &mut Table,
         remote: &RemotePartition,
         epoch: i32,
         exchange: &Mutex<Exchange>,
     ) -> Result<bool, LakeError> {
         let released_version = exchange.lock().released_version;
         let situation = Situation {
-            settings: *self.settings.lock(),
+            settings: self.settings.lock().clone(),
             epoch,
             log_start_offset: remote.view().log_start_offset(),
             stable_end: remote.view().end_offset().unwrap_or(0),
@@ -126,7 +142,11 @@ impl World {
             released_version: self.iceberg.map_or(u64::MAX, |_| released_version),
             is_store_full: false,
         };
-        let progress = table.step(remote, self, &situation, self.now_ms()).await;
+        table.topic.schedule_checks(5_000);
+        let progress = table
+            .partition
+            .step(&table.topic, remote, self, &situation, self.now_ms())
+            .await;
         if let Some(state) = remote.table()?.filter(|state| !state.is_publishing) {
             exchange.lock().published = Some(Arc::new(state));
         }
@@ -200,7 +220,10 @@ impl Leader {
 
     pub(crate) async fn delete_records(&self, rng: &mut StdRng) {
         let end = self.remote.view().end_offset().unwrap_or(0);
-        let log_start_offset = rng.random_range(0..=end);
+        self.delete_below(rng.random_range(0..=end)).await;
+    }
+
+    pub(crate) async fn delete_below(&self, log_start_offset: Offset) {
         let deleted_below = |below: &mut Offset| *below = log_start_offset.max(*below);
         deleted_below(&mut self.world.catalog.table.lock().deleted_below);
         let request = ExpireRequest {
@@ -227,9 +250,17 @@ impl Leader {
 
     /// Completes the table, including a sweep. No step may fail.
     pub(crate) async fn finish(&self) {
+        self.finish_with(None).await;
+    }
+
+    pub(crate) async fn finish_with(&self, repair: Option<RepairOptions>) {
         self.crash();
         let (world, mut table) = (&self.world, self.world.table());
-        let (mut iceberg, exchange) = (world.iceberg_table(&self.remote), Mutex::default());
+        let (mut iceberg, exchange) = (world.iceberg_table(&table), Mutex::default());
+        if let Some(options) = repair {
+            table.partition.request_repair(options);
+            iceberg.request_repair(false);
+        }
         loop {
             let step = world.step(&mut table, &self.remote, self.epoch, &exchange);
             if step.await.unwrap() && world.register(&mut iceberg, &exchange).await.unwrap() {
@@ -239,7 +270,10 @@ impl Leader {
     }
 
     pub(crate) async fn delete_topic(&self) {
-        let (now_ms, iceberg) = (self.world.now_ms(), self.world.iceberg_table(&self.remote));
+        let (now_ms, iceberg) = (
+            self.world.now_ms(),
+            self.world.iceberg_table(&self.world.table()),
+        );
         iceberg.unregister().await.unwrap();
         self.remote.delete_all(self.epoch, now_ms).await.unwrap();
     }
@@ -248,8 +282,9 @@ impl Leader {
 /// Converts until the chain is fenced. The registration continues with the stale state.
 async fn work(world: &World, remote: &RemotePartition, epoch: i32) {
     let exchange = Mutex::default();
+    let mut table = world.table();
+    let mut iceberg = world.iceberg_table(&table);
     let convert = async {
-        let mut table = world.table();
         loop {
             match world.step(&mut table, remote, epoch, &exchange).await {
                 Ok(false) => {}
@@ -259,9 +294,8 @@ async fn work(world: &World, remote: &RemotePartition, epoch: i32) {
         }
     };
     let register = async {
-        let mut table = world.iceberg_table(remote);
         for _ in 0..REGISTRATIONS {
-            let _ = world.register(&mut table, &exchange).await;
+            let _ = world.register(&mut iceberg, &exchange).await;
             sleep(Duration::from_millis(300)).await;
         }
     };

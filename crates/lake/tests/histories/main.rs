@@ -4,6 +4,7 @@
 //! The store checks after each change that no offset is visible twice (T-14). At the end, the rows
 //! must be the records that a `read_committed` consumer sees (T-15). In every second history,
 //! the leaders also register the table in a catalogue with the same faults and with outages.
+//! In two of five, another program deletes objects of the table.
 #![allow(
     clippy::unwrap_used,
     clippy::disallowed_methods,
@@ -14,14 +15,17 @@ mod catalog;
 mod leader;
 mod log;
 mod races;
+mod repairs;
 mod store;
 
 use std::time::Duration;
 
 use rand::rngs::StdRng;
+use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
-use strandline_lake::{IcebergSettings, TableSettings};
+use strandline_lake::{Decoding, IcebergSettings, RepairOptions, TableSettings, ValueFormat};
 use strandline_tiering::{TableFile, VerifyProgress, verify_bucket};
+use strandline_types::Retention;
 use tokio::time::sleep;
 
 use leader::{Leader, PARTITION, World};
@@ -41,23 +45,41 @@ fn t14_t15_random_histories_have_each_committed_record_exactly_once() {
     assert!(merges > 0);
 }
 
-/// Returns the number of merged files at the end.
-async fn history(seed: u64) -> usize {
-    let mut rng = StdRng::seed_from_u64(seed);
+fn random_world(seed: u64, rng: &mut StdRng) -> std::sync::Arc<World> {
+    let has_format_2 = rng.random_bool(0.8);
     let store = ChaoticStore::new(rng.random());
     let settings = TableSettings {
         is_converting: rng.random(),
-        is_json: rng.random(),
+        decoding: Decoding {
+            value: if rng.random_bool(0.7) {
+                ValueFormat::Json
+            } else {
+                ValueFormat::Bytes
+            },
+            has_format_2,
+            ..Decoding::default()
+        },
+        max_tiny_files: [3, 1000][rng.random_range(0..2)],
+        log_retention: Retention::UNLIMITED,
         is_newest_first: rng.random(),
         file_bytes: 4_000 << rng.random_range(0..6),
         merge_delay_ms: [0, 300, 3_000][rng.random_range(0..3)],
         retention_ms: [None, Some(-1)][rng.random_range(0..2)],
     };
     let iceberg = IcebergSettings {
+        has_format_2,
         format_version: rng.random_range(2..=3),
         snapshot_retention_ms: [0, 1_000][rng.random_range(0..2)],
     };
-    let world = World::new(&store, settings, seed.is_multiple_of(2).then_some(iceberg));
+    World::new(&store, settings, seed.is_multiple_of(2).then_some(iceberg))
+}
+
+/// Returns the number of merged files at the end.
+async fn history(seed: u64) -> usize {
+    let mut rng = StdRng::seed_from_u64(seed);
+    let world = random_world(seed, &mut rng);
+    let (store, is_tampered) = (&world.store, seed % 5 >= 3);
+    world.catalog.table.lock().is_tampered = is_tampered;
     let mut leaders = vec![Leader::start(&world, 0).await];
     for _ in 0..ROUNDS {
         world.log.lock().append(&mut rng);
@@ -70,6 +92,17 @@ async fn history(seed: u64) -> usize {
             3 => leader.merge_segments().await,
             4 => world.catalog.table.lock().is_down = rng.random_bool(0.4),
             5..=7 => *world.history_bytes.lock() = [0, 1, 1000][rng.random_range(0..3)],
+            8..=11 if is_tampered => {
+                let keys = store.keys(
+                    ["", "/data/", "/schema/", "/iceberg/"]
+                        .choose(&mut rng)
+                        .unwrap(),
+                );
+                let share = [0.3, 1.0][rng.random_range(0..2)];
+                keys.iter()
+                    .filter(|_| rng.random_bool(share))
+                    .for_each(|it| store.tamper(it, None));
+            }
             _ => {}
         }
         sleep(Duration::from_millis(rng.random_range(0..400))).await;
@@ -91,13 +124,23 @@ async fn history(seed: u64) -> usize {
     sleep(2 * store::LONGEST_DELAY).await;
     leaders.iter().for_each(Leader::crash);
     last.finish().await;
+    if is_tampered && seed.is_multiple_of(3) {
+        last.finish_with(Some(RepairOptions {
+            accepts_loss: true,
+            must_rewrite: false,
+        }))
+        .await;
+    }
     check(&world, &last).await
 }
 
 async fn check(world: &World, last: &Leader) -> usize {
     let store = &world.store;
     let (rows, start) = (store.rows(), last.remote.view().log_start_offset());
-    let expected = world.log.lock().committed(world.settings.lock().is_json);
+    let expected = world
+        .log
+        .lock()
+        .committed(world.settings.lock().decoding.value == ValueFormat::Json);
     for (offset, row) in &expected {
         match rows.get(offset) {
             None => assert!(*offset < start, "offset {offset} is missing"),

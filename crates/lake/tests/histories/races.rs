@@ -5,9 +5,10 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use rand::SeedableRng;
 use rand::rngs::StdRng;
-use strandline_lake::{IcebergSettings, PartitionTable, TableSettings};
+use strandline_lake::{Decoding, IcebergSettings, TableSettings};
+use strandline_types::Retention;
 
-use crate::leader::{Leader, PARTITION, World};
+use crate::leader::{Leader, PARTITION, Table, World};
 use crate::store::ChaoticStore;
 
 /// Returns a leader without a worker, whose log has records that are not tiered yet.
@@ -15,12 +16,17 @@ async fn start() -> (Arc<World>, Leader) {
     start_with(None).await
 }
 
-async fn start_with(iceberg: Option<IcebergSettings>) -> (Arc<World>, Leader) {
+pub(crate) async fn start_with(iceberg: Option<IcebergSettings>) -> (Arc<World>, Leader) {
     let (store, mut rng) = (ChaoticStore::new(0), StdRng::seed_from_u64(0));
     store.heal();
     let settings = TableSettings {
         is_converting: true,
-        is_json: false,
+        decoding: Decoding {
+            has_format_2: true,
+            ..Decoding::default()
+        },
+        max_tiny_files: 1000,
+        log_retention: Retention::UNLIMITED,
         is_newest_first: false,
         file_bytes: 40_000,
         merge_delay_ms: i64::MAX,
@@ -58,7 +64,7 @@ async fn table_that_never_rests_does_not_stall_tiering() {
 async fn records_that_are_tiered_before_the_first_step_are_not_history() {
     let (world, leader) = start().await;
     let mut table = world.table();
-    table.note_nothing_tiered(true);
+    table.partition.note_nothing_tiered(true);
     leader.upload().await;
     let exchange = Mutex::default();
     let step = world.step(&mut table, &leader.remote, 0, &exchange);
@@ -76,9 +82,10 @@ async fn missing_small_file_of_one_partition_does_not_delay_the_others() {
     let states = [(0, Arc::clone(&state)), (PARTITION, state)].into();
     let settings = IcebergSettings {
         format_version: 2,
+        has_format_2: true,
         snapshot_retention_ms: 0,
     };
-    let mut table = world.iceberg_table(&leader.remote);
+    let mut table = world.iceberg_table(&world.table());
     assert!(table.update(&states, settings, |_| false, 0).await.is_err());
     let expected = world.log.lock().committed(false);
     assert!(!expected.is_empty());
@@ -86,7 +93,7 @@ async fn missing_small_file_of_one_partition_does_not_delay_the_others() {
 }
 
 /// Adds some records, and lets the table work until it is idle.
-async fn convert(world: &World, leader: &Leader, table: &mut PartitionTable, rng: &mut StdRng) {
+pub(crate) async fn convert(world: &World, leader: &Leader, table: &mut Table, rng: &mut StdRng) {
     world.log.lock().append(rng);
     world.log.lock().end_transactions(rng);
     leader.upload().await;
@@ -96,22 +103,6 @@ async fn convert(world: &World, leader: &Leader, table: &mut PartitionTable, rng
             return;
         }
     }
-}
-
-#[tokio::test(start_paused = true)]
-async fn lost_small_file_does_not_stop_the_merges_of_other_files() {
-    let (world, leader) = start().await;
-    let (mut table, mut rng) = (world.table(), StdRng::seed_from_u64(0));
-    let files = || leader.remote.table().unwrap().unwrap().files;
-    convert(&world, &leader, &mut table, &mut rng).await;
-    let lost = files().remove(0);
-    let key = leader.remote.table_keys().data(PARTITION, &lost);
-    world.bucket.delete_many(&[key]).await.unwrap();
-    for _ in 0..20 {
-        convert(&world, &leader, &mut table, &mut rng).await;
-    }
-    assert_eq!(files()[0], lost);
-    assert!(files().iter().any(|file| file.merges > 0));
 }
 
 #[tokio::test(start_paused = true)]
@@ -139,11 +130,12 @@ async fn no_merge_spans_history_that_is_not_converted_yet() {
 async fn two_brokers_never_commit_on_the_same_snapshot() {
     let settings = IcebergSettings {
         format_version: 2,
+        has_format_2: true,
         snapshot_retention_ms: i64::MAX,
     };
     let (world, leader) = start_with(Some(settings)).await;
     let (mut table, mut rng) = (world.table(), StdRng::seed_from_u64(0));
-    let [mut old, mut new] = [(); 2].map(|()| world.iceberg_table(&leader.remote));
+    let [mut old, mut new] = [(); 2].map(|()| world.iceberg_table(&world.table()));
     let mut conflicts = 0;
     for _ in 0..10 {
         convert(&world, &leader, &mut table, &mut rng).await;

@@ -92,6 +92,28 @@ impl ChaoticStore {
         get.now_or_never().unwrap().ok()
     }
 
+    /// Replaces or deletes an object, as another program would.
+    pub(crate) fn tamper(&self, key: &str, content: Option<Bytes>) {
+        let (path, objects) = (Path::parse(key).unwrap(), &self.0.objects);
+        self.0.visible.lock().remove(&path);
+        match content {
+            Some(content) => drop(objects.put(&path, content.into()).now_or_never()),
+            None => drop(objects.delete(&path).now_or_never()),
+        }
+    }
+
+    /// Returns the keys of the table that contain `part`.
+    pub(crate) fn keys(&self, part: &str) -> Vec<String> {
+        let listed = self
+            .0
+            .objects
+            .list(Some(&"tables".into()))
+            .map(|it| it.unwrap().location.to_string());
+        let mut keys: Vec<_> = listed.collect().now_or_never().unwrap();
+        keys.retain(|it| it.contains(part));
+        keys
+    }
+
     /// Records that an invariant is broken. A panic would end only the task that found it.
     pub(crate) fn report(&self, violation: String) {
         self.0.violations.lock().push(violation);
@@ -184,7 +206,9 @@ pub(crate) fn decode(file: Bytes) -> BTreeMap<Offset, Row> {
 }
 
 fn columns(row: &parquet::record::Row) -> impl Iterator<Item = (String, String)> {
-    let present = row.get_column_iter().filter(|(_, f)| **f != Field::Null);
+    let present = row
+        .get_column_iter()
+        .filter(|(name, f)| **f != Field::Null && *name != "value_error");
     present.map(|(name, field)| (name.clone(), text(field)))
 }
 
@@ -192,6 +216,7 @@ fn text(field: &Field) -> String {
     let join = |parts: Vec<String>, separator| parts.join(separator);
     match field {
         Field::Str(text) => text.clone(),
+        Field::Double(number) => number.to_string(),
         Field::Bytes(bytes) => bytes.as_utf8().unwrap().to_owned(),
         Field::TimestampMicros(time) => time.to_string(),
         Field::ListInternal(list) => join(list.elements().iter().map(text).collect(), ","),

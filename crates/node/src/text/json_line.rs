@@ -5,8 +5,10 @@ use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde_json::value::RawValue;
 use serde_json::{Value, json};
 use strandline_records::Record;
+use strandline_schemas::Texts;
 
 use crate::text::printable;
 
@@ -23,6 +25,15 @@ struct Line {
     value: Option<Data>,
     #[serde(default)]
     headers: Vec<Header>,
+    // `produce` ignores these, and sends the original bytes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    key_data: Option<Box<RawValue>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    key_error: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    value_data: Option<Box<RawValue>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    value_error: Option<String>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -36,7 +47,16 @@ struct Header {
 struct Data(Bytes);
 
 /// Returns a record's line, without the line break.
-pub fn format(topic: &str, partition: i32, record: Record) -> serde_json::Result<String> {
+pub fn format(
+    topic: &str,
+    partition: i32,
+    record: Record,
+    texts: Texts,
+) -> serde_json::Result<String> {
+    let [key_error, value_error] = texts
+        .each_ref()
+        .map(|it| Some(it.as_ref()?.as_ref().err()?.to_string()));
+    let [key_data, value_data] = texts.map(|it| RawValue::from_string(it?.ok()?).ok());
     let headers = record.headers.into_iter().map(|(key, value)| Header {
         key: Data(key),
         value: value.map(Data),
@@ -49,6 +69,10 @@ pub fn format(topic: &str, partition: i32, record: Record) -> serde_json::Result
         key: record.key.map(Data),
         value: record.value.map(Data),
         headers: headers.collect(),
+        key_data,
+        key_error,
+        value_data,
+        value_error,
     };
     serde_json::to_string(&line).map(printable::json)
 }

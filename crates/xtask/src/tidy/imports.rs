@@ -11,7 +11,7 @@ use crate::run::Failure;
 use crate::tidy::finding::Finding;
 
 /// The workspace crates, lowest layer first, each with the workspace crates that it may import.
-const ALLOWED_IMPORTS: [(&str, &[&str]); 31] = [
+const ALLOWED_IMPORTS: [(&str, &[&str]); 32] = [
     ("types", &[]),
     ("env", &[]),
     ("records", &["types"]),
@@ -22,6 +22,7 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 31] = [
     ("peer", &["env"]),
     ("security", &["types", "env", "config", "telemetry"]),
     ("log", &["types", "env", "records"]),
+    ("schemas", &["types", "env", "records"]),
     ("coordinator", &["types"]),
     ("group-coordinator", &["types", "coordinator"]),
     ("transaction-coordinator", &["types", "coordinator"]),
@@ -29,7 +30,10 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 31] = [
         "tiering",
         &["types", "env", "records", "bucket", "log", "telemetry"],
     ),
-    ("lake", &["types", "env", "records", "bucket", "tiering"]),
+    (
+        "lake",
+        &["schemas", "types", "env", "records", "bucket", "tiering"],
+    ),
     (
         "recovery",
         &["types", "env", "records", "bucket", "tiering"],
@@ -72,8 +76,8 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 31] = [
     (
         "node",
         &[
-            "bucket", "config", "env", "metadata", "records", "recovery", "security", "types",
-            "wire",
+            "bucket", "config", "env", "metadata", "records", "recovery", "schemas", "security",
+            "types", "wire",
         ],
     ),
     (
@@ -92,6 +96,7 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 31] = [
             "node",
             "records",
             "recovery",
+            "schemas",
             "security",
             "telemetry",
             "tiering",
@@ -111,6 +116,7 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 31] = [
             "metadata",
             "node",
             "records",
+            "schemas",
             "security",
             "tiering",
             "types",
@@ -194,7 +200,10 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 31] = [
     ("xtask", &[]),
 ];
 /// Third-party crates, each with the only workspace crate that may import it.
-const RESTRICTED: [(&str, &[&str]); 10] = [
+const RESTRICTED: [(&str, &[&str]); 13] = [
+    ("apache-avro", &["schemas", "lake"]),
+    ("prost-reflect", &["schemas"]),
+    ("protox", &["schemas"]),
     ("kafka-protocol", &["wire"]),
     // The baseline of a replay uses the library without our code.
     ("object_store", &["bucket", "bench"]),

@@ -19,7 +19,7 @@ use crate::admin::kafka::offsets::{
 };
 use crate::admin::kafka::router::{Router, To, metadata_request, string, with_router};
 use crate::admin::manage::listing::{Listing, sorted};
-use crate::admin::manage::{configs, upload};
+use crate::admin::manage::{configs, repair_table, upload};
 use crate::admin::options::{ConnectOptions, WaitOptions};
 use crate::exit::Output;
 use crate::progress::count;
@@ -79,6 +79,13 @@ enum Action {
         #[command(flatten)]
         wait: WaitOptions,
     },
+    /// Reads the files of a topic's table, and writes missing or damaged ones again. Needs ALTER on the topic.
+    RepairTable {
+        #[command(flatten)]
+        named: Named,
+        #[command(flatten)]
+        options: repair_table::RepairOptions,
+    },
 }
 
 #[derive(Debug, Args)]
@@ -120,6 +127,9 @@ pub(crate) fn topics(options: &TopicsOptions) -> Result<Output, AdminError> {
                 dry_run,
             } => grow(router, &named.topic, *partitions, *dry_run).await,
             Action::Delete { named, dry_run } => delete(router, &named.topic, *dry_run).await,
+            Action::RepairTable { named, options } => {
+                repair_table::repair(router, &named.topic, options).await
+            }
             Action::Upload { named, wait } => upload::upload(router, &named.topic, wait).await,
         };
         listing?.output(&options.connect)

@@ -13,6 +13,7 @@ use crate::admin::client::AdminError;
 use crate::admin::kafka::offsets::Lookup;
 use crate::admin::kafka::router::{Router, with_router};
 use crate::admin::options::ConnectOptions;
+use crate::admin::records::decoder::Decoder;
 use crate::admin::records::fetcher::Fetcher;
 use crate::admin::records::input::Format;
 use crate::admin::records::printer::Printer;
@@ -59,6 +60,9 @@ pub struct ConsumeOptions {
     /// Includes the records of open and aborted transactions.
     #[arg(long)]
     uncommitted: bool,
+    /// Prints Avro, Protobuf and JSON Schema records as JSON. The login is basic.auth.user.info or bearer.auth.token in --command-config.
+    #[arg(long, value_name = "URL")]
+    schema_registry: Option<String>,
     #[command(flatten)]
     connect: ConnectOptions,
 }
@@ -69,6 +73,11 @@ pub(crate) fn consume(options: &ConsumeOptions) -> Result<Output, AdminError> {
     let mut printer = Printer::new(format, options.max_records.unwrap_or(u64::MAX));
     with_router(&options.connect, async |router| {
         let mut fetcher = Fetcher::new(router, &options.topic, !options.uncommitted);
+        fetcher.decoder = options
+            .schema_registry
+            .as_ref()
+            .map(|it| Decoder::new(it, &options.connect))
+            .transpose()?;
         add_partitions(router, options, options.from, &mut fetcher).await?;
         let (display, progress) = (ProgressDisplay::new(), Cell::new((0, 0)));
         let line = |_| {
@@ -89,7 +98,7 @@ pub(crate) fn consume(options: &ConsumeOptions) -> Result<Output, AdminError> {
         }
         result.map(|()| Output {
             text: String::new(),
-            has_problems: fetcher.has_skipped,
+            has_problems: fetcher.has_skipped || fetcher.decoder.is_some_and(|it| it.failures > 0),
         })
     })
 }

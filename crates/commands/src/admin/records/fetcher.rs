@@ -17,6 +17,7 @@ use crate::admin::client::AdminError;
 use crate::admin::kafka::codes::{check, worst};
 use crate::admin::kafka::offsets::Lookup;
 use crate::admin::kafka::router::{Router, To, string};
+use crate::admin::records::decoder::Decoder;
 use crate::admin::records::printer::Printer;
 use crate::exit::print_error;
 
@@ -34,6 +35,7 @@ pub(super) struct Fetcher<'a> {
     pub(super) has_advanced: bool,
     /// Whether records were deleted before they could be read.
     pub(super) has_skipped: bool,
+    pub(super) decoder: Option<Decoder>,
     rounds: usize,
 }
 
@@ -46,6 +48,7 @@ impl<'a> Fetcher<'a> {
             cursors: BTreeMap::new(),
             has_advanced: true,
             has_skipped: false,
+            decoder: None,
             rounds: 0,
         }
     }
@@ -124,9 +127,15 @@ impl<'a> Fetcher<'a> {
         } else {
             check(&title, data.error_code, None)?;
             let read = cursor.read(data, MAX_DECOMPRESSED_BYTES, &mut |record| {
-                printer.print(topic, index, record);
+                if let Some(decoder) = &mut self.decoder {
+                    return decoder.enqueue(record);
+                }
+                printer.print(topic, index, record, [None, None]);
                 ControlFlow::Continue(())
             });
+            if let Some(decoder) = &mut self.decoder {
+                decoder.print(topic, index, cursor, printer).await?;
+            }
             read.map_err(|error| {
                 AdminError::Refused(format!(
                     "{title}: cannot read the batch at offset {}: {error}",

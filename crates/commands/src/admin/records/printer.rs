@@ -7,6 +7,7 @@ use rustix::fs::{FileType, fstat};
 use strandline_node::text::json_line;
 use strandline_node::text::printable;
 use strandline_records::Record;
+use strandline_schemas::Texts;
 
 use crate::admin::client::AdminError;
 use crate::admin::records::input::Format;
@@ -32,10 +33,14 @@ impl Printer {
         }
     }
 
+    pub(super) fn wants_more(&self) -> bool {
+        self.failure.is_none() && self.printed < self.max_records
+    }
+
     /// Prints a record if more are wanted. [`Self::flush`] reports a failure.
-    pub(super) fn print(&mut self, topic: &str, partition: i32, record: Record) {
-        if self.failure.is_none() && self.printed < self.max_records {
-            self.failure = self.write(topic, partition, record).err();
+    pub(super) fn print(&mut self, topic: &str, partition: i32, record: Record, texts: Texts) {
+        if self.wants_more() {
+            self.failure = self.write(topic, partition, record, texts).err();
             self.printed += 1;
         }
     }
@@ -63,20 +68,29 @@ impl Printer {
         poll(&mut out, Some(&Timespec::default())).is_ok_and(|events| events > 0)
     }
 
-    fn write(&mut self, topic: &str, partition: i32, record: Record) -> io::Result<()> {
+    fn write(
+        &mut self,
+        topic: &str,
+        partition: i32,
+        record: Record,
+        texts: Texts,
+    ) -> io::Result<()> {
         let field = |out: &mut BufWriter<_>, bytes: Option<&[u8]>| match bytes {
             Some(bytes) if self.is_terminal => out.write_all(printable::text(bytes).as_bytes()),
             _ => out.write_all(bytes.unwrap_or_default()),
         };
+        let [key, value] = texts
+            .each_ref()
+            .map(|it| it.as_ref()?.as_ref().ok().map(String::as_bytes));
         match &self.format {
             Format::Json => self
                 .out
-                .write_all(json_line::format(topic, partition, record)?.as_bytes())?,
-            Format::Values => field(&mut self.out, record.value.as_deref())?,
+                .write_all(json_line::format(topic, partition, record, texts)?.as_bytes())?,
+            Format::Values => field(&mut self.out, value.or(record.value.as_deref()))?,
             Format::Keyed(separator) => {
-                field(&mut self.out, record.key.as_deref())?;
+                field(&mut self.out, key.or(record.key.as_deref()))?;
                 self.out.write_all(separator.as_bytes())?;
-                field(&mut self.out, record.value.as_deref())?;
+                field(&mut self.out, value.or(record.value.as_deref()))?;
             }
         }
         self.out.write_all(b"\n")

@@ -16,23 +16,24 @@ export function DataView({ title, data, file }: { title: string; data: Data | nu
 }
 
 function Content({ title, data, file }: { title: string; data: Data; file: string }) {
+  const readable = data.decoded ?? data.text;
   const { raw, json, text } = useMemo(() => {
     const raw = decode(data);
-    const tokens = jsonTokens(data.text ?? "");
-    const text = pieces(data.text ?? new TextDecoder().decode(raw), PART_LENGTH).map((text): Token[] => [{ text }]);
+    const tokens = jsonTokens(readable ?? "");
+    const text = pieces(readable ?? new TextDecoder().decode(raw), PART_LENGTH).map((text): Token[] => [{ text }]);
     return { raw, text, json: tokens && tokenPages(tokens, PART_LENGTH) };
-  }, [data]);
-  const [{ view, part }, setShown] = useState({ view: json ? "json" : data.text == null ? "hex" : "text", part: 0 });
+  }, [data, readable]);
+  const [{ view, part }, setShown] = useState({ view: json ? "json" : readable == null ? "hex" : "text", part: 0 });
   const pages = (view === "json" && json) || text;
   const parts = view === "hex" ? Math.ceil(raw.length / PART_LENGTH) : pages.length;
   const start = part * PART_LENGTH;
   return (
     <Card
       title={title}
-      about={`${bytes(data.bytes)}${data.text == null ? ", not UTF-8" : ""}`}
+      about={`${bytes(data.bytes)}${data.decoded != null ? ", decoded with its schema" : data.text == null ? ", not UTF-8" : ""}`}
       actions={
         <>
-          {data.text != null && <Copy text={data.text} />}
+          {readable != null && <Copy text={readable} />}
           <Button kind="quiet" icon="download" onClick={() => save(raw, file)}>
             Save
           </Button>
@@ -54,6 +55,13 @@ function Content({ title, data, file }: { title: string; data: Data; file: strin
               </span>
             ))}
       </pre>
+      {data.decode_error && (
+        <div class="card-foot">
+          <span>
+            Not decoded: <Text value={data.decode_error} />
+          </span>
+        </div>
+      )}
       {parts > 1 && (
         <div class="card-foot">
           <span role="status">

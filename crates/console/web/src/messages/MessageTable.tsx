@@ -45,11 +45,12 @@ export function MessageTier({ message }: { message: Message }) {
 
 export function Excerpt({ data, length }: { data: Data | null | undefined; length: number }) {
   if (!data) return <i class="muted">null</i>;
-  if (data.text != null)
+  const text = data.decoded ?? data.text;
+  if (text != null)
     return (
       <code>
-        <Text value={data.text.slice(0, length)} />
-        {data.text.length > length && "…"}
+        <Text value={text.slice(0, length)} />
+        {text.length > length && "…"}
       </code>
     );
   const start = decode(data).subarray(0, length / 3);

@@ -3,26 +3,48 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use parquet::basic::{Compression, Encoding, Type as Physical, ZstdLevel};
+use parquet::basic::{Compression, ZstdLevel};
 use parquet::errors::ParquetError;
+use parquet::file::metadata::KeyValue;
 use parquet::file::properties::{EnabledStatistics, WriterProperties};
 use parquet::file::writer::SerializedFileWriter;
 use parquet::schema::types::{ColumnPath, SchemaDescriptor};
 use strandline_env::yield_processor;
 use strandline_tiering::TableFile;
 
-use crate::rows::Rows;
+use super::rows::Rows;
+use crate::schema::Schema;
+use crate::schema::physical::{self, SCHEMA_KEY};
+
+/// The length of the smallest and the greatest string in the statistics.
+const BOUND_BYTES: usize = 32;
 
 /// A finished file and its description. It has no id yet.
 pub(crate) type Encoded = (TableFile, Bytes);
+
+/// What all files with one schema share.
+#[derive(Debug)]
+pub(crate) struct Layout {
+    pub(crate) descriptor: SchemaDescriptor,
+    properties: Arc<WriterProperties>,
+}
+
+impl Layout {
+    pub(crate) fn of(schema: &Schema) -> Result<Self, ParquetError> {
+        Ok(Self {
+            descriptor: physical::descriptor(schema)?,
+            properties: Arc::new(properties(schema)?),
+        })
+    }
+}
 
 /// A file that is being written.
 #[derive(Debug)]
 pub(crate) struct FileWriter(SerializedFileWriter<Vec<u8>>);
 
 impl FileWriter {
-    pub(crate) fn new(schema: &SchemaDescriptor) -> Result<Self, ParquetError> {
-        let properties = Arc::new(properties(schema)?);
+    pub(crate) fn new(layout: &Layout) -> Result<Self, ParquetError> {
+        let (schema, properties) = (&layout.descriptor, Arc::clone(&layout.properties));
         SerializedFileWriter::new(Vec::new(), schema.root_schema_ptr(), properties).map(Self)
     }
 
@@ -55,23 +77,19 @@ impl FileWriter {
     }
 }
 
-fn properties(schema: &SchemaDescriptor) -> Result<WriterProperties, ParquetError> {
+/// Spark's reader knows only the plain and the dictionary encoding before Iceberg 1.10.
+fn properties(schema: &Schema) -> Result<WriterProperties, ParquetError> {
     let mut properties = WriterProperties::builder()
         .set_compression(Compression::ZSTD(ZstdLevel::try_new(1)?))
         .set_statistics_enabled(EnabledStatistics::Chunk)
         .set_offset_index_disabled(true)
-        .set_column_dictionary_enabled(ColumnPath::from("value"), false);
-    for name in ["offset", "timestamp"] {
-        properties = properties
-            .set_column_dictionary_enabled(ColumnPath::from(name), false)
-            .set_column_encoding(ColumnPath::from(name), Encoding::DELTA_BINARY_PACKED);
-    }
-    // The smallest and the greatest value would keep their whole batches in memory.
-    for column in schema.columns() {
-        if column.physical_type() == Physical::BYTE_ARRAY {
-            let path = column.path().clone();
-            properties = properties.set_column_statistics_enabled(path, EnabledStatistics::None);
-        }
+        .set_statistics_truncate_length(Some(BOUND_BYTES))
+        .set_key_value_metadata(Some(vec![KeyValue::new(
+            SCHEMA_KEY.to_owned(),
+            schema.encode(),
+        )]));
+    for name in ["offset", "timestamp", "value"] {
+        properties = properties.set_column_dictionary_enabled(ColumnPath::from(name), false);
     }
     Ok(properties.build())
 }

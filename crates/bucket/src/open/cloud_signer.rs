@@ -1,0 +1,124 @@
+//! Lets the broker call other services of its cloud, with the credentials that it would use for a bucket.
+
+use http::header::AUTHORIZATION;
+use http::{HeaderMap, Method, Request};
+use object_store::aws::{AwsAuthorizer, AwsCredentialProvider};
+use object_store::client::HttpRequest;
+use object_store::gcp::GcpCredentialProvider;
+use parking_lot::Mutex;
+
+use super::{gcs, s3};
+use crate::error::full_message;
+use crate::options::BucketOptions;
+use crate::transport::failure;
+
+/// The clients need a bucket's name, but get no request.
+const NO_BUCKET: &str = "credentials";
+
+/// A service that knows the broker's identity.
+#[derive(Debug, Clone)]
+pub enum CloudService {
+    /// It takes requests with Signature Version 4.
+    Aws {
+        /// The signing name, such as `glue`.
+        name: String,
+        /// Its region. `None` selects the store's.
+        region: Option<String>,
+    },
+    /// It takes Google's access tokens.
+    Google {
+        /// The project that pays for the requests.
+        project: Option<String>,
+    },
+}
+
+/// The broker has no usable credentials at present.
+#[derive(Debug, thiserror::Error)]
+#[error("cannot sign the request: {0}")]
+pub struct SigningError(String);
+
+/// Authorizes requests, and renews the credentials before they expire.
+#[derive(Debug)]
+pub struct CloudSigner {
+    service: CloudService,
+    options: BucketOptions,
+    /// The credentials and the store's region.
+    aws: Mutex<Option<(AwsCredentialProvider, String)>>,
+    google: Mutex<Option<GcpCredentialProvider>>,
+}
+
+impl CloudSigner {
+    /// Creates a signer without loading credentials.
+    pub fn new(service: CloudService, options: BucketOptions) -> Self {
+        Self {
+            service,
+            options,
+            aws: Mutex::default(),
+            google: Mutex::default(),
+        }
+    }
+
+    /// Returns the headers that authorize a request.
+    pub async fn headers(
+        &self,
+        method: &Method,
+        url: &str,
+        body: &[u8],
+    ) -> Result<HeaderMap, SigningError> {
+        let signed = async {
+            let mut request = Request::builder()
+                .method(method)
+                .uri(url)
+                .body(body.to_vec().into())
+                .map_err(failure)?;
+            self.sign(&mut request)
+                .await
+                .map(|()| request.into_parts().0.headers)
+        };
+        signed
+            .await
+            .map_err(|error| SigningError(full_message(&error)))
+    }
+
+    async fn sign(&self, request: &mut HttpRequest) -> object_store::Result<()> {
+        let options = &self.options;
+        match &self.service {
+            CloudService::Aws { name, region } => {
+                let (provider, of_store) = once(&self.aws, || {
+                    Ok((
+                        s3::open(NO_BUCKET, options)?.0.credentials().clone(),
+                        s3::region(NO_BUCKET, options)?,
+                    ))
+                })?;
+                let credential = provider.get_credential().await?;
+                AwsAuthorizer::new(&credential, name, region.as_ref().unwrap_or(&of_store))
+                    .try_authorize(request, None)
+            }
+            CloudService::Google { project } => {
+                let provider = once(&self.google, || {
+                    Ok(gcs::open(NO_BUCKET, options)?.0.credentials().clone())
+                })?;
+                let token = format!("Bearer {}", provider.get_credential().await?.bearer);
+                request
+                    .headers_mut()
+                    .insert(AUTHORIZATION, token.parse().map_err(failure)?);
+                if let Some(project) = project {
+                    request
+                        .headers_mut()
+                        .insert("x-goog-user-project", project.parse().map_err(failure)?);
+                }
+                Ok(())
+            }
+        }
+    }
+}
+
+/// Keeps the first success.
+fn once<T: Clone>(
+    slot: &Mutex<Option<T>>,
+    load: impl FnOnce() -> object_store::Result<T>,
+) -> object_store::Result<T> {
+    let mut slot = slot.lock();
+    let value = slot.take().map_or_else(load, Ok)?;
+    Ok(slot.insert(value).clone())
+}

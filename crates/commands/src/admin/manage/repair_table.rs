@@ -1,0 +1,176 @@
+//! The `strandline topics repair-table` command.
+//!
+//! **Retries**: a leader keeps the request only in memory, so the command repeats it to a new leader.
+
+use clap::Args;
+use serde_json::json;
+use strandline_node::history_messages::Request;
+use strandline_node::table_messages::{RepairTable, Repairing};
+
+use crate::admin::client::{AdminError, history_reply, history_request};
+use crate::admin::kafka::router::{Router, To};
+use crate::admin::manage::listing::Listing;
+use crate::admin::options::WaitOptions;
+use crate::admin::session::watch;
+use crate::admin::status::Status;
+use crate::progress::count;
+
+#[derive(Debug, Args)]
+pub(super) struct RepairOptions {
+    /// Also converts intact files again, with today's settings, if the log has all their records. Queries can fail until it ends.
+    #[arg(long)]
+    rewrite: bool,
+    /// Replaces the table in the Iceberg catalogue, and keeps its files. It loses its snapshots, its grants and the changes of other writers.
+    #[arg(long, conflicts_with = "no_wait")]
+    recreate: bool,
+    /// Forgets the lost files that an earlier check has reported. This is final.
+    #[arg(long)]
+    accept_loss: bool,
+    #[command(flatten)]
+    wait: WaitOptions,
+}
+
+struct Progress(Vec<Repairing>);
+
+pub(super) async fn repair(
+    router: &Router,
+    topic: &str,
+    options: &RepairOptions,
+) -> Result<Listing, AdminError> {
+    let only_catalog = RepairTable {
+        topic: topic.to_owned(),
+        partitions: router.partitions(topic, &[]).await?,
+        id: strandline_env::random(),
+        ..RepairTable::default()
+    };
+    let request = RepairTable {
+        id: !only_catalog.id,
+        has_files: true,
+        must_rewrite: options.rewrite,
+        must_recreate: options.recreate,
+        accepts_loss: options.accept_loss,
+        ..only_catalog.clone()
+    };
+    let mut progress = run(router, &request, &options.wait).await?;
+    if progress.0.iter().all(|it| !it.has_table) {
+        return Err(AdminError::Refused(format!(
+            "topic {topic} has no table: its strandline.table.format is none"
+        )));
+    }
+    let repaired = progress.sum(|it| it.repaired_files);
+    if options.recreate && progress.is_done() {
+        // Each leader has replaced the table, so all but the last must register their files again.
+        progress = run(router, &only_catalog, &options.wait).await?;
+    }
+    Ok(progress.listing(topic, repaired, options.wait.no_wait))
+}
+
+async fn run(
+    router: &Router,
+    request: &RepairTable,
+    wait: &WaitOptions,
+) -> Result<Progress, AdminError> {
+    let ask = async |kind| {
+        router
+            .retry(async || ask_leaders(router, request, kind).await)
+            .await
+    };
+    let query = async || match ask(Request::DescribeRepair).await? {
+        it if it.is_accepted() => Ok(it),
+        _ => ask(Request::RepairTable).await,
+    };
+    watch(query, (!wait.no_wait).then_some(wait)).await
+}
+
+async fn ask_leaders(
+    router: &Router,
+    request: &RepairTable,
+    kind: fn(RepairTable) -> Request,
+) -> Result<Progress, AdminError> {
+    let mut all = Vec::<Repairing>::new();
+    for (leader, partitions) in router
+        .by_leader(&request.topic, &request.partitions)
+        .await?
+    {
+        let response = router
+            .send(
+                To::Broker(leader),
+                &history_request(&kind(RepairTable {
+                    partitions,
+                    ..request.clone()
+                }))?,
+            )
+            .await?;
+        all.append(&mut match history_reply(response).map_err(AdminError::Unavailable)? {
+Err(AdminError::OldBroker) => Err(AdminError::Refused(format!("broker {leader} cannot repair tables: it must be Strandline, and newer than 0.3.3"))),
+reply => reply,
+}?);
+    }
+    all.sort_by_key(|it| it.partition);
+    Ok(Progress(all))
+}
+
+impl Progress {
+    fn sum(&self, part: fn(&Repairing) -> u64) -> u64 {
+        self.0.iter().map(part).fold(0, u64::saturating_add)
+    }
+
+    fn is_done(&self) -> bool {
+        self.0.iter().all(|it| it.is_done)
+    }
+
+    fn is_accepted(&self) -> bool {
+        self.0.iter().all(|it| it.is_accepted)
+    }
+
+    fn listing(&self, topic: &str, repaired: u64, is_detached: bool) -> Listing {
+        let (files, lost_rows) = (self.sum(|it| it.files), self.sum(|it| it.lost_rows));
+        let errors = Vec::from_iter(self.0.iter().filter_map(|it| {
+            Some(json!({"partition": it.partition, "error": it.error.as_ref()?}))
+        }));
+        let mut listing = Listing::new(json!({
+            "topic": topic, "done": self.is_done(), "files": files, "repaired_files": repaired, "errors": errors,
+            "lost_rows": lost_rows, "lost": Vec::from_iter(self.0.iter().flat_map(|it| &it.lost)),
+        }));
+        listing.has_problems =
+            lost_rows > 0 || !(self.is_done() || is_detached && self.is_accepted());
+        listing = listing.line(&match (self.is_done(), self.is_working()) {
+            (true, _) => format!(
+                "the table of topic {topic} has {}; repaired {}",
+                count(files, "file"),
+                count(repaired, "file")
+            ),
+            (false, true) => self.progress(),
+            (false, false) => {
+                "the repair has failed so far, and the brokers keep trying".to_owned()
+            }
+        });
+        if lost_rows > 0 {
+            listing = listing.line(&format!("the table lacks {}, whose records have left the log: restore these files and repeat the command, or use --accept-loss", count(lost_rows, "row")));
+        }
+        listing
+            .table(
+                "lost",
+                &["partition", "first_offset", "last_offset", "rows", "key"],
+            )
+            .table("errors", &["partition", "error"])
+    }
+}
+
+impl Status for Progress {
+    fn is_working(&self) -> bool {
+        self.0.iter().any(|it| !it.is_done && it.error.is_none())
+    }
+
+    fn waiting(&self) -> &[String] {
+        &[]
+    }
+
+    fn progress(&self) -> String {
+        match (self.is_accepted(), self.sum(|it| it.open_files)) {
+            (false, _) => "another repair of the table is in progress".to_owned(),
+            (true, 0) => "the repair is in progress".to_owned(),
+            (true, files) => format!("{} left to check or repair", count(files, "file")),
+        }
+    }
+}

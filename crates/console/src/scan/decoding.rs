@@ -1,0 +1,41 @@
+//! Decodes the records of one turn with their schemas.
+
+use std::sync::Arc;
+
+use strandline_records::Record;
+use strandline_schemas::{
+    Frame, Part, Registry, RegistryUnavailable, Resolved, Texts, Undecodable,
+};
+
+pub(crate) struct Decoding {
+    registry: Option<Arc<Registry>>,
+    known: Resolved,
+    /// After a failure of the registry, the turn asks no more.
+    pub(crate) outage: Option<RegistryUnavailable>,
+}
+
+impl Decoding {
+    pub(crate) fn new(registry: Option<Arc<Registry>>) -> Self {
+        Self {
+            registry,
+            known: Resolved::default(),
+            outage: None,
+        }
+    }
+
+    /// Blocks while it loads a schema.
+    pub(crate) fn texts(&mut self, record: &Record) -> Texts {
+        if let (Some(registry), None) = (&self.registry, &self.outage) {
+            match registry.texts_blocking(record, &mut self.known) {
+                Ok(texts) => return texts,
+                Err(error) => self.outage = Some(error),
+            }
+        }
+        [Part::Key, Part::Value].map(|part| {
+            self.outage
+                .as_ref()
+                .filter(|_| Frame::of(record, part).is_some())
+                .map(|it| Err(Undecodable::new(it)))
+        })
+    }
+}

@@ -1,0 +1,27 @@
+//! The state that one topic's workers, its registration and an operator's requests share.
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+
+use strandline_lake::{IcebergSettings, TopicTable};
+use strandline_tiering::{TableKeys, TableState};
+use tokio::sync::Notify;
+
+use super::repairs::Repairs;
+
+#[derive(Debug, Default)]
+pub(super) struct Exchange {
+    /// A topic that was restored under another name can have two.
+    pub(super) tables: HashMap<TableKeys, Arc<TopicTable>>,
+    /// The newest published state of each partition. Empty if the topic has no Iceberg table.
+    pub(super) states: BTreeMap<i32, Arc<TableState>>,
+    pub(super) settings: Option<IcebergSettings>,
+    pub(super) released_versions: HashMap<i32, u64>,
+    /// Whether a registration is running.
+    pub(super) is_served: bool,
+    /// Ends the registration's pause.
+    pub(super) wake: Arc<Notify>,
+    pub(super) repairs: Repairs,
+    /// The age of each partition's oldest append without rows.
+    pub(super) lag_seconds: HashMap<i32, i64>,
+}

@@ -1,0 +1,132 @@
+//! Follows the repairs that an operator has requested for one topic, without I/O.
+//!
+//! A partition first checks and repairs its files. One update of the Iceberg table then ends its repair.
+
+use std::collections::HashMap;
+
+use strandline_lake::RepairOptions;
+use strandline_tiering::TableFile;
+
+/// An operator's request.
+#[derive(Debug, Clone, Copy)]
+pub struct RepairRequest {
+    /// A repeated request has the same id.
+    pub id: u64,
+    /// `None` only updates the Iceberg table.
+    pub files: Option<RepairOptions>,
+    /// Whether to replace the table in the catalogue.
+    pub must_recreate: bool,
+}
+
+/// The progress of one partition.
+#[derive(Debug, Clone, Default)]
+pub struct RepairStatus {
+    /// Whether nothing is left to do.
+    pub is_done: bool,
+    /// The files in the table.
+    pub files: usize,
+    /// The files that await their check or repair.
+    pub open_files: usize,
+    /// The files that were written again.
+    pub repaired_files: u64,
+    /// The lost files with their keys.
+    pub lost: Vec<(String, TableFile)>,
+    /// A repeated failure.
+    pub error: Option<String>,
+}
+
+#[derive(Debug)]
+pub(super) struct Job {
+    pub(super) request: RepairRequest,
+    pub(super) status: RepairStatus,
+    /// The update of the Iceberg table that ends the job. It is known once the files are repaired.
+    ticket: Option<u64>,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Repairs {
+    jobs: HashMap<i32, Job>,
+    issued: u64,
+    served: u64,
+    /// The last request that has replaced the Iceberg table, and whether the registration must still learn that.
+    recreation: Option<(u64, bool)>,
+    catalog_error: Option<String>,
+}
+
+impl Repairs {
+    /// Returns `false` if the request is known, or another one is in progress.
+    pub(super) fn start(&mut self, index: i32, request: RepairRequest) -> bool {
+        match self.jobs.get(&index).map(|it| it.request.id) {
+            Some(id) if id == request.id => return false,
+            Some(id)
+                if self
+                    .status(index, id)
+                    .is_some_and(|it| !it.is_done && it.error.is_none()) =>
+            {
+                return false;
+            }
+            _ => {}
+        }
+        self.jobs.insert(
+            index,
+            Job {
+                request,
+                status: RepairStatus::default(),
+                ticket: None,
+            },
+        );
+        true
+    }
+
+    pub(super) fn status(&self, index: i32, id: u64) -> Option<RepairStatus> {
+        let job = self.jobs.get(&index).filter(|it| it.request.id == id)?;
+        let mut status = job.status.clone();
+        if let Some(ticket) = job.ticket {
+            status.is_done = ticket <= self.served;
+            status.error = self.catalog_error.clone().filter(|_| !status.is_done);
+        }
+        Some(status)
+    }
+
+    /// Returns the job whose files are not repaired yet.
+    pub(super) fn open(&mut self, index: i32) -> Option<&mut Job> {
+        self.jobs.get_mut(&index).filter(|it| it.ticket.is_none())
+    }
+
+    /// Records that the files of the request with this id are repaired.
+    pub(super) fn finish_files(&mut self, index: i32, id: Option<u64>, is_registered: bool) {
+        let ticket = if is_registered { self.issued + 1 } else { 0 };
+        let Some(job) = self.open(index).filter(|it| Some(it.request.id) == id) else {
+            return;
+        };
+        job.ticket = Some(ticket);
+        let request = job.request;
+        if is_registered {
+            (self.issued, self.catalog_error) = (ticket, None);
+            if request.must_recreate && self.recreation.is_none_or(|it| it.0 != request.id) {
+                self.recreation = Some((request.id, true));
+            }
+        }
+    }
+
+    pub(super) fn forget(&mut self, index: i32) {
+        self.jobs.remove(&index);
+    }
+
+    /// Returns the ticket that an update which begins now serves, and whether it must replace the table.
+    pub(super) fn begin_update(&mut self) -> (u64, bool) {
+        (
+            self.issued,
+            self.recreation
+                .as_mut()
+                .is_some_and(|it| std::mem::take(&mut it.1)),
+        )
+    }
+
+    pub(super) fn end_update(&mut self, ticket: u64, result: Result<(), String>) {
+        if result.is_ok() {
+            self.served = ticket;
+        }
+        self.catalog_error = result.err().filter(|_| ticket == self.issued);
+    }
+}

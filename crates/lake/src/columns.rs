@@ -1,0 +1,15 @@
+//! Turns records into the columns of Parquet files, and merges such files. It has no I/O.
+
+mod cell;
+pub(crate) mod file;
+mod inference;
+mod json;
+pub(crate) mod merge;
+mod numbers;
+pub(crate) mod record;
+pub(crate) mod rows;
+mod shred;
+mod tree;
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,160 @@
+//! Decides what a column of a scalar type holds for a value.
+
+use std::borrow::Cow;
+
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
+use chrono::{DateTime, FixedOffset, NaiveDate, NaiveDateTime};
+use strandline_schemas::Datum;
+use strandline_types::Scalar;
+
+use super::json;
+use super::numbers::{self, MAX_EXACT};
+
+/// The days of the years 1 to 9999, which all readers support.
+const DAYS: std::ops::RangeInclusive<i64> = -719_162..=2_932_896;
+
+/// The content of one column in one row.
+#[derive(Debug, Clone, PartialEq)]
+pub(super) enum Cell<'a> {
+    Boolean(bool),
+    /// An integer, a date, a timestamp, or a decimal without its scale. It fits the column.
+    Whole(i128),
+    Double(f64),
+    Bytes(Cow<'a, [u8]>),
+}
+
+/// Returns the cell and whether it is exact, or `None` if the value does not fit. Only fractions and
+/// timestamps are ever inexact.
+#[inline]
+pub(super) fn cell<'a>(column: Scalar, value: &'a Datum<'_>) -> Option<(Cell<'a>, bool)> {
+    let cell = match (column, value) {
+        (Scalar::Boolean, Datum::Boolean(it)) => Cell::Boolean(*it),
+        (Scalar::Boolean, Datum::Json(it)) => Cell::Boolean(it.parse().ok()?),
+        (Scalar::Int, _) => Cell::Whole(i32::try_from(long(value)?).ok()?.into()),
+        (Scalar::Long, _) => Cell::Whole(long(value)?.into()),
+        (Scalar::Double, Datum::Double(it)) => Cell::Double(*it),
+        (Scalar::Double, Datum::Long(it)) if it.unsigned_abs() <= MAX_EXACT => {
+            Cell::Double(*it as f64)
+        }
+        (Scalar::Double, _) => {
+            return numbers::double(&number(value)?).map(|it| (Cell::Double(it.0), it.1));
+        }
+        (Scalar::Decimal(precision, scale), _) => {
+            let whole = numbers::scaled(&string(value).or_else(|| number(value))?, scale);
+            Cell::Whole(whole.filter(|it| it.unsigned_abs() < 10_u128.pow(precision.into()))?)
+        }
+        (Scalar::Date, _) => Cell::Whole(date(value).filter(|it| DAYS.contains(it))?.into()),
+        (Scalar::Timestamp | Scalar::TimestampNtz, _) => {
+            return timestamp(value, column == Scalar::Timestamp);
+        }
+        (Scalar::String, _) => text(string(value)?),
+        (Scalar::Binary, Datum::Bytes(it)) => Cell::Bytes(it.into()),
+        (Scalar::Binary, Datum::Text(it)) => text(it.into()),
+        (Scalar::Binary, Datum::Json(it)) => {
+            Cell::Bytes(BASE64_STANDARD.decode(&*json::string(it)?).ok()?.into())
+        }
+        (Scalar::Json, Datum::Json(it)) => text((*it).into()),
+        (Scalar::Json, _) => Cell::Bytes(serde_json::to_vec(value).ok()?.into()),
+        _ => return None,
+    };
+    Some((cell, true))
+}
+
+#[inline]
+fn text(text: Cow<'_, str>) -> Cell<'_> {
+    Cell::Bytes(match text {
+        Cow::Borrowed(it) => it.as_bytes().into(),
+        Cow::Owned(it) => it.into_bytes().into(),
+    })
+}
+
+#[inline]
+fn string<'a>(value: &'a Datum<'_>) -> Option<Cow<'a, str>> {
+    match value {
+        Datum::Text(it) | Datum::Decimal(it) => Some(it.into()),
+        Datum::Json(it) => json::string(it),
+        Datum::Bytes(it) => str::from_utf8(it).ok().map(Cow::Borrowed),
+        _ => None,
+    }
+}
+
+#[inline]
+fn number<'a>(value: &'a Datum<'_>) -> Option<Cow<'a, str>> {
+    match value {
+        Datum::Json(it) if matches!(it.as_bytes(), [b'-' | b'0'..=b'9', ..]) => Some((*it).into()),
+        Datum::Decimal(it) => Some(it.into()),
+        Datum::Long(it) => Some(it.to_string().into()),
+        Datum::Double(it) if it.fract() == 0.0 => Some(format!("{it:.0}").into()),
+        Datum::Double(it) => Some(it.to_string().into()),
+        _ => None,
+    }
+}
+
+#[inline]
+fn long(value: &Datum<'_>) -> Option<i64> {
+    if let Datum::Long(it) = value {
+        return Some(*it);
+    }
+    let text = number(value)?;
+    text.parse()
+        .ok()
+        .or_else(|| numbers::scaled(&text, 0)?.try_into().ok())
+}
+
+fn date(value: &Datum<'_>) -> Option<i64> {
+    match (value, iso(value)) {
+        (Datum::Date(days), _) => Some((*days).into()),
+        (_, Some(text)) => text
+            .parse::<NaiveDate>()
+            .ok()
+            .map(|it| it.to_epoch_days().into()),
+        _ => long(value),
+    }
+}
+
+/// The parser would also take `01-02-03` for a day in the year 1.
+fn iso<'a>(value: &'a Datum<'_>) -> Option<Cow<'a, str>> {
+    string(value).filter(|it| it.find('-') == Some(4))
+}
+
+fn timestamp(value: &Datum<'_>, has_zone: bool) -> Option<(Cell<'static>, bool)> {
+    let (seconds, nanos, is_exact) = match *value {
+        Datum::Timestamp {
+            seconds,
+            nanos,
+            is_utc,
+        } if is_utc == has_zone => (seconds, nanos, nanos % 1000 == 0),
+        _ => {
+            let mut text = iso(value)?.replacen(' ', "T", 1);
+            // Java omits seconds that are zero.
+            if text.is_char_boundary(16)
+                && text.find(':') == Some(13)
+                && !text[16..].starts_with(':')
+            {
+                text.insert_str(16, ":00");
+            }
+            let at = if has_zone {
+                text.parse::<DateTime<FixedOffset>>().ok()?.to_utc()
+            } else {
+                text.parse::<NaiveDateTime>().ok()?.and_utc()
+            };
+            let fraction = text
+                .split_once('.')
+                .unwrap_or_default()
+                .1
+                .bytes()
+                .take_while(u8::is_ascii_digit);
+            let nanos = at.timestamp_subsec_nanos();
+            // A leap second counts as the next second.
+            (
+                at.timestamp(),
+                nanos,
+                nanos < 1_000_000_000 && fraction.skip(6).all(|it| it == b'0'),
+            )
+        }
+    };
+    let micros = i128::from(seconds) * 1_000_000 + i128::from(nanos / 1000);
+    DAYS.contains(&seconds.div_euclid(86_400))
+        .then_some((Cell::Whole(micros), is_exact))
+}

@@ -1,0 +1,238 @@
+//! Creates a topic's table in the catalogue, keeps its columns and properties right, and drops it.
+
+use std::sync::Arc;
+
+use serde_json::{Value, json};
+use strandline_tiering::TableKeys;
+use strandline_types::TopicId;
+
+use super::catalog::Catalog;
+use super::columns::to_iceberg;
+use super::locations::Locations;
+use super::metadata::{GC_ENABLED, TableMetadata, partition_fields};
+use crate::error::LakeError;
+use crate::schema::Schema;
+use crate::topic_table::TopicTable;
+
+const TOPIC_ID: &str = "strandline.topic.id";
+const CLUSTER_ID: &str = "strandline.cluster.id";
+const LOCATION: &str = "strandline.location";
+/// Other engines write their files there, and otherwise among the table's.
+const DATA_PATH: &str = "write.data.path";
+
+#[derive(Debug)]
+pub(super) struct Lifecycle {
+    topic: Arc<TopicTable>,
+    catalog: Arc<Catalog>,
+    locations: Locations,
+    name: String,
+    /// The deleted topics that can still return.
+    pub(super) kept: Vec<TopicId>,
+    pub(super) must_recreate: bool,
+    /// The UUID of the table at the last update.
+    known: Option<String>,
+}
+
+impl Lifecycle {
+    pub(super) fn new(topic: Arc<TopicTable>, catalog: Arc<Catalog>, locations: Locations) -> Self {
+        // In SQL, a dot separates a table from its namespace.
+        Self {
+            name: topic.keys.topic.replace('.', "_"),
+            topic,
+            catalog,
+            locations,
+            kept: Vec::new(),
+            must_recreate: false,
+            known: None,
+        }
+    }
+
+    /// Returns the table with all columns. It replaces the table of an earlier topic if `is_deleted` accepts its id.
+    pub(super) async fn open(
+        &mut self,
+        format_version: u8,
+        has_mixed_days: bool,
+        is_deleted: impl Fn(TopicId) -> bool + Send,
+    ) -> Result<TableMetadata, LakeError> {
+        let mut found = self.catalog.load(&self.name).await?;
+        let owner = found.as_ref().and_then(|table| self.topic_of(table));
+        if let Some(earlier) = owner.filter(|id| is_deleted(*id)) {
+            self.drop_table(earlier).await?;
+            found = None;
+        } else if found.is_some() && owner != Some(self.locations.keys.topic_id) {
+            let fix = "rename it in the catalogue, or change strandline.table.catalog.namespace"
+                .to_owned();
+            return Err(LakeError::ForeignTable {
+                table: self.name.clone(),
+                why: "it belongs to another topic or cluster",
+                fix,
+            });
+        }
+        // The schema is read last, so it has all columns of the states and of the table.
+        let schema = self.topic.newest_schema().await?;
+        let is_here =
+            |it: &TableMetadata| it.properties.get(LOCATION) == Some(&self.locations.table_url());
+        if self.must_recreate
+            || found
+                .as_ref()
+                .is_some_and(|it| is_here(it) && it.has_lost_columns(&schema))
+        {
+            self.catalog.drop_table(&self.name).await?;
+            (found, self.must_recreate) = (None, false);
+        }
+        let mut table = match found {
+            Some(table) if is_here(&table) => table,
+            Some(_) => return Err(self.foreign("its files are in another bucket")),
+            None => self.create(format_version).await?,
+        };
+        if !table.has_structure_of(&schema) {
+            return Err(self.foreign("another writer has changed its columns or partitioning"));
+        }
+        let updates = table.updates_for(&schema, format_version, has_mixed_days);
+        if !updates.is_empty() {
+            table = self.commit(&table, &updates).await?;
+        }
+        if has_mixed_days && table.unpartitioned_spec().is_none() {
+            return Err(LakeError::Catalog(
+                "it has ignored the partition spec for files of mixed days".to_owned(),
+            ));
+        }
+        self.meet(&table).await?;
+        Ok(table)
+    }
+
+    pub(super) async fn commit(
+        &self,
+        base: &TableMetadata,
+        updates: &[Value],
+    ) -> Result<TableMetadata, LakeError> {
+        self.catalog.commit(&self.name, base, updates).await
+    }
+
+    pub(super) fn foreign(&self, why: &'static str) -> LakeError {
+        let fix = format!(
+            "`strandline topics repair-table {} --recreate` replaces it, and keeps the files",
+            self.locations.keys.topic
+        );
+        LakeError::ForeignTable {
+            table: self.name.clone(),
+            why,
+            fix,
+        }
+    }
+
+    /// Removes the table from the catalogue, after the topic's deletion.
+    pub(super) async fn unregister(&self) -> Result<(), LakeError> {
+        let (table, topic_id) = (
+            self.catalog.load(&self.name).await?,
+            self.locations.keys.topic_id,
+        );
+        if table.and_then(|table| self.topic_of(&table)) == Some(topic_id) {
+            self.drop_table(topic_id).await?;
+        }
+        Ok(())
+    }
+
+    /// Drops the table of a deleted topic, and deletes the files that the catalogue has written.
+    async fn drop_table(&self, topic_id: TopicId) -> Result<(), LakeError> {
+        self.catalog.drop_table(&self.name).await?;
+        let keys = TableKeys {
+            topic_id,
+            ..self.locations.keys.clone()
+        };
+        match self.kept.contains(&topic_id) {
+            true => keys.delete_catalog_files(&self.topic.lake.bucket).await?,
+            false => keys.delete_all(&self.topic.lake.bucket).await?,
+        }
+        Ok(())
+    }
+
+    /// Returns the topic of a table that this cluster has created.
+    fn topic_of(&self, table: &TableMetadata) -> Option<TopicId> {
+        let is_ours = table.properties.get(CLUSTER_ID) == Some(&self.locations.keys.cluster_id);
+        table
+            .properties
+            .get(TOPIC_ID)?
+            .parse()
+            .ok()
+            .filter(|_| is_ours)
+    }
+
+    /// Does what a table needs once per broker.
+    async fn meet(&mut self, table: &TableMetadata) -> Result<(), LakeError> {
+        if self.known.as_ref() == Some(&table.table_uuid) {
+            return Ok(());
+        }
+        let files = self.locations.table_url();
+        if !table
+            .location
+            .trim_end_matches('/')
+            .ends_with(&self.locations.keys.prefix())
+        {
+            tracing::warn!(
+                table = self.name,
+                location = table.location,
+                files,
+                "the catalogue has chosen the table's location, but its files stay in the brokers' bucket: give readers access to both"
+            );
+        } else if let Some(update) = table.setting(
+            DATA_PATH,
+            &self.locations.url(&self.locations.keys.other_writers()),
+        ) {
+            match self.commit(table, &[update]).await {
+                Err(
+                    error @ LakeError::Rejected {
+                        status: 400 | 403 | 406 | 422 | 500 | 501,
+                        ..
+                    },
+                ) => {
+                    tracing::info!(table = self.name, %error, "the catalogue does not accept write.data.path")
+                }
+                committed => drop(committed?),
+            }
+        }
+        // Some catalogues purge the files of a dropped table, a little later.
+        if self.known.replace(table.table_uuid.clone()).is_some() || table.current().is_none() {
+            self.topic.request_check();
+            self.topic.suspect();
+        }
+        Ok(())
+    }
+
+    async fn create(&self, format_version: u8) -> Result<TableMetadata, LakeError> {
+        let (keys, location) = (&self.locations.keys, self.locations.table_url());
+        let mut request = json!({
+            "name": self.name,
+            "location": location,
+            "schema": to_iceberg(&Schema::default(), 0),
+            "partition-spec": {"spec-id": 0, "fields": partition_fields()},
+            "properties": {
+                TOPIC_ID: keys.topic_id.to_string(),
+                CLUSTER_ID: keys.cluster_id,
+                LOCATION: location,
+                GC_ENABLED: "false",
+                "format-version": format_version.to_string(),
+                "write.metadata.delete-after-commit.enabled": "true",
+            },
+        });
+        let table = match self.catalog.create(&request).await {
+            Err(
+                first @ LakeError::Rejected {
+                    status: 400 | 403 | 406 | 422,
+                    ..
+                },
+            ) => {
+                request.as_object_mut().and_then(|it| it.remove("location"));
+                let created = self.catalog.create(&request).await;
+                created.map_err(|second| LakeError::Catalog(format!("it creates the table neither at {location} ({first}) nor at a location of its own ({second})")))?
+            }
+            created => created?,
+        };
+        tracing::info!(
+            table = self.name,
+            location = table.location,
+            "created an Iceberg table"
+        );
+        Ok(table)
+    }
+}

@@ -1,0 +1,257 @@
+//! Reads, copies and deletes the objects that an Iceberg table has in the bucket.
+//!
+//! **Consistency**: another broker's clean-up can make an object look lost. The table has then
+//! changed, so the commit of a repair fails.
+
+use std::cmp::Reverse;
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+
+use futures::{StreamExt, TryStreamExt, stream};
+use strandline_bucket::Bucket;
+use strandline_tiering::{TableFile, TableState};
+
+use super::columns::leaves;
+use super::locations::{Locations, sequence_of, state_of};
+use super::manifest::{Listed, decode_list, decode_manifest};
+use super::metadata::{Snapshot, TableMetadata};
+use super::snapshot::{Manifests, Object, Share};
+use super::statistics::{self, Statistics};
+use crate::error::LakeError;
+use crate::footer;
+
+const PARALLEL_REQUESTS: usize = 8;
+/// Each commit rewrites a partition's manifest, so its older files lose their column statistics beyond this many.
+const MAX_STATISTICS: usize = 100_000;
+/// A slow commit would always conflict with those of other brokers, so further footers wait for the next one.
+const MAX_FOOTERS: usize = 128;
+
+#[derive(Debug)]
+pub(super) struct Objects {
+    pub(super) bucket: Arc<Bucket>,
+    pub(super) locations: Locations,
+}
+
+/// What the footers of a partition have shown.
+#[derive(Debug, Default)]
+pub(super) struct Footers {
+    pub(super) has_more: bool,
+    pub(super) has_delta_encoding: bool,
+}
+
+impl Objects {
+    pub(super) fn is_ours(&self, table: &TableMetadata, snapshot: &Snapshot) -> bool {
+        self.locations
+            .avro_key(table, &snapshot.manifest_list)
+            .is_some()
+    }
+
+    /// Returns `None` if the list is missing, damaged, or from another writer.
+    pub(super) async fn manifests(
+        &self,
+        table: &TableMetadata,
+        of: &Snapshot,
+    ) -> Result<Option<Manifests>, LakeError> {
+        let decode = |file: &[u8]| {
+            let mut manifests = Manifests::new();
+            for listed in decode_list(file)? {
+                let (partition, version) = state_of(&listed.url)?;
+                manifests
+                    .entry(partition)
+                    .or_insert((version, Vec::new()))
+                    .1
+                    .push(listed);
+            }
+            Some(manifests)
+        };
+        self.get(table, &of.manifest_list, decode).await
+    }
+
+    /// Reads the manifests of a partition.
+    pub(super) async fn share<'s>(
+        &self,
+        table: &TableMetadata,
+        partition: i32,
+        state: &'s TableState,
+        manifests: &[Listed],
+    ) -> Result<Share<'s>, LakeError> {
+        let mut share = Share {
+            partition,
+            state,
+            entries: HashMap::new(),
+            statistics: HashMap::new(),
+            is_damaged: false,
+        };
+        for listed in manifests {
+            let entries = self
+                .get(table, &listed.url, |file| decode_manifest(file, listed))
+                .await?;
+            share.is_damaged |= entries.is_none();
+            share
+                .entries
+                .extend(entries.into_iter().flatten().map(|it| (it.url.clone(), it)));
+        }
+        Ok(share)
+    }
+
+    /// Gives the newest files their column statistics.
+    pub(super) async fn read_footers(
+        &self,
+        table: &TableMetadata,
+        share: &mut Share<'_>,
+    ) -> Result<Footers, LakeError> {
+        let limit = MAX_STATISTICS
+            / leaves(table.current_schema())
+                .len()
+                .clamp(1, statistics::MAX_COLUMNS);
+        let (partition, mut files, mut wanted) = (
+            share.partition,
+            Vec::from_iter(share.state.files.iter().filter(|it| !it.is_lost)),
+            Vec::new(),
+        );
+        files.sort_by_key(|it| Reverse(it.last_offset));
+        // The oldest file shows whether an earlier release has written any.
+        let oldest = files.iter().min_by_key(|it| it.version).map(|it| it.id);
+        for (rank, file) in files.into_iter().enumerate() {
+            let is_described = share
+                .entries
+                .get(&self.locations.data_url(partition, file))
+                .is_some_and(|it| it.statistics.has_columns());
+            match (rank < limit || Some(file.id) == oldest, is_described) {
+                (true, false) => wanted.push(file),
+                (false, true) => drop(
+                    share
+                        .statistics
+                        .insert(file.id, Statistics::of_state(partition, file)),
+                ),
+                _ => {}
+            }
+        }
+        let read = async |file: &TableFile| {
+            let footer = footer::read(
+                &self.bucket,
+                &self.locations.keys.data(partition, file),
+                file.bytes,
+            )
+            .await?;
+            Ok::<_, LakeError>(footer.map(|it| {
+                (
+                    file.id,
+                    Statistics::of_footer(&it),
+                    statistics::has_delta_encoding(&it),
+                )
+            }))
+        };
+        let (reads, mut footers) = (
+            Vec::from_iter(wanted.iter().copied().take(MAX_FOOTERS).map(&read)),
+            Footers::default(),
+        );
+        let found: Vec<_> = stream::iter(reads)
+            .buffer_unordered(PARALLEL_REQUESTS)
+            .try_collect()
+            .await?;
+        for (id, statistics, has_delta_encoding) in found.into_iter().flatten() {
+            share.statistics.insert(id, statistics);
+            footers.has_delta_encoding |= has_delta_encoding;
+            footers.has_more = wanted.len() > MAX_FOOTERS;
+        }
+        Ok(footers)
+    }
+
+    /// A merge deletes small files at once, but a snapshot must stay readable. A check also replaces
+    /// lost copies, and with `must_verify` damaged ones.
+    pub(super) async fn copy_small_files(
+        &self,
+        share: &Share<'_>,
+        is_checking: bool,
+        must_verify: bool,
+    ) -> Result<(), LakeError> {
+        let (bucket, keys, index) = (&self.bucket, &self.locations.keys, share.partition);
+        let copy = async |file: &TableFile| {
+            let (from, to) = (keys.data(index, file), keys.snapshot_copy(index, file));
+            let is_listed = share.entries.contains_key(&self.locations.url(&to));
+            let is_intact = match (is_checking, must_verify) {
+                (_, true) => file.read(bucket, &to, |_| ()).await.is_ok(),
+                (true, _) => bucket.head(&to).await.is_ok_and(|it| it.size == file.bytes),
+                _ => is_listed,
+            };
+            if is_intact {
+                return Ok(());
+            }
+            match bucket.copy_within(&from, &to, file.bytes).await {
+                // An earlier attempt may have copied the file before its merge.
+                Err(error) if error.is_not_found() => bucket.head(&to).await.map(drop),
+                copied => copied,
+            }
+        };
+        let copies = Vec::from_iter(
+            share
+                .state
+                .files
+                .iter()
+                .filter(|it| it.is_small && !it.is_lost)
+                .map(&copy),
+        );
+        Ok(stream::iter(copies)
+            .buffer_unordered(PARALLEL_REQUESTS)
+            .try_collect()
+            .await?)
+    }
+
+    /// Deletes the manifests and lists that no snapshot has or can get. Returns the versions that the
+    /// snapshots have released, or `None` while one of the oldest is unreadable.
+    pub(super) async fn clean_up(
+        &self,
+        table: &TableMetadata,
+    ) -> Result<Option<HashMap<i32, u64>>, LakeError> {
+        let oldest = table.oldest_snapshots();
+        let (mut needed, mut released) = (HashSet::new(), None::<HashMap<i32, u64>>);
+        for snapshot in &oldest {
+            let Some(manifests) = self.manifests(table, snapshot).await? else {
+                return Ok(None);
+            };
+            let version = |partition: &i32| manifests.get(partition).map_or(0, |(at, _)| *at);
+            let all = || manifests.keys().map(|index| (*index, u64::MAX)).collect();
+            for (partition, lowest) in released.get_or_insert_with(all) {
+                *lowest = version(partition).min(*lowest);
+            }
+            needed.insert(snapshot.manifest_list.clone());
+            needed.extend(
+                manifests
+                    .into_values()
+                    .flat_map(|it| it.1)
+                    .map(|listed| listed.url),
+            );
+        }
+        // A commit that is still in flight has a greater sequence number, or it will fail.
+        let limit = oldest.first().map_or(0, |first| first.sequence_number);
+        let is_garbage = |key: &String| {
+            sequence_of(key).is_some_and(|sequence| sequence <= limit)
+                && !needed.contains(&self.locations.url(key))
+        };
+        let (bucket, prefix) = (&self.bucket, self.locations.avro_prefix(table));
+        let keys = bucket.list(&prefix, None).await?.into_iter().map(|o| o.key);
+        let garbage: Vec<_> = keys.filter(is_garbage).collect();
+        bucket.delete_many(&garbage).await?;
+        Ok(Some(released.unwrap_or_default()))
+    }
+
+    pub(super) async fn put(&self, (key, content): Object) -> Result<(), LakeError> {
+        Ok(self.bucket.put(&key, bytes::Bytes::from(content)).await?)
+    }
+
+    async fn get<T>(
+        &self,
+        table: &TableMetadata,
+        url: &str,
+        decode: impl FnOnce(&[u8]) -> Option<T>,
+    ) -> Result<Option<T>, LakeError> {
+        let Some(key) = self.locations.avro_key(table, url) else {
+            return Ok(None);
+        };
+        match self.bucket.get(key).await {
+            Err(error) if error.is_not_found() => Ok(None),
+            file => Ok(decode(&file?)),
+        }
+    }
+}

@@ -1,0 +1,173 @@
+//! Provides a conversion with its records, columns and schemas.
+
+use std::ops::Range;
+
+use strandline_schemas::{RegistryUnavailable, Resolved, Undecodable, Wanted};
+use strandline_types::Offset;
+
+use super::turn::Turn;
+use crate::columns::file::Encoded;
+use crate::committed::{Committed, Transactions};
+use crate::convert::{Conversion, Covered, Need, Task};
+use crate::error::LakeError;
+use crate::placement::Placement;
+
+/// A shorter outage of the registry never leaves a row undecoded, unless the retention is very short.
+const MIN_OUTAGE_MS: i64 = 60_000;
+
+#[derive(Debug, Default)]
+pub(super) struct Converter {
+    /// Since when the registry has failed.
+    outage_since_ms: Option<i64>,
+    has_reported_crowding: bool,
+}
+
+impl Converter {
+    /// Converts and commits the first part of `offsets`. Returns the size of its batches.
+    pub(super) async fn convert(
+        &mut self,
+        turn: &Turn<'_>,
+        offsets: Range<Offset>,
+        source_bytes: u64,
+        log: &impl Transactions,
+    ) -> Result<u64, LakeError> {
+        let placement = turn.situation.placement(&turn.state, turn.now_ms)?;
+        let (files, covered) = self
+            .encode(
+                turn,
+                Task {
+                    source_bytes,
+                    ..task(turn, offsets, placement)
+                },
+                log,
+            )
+            .await?;
+        if files.iter().any(|it| it.0.is_mixed())
+            && !std::mem::replace(&mut self.has_reported_crowding, true)
+        {
+            tracing::warn!(
+                topic = turn.remote.id().topic,
+                partition = turn.partition(),
+                "scattered timestamps have reached strandline.table.max.tiny.files, so rows outside the last week now share files, and their timestamp_day is null"
+            );
+        }
+        let rows = files.iter().map(|(file, _)| file.rows).sum();
+        let mut next = turn.state.successor();
+        next.mark_done(covered.offsets);
+        next.add(turn.stage(files).await?);
+        turn.commit(&next).await?;
+        let metrics = &turn.topic.lake.metrics;
+        for (counters, count) in [
+            (&metrics.rows, rows),
+            (&metrics.misfits, covered.misfits),
+            (&metrics.source_bytes, covered.source_bytes),
+        ] {
+            counters.get_or_create(&turn.label).inc_by(count);
+        }
+        turn.note_skipped(
+            covered.unreadable,
+            "their batches are malformed or too large",
+        );
+        Ok(covered.source_bytes)
+    }
+
+    pub(super) async fn encode(
+        &mut self,
+        turn: &Turn<'_>,
+        task: Task,
+        log: &impl Transactions,
+    ) -> Result<(Vec<Encoded>, Covered), LakeError> {
+        let (topic, offsets, has_format_2) =
+            (turn.topic, task.offsets.clone(), task.decoding.has_format_2);
+        // A rewrite must not replace decoded rows with undecoded ones.
+        let may_give_up = !matches!(task.placement, Placement::Again { .. });
+        let mut conversion = Conversion::new(task, topic.schema().await?);
+        loop {
+            let need;
+            (need, conversion) = topic
+                .lake
+                .compute(move || (conversion.advance(), conversion))
+                .await?;
+            match need? {
+                Need::Records(start) => {
+                    let (input, bytes) =
+                        Committed::read(turn.remote, log, start..offsets.end).await?;
+                    conversion.set_input(input, bytes);
+                }
+                Need::Columns(wishes) => {
+                    conversion.set_schema(topic.extend(&wishes, has_format_2).await?)
+                }
+                Need::Schemas(wanted) => match resolve(turn, &wanted).await {
+                    Ok(resolved) => conversion.set_resolved(resolved),
+                    // The rows before the missing schema need not wait.
+                    Err(_) if conversion.has_files() => break,
+                    Err(error) if may_give_up && self.may_expire(turn, offsets.start).await? => {
+                        tracing::warn!(topic = turn.remote.id().topic, partition = turn.partition(), %error, "records would expire while they wait for the schema registry, so their rows keep only their bytes");
+                        conversion
+                            .set_resolved(Resolved::failed(&wanted, &Undecodable::new(error)));
+                    }
+                    Err(error) => return Err(error.into()),
+                },
+                Need::Nothing => break,
+            }
+        }
+        let now_ms = turn.now_ms;
+        self.outage_since_ms = self.outage_since_ms.filter(|_| conversion.has_misfits());
+        Ok(topic
+            .lake
+            .compute(move || conversion.finish(now_ms))
+            .await??)
+    }
+
+    /// Returns `true` if the records from `start` have used half of the log's retention, and the table would keep them longer.
+    async fn may_expire(&mut self, turn: &Turn<'_>, start: Offset) -> Result<bool, LakeError> {
+        let (situation, retention) = (turn.situation, turn.situation.settings.log_retention);
+        let keep_ms = if retention.ms < 0 {
+            i64::MAX
+        } else {
+            retention.ms
+        };
+        let outage_ms = turn.now_ms - *self.outage_since_ms.get_or_insert(turn.now_ms);
+        if situation.settings.retention_ms.is_none() {
+            return Ok(false);
+        }
+        let segment = turn.remote.view().segment_for_offset(start).await?;
+        let newest_ms = segment.map_or(turn.now_ms, |it| {
+            if it.max_timestamp < 0 {
+                it.created_ms
+            } else {
+                it.max_timestamp
+            }
+        });
+        let share = (situation.stable_end - start) as f64
+            / (situation.stable_end - situation.log_start_offset).max(1) as f64;
+        let is_large = retention.bytes >= 0
+            && share * turn.remote.size_in_bytes() as f64 > retention.bytes as f64 / 2.0;
+        let is_old = turn.now_ms.saturating_sub(newest_ms) > keep_ms / 2;
+        Ok(is_large && outage_ms > 0 || is_old && outage_ms >= MIN_OUTAGE_MS.min(keep_ms / 4))
+    }
+}
+
+pub(super) fn task(turn: &Turn<'_>, offsets: Range<Offset>, placement: Placement) -> Task {
+    let settings = &turn.situation.settings;
+    Task {
+        partition: turn.partition(),
+        offsets,
+        decoding: settings.decoding.clone(),
+        placement,
+        file_bytes: settings.file_bytes,
+        source_bytes: u64::MAX,
+    }
+}
+
+async fn resolve(turn: &Turn<'_>, wanted: &Wanted) -> Result<Resolved, RegistryUnavailable> {
+    let missing =
+        || RegistryUnavailable("this broker has no strandline.schema.registry.url".to_owned());
+    turn.topic
+        .lake
+        .registry
+        .as_ref()
+        .ok_or_else(missing)?
+        .resolve(wanted)
+        .await
+}

@@ -1,0 +1,294 @@
+//! Replaces faulty files, from their copies or from the log. Rules: T-14, T-15.
+//!
+//! **Crash safety**: one commit replaces a file, as in a merge. The next leader finds the other faults
+//! again. An intact file is never replaced by one with fewer records, and a damaged one is kept aside
+//! if the log lacks any of its records.
+
+use bytes::Bytes;
+use strandline_tiering::{TableFile, TableState};
+
+use super::check::{Depth, Fault, Findings, examine};
+use super::converter::{Converter, task};
+use super::turn::Turn;
+use crate::committed::Transactions;
+use crate::error::LakeError;
+use crate::placement::Placement;
+
+/// Maximum number of files that one step replaces.
+const MAX_FILES: usize = 100;
+
+/// Returns the files that one step repairs. They have the same fault, and their offsets overlap.
+pub(super) fn choose(turn: &Turn<'_>, findings: &Findings) -> Option<(Fault, Vec<TableFile>)> {
+    let ready = turn.state.files.iter().filter(|it| {
+        it.last_offset
+            < turn
+                .situation
+                .stable_end
+                .max(turn.situation.log_start_offset)
+    });
+    let mut faulty =
+        Vec::from_iter(ready.filter_map(|it| Some((*findings.faults.get(&it.id)?, it))));
+    // The oldest records leave the log first.
+    faulty.sort_by_key(|it| (it.0 as u8, it.1.first_offset));
+    let (&(fault, first), mut bytes) = (faulty.first()?, 0);
+    let mut files = Vec::new();
+    for (_, file) in faulty.iter().filter(|it| it.0 == fault).take(MAX_FILES) {
+        let is_apart = file.first_offset > first.last_offset.max(turn.situation.log_start_offset);
+        if is_apart || bytes >= turn.situation.settings.file_bytes {
+            break;
+        }
+        bytes += file.bytes;
+        files.push((*file).clone());
+    }
+    Some((fault, files))
+}
+
+/// One commit in preparation.
+pub(super) struct Repair<'a> {
+    turn: &'a Turn<'a>,
+    next: TableState,
+    repaired_files: u64,
+    lost_rows: u64,
+}
+
+impl<'a> Repair<'a> {
+    pub(super) fn new(turn: &'a Turn<'a>) -> Self {
+        Self {
+            turn,
+            next: turn.state.successor(),
+            repaired_files: 0,
+            lost_rows: 0,
+        }
+    }
+
+    /// Returns the number of files that have their rows again.
+    pub(super) async fn run(
+        mut self,
+        fault: Fault,
+        files: &[TableFile],
+        converter: &mut Converter,
+        log: &impl Transactions,
+    ) -> Result<u64, LakeError> {
+        let (turn, mut from_log) = (self.turn, Vec::new());
+        for file in files {
+            if self.repair_without_log(fault, file).await?.is_none() {
+                from_log.push(file.clone());
+            }
+        }
+        let mut new = convert(turn, &from_log, converter, log).await?;
+        for old in &from_log {
+            let parts = new
+                .extract_if(.., |it| {
+                    it.day == old.day
+                        && (old.first_offset..=old.last_offset).contains(&it.first_offset)
+                })
+                .collect();
+            self.replace(fault, old, parts).await?;
+        }
+        turn.commit(&self.next).await?;
+        let (topic, partition, example) = (
+            &turn.remote.id().topic,
+            turn.partition(),
+            files.first().map(|it| turn.key(it)),
+        );
+        turn.topic
+            .lake
+            .metrics
+            .repaired_files
+            .get_or_create(&turn.label)
+            .inc_by(self.repaired_files);
+        if self.lost_rows > 0 {
+            tracing::error!(
+                topic,
+                partition,
+                rows = self.lost_rows,
+                ?fault,
+                example,
+                "the table has lost rows whose records have left the log: `strandline topics repair-table` lists their files"
+            );
+        }
+        if self.repaired_files > 0 && fault != Fault::Outdated {
+            tracing::warn!(
+                topic,
+                partition,
+                files = self.repaired_files,
+                ?fault,
+                example,
+                "repaired files of the table"
+            );
+        }
+        Ok(self.repaired_files)
+    }
+
+    /// Returns `None` if the file needs its records.
+    async fn repair_without_log(
+        &mut self,
+        fault: Fault,
+        file: &TableFile,
+    ) -> Result<Option<()>, LakeError> {
+        let turn = self.turn;
+        let content = match fault {
+            Fault::Outdated => {
+                return Ok((file.first_offset < turn.situation.log_start_offset).then_some(()));
+            }
+            Fault::Returned => {
+                turn.topic
+                    .lake
+                    .bucket
+                    .delete_many(&[turn.topic.keys.damaged(turn.partition(), file)])
+                    .await?;
+                self.set_lost(file, false);
+                self.repaired_files += 1;
+                None
+            }
+            Fault::Abandoned => {
+                self.next.retire(|it| it.id == file.id);
+                None
+            }
+            Fault::OtherColumns => Some(
+                turn.merge(
+                    std::slice::from_ref(file),
+                    vec![turn.remote.read_table_file(file).await?],
+                )
+                .await?,
+            ),
+            // An operator may have restored the file since its check.
+            _ if examine(turn, file, Depth::Content).await? != Some(fault) => None,
+            Fault::Missing | Fault::Damaged => match read_copy(turn, file).await? {
+                Some(content) => Some((file.clone(), content)),
+                None => return Ok(None),
+            },
+        };
+        if let Some(content) = content {
+            self.replace(fault, file, turn.stage(vec![content]).await?)
+                .await?;
+        }
+        Ok(Some(()))
+    }
+
+    async fn replace(
+        &mut self,
+        fault: Fault,
+        old: &TableFile,
+        mut new: Vec<TableFile>,
+    ) -> Result<(), LakeError> {
+        let (turn, rows) = (
+            self.turn,
+            old.rows.saturating_sub(new.iter().map(|it| it.rows).sum()),
+        );
+        let mut lost = TableFile {
+            rows,
+            is_lost: true,
+            ..old.clone()
+        };
+        if rows > 0 && fault == Fault::Outdated {
+            return Ok(());
+        }
+        if let Some(first_offset) = new.iter().map(|it| it.first_offset).min() {
+            // The old file would now repeat rows, so the entry of its lost part has another name.
+            (lost.id, lost.bytes, lost.is_small) = (strandline_env::random(), 0, false);
+            lost.last_offset = first_offset
+                .min(turn.situation.log_start_offset)
+                .max(old.first_offset + 1)
+                - 1;
+        }
+        let is_lost = rows > 0 && !turn.situation.is_expired(&lost, turn.now_ms);
+        if is_lost && fault == Fault::Damaged {
+            let (bucket, key) = (&turn.topic.lake.bucket, turn.key(old));
+            bucket
+                .copy_within(
+                    &key,
+                    &turn.topic.keys.damaged(turn.partition(), &lost),
+                    bucket.head(&key).await?.size,
+                )
+                .await?;
+            bucket.delete_many(&[key]).await?;
+        }
+        self.lost_rows += rows * u64::from(is_lost);
+        if new.is_empty() && is_lost {
+            self.set_lost(old, true);
+            return Ok(());
+        }
+        for file in &mut new {
+            (file.converted_ms, file.is_reopened, file.is_lost) = (old.converted_ms, false, false);
+            file.is_small &= old.is_small;
+        }
+        self.repaired_files += u64::from(!new.is_empty());
+        self.next.retire(|it| it.id == old.id);
+        self.next.files.extend(is_lost.then_some(lost));
+        self.next.add(new);
+        Ok(())
+    }
+
+    fn set_lost(&mut self, file: &TableFile, is_lost: bool) {
+        self.next
+            .files
+            .iter_mut()
+            .filter(|it| it.id == file.id)
+            .for_each(|it| it.is_lost = is_lost);
+    }
+}
+
+/// Returns the intact copy that Iceberg's snapshots have of a small file.
+async fn read_copy(turn: &Turn<'_>, file: &TableFile) -> Result<Option<Bytes>, LakeError> {
+    if !file.is_small {
+        return Ok(None);
+    }
+    match turn
+        .topic
+        .lake
+        .bucket
+        .get(&turn.topic.keys.snapshot_copy(turn.partition(), file))
+        .await
+    {
+        Err(error) if error.is_not_found() => Ok(None),
+        content => Ok(Some(content?)
+            .filter(|it| (it.len() as u64, crc32c::crc32c(it)) == (file.bytes, file.crc))),
+    }
+}
+
+/// Stages new files for the records of `files` that the log still has.
+async fn convert(
+    turn: &Turn<'_>,
+    files: &[TableFile],
+    converter: &mut Converter,
+    log: &impl Transactions,
+) -> Result<Vec<TableFile>, LakeError> {
+    let mut open = Vec::from_iter(
+        files
+            .iter()
+            .filter(|it| it.last_offset >= turn.situation.log_start_offset)
+            .cloned(),
+    );
+    let mut staged = Vec::new();
+    while !open.is_empty() {
+        // A conversion would join two files of one day.
+        let mut days = std::collections::HashSet::new();
+        let files = Vec::from_iter(open.extract_if(.., |it| days.insert(it.day)));
+        let mut start = files
+            .iter()
+            .map(|it| it.first_offset)
+            .min()
+            .unwrap_or(0)
+            .max(turn.situation.log_start_offset);
+        let end = files.iter().map(|it| it.last_offset + 1).max().unwrap_or(0);
+        let placement = Placement::Again {
+            files,
+            mixed: turn
+                .state
+                .files
+                .iter()
+                .filter(|it| it.is_mixed())
+                .cloned()
+                .collect(),
+        };
+        while start < end {
+            let (encoded, covered) = converter
+                .encode(turn, task(turn, start..end, placement.clone()), log)
+                .await?;
+            staged.extend(turn.stage(encoded).await?);
+            start = covered.offsets.end;
+        }
+    }
+    Ok(staged)
+}

@@ -1,0 +1,133 @@
+//! The arguments of one step, and the writes that all steps share.
+
+use std::ops::Range;
+
+use bytes::Bytes;
+use futures::{StreamExt, TryStreamExt, stream};
+use strandline_tiering::{RemotePartition, TableFile, TableState, TopicLabel};
+use strandline_types::Offset;
+
+use crate::columns::file::Encoded;
+use crate::columns::merge;
+use crate::error::LakeError;
+use crate::plan::Situation;
+use crate::topic_table::TopicTable;
+
+const PARALLEL_PUTS: usize = 4;
+
+pub(super) struct Turn<'a> {
+    pub(super) topic: &'a TopicTable,
+    pub(super) remote: &'a RemotePartition,
+    pub(super) situation: &'a Situation,
+    pub(super) state: TableState,
+    pub(super) label: TopicLabel,
+    pub(super) now_ms: i64,
+}
+
+impl Turn<'_> {
+    pub(super) fn partition(&self) -> i32 {
+        self.remote.id().partition
+    }
+
+    pub(super) fn key(&self, file: &TableFile) -> String {
+        self.topic.keys.data(self.partition(), file)
+    }
+
+    pub(super) async fn stage(&self, files: Vec<Encoded>) -> Result<Vec<TableFile>, LakeError> {
+        let puts = Vec::from_iter(files.into_iter().map(|(file, content)| {
+            self.remote
+                .stage_table_file(file, content, self.situation.epoch)
+        }));
+        let staged: Vec<TableFile> = stream::iter(puts)
+            .buffer_unordered(PARALLEL_PUTS)
+            .try_collect()
+            .await?;
+        let written = &self.topic.lake.metrics.written_bytes;
+        written
+            .get_or_create(&self.label)
+            .inc_by(staged.iter().map(|it| it.bytes).sum());
+        Ok(staged)
+    }
+
+    /// Stages `new`, and commits it in the place of `old`.
+    pub(super) async fn replace(
+        &self,
+        old: &[TableFile],
+        new: Vec<Encoded>,
+    ) -> Result<(), LakeError> {
+        let mut next = self.state.successor();
+        next.retire(|file| old.contains(file));
+        next.add(self.stage(new).await?);
+        self.commit(&next).await
+    }
+
+    /// Returns one file with the rows of `parts` and the table's columns.
+    pub(super) async fn merge(
+        &self,
+        parts: &[TableFile],
+        contents: Vec<Bytes>,
+    ) -> Result<Encoded, LakeError> {
+        let (topic, settings) = (self.topic, &self.situation.settings);
+        let wishes = async |schema: std::sync::Arc<_>| {
+            let contents = contents.clone();
+            topic
+                .lake
+                .compute(move || merge::wishes(&schema, &contents))
+                .await
+        };
+        let mut schema = topic.schema().await?;
+        if !wishes(schema.clone()).await??.is_empty() {
+            let wishes = wishes(topic.newest_schema().await?).await??;
+            schema = topic
+                .extend(&wishes, settings.decoding.has_format_2)
+                .await?;
+        }
+        let (parts, file_bytes) = (parts.to_vec(), settings.file_bytes);
+        Ok(topic
+            .lake
+            .compute(move || merge::merge(&schema, &parts, contents, file_bytes))
+            .await??)
+    }
+
+    pub(super) fn note_skipped(&self, offsets: u64, why: &str) {
+        if offsets > 0 {
+            self.topic
+                .lake
+                .metrics
+                .skipped_offsets
+                .get_or_create(&self.label)
+                .inc_by(offsets);
+            tracing::warn!(
+                topic = self.remote.id().topic,
+                partition = self.partition(),
+                offsets,
+                why,
+                "the table skips records"
+            );
+        }
+    }
+
+    pub(super) async fn commit(&self, next: &TableState) -> Result<(), LakeError> {
+        let epoch = self.situation.epoch;
+        Ok(self.remote.commit_table(next, epoch, self.now_ms).await?)
+    }
+
+    /// Returns the start of the last segments of `offsets` that one step can convert.
+    pub(super) async fn start_of_last_part(
+        &self,
+        offsets: &Range<Offset>,
+    ) -> Result<Offset, LakeError> {
+        let (view, mut start, mut bytes) = (self.remote.view(), offsets.end, 0);
+        while start > offsets.start
+            && let Some(segment) = view.segment_for_offset(start - 1).await?
+        {
+            bytes += segment.log_bytes;
+            let is_too_much = bytes > self.situation.history_bytes && start < offsets.end;
+            if is_too_much || segment.base_offset >= start {
+                break;
+            }
+            start = segment.base_offset;
+        }
+        Ok(start.clamp(offsets.start, offsets.end - 1))
+    }
+}

@@ -1,0 +1,70 @@
+//! Decides which file gets a row.
+//!
+//! A file of mixed days has exactly the rows of its offsets that were not recent at its conversion.
+//! A repair can therefore tell them from the rows of other files.
+
+use strandline_tiering::{TableFile, TableState};
+use strandline_types::Offset;
+
+use crate::columns::rows::day_of;
+
+const RECENT_DAYS: i32 = 7;
+
+#[derive(Debug, Clone)]
+pub(crate) enum Placement {
+    /// Each day gets a file.
+    ByDay,
+    /// Only the days that are recent at this time get files of their own.
+    Crowded { now_ms: i64 },
+    /// Only the rows of `files` are wanted. `mixed` has the table's files of mixed days.
+    Again {
+        files: Vec<TableFile>,
+        mixed: Vec<TableFile>,
+    },
+}
+
+impl Placement {
+    /// Returns the day of the row's file, or `None` to leave the row out.
+    pub(crate) fn day(&self, offset: Offset, day: i32) -> Option<i32> {
+        let unless_old = |at_ms| {
+            if is_recent(day, at_ms) {
+                day
+            } else {
+                TableFile::MIXED_DAYS
+            }
+        };
+        match self {
+            Self::ByDay => Some(day),
+            Self::Crowded { now_ms } => Some(unless_old(*now_ms)),
+            Self::Again { files, mixed } => {
+                let spans = |it: &&TableFile| (it.first_offset..=it.last_offset).contains(&offset);
+                let around = mixed
+                    .get(mixed.partition_point(|it| it.last_offset < offset))
+                    .filter(spans);
+                let day = around.map_or(day, |it| unless_old(it.converted_ms));
+                files
+                    .iter()
+                    .filter(spans)
+                    .any(|it| it.day == day)
+                    .then_some(day)
+            }
+        }
+    }
+}
+
+/// Returns `true` if the merge of two adjacent files of mixed days would keep their rule.
+pub(crate) fn may_join_mixed(state: &TableState, earlier: &TableFile, later: &TableFile) -> bool {
+    let is_between = |it: &&TableFile| {
+        it.last_offset > earlier.last_offset && it.first_offset < later.first_offset
+    };
+    day_of(earlier.converted_ms) == day_of(later.converted_ms)
+        && state
+            .files
+            .iter()
+            .filter(is_between)
+            .all(|it| is_recent(it.day, later.converted_ms))
+}
+
+fn is_recent(day: i32, at_ms: i64) -> bool {
+    (day_of(at_ms) - RECENT_DAYS..=day_of(at_ms) + 1).contains(&day)
+}

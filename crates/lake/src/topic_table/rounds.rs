@@ -1,0 +1,69 @@
+//! Decides when a table is checked for lost objects.
+
+/// After a loss, the pause between two rounds starts with this, and doubles up to the interval.
+const FIRST_PAUSE_MS: i64 = 2_000;
+
+#[derive(Debug)]
+pub(super) struct Rounds {
+    pub(super) number: u64,
+    began_ms: Option<i64>,
+    pause_ms: i64,
+    /// The rounds up to this one compare the columns of all files.
+    last_with_conflicts: u64,
+}
+
+impl Default for Rounds {
+    fn default() -> Self {
+        Self {
+            number: 1,
+            began_ms: None,
+            pause_ms: i64::MAX,
+            last_with_conflicts: 0,
+        }
+    }
+}
+
+impl Rounds {
+    pub(super) fn advance(&mut self, now_ms: i64, interval_ms: i64) {
+        if now_ms - *self.began_ms.get_or_insert(now_ms) >= self.pause_ms.min(interval_ms) {
+            (self.number, self.began_ms, self.pause_ms) = (
+                self.number + 1,
+                Some(now_ms),
+                self.pause_ms.saturating_mul(2),
+            );
+        }
+    }
+
+    pub(super) fn suspect(&mut self) {
+        self.pause_ms = FIRST_PAUSE_MS;
+    }
+
+    /// Conversions in progress may still use the other schema, so one round is not enough.
+    pub(super) fn note_conflict(&mut self) {
+        self.last_with_conflicts = self.number + 5;
+        self.suspect();
+    }
+
+    pub(super) fn has_conflicts(&self) -> bool {
+        self.number <= self.last_with_conflicts
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rounds_are_frequent_after_a_loss_and_return_to_the_interval() {
+        let (mut rounds, mut seconds) = (Rounds::default(), Vec::new());
+        for second in 0..100 {
+            let before = rounds.number;
+            if second == 25 {
+                rounds.suspect();
+            }
+            rounds.advance(second * 1000, 20_000);
+            seconds.extend((rounds.number > before).then_some(second));
+        }
+        assert_eq!(seconds, [20, 25, 29, 37, 53, 73, 93]);
+    }
+}

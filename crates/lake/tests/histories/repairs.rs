@@ -1,0 +1,152 @@
+//! Another program deletes or damages objects of a table, in a store without other faults.
+
+use std::sync::Arc;
+
+use rand::SeedableRng;
+use rand::rngs::StdRng;
+use strandline_lake::{IcebergSettings, RepairOptions, ValueFormat};
+use strandline_tiering::TableFile;
+
+use crate::leader::{Leader, PARTITION, World};
+use crate::races::{convert, start_with};
+
+const CHECK: Option<RepairOptions> = Some(RepairOptions {
+    must_rewrite: false,
+    accepts_loss: false,
+});
+const REWRITE: Option<RepairOptions> = Some(RepairOptions {
+    must_rewrite: true,
+    accepts_loss: false,
+});
+
+/// Returns a registered table that outlives its log, with one file for each of several days.
+async fn filled() -> (Arc<World>, Leader) {
+    let (world, leader) = start_with(Some(IcebergSettings {
+        format_version: 2,
+        snapshot_retention_ms: 0,
+        has_format_2: true,
+    }))
+    .await;
+    world.catalog.table.lock().is_tampered = true;
+    {
+        let mut settings = world.settings.lock();
+        (
+            settings.decoding.value,
+            settings.retention_ms,
+            settings.merge_delay_ms,
+        ) = (ValueFormat::Json, Some(-1), 0);
+    }
+    let mut rng = StdRng::seed_from_u64(1);
+    (0..45).for_each(|_| world.log.lock().append(&mut rng));
+    convert(&world, &leader, &mut world.table(), &mut rng).await;
+    leader.finish().await;
+    (world, leader)
+}
+
+fn files(leader: &Leader) -> Vec<TableFile> {
+    leader.remote.table().unwrap().unwrap().files
+}
+
+fn assert_rows_from(world: &World, start: i64) {
+    let expected = world.log.lock().committed(true).split_off(&start);
+    assert_eq!(world.store.rows(), expected);
+    assert_eq!(world.catalog.rows(), expected);
+}
+
+#[tokio::test(start_paused = true)]
+async fn any_lost_or_damaged_object_returns() {
+    let (world, leader) = filled().await;
+    for part in ["/data/", "/schema/", "list.avro", "-3-", ""] {
+        for damage in 0..3 {
+            for key in world.store.keys(part) {
+                let content = world.store.peek(&key).unwrap();
+                let changed = [
+                    None,
+                    Some(content.slice(..9)),
+                    Some(content.iter().rev().copied().collect()),
+                ];
+                world.store.tamper(&key, changed[damage].clone());
+            }
+            leader.finish_with(CHECK.filter(|_| damage == 2)).await;
+            assert_rows_from(&world, 0);
+            assert!(!world.store.keys("/schema/").is_empty());
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn rewrite_keeps_the_files_that_have_outlived_a_record() {
+    let (world, leader) = filled().await;
+    leader.delete_below(150).await;
+    let before = files(&leader);
+    leader.finish_with(REWRITE).await;
+    assert_rows_from(&world, 0);
+    assert!(before.iter().any(|it| it.first_offset >= 150));
+    assert!(
+        before
+            .iter()
+            .all(|it| files(&leader).contains(it) == (it.first_offset < 150))
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn rows_that_cannot_return_are_counted_and_a_restored_file_is_taken_back() {
+    let (world, leader) = filled().await;
+    leader.delete_below(150).await;
+    let (oldest, gone) = (
+        files(&leader).remove(0),
+        world.store.rows().range(..150).count() as u64,
+    );
+    let key = leader.remote.table_keys().data(PARTITION, &oldest);
+    let backup = world.store.peek(&key).unwrap();
+    world
+        .store
+        .keys("/data/")
+        .iter()
+        .for_each(|it| world.store.tamper(it, None));
+    world.store.tamper(&key, Some(backup.slice(1..)));
+    leader.finish().await;
+    assert_rows_from(&world, 150);
+    let lost = || {
+        files(&leader)
+            .iter()
+            .filter(|it| it.is_lost)
+            .map(|it| it.rows)
+            .sum::<u64>()
+    };
+    assert_eq!(lost(), gone);
+    assert_eq!(
+        world.store.peek(&world.store.keys("/damaged/")[0]),
+        Some(backup.slice(1..))
+    );
+    world.bucket.put(&key, backup).await.unwrap();
+    leader.finish().await;
+    assert_eq!(
+        (lost(), world.catalog.rows()),
+        (gone - oldest.rows, world.store.rows())
+    );
+    leader
+        .finish_with(Some(RepairOptions {
+            accepts_loss: true,
+            must_rewrite: false,
+        }))
+        .await;
+    assert_eq!((lost(), files(&leader).remove(0)), (0, oldest));
+    assert!(world.store.keys("/damaged/").is_empty());
+}
+
+#[tokio::test(start_paused = true)]
+async fn files_that_contradict_the_schema_get_its_ids_without_the_log() {
+    let (world, leader) = filled().await;
+    leader.delete_below(150).await;
+    let keys = world.store.keys("/schema/");
+    keys.iter().for_each(|it| world.store.tamper(it, None));
+    world.store.tamper(
+        &keys[0],
+        Some(r#"{"number":1,"columns":[{"name":"f1","field":"f1","type":"double"}]}"#.into()),
+    );
+    let before = files(&leader);
+    leader.finish().await;
+    assert_rows_from(&world, 0);
+    assert!(before.iter().all(|it| !files(&leader).contains(it)));
+}

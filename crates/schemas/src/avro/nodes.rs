@@ -1,0 +1,208 @@
+//! The meaning of each type in an Avro schema, with its names resolved.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use apache_avro::Schema;
+use apache_avro::schema::{Name, RecordSchema, UuidSchema};
+use strandline_types::{DataField, DataType, Scalar};
+
+use crate::datum::{FieldName, Shape, Undecodable};
+use crate::limits::{Unfolding, record_bytes};
+
+const MILLIS: i64 = 1000;
+const MICROS: i64 = 1_000_000;
+pub(super) const NANOS: i64 = 1_000_000_000;
+
+/// A type. It refers to others by their positions in [`Nodes`].
+#[derive(Debug)]
+pub(super) enum Node {
+    Null,
+    /// `int` counts as `long`, and `float` as `double`, so that their promotion changes no column.
+    Plain(Scalar),
+    Decimal {
+        precision: usize,
+        scale: usize,
+    },
+    BigDecimal,
+    Uuid,
+    Duration,
+    Time {
+        per_second: i64,
+    },
+    Timestamp {
+        per_second: i64,
+        is_utc: bool,
+    },
+    List(usize),
+    Map(usize),
+    /// A union of this type and at most null.
+    Optional(usize),
+    /// Any other union. A branch becomes a record with one field.
+    Union(Vec<(Shape, usize)>),
+    Record {
+        shape: Shape,
+        fields: Vec<usize>,
+        bytes: usize,
+    },
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Nodes {
+    pub(super) all: Vec<Node>,
+    pub(super) root: usize,
+    named: HashMap<Name, usize>,
+}
+
+impl Nodes {
+    /// The root is the last field of the record `all`.
+    pub(super) fn of(all: &Schema) -> Result<Self, Undecodable> {
+        let mut nodes = Self::default();
+        if let Schema::Record(record) = all {
+            for field in &record.fields {
+                nodes.root = nodes.add(&field.schema)?;
+            }
+        }
+        Ok(nodes)
+    }
+
+    pub(super) fn data_type(&self) -> DataType {
+        self.unfold(self.root, &mut Unfolding::new())
+    }
+
+    fn add(&mut self, schema: &Schema) -> Result<usize, Undecodable> {
+        if let Schema::Ref { name } = schema {
+            return self
+                .named
+                .get(name)
+                .copied()
+                .ok_or_else(|| Undecodable::new(format!("the type {name} is not defined")));
+        }
+        let at = self.all.len();
+        self.all.push(Node::Null);
+        self.named
+            .extend(schema.name().map(|name| (name.clone(), at)));
+        let timestamp = |per_second, is_utc| Node::Timestamp { per_second, is_utc };
+        self.all[at] = match schema {
+            Schema::Null | Schema::Ref { .. } => Node::Null,
+            Schema::Boolean => Node::Plain(Scalar::Boolean),
+            Schema::Int | Schema::Long => Node::Plain(Scalar::Long),
+            Schema::Float | Schema::Double => Node::Plain(Scalar::Double),
+            Schema::Bytes | Schema::Fixed(_) => Node::Plain(Scalar::Binary),
+            Schema::String | Schema::Enum(_) | Schema::Uuid(UuidSchema::String) => {
+                Node::Plain(Scalar::String)
+            }
+            Schema::Date => Node::Plain(Scalar::Date),
+            Schema::Uuid(_) => Node::Uuid,
+            Schema::Duration(_) => Node::Duration,
+            Schema::Decimal(it) => Node::Decimal {
+                precision: it.precision.get(),
+                scale: it.scale,
+            },
+            Schema::BigDecimal => Node::BigDecimal,
+            Schema::TimeMillis => Node::Time { per_second: MILLIS },
+            Schema::TimeMicros => Node::Time { per_second: MICROS },
+            Schema::TimestampMillis => timestamp(MILLIS, true),
+            Schema::TimestampMicros => timestamp(MICROS, true),
+            Schema::TimestampNanos => timestamp(NANOS, true),
+            Schema::LocalTimestampMillis => timestamp(MILLIS, false),
+            Schema::LocalTimestampMicros => timestamp(MICROS, false),
+            Schema::LocalTimestampNanos => timestamp(NANOS, false),
+            Schema::Array(it) => Node::List(self.add(&it.items)?),
+            Schema::Map(it) => Node::Map(self.add(&it.types)?),
+            Schema::Union(it) => self.union(it.variants())?,
+            Schema::Record(it) => self.record(it)?,
+        };
+        Ok(at)
+    }
+
+    fn record(&mut self, record: &RecordSchema) -> Result<Node, Undecodable> {
+        let shape = Vec::from_iter(record.fields.iter().map(|it| FieldName {
+            name: it.name.clone(),
+            aliases: it.aliases.clone(),
+        }));
+        let fields = record
+            .fields
+            .iter()
+            .map(|it| self.add(&it.schema))
+            .collect::<Result<_, _>>()?;
+        Ok(Node::Record {
+            bytes: record_bytes(&shape),
+            shape: Arc::new(shape),
+            fields,
+        })
+    }
+
+    fn union(&mut self, variants: &[Schema]) -> Result<Node, Undecodable> {
+        if let [only] | [Schema::Null, only] | [only, Schema::Null] = variants {
+            return self.add(only).map(Node::Optional);
+        }
+        let short = |it: &Schema| {
+            it.name().map_or_else(
+                || it.to_string().to_lowercase(),
+                |name| name.name().to_owned(),
+            )
+        };
+        let (mut branches, mut uses) = (Vec::new(), HashMap::<_, usize>::new());
+        variants
+            .iter()
+            .for_each(|it| *uses.entry(short(it)).or_default() += 1);
+        for variant in variants {
+            let name = match variant.name() {
+                Some(name) if uses.get(name.name()) > Some(&1) => name.fullname(None),
+                _ => short(variant),
+            };
+            branches.push((
+                Arc::new(vec![FieldName {
+                    name,
+                    aliases: Vec::new(),
+                }]),
+                self.add(variant)?,
+            ));
+        }
+        Ok(Node::Union(branches))
+    }
+
+    fn unfold(&self, at: usize, tree: &mut Unfolding<usize>) -> DataType {
+        let mut structure = |mut fields: Vec<(&FieldName, usize)>| {
+            fields.retain(|it| !matches!(self.all[it.1], Node::Null));
+            tree.nest(at, fields.len(), |tree| {
+                let field = |(it, at): (&FieldName, usize)| DataField {
+                    name: it.name.clone(),
+                    aliases: it.aliases.clone(),
+                    kind: self.unfold(at, tree),
+                };
+                DataType::of_fields(fields.into_iter().map(field).collect())
+            })
+        };
+        match &self.all[at] {
+            Node::Null => DataType::JSON,
+            Node::Plain(scalar) => DataType::Scalar(*scalar),
+            // The widest precision lets the schema raise its own.
+            Node::Decimal {
+                precision: ..=38,
+                scale,
+            } => DataType::Scalar(Scalar::Decimal(38, *scale as u8)),
+            Node::Decimal { .. }
+            | Node::BigDecimal
+            | Node::Uuid
+            | Node::Duration
+            | Node::Time { .. } => DataType::Scalar(Scalar::String),
+            Node::Timestamp { is_utc: true, .. } => DataType::Scalar(Scalar::Timestamp),
+            Node::Timestamp { .. } => DataType::Scalar(Scalar::TimestampNtz),
+            Node::Union(branches) => {
+                structure(branches.iter().map(|it| (&it.0[0], it.1)).collect())
+            }
+            Node::Record { shape, fields, .. } => {
+                structure(shape.iter().zip(fields.iter().copied()).collect())
+            }
+            Node::Optional(inner) => self.unfold(*inner, tree),
+            Node::List(inner) => tree.nest(at, 1, |tree| {
+                DataType::List(self.unfold(*inner, tree).into())
+            }),
+            Node::Map(inner) => tree.nest(at, 1, |tree| {
+                DataType::Map(self.unfold(*inner, tree).into())
+            }),
+        }
+    }
+}

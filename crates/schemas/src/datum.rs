@@ -1,0 +1,113 @@
+//! A decoded key or value, in the same form for all formats.
+
+use std::sync::Arc;
+
+use bigdecimal::BigDecimal;
+use bigdecimal::num_bigint::BigInt;
+use chrono::NaiveTime;
+
+const MAX_REASON_CHARS: usize = 300;
+const MAX_DECIMAL_BYTES: usize = 512;
+const MAX_SCALE: u64 = 1000;
+
+/// A value.
+#[derive(Debug, Clone, PartialEq)]
+pub enum Datum<'a> {
+    /// No value.
+    Null,
+    /// True or false.
+    Boolean(bool),
+    /// An integer.
+    Long(i64),
+    /// A floating-point number.
+    Double(f64),
+    /// An exact number, in JSON's syntax.
+    Decimal(String),
+    /// Days since 1970.
+    Date(i32),
+    /// A day and a time.
+    Timestamp {
+        /// Seconds since 1970.
+        seconds: i64,
+        /// The fraction of the second.
+        nanos: u32,
+        /// Whether it is an instant. Otherwise it has no zone.
+        is_utc: bool,
+    },
+    /// A string, a symbol, a UUID or a time of day.
+    Text(String),
+    /// Any bytes.
+    Bytes(Vec<u8>),
+    /// Valid JSON without spaces around it.
+    Json(&'a str),
+    /// A list.
+    List(Vec<Datum<'a>>),
+    /// A map.
+    Map(Vec<(String, Datum<'a>)>),
+    /// A value for each field of the shape.
+    Record(Shape, Vec<Datum<'a>>),
+}
+
+/// The fields of a record. All records of one type share it.
+pub type Shape = Arc<Vec<FieldName>>;
+
+/// Identifies a field.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct FieldName {
+    /// Its name in the writer's schema.
+    pub name: String,
+    /// Avro's aliases, or Protobuf's message and field number.
+    pub aliases: Vec<String>,
+}
+
+/// The result of decoding.
+#[derive(Debug)]
+pub struct Decoded<'a> {
+    /// The content.
+    pub datum: Datum<'a>,
+    /// Whether the bytes also have fields that their schema lacks.
+    pub has_unknown_fields: bool,
+}
+
+/// Why a key or value cannot be decoded. Another attempt has the same result.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct Undecodable(String);
+
+impl Undecodable {
+    /// Keeps the start of the reason.
+    pub fn new(why: impl ToString) -> Self {
+        Self(why.to_string().chars().take(MAX_REASON_CHARS).collect())
+    }
+}
+
+impl Datum<'_> {
+    /// Returns `true` if there is no value.
+    #[inline]
+    pub fn is_null(&self) -> bool {
+        matches!(self, Self::Null | Self::Json("null"))
+    }
+
+    /// `unscaled` is big-endian, in two's complement.
+    pub(crate) fn decimal(unscaled: &[u8], scale: i64) -> Result<Self, Undecodable> {
+        if unscaled.len() > MAX_DECIMAL_BYTES || scale.unsigned_abs() > MAX_SCALE {
+            return Err(Undecodable::new("a decimal has more than 1,000 digits"));
+        }
+        let number = BigDecimal::new(BigInt::from_signed_bytes_be(unscaled), scale);
+        Ok(Self::Decimal(
+            number.with_scale(scale.max(0)).to_plain_string(),
+        ))
+    }
+
+    /// Spark cannot read a table with Iceberg's type `time`, so a time of day is text.
+    pub(crate) fn time(seconds: i64, nanos: u32) -> Result<Self, Undecodable> {
+        if (seconds, nanos) == (86_400, 0) {
+            return Ok(Self::Text("24:00:00".to_owned()));
+        }
+        let time = u32::try_from(seconds)
+            .ok()
+            .and_then(|it| NaiveTime::from_num_seconds_from_midnight_opt(it, nanos));
+        time.map(|it| Self::Text(it.to_string()))
+            .ok_or_else(|| Undecodable::new("a time of day is out of range"))
+    }
+}

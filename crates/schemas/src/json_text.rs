@@ -1,0 +1,51 @@
+//! Writes a [`Datum`] as one line of JSON.
+
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
+use chrono::{DateTime, NaiveDate};
+use serde::ser::Error;
+use serde::{Serialize, Serializer};
+use serde_json::value::RawValue;
+
+use crate::datum::Datum;
+
+impl Serialize for Datum<'_> {
+    fn serialize<S: Serializer>(&self, out: S) -> Result<S::Ok, S::Error> {
+        // In valid JSON, a line break is never part of a string.
+        let raw = |text: &str| {
+            RawValue::from_string(text.replace(['\n', '\r'], " ")).map_err(S::Error::custom)
+        };
+        match self {
+            Self::Null => out.serialize_unit(),
+            Self::Boolean(it) => it.serialize(out),
+            Self::Long(it) => it.serialize(out),
+            Self::Double(it) if it.is_finite() => it.serialize(out),
+            Self::Double(it) => it.to_string().replace("inf", "Infinity").serialize(out),
+            Self::Decimal(it) => raw(it)?.serialize(out),
+            Self::Json(it) => raw(it)?.serialize(out),
+            Self::Date(days) => match NaiveDate::from_epoch_days(*days) {
+                Some(date) => out.collect_str(&date),
+                None => days.serialize(out),
+            },
+            Self::Timestamp {
+                seconds,
+                nanos,
+                is_utc,
+            } => match DateTime::from_timestamp(*seconds, *nanos) {
+                Some(at) => out.collect_str(&format_args!(
+                    "{:?}{}",
+                    at.naive_utc(),
+                    if *is_utc { "Z" } else { "" }
+                )),
+                None => out.collect_str(&format_args!("{seconds} s and {nanos} ns after 1970")),
+            },
+            Self::Text(it) => it.serialize(out),
+            Self::Bytes(it) => BASE64_STANDARD.encode(it).serialize(out),
+            Self::List(items) => out.collect_seq(items),
+            Self::Map(entries) => out.collect_map(entries.iter().map(|it| (&it.0, &it.1))),
+            Self::Record(shape, values) => {
+                out.collect_map(shape.iter().map(|it| &it.name).zip(values))
+            }
+        }
+    }
+}

@@ -1,0 +1,32 @@
+//! Decodes keys and values whose schemas are in a Confluent-compatible registry.
+//!
+//! A [`Frame`] names a schema, the [`Registry`] provides it, and the [`Schema`] turns the bytes into a
+//! [`Datum`]. Tables, `strandline consume` and the console all decode this way.
+#![cfg_attr(
+    test,
+    allow(clippy::disallowed_methods, reason = "tests may use the real time")
+)]
+
+mod avro;
+mod datum;
+mod frame;
+mod json_schema;
+mod json_text;
+mod limits;
+mod protobuf;
+mod registry;
+mod resolved;
+mod schema;
+mod source;
+
+pub use avro::configure_avro;
+pub use datum::{Datum, Decoded, FieldName, Shape, Undecodable};
+pub use frame::{Frame, Part, SchemaId, without_bom};
+pub use limits::MAX_EXPANDED_BYTES;
+pub use registry::{Registry, RegistryLogin, RegistryUnavailable};
+pub use resolved::{Resolved, Texts, Wanted};
+pub use schema::Schema;
+pub use source::{Format, Source};
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,192 @@
+//! Turns a Protobuf message into a [`Datum`].
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use chrono::NaiveDate;
+use prost_reflect::{
+    DescriptorPool, DynamicMessage, FieldDescriptor, Kind, MapKey, ReflectMessage, Value,
+};
+
+use super::types::{WellKnown, aliases};
+use crate::datum::{Datum, Decoded, FieldName, Shape, Undecodable};
+use crate::limits::{Budget, DATUM_BYTES, deeper, record_bytes};
+
+type Converted = Result<Datum<'static>, Undecodable>;
+
+/// The shape of each message, by its full name.
+pub(super) struct Shapes(HashMap<String, Shape>);
+
+impl Shapes {
+    pub(super) fn of(pool: &DescriptorPool) -> Self {
+        let name = |it: FieldDescriptor| FieldName {
+            name: it.name().to_owned(),
+            aliases: aliases(&it),
+        };
+        Self(
+            pool.all_messages()
+                .map(|it| {
+                    (
+                        it.full_name().to_owned(),
+                        Arc::new(it.fields().map(name).collect()),
+                    )
+                })
+                .collect(),
+        )
+    }
+
+    pub(super) fn convert(
+        &self,
+        message: &DynamicMessage,
+    ) -> Result<Decoded<'static>, Undecodable> {
+        let mut walk = Walk {
+            shapes: self,
+            budget: Budget::new(),
+            has_unknown_fields: false,
+        };
+        Ok(Decoded {
+            datum: walk.message(message, 0)?,
+            has_unknown_fields: walk.has_unknown_fields,
+        })
+    }
+}
+
+struct Walk<'a> {
+    shapes: &'a Shapes,
+    budget: Budget,
+    has_unknown_fields: bool,
+}
+
+impl Walk<'_> {
+    fn message(&mut self, message: &DynamicMessage, depth: usize) -> Converted {
+        let (descriptor, depth) = (message.descriptor(), deeper(depth)?);
+        self.has_unknown_fields |=
+            message.unknown_fields().next().is_some() || message.extensions().next().is_some();
+        let shape = self
+            .shapes
+            .0
+            .get(descriptor.full_name())
+            .cloned()
+            .unwrap_or_default();
+        self.budget.spend(record_bytes(&shape))?;
+        let mut values = Vec::with_capacity(shape.len());
+        for field in descriptor.fields() {
+            let is_null = field.supports_presence()
+                && !message.has_field(&field)
+                && field.field_descriptor_proto().default_value.is_none();
+            values.push(if is_null {
+                Datum::Null
+            } else {
+                self.value(&message.get_field(&field), &field.kind(), depth)?
+            });
+        }
+        Ok(match WellKnown::of(&descriptor) {
+            Some(WellKnown::Wrapper | WellKnown::Json) => values
+                .into_iter()
+                .find(|it| !it.is_null())
+                .unwrap_or(Datum::Null),
+            known => known
+                .and_then(|it| simple(it, &values))
+                .unwrap_or(Datum::Record(shape, values)),
+        })
+    }
+
+    fn value(&mut self, value: &Value, kind: &Kind, depth: usize) -> Converted {
+        let datum = match value {
+            Value::Bool(it) => Datum::Boolean(*it),
+            Value::I32(it) => Datum::Long((*it).into()),
+            Value::U32(it) => Datum::Long((*it).into()),
+            Value::I64(it) => Datum::Long(*it),
+            Value::U64(it) => {
+                i64::try_from(*it).map_or_else(|_| Datum::Decimal(it.to_string()), Datum::Long)
+            }
+            Value::F32(it) => Datum::Double((*it).into()),
+            Value::F64(it) => Datum::Double(*it),
+            Value::String(it) => Datum::Text(it.clone()),
+            Value::Bytes(it) => Datum::Bytes(it.to_vec()),
+            Value::EnumNumber(number) => {
+                match kind.as_enum().and_then(|it| it.get_value(*number)) {
+                    Some(symbol) if symbol.full_name() == "google.protobuf.NULL_VALUE" => {
+                        Datum::Null
+                    }
+                    Some(symbol) => Datum::Text(symbol.name().to_owned()),
+                    None => Datum::Text(number.to_string()),
+                }
+            }
+            Value::Message(it) => self.message(it, depth)?,
+            Value::List(items) => {
+                self.budget.spend(items.len() * DATUM_BYTES)?;
+                Datum::List(
+                    items
+                        .iter()
+                        .map(|it| self.value(it, kind, depth))
+                        .collect::<Result<_, _>>()?,
+                )
+            }
+            Value::Map(entries) => self.map(entries, kind, depth)?,
+        };
+        match &datum {
+            Datum::Text(text) | Datum::Decimal(text) => self.budget.spend(text.len())?,
+            Datum::Bytes(bytes) => self.budget.spend(bytes.len())?,
+            _ => {}
+        }
+        Ok(datum)
+    }
+
+    fn map(&mut self, entries: &HashMap<MapKey, Value>, entry: &Kind, depth: usize) -> Converted {
+        let kind = entry
+            .as_message()
+            .map_or(Kind::Bytes, |it| it.map_entry_value_field().kind());
+        let (mut sorted, mut converted) = (Vec::from_iter(entries), Vec::new());
+        sorted.sort_by_key(|it| it.0);
+        for (key, value) in sorted {
+            let key = match key {
+                MapKey::Bool(it) => it.to_string(),
+                MapKey::I32(it) => it.to_string(),
+                MapKey::I64(it) => it.to_string(),
+                MapKey::U32(it) => it.to_string(),
+                MapKey::U64(it) => it.to_string(),
+                MapKey::String(it) => it.clone(),
+            };
+            self.budget.spend(2 * DATUM_BYTES + key.len())?;
+            converted.push((key, self.value(value, &kind, depth)?));
+        }
+        Ok(Datum::Map(converted))
+    }
+}
+
+/// Returns `None` if the fields are no such value, like a date without a year.
+fn simple(known: WellKnown, values: &[Datum<'_>]) -> Option<Datum<'static>> {
+    use Datum::{Bytes, Long};
+    match (known, values) {
+        (WellKnown::Timestamp, &[Long(seconds), Long(nanos @ 0..1_000_000_000)]) => {
+            Some(Datum::Timestamp {
+                seconds,
+                nanos: nanos as u32,
+                is_utc: true,
+            })
+        }
+        (
+            WellKnown::Date,
+            &[
+                Long(year @ 1..=9999),
+                Long(month @ 1..=12),
+                Long(day @ 1..=31),
+            ],
+        ) => NaiveDate::from_ymd_opt(year as i32, month as u32, day as u32)
+            .map(|it| Datum::Date(it.to_epoch_days())),
+        (
+            WellKnown::Time,
+            &[
+                Long(hours @ 0..=24),
+                Long(minutes @ 0..60),
+                Long(seconds @ 0..60),
+                Long(nanos @ 0..1_000_000_000),
+            ],
+        ) => Datum::time(hours * 3600 + minutes * 60 + seconds, nanos as u32).ok(),
+        (WellKnown::Decimal, [Bytes(unscaled), _, Long(scale)]) => {
+            Datum::decimal(unscaled, *scale).ok()
+        }
+        _ => None,
+    }
+}
