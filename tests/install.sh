@@ -8,6 +8,8 @@
 #   install.sh --azurite  only the emulator of Azure
 #   install.sh --minio   only MinIO
 #   install.sh --console  only the packages that build and check the console
+#   install.sh --tables  only Iceberg's catalogue and the schema registry
+#   install.sh --spark   only Spark, which the long tests of tables need
 #   install.sh --tiered  also a Kafka with tiered storage, to validate the tests that read tiered data
 #   install.sh --kubernetes  also Kubernetes' control plane, for tests/stories/helm_upgrades.py
 set -euo pipefail
@@ -16,6 +18,9 @@ tools=${STRANDLINE_TOOLS:-$tests/../.tools}
 tools=$(realpath -m "$tools")
 web=$(realpath -m "$tests/../crates/console/web")
 minio_package=minio-server=2025.01.20.14.49.07
+registry_package=io.apicurio:apicurio-registry-app:2.6.13.Final:tar.gz:all
+spark_package=pyspark==3.5.6
+spark_iceberg_versions=(1.7.1 1.9.2)
 
 # step NAME FILE...: runs install_NAME unless it already ran with the same files and the same tools directory.
 step() {
@@ -108,6 +113,36 @@ provide_minio() {
   fi
 }
 
+install_iceberg() {
+  rm -rf "$tools/iceberg"
+  mvn -q -B -Dstyle.color=never -f "$tests/iceberg/pom.xml" dependency:copy-dependencies "-DoutputDirectory=$tools/iceberg"
+  javac -proc:none -cp "$tools/iceberg/*" -d "$tools/iceberg" "$tests/iceberg/LoopbackCatalog.java"
+}
+
+# download ARTIFACT DIRECTORY
+download() {
+  mvn -q -B -Dstyle.color=never -f "$tests/iceberg/pom.xml" dependency:copy "-Dartifact=$1" "-DoutputDirectory=$2"
+}
+
+install_registry() {
+  rm -rf "$tools/registry"
+  download "$registry_package" "$tools/registry"
+  (cd "$tools/registry" && tar xf ./*.tar.gz && rm ./*.tar.gz)
+}
+
+provide_tables() {
+  step iceberg "$tests"/iceberg/{pom.xml,LoopbackCatalog.java}
+  step registry <(echo "$registry_package")
+}
+
+install_spark() {
+  rm -rf "$tools/spark"
+  "$tools/venv/bin/pip" install -q --no-compile --target "$tools/spark" "$spark_package"
+  for each in "${spark_iceberg_versions[@]}"; do
+    download "org.apache.iceberg:iceberg-spark-runtime-3.5_2.12:$each" "$tools/spark"
+  done
+}
+
 install_go() {
   mkdir -p "$tools/bin"
   (cd "$tests/clients/go" && go build -o "$tools/bin/franz-go-client" . && go build -o "$tools/bin/sarama-client" ./sarama)
@@ -150,6 +185,14 @@ if [ "${1:-}" = --console ]; then
   provide_console
   exit
 fi
+if [ "${1:-}" = --tables ]; then
+  provide_tables
+  exit
+fi
+if [ "${1:-}" = --spark ]; then
+  step spark <(echo "$spark_package" "${spark_iceberg_versions[@]}")
+  exit
+fi
 packages=()
 for each in kcat valgrind ip:iproute2 iptables mkfs.ext4:e2fsprogs openssl podman runc chromium; do
   PATH=$PATH:/usr/sbin command -v "${each%:*}" >/dev/null || packages+=("${each#*:}")
@@ -161,7 +204,7 @@ The system tests install these, unless they are already there:
   on this machine, with apt-get: ${packages[*]:-nothing}
   into $tools:
     from PyPI: pytest, linters, Playwright, Kafka clients, S3 servers and table readers (tests/requirements.txt)
-    from Maven Central: Apache Kafka and its tools
+    from Maven Central: Apache Kafka and its tools, Apache Iceberg's catalogue, and Apicurio Registry
     from the Go proxy: franz-go and Sarama
     from npm: Azurite, kafkajs (into tests/clients/node), and the console's tools (into crates/console/web)
     from Debian: Prometheus
@@ -195,6 +238,7 @@ step kafka_classes "$tests/kafka/pom.xml"
 step kafka_connect "$tests/kafka/pom.xml"
 if [ "${1:-}" = --tiered ]; then step kafka_tiered "$tests/kafka/pom.xml"; fi
 step java "$tests/kafka/pom.xml" "$tests"/clients/java/*.java
+provide_tables
 step node "$tests/clients/node/package-lock.json"
 [ -d "$tests/clients/node/node_modules" ] || { rm "$tools/.stamp-node" && step node "$tests/clients/node/package-lock.json"; }
 provide_console

@@ -1,4 +1,4 @@
-"""An Iceberg REST catalogue for tests. pyiceberg's own code validates each requirement and applies each update.
+"""An Iceberg REST catalogue for tests with faults. pyiceberg's own code validates each requirement and applies each update.
 
 The tables are in memory, because pyiceberg's SqlCatalog cannot store format version 3.
 """

@@ -1,8 +1,8 @@
 """Three brokers register their tables in an Iceberg catalogue. pyiceberg and DuckDB read them.
 
-    tables_iceberg.py [--catalog URL]
+    tables_iceberg.py [--catalog URL | --faults]
 
-With --catalog, the checks use another REST catalogue, which needs no login and has no faults.
+The checks use Apache's server, or with --catalog another one that needs no login. --faults uses a catalogue that can fail.
 """
 
 import argparse
@@ -24,6 +24,7 @@ from cluster import Cluster  # noqa: E402
 from iceberg_catalog import CLIENT_SECRET, IcebergCatalog, attach  # noqa: E402
 from pyiceberg.catalog.rest import RestCatalog  # noqa: E402
 from table_readers import FAST_TIERING, LIMIT_S, PROMPT_TABLE, LocalTable  # noqa: E402
+from table_services import apache_catalog  # noqa: E402
 
 DAY_MS, PARTITIONS = 86_400_000, 3
 SNAPSHOT_RETENTION, FORMAT_VERSION = "strandline.table.iceberg.snapshot.retention.ms", "strandline.table.iceberg.format.version"
@@ -136,11 +137,36 @@ def undelete(cluster, topic, client):
     wire.set_config(cluster.bootstrap, wire.BROKER, "", window, "1000")
 
 
+def life_cycle(suite, cluster, topic, client, url):
+    maintain(suite, topic)
+    with suite.check("the table can be upgraded to format version 3"):
+        topic.set(FORMAT_VERSION, 3)
+        wait_until(lambda: topic.table().format_version == 3, "the upgrade", LIMIT_S, 0.2)
+        topic.send(int(time.time() * 1000)).await_rows(topic.count - 4 * PARTITIONS)
+    with suite.check("the files of a deleted topic stay for the undo window, and its table returns with it"):
+        undelete(cluster, topic, client)
+    with suite.check("a recreated topic gets a new table, here in format version 3 with row ids"):
+        wire.delete_topic(cluster.bootstrap, topic.name)
+        wait_until(lambda: not client.table_exists(topic.identifier), "the drop of the table", LIMIT_S, 0.2)
+        wait_until(lambda: not topic.stored("json"), "the deletion of the metadata", LIMIT_S, 0.2)
+        topic = Topic(cluster, client, topic.name, **{FORMAT_VERSION: 3})
+        database = attach(table_readers.connect(extensions=("httpfs", "avro", "iceberg")), url)
+        query = f"SELECT n, _row_id FROM lake.{topic.identifier} ORDER BY n"
+        topic.send().await_rows()
+        before = database.execute(query).fetchall()
+        topic.send().await_rows()
+        after = database.execute(query).fetchall()
+        equal((topic.table().format_version, after[:6], len({row_id for _, row_id in after})), (3, before, 12), "version and row ids")
+
+
 def main():
     options = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     options.add_argument("--catalog")
-    url, suite = options.parse_args().catalog, Suite("tables-iceberg")
-    with suite.story(), contextlib.nullcontext() if url else IcebergCatalog() as catalog:
+    options.add_argument("--faults", action="store_true")
+    options, suite = options.parse_args(), Suite("tables-iceberg")
+    with suite.story(), contextlib.ExitStack() as servers:
+        catalog = servers.enter_context(IcebergCatalog()) if options.faults else None
+        url = None if catalog else options.catalog or servers.enter_context(apache_catalog())
         settings = catalog.settings() if catalog else {"strandline.table.catalog.url": url, "strandline.table.catalog.commit.interval.ms": "200"}
         client, url = catalog.client() if catalog else RestCatalog("other", uri=url), url or catalog.url
         # A producer's request for metadata must not create the deleted topic again.
@@ -149,26 +175,8 @@ def main():
             read_and_evolve(suite, topic, url)
             if catalog:
                 faults(suite, topic, catalog)
-            maintain(suite, topic)
-            if not catalog:
-                with suite.check("the table can be upgraded to format version 3, which pyiceberg's catalogue code lacks"):
-                    topic.set(FORMAT_VERSION, 3)
-                    wait_until(lambda: topic.table().format_version == 3, "the upgrade", LIMIT_S, 0.2)
-                    topic.send(int(time.time() * 1000)).await_rows(topic.count - 4 * PARTITIONS)
-            with suite.check("the files of a deleted topic stay for the undo window, and its table returns with it"):
-                undelete(cluster, topic, client)
-            with suite.check("a recreated topic gets a new table, here in format version 3 with row ids"):
-                wire.delete_topic(cluster.bootstrap, topic.name)
-                wait_until(lambda: not client.table_exists(topic.identifier), "the drop of the table", LIMIT_S, 0.2)
-                wait_until(lambda: not topic.stored("json"), "the deletion of the metadata", LIMIT_S, 0.2)
-                topic = Topic(cluster, client, topic.name, **{FORMAT_VERSION: 3})
-                database = attach(table_readers.connect(extensions=("httpfs", "avro", "iceberg")), url)
-                query = f"SELECT n, _row_id FROM lake.{topic.identifier} ORDER BY n"
-                topic.send().await_rows()
-                before = database.execute(query).fetchall()
-                topic.send().await_rows()
-                after = database.execute(query).fetchall()
-                equal((topic.table().format_version, after[:6], len({row_id for _, row_id in after})), (3, before, 12), "version and row ids")
+            else:
+                life_cycle(suite, cluster, topic, client, url)
             with suite.check("the catalogue got no invalid request, and the log has no secret"):
                 equal(catalog.invalid if catalog else [], [], "invalid requests")
                 require(not cluster.logged(CLIENT_SECRET), "the secret is in the log")

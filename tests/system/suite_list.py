@@ -75,6 +75,7 @@ SUITES = [
     Suite("savings", "stories/savings.py", 500, OWN_BROKERS, long=True),
     Suite("tables", "stories/tables.py", 500, OWN_BROKERS),
     Suite("tables-flights", "stories/tables_flights.py --days 7", 500, OWN_BROKERS, long=True),
+    Suite("tables-catalog-faults", "stories/tables_iceberg.py --faults", 500, OWN_BROKERS),
     Suite("tables-iceberg", "stories/tables_iceberg.py", 500, OWN_BROKERS),
     Suite("store-outage", "stories/store_outage.py", 900, OWN_BROKERS),
     Suite("bad-input-bucket", "stories/bad_input_bucket.py", 500, OWN_BROKERS),

@@ -1,0 +1,110 @@
+"""Catalogues that need a cloud's credentials, choose the location, or purge by default."""
+
+import contextlib
+import json
+import re
+from urllib.parse import urlsplit
+
+import pytest
+from botocore.auth import SigV4Auth
+from botocore.awsrequest import AWSRequest
+from botocore.credentials import Credentials
+
+import wire
+from checks import wait_until
+from iceberg_catalog import READER_TOKEN, IcebergCatalog, Rejected
+from json_server import json_server
+from s3_server import S3Server
+from strandline import Strandline
+from table_topic import LIMIT_S, TableTopic, catalog_settings
+
+PREFIX = "catalogs/123456789012%3Alake"
+
+
+@contextlib.contextmanager
+def guarded(guard, settings=None, env=None):
+    """Yields a topic with one record. `guard` sees each request of the broker, and returns the body for the catalogue."""
+
+    def answer(request, body):
+        path = urlsplit(request.path).path.replace(PREFIX, "main").split("/")[2:]
+        try:
+            body = guard(request, body).decode()
+            with catalog.lock:
+                return 200, {"overrides": {"prefix": PREFIX}} if path == ["config"] else catalog.serve(
+                    request.command, path, READER_TOKEN, body
+                )
+        except Rejected as error:
+            return error.args[0], {"message": error.args[1]}
+
+    own = {f"strandline.table.catalog.{name}": each for name, each in (settings or {}).items()}
+    with (
+        IcebergCatalog() as catalog,
+        json_server(answer) as url,
+        Strandline({**catalog_settings(url), **own}, {**S3Server.environment(), **(env or {})}) as broker,
+    ):
+        yield TableTopic(broker, "t", catalog.url).send({"n": 1})
+
+
+def test_sigv4_matches_botocore_and_a_drop_forbids_the_purge():
+    signer, requests = SigV4Auth(Credentials("key", "secret", "session"), "glue", "eu-west-3"), []
+
+    def guard(request, body):
+        names, signature = re.search(r"SignedHeaders=(.*), Signature=(.*)", request.headers["authorization"]).groups()
+        same = AWSRequest(
+            request.command,
+            f"http://{request.headers['host']}{request.path}",
+            {each: request.headers[each] for each in names.split(";")},
+            body,
+        )
+        same.context["timestamp"] = request.headers["x-amz-date"]
+        expected = signer.signature(signer.string_to_sign(same, signer.canonical_request(same)), same)
+        if (signature, same.headers["x-amz-content-sha256"], same.headers["x-amz-security-token"]) != (
+            expected,
+            signer.payload(same),
+            "session",
+        ):
+            raise Rejected(403, "wrong signature")
+        requests.append((request.command, urlsplit(request.path).query))
+        return body
+
+    keys = {"AWS_ACCESS_KEY_ID": "key", "AWS_SECRET_ACCESS_KEY": "secret", "AWS_SESSION_TOKEN": "session"}
+    with guarded(guard, {"auth": "sigv4", "sigv4.region": "eu-west-3", "warehouse": "123456789012:lake/a"}, keys) as topic:
+        topic.rows()
+        wire.delete_topic(topic.site.bootstrap, "t")
+        wait_until(lambda: ("DELETE", "purgeRequested=false") in requests, "the drop", LIMIT_S)
+
+
+def test_google_token_is_renewed(tmp_path):
+    tokens = ["first"]
+
+    def guard(request, body):
+        if (request.headers["authorization"], request.headers["x-goog-user-project"]) != (f"Bearer {tokens[-1]}", "billing"):
+            raise Rejected(401, "expired")
+        return body
+
+    with json_server(lambda *_: (200, {"access_token": tokens[-1], "expires_in": 1})) as url:
+        env = {"HOME": str(tmp_path), **dict.fromkeys(["GCE_METADATA_HOST", "GCE_METADATA_IP"], urlsplit(url).netloc)}
+        with guarded(guard, {"auth": "google", "google.project": "billing"}, env) as topic:
+            topic.rows()
+            tokens.append("second")
+            assert [row["n"] for row in topic.send({"n": 2}).rows()] == [1, 2]
+
+
+@pytest.mark.parametrize("habit", ["assigns", "rejects", "refuses all"])
+def test_location_of_the_catalogue_is_followed_or_named(habit, tmp_path):
+    def guard(request, body):
+        if not request.path.endswith("/tables"):
+            return body
+        if habit == "refuses all" or (habit == "rejects" and "location" in json.loads(body)):
+            raise Rejected(400, "not in the warehouse")
+        return json.dumps({**json.loads(body), "location": f"file://{tmp_path}"}).encode()
+
+    with guarded(guard) as topic:
+        if habit == "refuses all":
+            wait_until(
+                lambda: re.search("neither at file://.*not in the warehouse", topic.site.log_tail()), "the warning", LIMIT_S
+            )
+        else:
+            topic.rows()
+            [line] = topic.site.complaints()
+            assert "has chosen the table's location" in line

@@ -1,0 +1,110 @@
+"""A table's files, schemas and entry in the catalogue are lost or changed, and return."""
+
+import shutil
+import time
+
+import pytest
+from pyiceberg.types import StringType
+
+import wire
+from checks import wait_until
+from cluster import Cluster
+from s3_server import S3Server
+from strandline import DEFAULTS, Strandline
+from table_services import apache_catalog
+from table_topic import DAY_MS, LIMIT_S, TableTopic, catalog_settings
+from tables import delete_records
+
+EXPECTED = [
+    "repaired files of the table",
+    "schema was missing",
+    "the table has lost rows",
+    "replaced an Iceberg snapshot",
+    "table cannot be updated",
+]
+
+
+def amounts(rows):
+    return [(row["debit"], row["credit"]) for row in rows]
+
+
+def test_three_brokers_repair_a_purged_table_and_one_that_another_writer_has_changed():
+    with apache_catalog() as url, Cluster(settings=catalog_settings(url), env=S3Server.environment()) as cluster:
+        topic = TableTopic(cluster, "ledger", url, 3, merge_delay_ms=0)
+        for partition in range(3):
+            topic.send({"debit": 100, "credit": 1}, partition=partition, timestamp=DAY_MS)
+        topic.await_merges()
+        assert topic.table().properties["gc.enabled"] == "false"
+        for path in [*topic.folder.rglob("*.parquet"), *topic.folder.rglob("schema/*")]:
+            path.unlink()
+        topic.client().drop_table("kafka.ledger")
+        assert [amounts(each) for each in topic.readings()] == [[(100, 1)] * 3] * 3
+
+        with topic.table().update_schema() as change:
+            change.add_column("mine", StringType())
+        assert "repair-table ledger --recreate" in topic.repair(code=1)["errors"][0]["error"]
+        topic.repair("--recreate")
+        assert amounts(topic.duckdb_rows()) == [(100, 1)] * 3
+
+        damaged = topic.files.files()[0]
+        damaged.write_bytes(damaged.read_bytes()[::-1])
+        assert topic.repair()["repaired_files"] == 1
+        assert amounts(topic.duckdb_rows()) == [(100, 1)] * 3
+        assert cluster.complaints(EXPECTED) == []
+
+
+@pytest.mark.expected_lines(*EXPECTED)
+def test_lost_schema_returns_before_another_partition_can_reuse_its_ids(broker):
+    topic = TableTopic(broker, "ledger", partitions=2)
+    topic.send({"debit": 100}).rows()
+    topic.send({"credit": 1}).rows()
+    broker.terminate()
+    newest = max(topic.folder.rglob("schema/*"))
+    stored = newest.read_text()
+    newest.unlink()
+    broker.start()
+    assert amounts(topic.send({"fee": 5, "credit": 2}, partition=1).rows()) == [(100, None), (None, 1), (None, 2)]
+    assert newest.read_text() == stored
+
+
+@pytest.mark.expected_lines(*EXPECTED)
+def test_periodic_check_rewrites_what_the_log_has_and_reports_the_rest(broker, tmp_path):
+    topic = TableTopic(broker, "ledger", retention_ms=-1)
+    for day in (1, 2, 3):
+        topic.send({"day": day}, timestamp=day * DAY_MS)
+    topic.rows()
+    delete_records(broker, "ledger", 2)
+    _, gone, in_log = topic.files.files()
+    shutil.move(gone, tmp_path / "backup")
+    in_log.unlink()
+    assert wire.set_config(broker.bootstrap, wire.BROKER, "", "strandline.table.check.interval.ms", "1000") == 0
+    topic.files.await_offsets([0, 2])
+    wait_until(lambda: topic.metric("lost_rows") == 1, "the metric")
+    broker.restart()
+    [lost] = topic.repair(code=1)["lost"]
+    assert (lost["first_offset"], broker.bucket_dir() / lost["key"]) == (1, gone)
+    shutil.move(tmp_path / "backup", gone)
+    assert topic.repair()["lost_rows"] == 0
+
+
+def test_lag_counts_from_the_append(broker):
+    topic = TableTopic(broker, "slow")
+    topic.commands.run("topics create fresh --set strandline.table.format=parquet")
+    assert b"120000" in topic.commands.run("configs get --topic fresh strandline.tier.max.delay.ms")
+    assert wire.set_topic_config(broker.bootstrap, "slow", "strandline.tier.max.delay.ms", DAY_MS) == 0
+    topic.send({"n": 1}, {"n": 2}, timestamp=DAY_MS)
+    wait_until(lambda: topic.metric("lag_offsets") == 2 and 0 < topic.metric("lag_seconds") < LIMIT_S, "the lag", LIMIT_S)
+
+
+@pytest.mark.long
+def test_new_table_has_rows_within_five_minutes_by_default():
+    with (
+        apache_catalog() as url,
+        Strandline({**dict.fromkeys(DEFAULTS), "strandline.table.catalog.url": url}, S3Server.environment()) as broker,
+    ):
+        topic = TableTopic(broker, "fresh", url)
+        topic.commands.run("configs unset --topic fresh strandline.tier.max.delay.ms")
+        began = time.monotonic()
+        topic.send({"n": 1})
+        wait_until(lambda: topic.table().scan().count() == 1, "the row", 300, 2)
+        print(f"the row took {time.monotonic() - began:.0f} s")
