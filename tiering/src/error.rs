@@ -7,7 +7,7 @@ use strandline_types::{LeaderEpoch, Offset};
 use uuid::Uuid;
 
 use crate::violation::Violation;
-use crate::wire::{DecodeError, VERSION};
+use crate::wire::{DecodeError, NEWEST_VERSION};
 
 /// An error from a cold tier operation.
 #[derive(Debug, thiserror::Error)]
@@ -152,6 +152,12 @@ pub enum TieringError {
     /// Another commit has changed the table's state since the caller read it.
     #[error("the state of the table has changed in the meantime")]
     TableChanged,
+    /// The segments or the settings that a replacement is based on have changed.
+    #[error("the segments to replace, or the topic's settings, have changed in the meantime")]
+    SegmentsChanged,
+    /// Compaction cannot use its temporary files.
+    #[error("cannot use the temporary files of compaction: {0}")]
+    Scratch(std::io::Error),
     /// The store does not list a manifest that it has stored.
     #[error(
         "'{key}' exists but is not listed: the store must provide strongly consistent listings"
@@ -190,6 +196,7 @@ impl TieringError {
             Self::Cancelled
             | Self::Locked
             | Self::TableChanged
+            | Self::SegmentsChanged
             | Self::NotListed { .. }
             | Self::Outpaced { .. } => true,
             _ => false,
@@ -232,7 +239,7 @@ impl TieringError {
             DecodeError::Version(version) => Self::Version {
                 key: key.to_owned(),
                 version,
-                known: VERSION,
+                known: NEWEST_VERSION,
             },
             other => Self::corrupt(key, other.to_string()),
         }

@@ -5,6 +5,7 @@
 )]
 
 mod bucket_id;
+mod compaction;
 mod copy;
 mod cost;
 mod error;
@@ -32,6 +33,8 @@ mod violation;
 mod wire;
 
 pub use bucket_id::BucketIdentity;
+pub use compaction::options::{CompactionOptions, CompactionReport};
+pub use compaction::plan::{CompactionPlan, CompactionPolicy};
 pub use copy::{CopyError, CopyProgress, copy_bucket};
 pub use cost::Fees;
 pub use error::TieringError;
@@ -51,7 +54,7 @@ pub use manifest::{
 pub use metrics::{TieringMetrics, TopicLabel};
 pub use partition::id::RemotePartitionId;
 pub use partition::reading::PreparedRead;
-pub use partition::{MergeLimits, RemotePartition, SweepListing};
+pub use partition::{MergeLimits, RemotePartition, Staged, SweepListing};
 pub use prices::{ParsePricesError, Prices};
 pub use read::chunk_cache::trim_disk_cache;
 pub use read::collector::RemoteRead;
@@ -63,5 +66,5 @@ pub use table::{RetiredFile, TableFile, TableKeys, TableState};
 pub use tier::{RemoteTier, RemoteTierOptions};
 pub use upload::Uploaded;
 pub use upload::sizes::BACKLOG_CONNECTIONS;
-pub use upload::source::SegmentSource;
+pub use upload::source::{Recompressed, SegmentSource};
 pub use violation::Violation;

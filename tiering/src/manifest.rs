@@ -4,6 +4,7 @@
 //! The format is described in `docs/formats/manifest.md`.
 
 pub(crate) mod chain;
+pub(crate) mod cleaning;
 mod codec;
 mod entry;
 pub(crate) mod removal;

@@ -1,17 +1,21 @@
 //! The broker's handle to the cold tier of one partition.
 
 mod borrowing;
+mod compacting;
 mod deletion;
 mod expiry;
 pub(crate) mod id;
 mod lookups;
 mod merge;
 pub(crate) mod reading;
+mod replacing;
 mod storage_class;
 mod sweep;
 mod table;
 mod uploading;
 
+use std::collections::HashSet;
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 
@@ -32,6 +36,7 @@ use crate::read::read_ahead::PartitionReaders;
 use crate::shared::Shared;
 use crate::upload::Written;
 pub use merge::MergeLimits;
+pub use replacing::Staged;
 pub use sweep::SweepListing;
 
 /// The cold tier of one partition. All methods take `&self`. There are normally several readers and
@@ -51,6 +56,8 @@ pub struct RemotePartition {
     table_commits: RwLock<()>,
     /// The uploaded objects that are not committed yet, in order. A retry reuses them instead of uploading again.
     written: Mutex<Vec<Written>>,
+    /// The offsets of the objects that compaction has uploaded and not committed yet.
+    replacing: Mutex<Range<Offset>>,
     /// Whether the last attempt to write a segment object failed.
     has_failed_write: AtomicBool,
     /// This partition's contribution to the topic's gauge of tiered bytes.
@@ -86,6 +93,7 @@ impl RemotePartition {
             uploads: RwLock::default(),
             table_commits: RwLock::default(),
             written: Mutex::default(),
+            replacing: Mutex::default(),
             counted_bytes,
             has_failed_write: AtomicBool::new(false),
             uploaded_bytes: AtomicU64::new(0),
@@ -181,12 +189,12 @@ impl RemotePartition {
     ) -> Result<Arc<Manifest>, TieringError> {
         let before = self.chain.manifest();
         let committed = self.chain.commit(epoch, now_ms, edit).await;
-        // Lists leave a manifest only at its front.
-        let first = self.chain.manifest().sealed.first().map(|list| list.uuid);
+        let after = self.chain.manifest();
+        let kept: HashSet<_> = after.sealed.iter().map(|list| list.uuid).collect();
         let expired = before
             .sealed
             .iter()
-            .take_while(|list| Some(list.uuid) != first);
+            .filter(|list| !kept.contains(&list.uuid));
         expired.for_each(|list| self.shared.lists.forget(list));
         self.count_bytes();
         committed

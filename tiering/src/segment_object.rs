@@ -8,6 +8,7 @@ pub(crate) mod footer;
 mod outline;
 mod reader;
 pub(crate) mod seek_hints;
+pub(crate) mod splitter;
 mod walker;
 mod writer;
 

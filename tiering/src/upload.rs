@@ -4,6 +4,7 @@
 //! **Retries**: the caller starts again with a new object name. **Cancellation**: has the same
 //! effect as a crash.
 
+mod feed;
 pub(crate) mod sizes;
 pub(crate) mod source;
 mod transfer;

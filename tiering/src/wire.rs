@@ -4,8 +4,10 @@
 use bytes::{BufMut, Bytes, BytesMut};
 use uuid::Uuid;
 
-/// The format version that this program writes.
+/// The format version that this program writes, unless a chain is compacted.
 pub(crate) const VERSION: u16 = 2;
+/// The newest format version that this program reads.
+pub(crate) const NEWEST_VERSION: u16 = 3;
 
 /// Optional fields. This program preserves unknown ones when it writes the object's successor.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -64,7 +66,7 @@ pub(crate) struct FormatVersion {
 impl FormatVersion {
     /// Fails if this program cannot read the object's version.
     pub(crate) fn check(self) -> Result<Self, DecodeError> {
-        if self.written_by == 0 || self.oldest_reader > VERSION {
+        if self.written_by == 0 || self.oldest_reader > NEWEST_VERSION {
             return Err(DecodeError::Version(self.written_by));
         }
         Ok(self)

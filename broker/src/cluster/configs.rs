@@ -57,6 +57,7 @@ fn validate_topic(
     wanted: &ConfigMap,
     broker: &BrokerConfig,
 ) -> Result<ConfigMap, ConfigErrors> {
+    let wanted = &TopicConfig::with_place_of_compaction(previous, wanted, broker, kind(name));
     // If the topic only inherits its tiering, the handler has asked the leaders whether records would go.
     let compared = previous.filter(|it| TopicConfig::asks_for_tiering(it));
     let after = TopicConfig::resolve_change(compared, wanted, broker, kind(name))?;

@@ -45,10 +45,22 @@ pub(super) fn combine(
             if log.is_better_than(&update) {
                 set_back.push(format!("{}-{index}", topic.name()));
             }
-            if update.must_erase && !update.is_continued {
-                erased.extend(objects_of(log));
+            let exported = update
+                .must_erase
+                .then(|| [&log.pieces[..], &update.log.pieces].concat());
+            let next = log.updated(update);
+            if let Some(exported) = exported {
+                let kept: HashSet<_> = next
+                    .pieces
+                    .iter()
+                    .map(|it| (it.object, it.position))
+                    .collect();
+                let dropped = exported
+                    .iter()
+                    .filter(|it| !kept.contains(&(it.object, it.position)));
+                erased.extend(dropped.map(|it| it.object));
             }
-            log.updated(update)
+            next
         };
         let partitions = (0..).take(topic.partitions().len()).map(next).collect();
         let name = topic.name().clone();

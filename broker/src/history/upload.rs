@@ -32,7 +32,7 @@ fn tiered_partition(broker: &Broker, topic: &str, index: i32) -> Result<LedParti
     let partition = broker.replicas.by_name(topic, index).map_err(unavailable)?;
     let config = partition.config();
     let why = if !config.remote_storage_enable {
-        "it is compacted, or its remote.storage.enable is false"
+        "its remote.storage.enable is false"
     } else if config.remote_log_copy_disable {
         "its remote.log.copy.disable is true"
     } else if broker.replicas.tier().is_none() {

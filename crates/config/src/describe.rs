@@ -104,12 +104,12 @@ pub fn describe_topic(
                 default.value.clone_from(&entry.value);
             }
         }
-        // A topic that cannot be tiered reports `false` instead of the broker's default.
+        // Internal and compacted topics may differ from the broker's default.
         let is_inherited = entry.source != ConfigSource::Topic;
         if setting.name == "remote.storage.enable" && is_inherited {
             let inherited = entry.value.as_deref() == Some("true");
-            if inherited && !effective.remote_storage_enable {
-                entry.value = Some("false".to_owned());
+            if inherited != effective.remote_storage_enable {
+                entry.value = Some(effective.remote_storage_enable.to_string());
                 entry.source = ConfigSource::Default;
                 entry.synonyms.clear();
             }

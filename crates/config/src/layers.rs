@@ -29,6 +29,8 @@ pub struct DynamicConfigs {
     pub longest_retention: Option<Retention>,
     /// Whether the cluster was created with an undo window and the cheap defaults of tiering.
     pub has_new_defaults: bool,
+    /// Whether the feature level allows compaction in the bucket.
+    pub may_compact_in_bucket: bool,
 }
 
 impl fmt::Debug for DynamicConfigs {

@@ -149,7 +149,7 @@ fn differences(page: &mut String, broker: &[&Setting]) {
             );
         }
     }
-    page.push_str("\nAll topics are tiered by default, except compacted and internal topics.\n");
+    page.push_str("\nAll topics are tiered by default, except internal topics, and the [compacted topics](../operations/compaction.md) of upgraded clusters.\n");
     page.push_str("Disabling `strandline.remote.storage.enable` stops uploads for the topics ");
     page.push_str("that inherit it. Their data stays in the bucket.\n");
 }

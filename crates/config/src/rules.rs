@@ -146,8 +146,8 @@ pub(crate) fn exceeds_total(local: i64, total: i64) -> bool {
 
 /// Rejects `compact` as the default policy if tiered storage is enabled.
 ///
-/// Compacted topics cannot be tiered, so every topic that inherits the policy would lose access to
-/// its tiered records. Users can still set `compact` on individual topics.
+/// One broker's file would then remove records from the bucket, in every topic that inherits the
+/// policy (H-1). Users can still set `compact` on individual topics.
 pub(crate) fn check_default_policy(policy: &str, has_cold_tier: bool) -> Option<ConfigError> {
     let is_compact = policy.split(',').any(|word| word.trim() == "compact");
     (is_compact && has_cold_tier).then(|| {
@@ -156,7 +156,7 @@ pub(crate) fn check_default_policy(policy: &str, has_cold_tier: bool) -> Option<
                 ("log.cleanup.policy", &policy),
                 ("remote.log.storage.system.enable", &true),
             ],
-            "a compacted topic cannot be tiered: set cleanup.policy on individual topics instead",
+            "a default cannot compact tiered topics: set cleanup.policy on individual topics instead",
         )
     })
 }

@@ -72,7 +72,7 @@ settings! {
     store_azure_encryption_scope: Option<String> = optional("strandline.store.azure.encryption.scope", Text).check("STRING, not empty", is_not_empty);
     "HTTP proxy for requests to the store. The URL may contain a user and a password. Defaults to `HTTPS_PROXY` or `HTTP_PROXY`. Hosts in `NO_PROXY` are reached directly."
     store_proxy_url: Option<Secret> = optional("strandline.store.proxy.url", Password).check("`http://` or `https://` URL", is_http_url);
-    "Whether topics are tiered by default. A topic can override this with `remote.storage.enable`. Compacted and internal topics are never tiered."
+    "Whether topics are tiered by default. A topic can override this with `remote.storage.enable`. Internal topics are never tiered, and a compacted topic keeps the value from when it became compacted."
     remote_storage_enable: bool = boolean("strandline.remote.storage.enable", "true");
     "Maximum number of reads per second from the cold tier, for all consumers of this broker together. A Fetch request needs one read per cold partition. The readers share the rate fairly."
     remote_fetch_max_requests_per_second: i64 = long("strandline.remote.fetch.max.requests.per.second", "9223372036854775807").at_least(1).dynamic();

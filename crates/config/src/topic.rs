@@ -3,6 +3,7 @@
 //! Rules: D-4, D-33, D-34, D-36, D-42, D-43, D-44, L-33, L-34.
 
 pub(crate) mod cheap;
+mod compacted;
 pub(crate) mod inheritance;
 mod resolve;
 mod rules;
@@ -55,7 +56,7 @@ settings! {
     /// the total retention. -1 means no limit.
     pub struct TopicConfig from TOPIC_SETTINGS;
 
-    "How old records are removed. `delete` removes them by age and size. `compact` keeps the newest record for each key. An empty list keeps everything. Compacted topics are not tiered."
+    "How old records are removed. `delete` removes them by age and size. `compact` keeps the newest record for each key. An empty list keeps everything. See `docs/operations/compaction.md`."
     cleanup_policy: CleanupPolicy = list("cleanup.policy", "delete").list_of(&["compact", "delete"]).inherits(&[same("log.cleanup.policy")]);
     "Compression level when the broker compresses with gzip. -1 means the codec's default."
     compression_gzip_level: i32 = int("compression.gzip.level", "-1").check("INT, 1 to 9, or -1", is_gzip_level).inherits(&[same("compression.gzip.level")]);
@@ -113,7 +114,7 @@ settings! {
     remote_log_copy_disable: bool = boolean("remote.log.copy.disable", "false");
     "Confirms that the end of the topic's tiering deletes its data in the bucket. Needed if some records are only there, or if the topic's own settings have `remote.storage.enable=true`."
     remote_log_delete_on_disable: bool = boolean("remote.log.delete.on.disable", "false");
-    "Whether the topic is tiered. Compacted and internal topics are never tiered."
+    "Whether the topic is tiered. Internal topics are never tiered. A topic that is compacted on its disks needs its own `true`."
     remote_storage_enable: bool = boolean("remote.storage.enable", "true").unlike_kafka("false").inherits(&[same("strandline.remote.storage.enable")]);
     "Number of bytes retained per partition across both tiers. -1 means no limit."
     retention_bytes: i64 = long("retention.bytes", "-1").at_least(-1).inherits(&[same("log.retention.bytes")]);
@@ -127,6 +128,8 @@ settings! {
     segment_jitter_ms: i64 = long("segment.jitter.ms", "0").at_least(0).inherits(&[same("log.roll.jitter.ms"), hours("log.roll.jitter.hours")]);
     "Age at which a segment is rolled, in ms."
     segment_ms: i64 = long("segment.ms", "604800000").at_least(1).inherits(&[same("log.roll.ms"), hours("log.roll.hours")]);
+    "With `zstd`, uploads join small batches and compress them at `compression.zstd.level`. All consumers of the topic must support zstd. Objects that are already in the bucket stay as they are."
+    strandline_cold_compression: String = one_of("strandline.cold.compression", "none", &["none", "zstd"]);
     "Types for some fields of the values, such as `price decimal(10,2), at timestamp, tags list<string>, user struct<id long>`. See `docs/operations/table-columns.md`."
     strandline_table_columns: String = string("strandline.table.columns", "");
     "Intended size of a table's files, in bytes. Files below half of this size are merged."
@@ -155,7 +158,7 @@ settings! {
     strandline_tier_cheap_defaults_enable: bool = derived("strandline.tier.cheap.defaults.enable", Boolean, "true, or false in a cluster that release 0.3.3 or an earlier one has created").inherits(&[same("strandline.tier.cheap.defaults.enable")]);
     "Maximum time before a record is uploaded to the bucket, in ms. With 0, records are uploaded only after their segment is rolled. The cheap default is a seventh of `retention.ms`, between an hour and a day, and two minutes for a topic with a table."
     strandline_tier_max_delay_ms: i64 = long("strandline.tier.max.delay.ms", "3600000").at_least(0).inherits(&[same("strandline.tier.max.delay.ms")]);
-    "What happens if the object store is down or too slow, and the disk is above `strandline.disk.watermark.percent`. `refuse` rejects new records. `drop` deletes the oldest un-tiered records, although they were acknowledged, unless another replica can upload them."
+    "What happens if the object store is down or too slow, and the disk is above `strandline.disk.watermark.percent`. `refuse` rejects new records. `drop` deletes the oldest un-tiered records, although they were acknowledged, unless another replica can upload them. A compacted topic always refuses."
     strandline_tier_outage_policy: OutagePolicy = one_of("strandline.tier.outage.policy", "refuse", &["refuse", "drop"]).inherits(&[same("strandline.tier.outage.policy")]);
     "Storage class to which old segment objects of at least 128 KiB move. These classes charge for reads and for a minimum storage time."
     strandline_tier_storage_class: String = string("strandline.tier.storage.class", "none").check(storage_class::ALLOWED, storage_class::is_known).inherits(&[same("strandline.tier.storage.class")]);

@@ -15,7 +15,7 @@ use crate::partition::{Partition, PartitionError};
 use crate::reads::aborted::{Aborted, aborted_locally};
 use crate::replication::damage;
 use crate::replication::leader::Leader;
-use crate::tiering::{demand, gaps, lag, lineage, snapshot};
+use crate::tiering::{demand, entry, gaps, lag, lineage, snapshot};
 
 /// A partition during one term of this broker.
 #[derive(Debug, Clone)]
@@ -99,6 +99,14 @@ impl LedPartition {
     /// Returns where the tiered records end, as far as this broker knows.
     pub fn tiered_end(&self) -> Offset {
         self.partition.replica().last_known_tiered_end()
+    }
+
+    /// Returns `true` if the log is compacted on this disk, or was and has not entered the chain yet.
+    pub(crate) fn is_compacted_locally(&self) -> bool {
+        let config = self.config();
+        config.cleanup_policy.compact
+            && (!config.remote_storage_enable
+                || entry::whole_end(&self.partition, self.tiered_end()).is_some())
     }
 
     pub(crate) fn untiered_bytes(&self) -> u64 {

@@ -331,6 +331,11 @@ impl Partition {
         self.settings.load().ends_tiering
     }
 
+    /// Returns `true` if the partition is tiered, and compaction may have changed its chain.
+    pub(crate) fn may_have_cleaned_chain(&self) -> bool {
+        self.settings.load().compacts_in_bucket && self.config.load().remote_storage_enable
+    }
+
     fn note_end_of_tiering(&self) {
         if self.has_ended_tiering() {
             self.neighbours.tiering_may_end.notify_one();

@@ -1,6 +1,7 @@
 //! Reads and lookups across both tiers of a partition.
 
 pub(crate) mod aborted;
+pub(crate) mod cleaned;
 pub(crate) mod first_unread;
 pub(crate) mod lookup;
 pub(crate) mod reader;

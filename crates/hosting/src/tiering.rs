@@ -4,8 +4,10 @@
 //! for the next step, and runs it.
 
 pub mod bucket_survey;
+pub(crate) mod compaction;
 pub(crate) mod demand;
 pub mod disk_watermark;
+pub(crate) mod entry;
 pub(crate) mod gaps;
 pub mod lag;
 pub mod leaving;

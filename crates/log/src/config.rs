@@ -117,6 +117,11 @@ impl LogConfig {
         }
     }
 
+    /// Returns true if the cleaner compacts this log. A tiered log is compacted only in the bucket.
+    pub fn is_compacted_locally(&self) -> bool {
+        self.compact && !self.remote
+    }
+
     /// Returns true if local deletion depends on the upload (S-20, S-23).
     pub fn tiers_before_deletion(&self) -> bool {
         self.remote && !self.remote_copy_disabled

@@ -72,6 +72,7 @@ pub use log_dir::{
 };
 pub use log_range::{Damage, LogPosition, LogRange};
 pub use offsets::LogOffsets;
+pub use producer_snapshot::first_open_offset;
 pub use producer_state::{BatchMetadata, OpenTransactions, ProducerEntry};
 pub use reserve::DiskReserve;
 pub use tail::TailBudget;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use strandline_config::DynamicConfigs;
-use strandline_metadata::{ConfigMap, Image};
+use strandline_metadata::{ConfigMap, HISTORY_LEVEL, Image, METADATA_VERSION};
 use strandline_types::BrokerId;
 
 use crate::features::DEFAULTS_VERSION;
@@ -17,5 +17,6 @@ pub fn dynamic_configs(image: &Image, id: BrokerId) -> DynamicConfigs {
         has_three_brokers: image.cluster().brokers().count() >= 3,
         longest_retention: image.default_retention(),
         has_new_defaults: image.features().level(DEFAULTS_VERSION) >= 1,
+        may_compact_in_bucket: image.features().level(METADATA_VERSION) >= HISTORY_LEVEL,
     }
 }

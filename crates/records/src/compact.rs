@@ -164,6 +164,29 @@ impl DecompressedBatch {
         Ok(Compacted::Rewritten(Batch::build(&new, body.into())))
     }
 
+    /// Returns the records as they are encoded in a batch with the base offset and timestamp of `first`.
+    /// Returns `None` if a record is malformed, or too far from these.
+    pub(crate) fn rebased(&self, first: &BatchHeader) -> Option<Vec<u8>> {
+        let mut out = Vec::with_capacity(self.records.len() + 16);
+        let too_far = || BatchError::TooLarge {
+            max: i32::MAX as usize,
+        };
+        let walked = self.walk(|record| {
+            record
+                .timestamp
+                .checked_sub(first.base_timestamp)
+                .ok_or_else(too_far)?;
+            let offset_delta = i32::try_from(record.keyed.offset.wrapping_sub(first.base_offset))
+                .map_err(|_| too_far())?;
+            RecordSlice {
+                offset_delta,
+                ..*record
+            }
+            .put_relative_to(first.base_timestamp, &mut out)
+        });
+        walked.ok().map(|()| out)
+    }
+
     fn copy(&self, kept: &Kept) -> Vec<u8> {
         let pieces: Vec<_> = kept
             .runs
@@ -190,7 +213,7 @@ impl DecompressedBatch {
 
 impl RecordSlice<'_> {
     fn put_relative_to(&self, base: i64, out: &mut Vec<u8>) -> Result<(), BatchError> {
-        let delta = self.timestamp.wrapping_sub(base); // `Kept::needs_horizon` ruled out an overflow
+        let delta = self.timestamp.wrapping_sub(base); // the caller has ruled out an overflow
         let head = 1 + varlong_len(delta) + varint_len(self.offset_delta);
         let max = i32::MAX as usize;
         let length = i32::try_from(head + self.payload.len());

@@ -12,6 +12,7 @@ mod compact;
 pub mod compression;
 mod control;
 mod error;
+mod recompress;
 mod record;
 #[cfg(test)]
 mod tests;
@@ -26,6 +27,7 @@ pub use codec::Compression;
 pub use compact::{Compacted, DecompressedBatch, DeleteHorizon, KeyedRecord};
 pub use control::{ControlRecordType, EndTransactionMarker};
 pub use error::{BatchError, RecordFault};
+pub use recompress::{Recompression, Recompressor};
 pub use record::{Record, Records, records};
 pub use validate::options::{CheckDepth, TargetCompression, ValidateOptions};
 pub use validate::{RejectKind, RejectedBatch, validate_produce};

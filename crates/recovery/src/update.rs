@@ -40,7 +40,7 @@ pub struct Update {
     /// Whether the log has lost records of the old pieces, or has others at their offsets (H-4).
     #[serde(default)]
     pub goes_back: bool,
-    /// Whether replaced pieces must leave the bucket soon, because of `max.compaction.lag.ms`.
+    /// Whether replaced and tiered pieces must leave the bucket soon, because of `max.compaction.lag.ms`.
     #[serde(default)]
     pub must_erase: bool,
     /// If set, the new pieces replace the old ones from this offset on.

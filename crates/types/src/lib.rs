@@ -34,7 +34,7 @@ pub use offset::{
     NO_PRODUCER_ID, NO_SEQUENCE, NO_TIMESTAMP, Offset, ProducerEpoch, ProducerId, UNKNOWN_OFFSET,
 };
 pub use principal::Principal;
-pub use retention::Retention;
+pub use retention::{Retention, TIERED_COMPACTION};
 pub use scram::{ScramCredential, ScramMechanism};
 pub use security_protocol::SecurityProtocol;
 pub use signed::{millis_or_zero, size_or_zero};

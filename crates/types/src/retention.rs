@@ -2,6 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
+/// The entry among a topic's stored settings which says that `cleanup.policy=compact` applies in the bucket.
+pub const TIERED_COMPACTION: &str = "strandline.tier.compacted";
+
 /// `retention.ms` and `retention.bytes`. -1 means no limit.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Retention {

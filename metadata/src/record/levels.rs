@@ -1,5 +1,7 @@
 //! The name of each record, and the feature level that a cluster needs to write it.
 
+use strandline_types::TIERED_COMPACTION;
+
 use crate::record::kinds::kind_of;
 use crate::record::{HISTORY_LEVEL, Record};
 
@@ -22,6 +24,14 @@ impl Record {
                     &it.name,
                     it.value.as_deref().unwrap_or_default().trim(),
                 ) =>
+            {
+                HISTORY_LEVEL
+            }
+            // An older version would end the topic's tiering, or ignore the compression.
+            Self::Config(it)
+                if [TIERED_COMPACTION, "strandline.cold.compression"]
+                    .contains(&it.name.as_str())
+                    && it.value.as_ref().is_some_and(|v| v.trim() != "none") =>
             {
                 HISTORY_LEVEL
             }

@@ -21,7 +21,7 @@ impl Manifest {
     pub(crate) fn encode(&self) -> Bytes {
         let mut out = BytesMut::with_capacity(256 + self.inline.len() * 120);
         out.put_slice(MAGIC);
-        out.put_u16(VERSION);
+        out.put_u16(VERSION.max(self.oldest_reader));
         out.put_u16(self.oldest_reader);
         out.put_u16(if self.deleted { DELETED } else { 0 });
         out.put_u64(self.number);
@@ -124,6 +124,7 @@ impl Manifest {
             manifest.tagged = TaggedFields::decode(&mut r)?;
         }
         r.end()?;
+        manifest.parse_cleaning()?;
         Ok(manifest)
     }
 }

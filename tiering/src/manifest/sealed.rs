@@ -14,7 +14,9 @@ use super::{Manifest, SealedPointer, SegmentEntry};
 use crate::error::TieringError;
 use crate::invariants;
 use crate::key::PartitionKeys;
-use crate::wire::{DecodeError, Reader, TaggedFields, VERSION, append_checksum, verify_checksum};
+use crate::wire::{
+    DecodeError, NEWEST_VERSION, Reader, TaggedFields, VERSION, append_checksum, verify_checksum,
+};
 
 const MAGIC: &[u8; 8] = b"SLSEALED";
 /// Estimated memory per segment entry, in bytes.
@@ -29,7 +31,7 @@ pub(crate) fn encode_sealed(manifest: &Manifest, uuid: Uuid) -> Option<(SealedPo
     let (first, last) = (entries.first()?, entries.last()?);
     let mut out = BytesMut::with_capacity(64 + entries.len() * 120);
     out.put_slice(MAGIC);
-    out.put_u16(VERSION);
+    out.put_u16(VERSION.max(manifest.oldest_reader));
     out.put_u16(manifest.oldest_reader);
     out.put_u16(0);
     out.put_slice(manifest.topic_id.0.as_bytes());
@@ -84,7 +86,7 @@ pub(crate) fn decode_sealed(
     for _ in 0..count {
         entries.push(SegmentEntry::decode(&mut r, version)?);
     }
-    // A list is never rewritten, so fields from newer versions need not be preserved.
+    // These fields describe only this list, so a replacement does not keep them.
     if !r.is_at_end() {
         TaggedFields::decode(&mut r)?;
     }
@@ -255,7 +257,7 @@ impl SealedLists {
                     return Err(TieringError::Version {
                         key,
                         version,
-                        known: VERSION,
+                        known: NEWEST_VERSION,
                     });
                 }
                 Err(error) => last = Some(error),

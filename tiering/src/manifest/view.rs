@@ -109,7 +109,7 @@ impl ManifestView {
         offset >= self.log_start_offset() && self.end_offset().is_some_and(|end| offset < end)
     }
 
-    /// Returns `false` if the object `key`, which ends at `last_offset`, has expired or was merged.
+    /// Returns `false` if the object `key`, which ends at `last_offset`, has expired or was replaced.
     pub fn references(&self, key: &str, last_offset: Offset) -> bool {
         let inline = first_ending_at(&self.manifest.inline, last_offset);
         let inline = inline.filter(|entry| entry.base_offset <= last_offset);
@@ -184,6 +184,7 @@ impl ManifestView {
         from: Offset,
     ) -> Result<Option<SegmentEntry>, TieringError> {
         let mut best: Option<SegmentEntry> = None;
+        let has_records = |it: &SegmentEntry| it.base_offset >= from && it.records != Some(0);
         let better = |best: &Option<SegmentEntry>, timestamp: i64| {
             timestamp >= 0
                 && best
@@ -194,14 +195,14 @@ impl ManifestView {
             if better(&best, pointer.max_timestamp) {
                 let list = self.lists.get(&self.keys, pointer).await?;
                 for entry in live(pointer, &list) {
-                    if entry.base_offset >= from && better(&best, entry.max_timestamp) {
+                    if has_records(entry) && better(&best, entry.max_timestamp) {
                         best = Some(entry.clone());
                     }
                 }
             }
         }
         for entry in &self.manifest.inline {
-            if entry.base_offset >= from && better(&best, entry.max_timestamp) {
+            if has_records(entry) && better(&best, entry.max_timestamp) {
                 best = Some(entry.clone());
             }
         }
@@ -234,6 +235,22 @@ impl ManifestView {
         };
         let list = self.lists.get(&self.keys, pointer).await?;
         Ok(live(pointer, &list).iter().filter(fits).cloned().collect())
+    }
+
+    /// Returns the segments that end at or after `from`, oldest first.
+    pub(crate) async fn segments_from(
+        &self,
+        from: Offset,
+    ) -> Result<Vec<SegmentEntry>, TieringError> {
+        let mut entries = Vec::new();
+        for pointer in &self.manifest.sealed {
+            if pointer.last_offset >= from {
+                entries.extend(self.live_segments(pointer).await?);
+            }
+        }
+        entries.extend_from_slice(&self.manifest.inline);
+        entries.retain(|it| it.last_offset >= from);
+        Ok(entries)
     }
 
     /// Returns the segments of a sealed list that are still in the log.

@@ -4,6 +4,7 @@
 //! the deletion of a topic only delete keys below that prefix, so they never reach it. **Crash
 //! safety**: a repeated call replaces the segments of an interrupted one.
 
+use futures::{StreamExt, TryStreamExt, stream};
 use strandline_types::LeaderEpoch;
 
 use super::RemotePartition;
@@ -11,6 +12,8 @@ use super::merge::may_be_merged;
 use crate::error::TieringError;
 use crate::manifest::chain::Verdict;
 use crate::manifest::removal::Removal;
+
+const PARALLEL_COPIES: usize = 16;
 
 impl RemotePartition {
     /// Replaces this partition's segments with those of `original`, which is the same partition in
@@ -23,28 +26,55 @@ impl RemotePartition {
         epoch: LeaderEpoch,
         now_ms: i64,
     ) -> Result<(), TieringError> {
+        self.continue_from(original, false, epoch, now_ms).await
+    }
+
+    /// Like [`RemotePartition::borrow`], but copies all objects, because compaction replaces them.
+    pub async fn copy_compacted(
+        &self,
+        original: &Self,
+        epoch: LeaderEpoch,
+        now_ms: i64,
+    ) -> Result<(), TieringError> {
+        self.continue_from(original, true, epoch, now_ms).await
+    }
+
+    async fn continue_from(
+        &self,
+        original: &Self,
+        copies_all: bool,
+        epoch: LeaderEpoch,
+        now_ms: i64,
+    ) -> Result<(), TieringError> {
         let view = original.view();
         let source = view.manifest();
-        let mut entries = Vec::new();
-        for pointer in &source.sealed {
-            entries.extend(view.live_segments(pointer).await?);
-        }
-        entries.extend_from_slice(&source.inline);
+        let mut entries = view.segments_from(0).await?;
         let newest = source.inline.iter().rev();
-        let copied = newest.take_while(|entry| may_be_merged(entry)).count();
-        for (age, entry) in entries.iter_mut().rev().enumerate() {
-            if age < copied {
+        let small = newest.take_while(|entry| may_be_merged(entry)).count();
+        let (first_small, mut copies) = (entries.len() - small, Vec::new());
+        for (at, entry) in entries.iter_mut().enumerate() {
+            if entry.is_gap() || entry.lender().is_some() {
+                continue;
+            }
+            if copies_all || at >= first_small {
                 let (from, to) = (original.keys.object(entry), self.keys.object(entry));
                 let bytes = entry.object_bytes;
-                self.bucket().copy_within(&from, &to, bytes).await?;
-            } else if !entry.is_gap() && entry.lender().is_none() {
+                copies.push(
+                    async move { self.bucket().copy_within(&from, &to, bytes).await.map(drop) },
+                );
+            } else {
                 entry.set_lender(&source.cluster_id);
             }
         }
+        stream::iter(copies)
+            .buffer_unordered(PARALLEL_COPIES)
+            .try_collect::<()>()
+            .await?;
         let mut lists = entries.chunks(self.shared.chain_options.seal_segments.max(1));
         let first = lists.next().unwrap_or_default();
         self.commit(epoch, now_ms, |manifest| {
             manifest.sealed.clear();
+            manifest.set_cleaning(source.cleaning());
             manifest.inline = first.to_vec();
             manifest.epochs.clone_from(&source.epochs);
             manifest.log_start_offset = source.log_start_offset;

@@ -15,6 +15,7 @@ use super::sweep::Orphans;
 use crate::error::TieringError;
 use crate::manifest::Manifest;
 use crate::manifest::chain::Verdict;
+use crate::manifest::cleaning::CLEANING_TAG;
 use crate::manifest::removal::Removal;
 use crate::table::TABLE_TAG;
 
@@ -101,9 +102,10 @@ impl RemotePartition {
     }
 }
 
-fn drop_segments(manifest: &mut Manifest) {
+pub(super) fn drop_segments(manifest: &mut Manifest) {
     manifest.sealed.clear();
     manifest.inline.clear();
     manifest.epochs.clear();
     manifest.tagged.remove(MOVED_TAG);
+    manifest.tagged.remove(CLEANING_TAG);
 }

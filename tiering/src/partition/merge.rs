@@ -27,7 +27,7 @@ const SMALL_BYTES: u64 = 1 << 20;
 const MIN_SEGMENTS: usize = 4;
 const PARALLEL_READS: usize = 8;
 /// Marks the entry of a merged segment, which is never merged again.
-const MERGED_TAG: u16 = 1;
+pub(super) const MERGED_TAG: u16 = 1;
 
 /// The limits of a merged segment. Retention deletes whole segments, so they must stay small enough.
 #[derive(Debug, Clone, Copy)]
@@ -70,7 +70,7 @@ impl MergeLimits {
             .map(|(parts, _)| parts)
     }
 
-    fn allows(&self, parts: &[SegmentEntry]) -> bool {
+    pub(super) fn allows(&self, parts: &[SegmentEntry]) -> bool {
         let times = parts.iter().map(SegmentEntry::retention_timestamp);
         let span = times.clone().max().zip(times.min());
         // Otherwise the merge would change how retention finds the age of some records.

@@ -205,7 +205,7 @@ impl RemotePartition {
         };
         Ok(names
             .filter(|name| {
-                unreferenced.contains(name) && may_sweep(name, epoch) && !is_needed(name)
+                unreferenced.contains(name) && self.may_sweep(name, epoch) && !is_needed(name)
             })
             .take(room)
             .map(str::to_owned)
@@ -233,7 +233,7 @@ impl RemotePartition {
             // In a directory, the writers of the next manifest could mix up their temporary files.
             Some(number) => number <= head,
             None => self.keys.relative(&upload.key).is_some_and(|name| {
-                may_sweep(name, epoch) || staged_epoch(name).is_some_and(|e| e <= epoch)
+                self.may_sweep(name, epoch) || staged_epoch(name).is_some_and(|e| e <= epoch)
             }),
         });
         stream::iter(uploads)
@@ -246,10 +246,14 @@ impl RemotePartition {
             .try_collect()
             .await
     }
-}
 
-/// Returns `false` for manifests, staged table files, foreign objects and the uploads of later leaders.
-fn may_sweep(name: &str, epoch: LeaderEpoch) -> bool {
-    key::is_sealed_list(name)
-        || SegmentName::parse(name).is_some_and(|segment| segment.leader_epoch <= epoch)
+    /// Returns `false` for manifests, staged table files, foreign objects, the uploads of later leaders,
+    /// and the objects that compaction is about to commit.
+    fn may_sweep(&self, name: &str, epoch: LeaderEpoch) -> bool {
+        key::is_sealed_list(name)
+            || SegmentName::parse(name).is_some_and(|it| {
+                it.leader_epoch < epoch
+                    || it.leader_epoch == epoch && !self.replacing.lock().contains(&it.base_offset)
+            })
+    }
 }

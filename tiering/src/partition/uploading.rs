@@ -57,7 +57,7 @@ impl RemotePartition {
         uploaded
     }
 
-    fn count_upload(&self, bytes: u64) {
+    pub(super) fn count_upload(&self, bytes: u64) {
         let (metrics, label) = (self.metrics(), &self.label());
         metrics.uploaded_segments.get_or_create(label).inc();
         metrics.uploaded_bytes.get_or_create(label).inc_by(bytes);
@@ -297,7 +297,10 @@ fn check_contiguous(
     }
 }
 
-fn append(manifest: &mut Manifest, entry: &SegmentEntry) -> Result<Verdict, TieringError> {
+pub(super) fn append(
+    manifest: &mut Manifest,
+    entry: &SegmentEntry,
+) -> Result<Verdict, TieringError> {
     let is_same = |known: &SegmentEntry| known.uuid == entry.uuid && !entry.is_gap();
     if manifest.inline.last().is_some_and(is_same) {
         // An earlier commit succeeded, but its response was lost.

@@ -3,6 +3,7 @@
 use std::io;
 
 use bytes::Bytes;
+use strandline_records::Recompression;
 use strandline_types::Offset;
 
 use crate::segment_object::{AbortedTransaction, EpochStart};
@@ -25,4 +26,46 @@ pub trait SegmentSource: Send + Sync + 'static {
     fn producer_snapshot(&self) -> io::Result<Bytes>;
     /// Fills `into`, starting at `position`.
     fn read_at(&self, position: u64, into: &mut [u8]) -> io::Result<()>;
+    /// Returns how the upload joins and compresses the batches, if it does.
+    fn recompression(&self) -> Option<Recompression> {
+        None
+    }
+}
+
+/// A range whose batches are joined and compressed during the upload.
+#[derive(Debug)]
+pub struct Recompressed<S>(pub S, pub Recompression);
+
+impl<S: SegmentSource> SegmentSource for Recompressed<S> {
+    fn base_offset(&self) -> Offset {
+        self.0.base_offset()
+    }
+
+    fn next_offset(&self) -> Offset {
+        self.0.next_offset()
+    }
+
+    fn size_in_bytes(&self) -> u64 {
+        self.0.size_in_bytes()
+    }
+
+    fn leader_epochs(&self) -> Vec<EpochStart> {
+        self.0.leader_epochs()
+    }
+
+    fn aborted_transactions(&self) -> io::Result<Vec<AbortedTransaction>> {
+        self.0.aborted_transactions()
+    }
+
+    fn producer_snapshot(&self) -> io::Result<Bytes> {
+        self.0.producer_snapshot()
+    }
+
+    fn read_at(&self, position: u64, into: &mut [u8]) -> io::Result<()> {
+        self.0.read_at(position, into)
+    }
+
+    fn recompression(&self) -> Option<Recompression> {
+        Some(self.1)
+    }
 }

@@ -13,11 +13,9 @@ use strandline_env::{Background, yield_processor};
 use crate::error::TieringError;
 use crate::read::budget::ByteBudget;
 use crate::segment_object::{Extras, SegmentObjectWriter, SegmentSummary, crc};
+use crate::upload::feed::Feed;
 use crate::upload::sizes::{Shape, Sizes};
 use crate::upload::source::SegmentSource;
-
-/// Size of one read from the local log. Other threads can run between two reads.
-const READ_BYTES: u64 = strandline_bucket::UPLOAD_PIECE_BYTES as u64;
 
 /// The memory and the threads that all uploads of a broker share.
 #[derive(Debug, Clone)]
@@ -58,6 +56,7 @@ impl Transfers {
         let _running = Running(&self.sizes, shape);
         let reader = Box::new(PartReader {
             bucket: Arc::clone(&bucket),
+            feed: Feed::new(Arc::clone(&source)),
             source,
             writer,
             memory: self.memory.clone(),
@@ -116,6 +115,7 @@ struct PartReader {
     bucket: Arc<Bucket>,
     source: Arc<dyn SegmentSource>,
     writer: SegmentObjectWriter,
+    feed: Feed,
     memory: ByteBudget,
     shape: Shape,
     position: u64,
@@ -139,6 +139,7 @@ impl PartReader {
             .shape
             .part_bytes
             .map_or(u64::MAX, |it| self.position + it);
+        // Recompression never adds bytes.
         let left = self.source.size_in_bytes() - self.position;
         let reservation = self
             .memory
@@ -156,21 +157,17 @@ impl PartReader {
         mut self: Box<Self>,
         limit: u64,
     ) -> Result<(Vec<Bytes>, u32, Rest), TieringError> {
-        let end = self.source.size_in_bytes().min(limit);
         let base_offset = self.source.base_offset();
         let damaged = |why| TieringError::DamagedSource { base_offset, why };
         let (mut pieces, mut crc) = (Vec::new(), 0);
-        while self.position < end {
-            let len = READ_BYTES.min(end - self.position);
-            let bytes = self.bucket.fill_buffer(len as usize, |into| {
-                self.source.read_at(self.position, into)
-            })?;
+        while self.position < limit && !self.feed.is_done() {
+            let bytes = self.feed.next(&self.bucket, limit - self.position)?;
             crc = crc::join(crc, self.writer.push(&bytes).map_err(damaged)?, bytes.len());
-            self.position += len;
+            self.position += bytes.len() as u64;
             pieces.push(bytes);
             yield_processor();
         }
-        if end < self.source.size_in_bytes() {
+        if !self.feed.is_done() {
             return Ok((pieces, crc, Rest::More(self)));
         }
         let extras = Extras {
@@ -182,7 +179,7 @@ impl PartReader {
             .writer
             .finish(self.source.next_offset(), extras)
             .map_err(damaged)?;
-        let last = take(&mut tail, limit - end);
+        let last = take(&mut tail, limit - self.position);
         crc = crc32c::crc32c_append(crc, &last);
         pieces.push(last);
         Ok((pieces, crc, Rest::Tail(tail, Box::new(summary))))

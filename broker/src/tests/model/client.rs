@@ -166,6 +166,7 @@ impl World {
         .concat();
         let compacted = [
             ("cleanup.policy", "compact".to_owned()),
+            ("remote.storage.enable", "false".to_owned()),
             ("min.cleanable.dirty.ratio", "0".to_owned()),
             ("delete.retention.ms", DELETE_RETENTION_MS.to_string()),
         ];

@@ -41,6 +41,7 @@ pub(super) struct Planned {
     pub(super) epoch: LeaderEpoch,
     pub(super) layout: Layout,
     pub(super) is_importing: bool,
+    pub(super) is_compacted: bool,
 }
 
 /// The rebuilt cluster.
@@ -169,9 +170,8 @@ impl Planner<'_> {
         let with_history = self.with_history(&image, &chains);
         let (mut partitions, mut settings) = (Vec::new(), Vec::new());
         for topic in image.topics().iter() {
-            if tiered.contains(&(topic.id(), 0))
-                && !topic_config(&image, topic.name(), self.config).remote_storage_enable
-            {
+            let config = topic_config(&image, topic.name(), self.config);
+            if tiered.contains(&(topic.id(), 0)) && !config.remote_storage_enable {
                 settings.push(topic_setting(topic.name(), "remote.storage.enable", "true"));
             }
             for (index, partition) in (0..).zip(topic.partitions()) {
@@ -188,6 +188,7 @@ impl Planner<'_> {
                     epoch: seen.max(partition.leader_epoch).saturating_add(margin),
                     layout: layout(exported.as_ref(), chain.as_ref(), lost),
                     is_importing: topic.import().is_some(),
+                    is_compacted: config.cleanup_policy.compact,
                     exported,
                     chain,
                 });
@@ -277,7 +278,7 @@ impl Planner<'_> {
             let was_tiered = keys
                 .clone()
                 .any(|key| content(key).map_or(has_segments(key), Content::is_tiered));
-            if !config.cleanup_policy.compact && (was_tiered || config.remote_storage_enable) {
+            if config.remote_storage_enable || was_tiered && !config.cleanup_policy.compact {
                 tiered.extend(keys);
             }
         }

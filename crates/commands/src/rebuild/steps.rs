@@ -95,9 +95,11 @@ async fn take_chain(
         let earlier = own.remote.view().manifest().leader_epoch;
         partition.epoch = partition.epoch.max(earlier.saturating_add(1));
         own.leadership.begin(partition.epoch);
-        own.remote
-            .borrow(&chain.remote, partition.epoch, now_ms)
-            .await?;
+        let (original, epoch) = (&chain.remote, partition.epoch);
+        match partition.is_compacted || original.view().manifest().cleaned_end() > 0 {
+            true => own.remote.copy_compacted(original, epoch, now_ms).await?,
+            false => own.remote.borrow(original, epoch, now_ms).await?,
+        }
         chain = own;
     } else {
         chain.leadership.begin(partition.epoch);

@@ -43,7 +43,7 @@ pub(crate) const TOPIC_DEFAULTS: &[Setting] = &[
     list("log.cleanup.policy", "delete")
         .list_of(&["compact", "delete"])
         .dynamic()
-        .doc("Default of `cleanup.policy`. Compacted topics cannot be tiered. To make `compact` the default, also set `remote.log.storage.system.enable=false`."),
+        .doc("Default of `cleanup.policy`. To make `compact` the default, also set `remote.log.storage.system.enable=false`."),
     long("log.flush.interval.messages", MAX)
         .at_least(1)
         .dynamic()

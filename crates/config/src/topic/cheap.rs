@@ -25,7 +25,9 @@ impl CheapDefaults {
     /// Returns the defaults of a topic with these effective settings.
     pub fn of(topic: &TopicConfig, overrides: &Overrides, broker: &BrokerConfig) -> Self {
         let is_uploading = topic.remote_storage_enable && !topic.remote_log_copy_disable;
-        if !topic.strandline_tier_cheap_defaults_enable || !is_uploading {
+        // Nothing else would limit the local log of a compacted topic.
+        let is_cheap = topic.strandline_tier_cheap_defaults_enable;
+        if !(is_cheap || topic.cleanup_policy.compact) || !is_uploading {
             return Self::default();
         }
         let is_set = |name| {
@@ -38,7 +40,8 @@ impl CheapDefaults {
         let may_wait = broker.strandline.recovery_interval_ms > 0
             && broker.strandline.recovery_untiered_enable;
         let has_table = topic.strandline_table_format != TableFormat::None;
-        let is_derived = (may_wait || has_table) && !is_set("strandline.tier.max.delay.ms");
+        let is_derived =
+            is_cheap && (may_wait || has_table) && !is_set("strandline.tier.max.delay.ms");
         Self {
             local_retention_ms: is_shortened.then_some(LOCAL_RETENTION_MS),
             max_delay_ms: is_derived.then_some(match topic.retention().ms {

@@ -2,7 +2,7 @@
 //!
 //! Rules: D-4, D-33, D-42, D-43, D-44.
 
-use strandline_types::Retention;
+use strandline_types::{Retention, TIERED_COMPACTION};
 
 use crate::broker::BrokerConfig;
 use crate::def::Setting;
@@ -44,6 +44,10 @@ impl TopicConfig {
         let derived = |name: &str| layers.derived.get(name).cloned();
         let mut reader = Reader::new(&lookup, &derived);
         let mut config = Self::read(&mut reader);
+        if config.cleanup_policy.compact && !Self::asks_for_tiering(overrides) {
+            config.remote_storage_enable =
+                Self::compacts_in_bucket(overrides) && !Self::ends_tiering(overrides);
+        }
         let mut errors = reader.errors;
         errors.0.extend(unknown_names(overrides));
         errors
@@ -51,6 +55,9 @@ impl TopicConfig {
             .extend(check_topic(&config, overrides, broker, kind));
         config.make_effective(broker, kind);
         CheapDefaults::of(&config, overrides, broker).apply(&mut config);
+        if config.cleanup_policy.compact {
+            config.limit_for_compaction();
+        }
         // H-1: a broker's setting never deletes tiered records.
         config.remote_log_delete_on_disable &= Self::ends_tiering(overrides);
         (config, errors)
@@ -77,9 +84,10 @@ impl TopicConfig {
 
     /// Returns `true` if the topic's own settings turn its tiering off.
     pub fn ends_tiering(overrides: &Overrides) -> bool {
-        let policies = overrides.get("cleanup.policy").map_or("", String::as_str);
         has(overrides, "remote.storage.enable", "false")
-            || policies.split(',').any(|it| it.trim() == "compact")
+            || Self::asks_for_compaction(overrides)
+                && !Self::compacts_in_bucket(overrides)
+                && !Self::asks_for_tiering(overrides)
     }
 
     /// Returns `true` if the topic's own settings turn its tiering on.
@@ -105,9 +113,8 @@ impl TopicConfig {
 
     /// Replaces configured values with effective values.
     fn make_effective(&mut self, broker: &BrokerConfig, kind: TopicKind) {
-        self.remote_storage_enable &= broker.settings.remote_log_storage_system_enable
-            && kind == TopicKind::User
-            && !self.cleanup_policy.compact;
+        self.remote_storage_enable &=
+            broker.settings.remote_log_storage_system_enable && kind == TopicKind::User;
         let follows_total = !self.remote_storage_enable || self.remote_log_copy_disable;
         let local = |local: i64, total: i64| match (local, total) {
             (-2, _) => total,
@@ -129,7 +136,7 @@ fn has(overrides: &Overrides, name: &str, value: &str) -> bool {
 fn unknown_names(overrides: &Overrides) -> impl Iterator<Item = ConfigError> {
     let unknown = overrides
         .keys()
-        .filter(|name| topic_setting(name).is_none());
+        .filter(|name| topic_setting(name).is_none() && *name != TIERED_COMPACTION);
     // A request may contain millions of unknown names.
     unknown
         .take(MAX_UNKNOWN_NAMES)

@@ -34,7 +34,7 @@ pub(crate) fn check_topic(
         ));
     }
     if config.remote_storage_enable && overrides.contains_key("remote.storage.enable") {
-        errors.extend(check_may_be_tiered(config, broker, kind));
+        errors.extend(check_may_be_tiered(broker, kind));
     }
     if overrides.contains_key(storage_class::NAME) {
         errors.extend(storage_class::check(
@@ -42,7 +42,10 @@ pub(crate) fn check_topic(
             &broker.store_url,
         ));
     }
-    let is_tiered = config.remote_storage_enable && may_be_tiered(config, broker, kind);
+    let is_tiered = config.remote_storage_enable && check_may_be_tiered(broker, kind).is_empty();
+    if is_tiered && config.cleanup_policy.compact {
+        errors.extend(check_compacted(config));
+    }
     if is_tiered {
         errors.extend(check_local_retention(config, overrides, broker));
     } else if config.strandline_table_format != TableFormat::None {
@@ -77,16 +80,25 @@ fn check_supported(overrides: &Overrides) -> impl Iterator<Item = ConfigError> {
         })
 }
 
-fn may_be_tiered(config: &TopicConfig, broker: &BrokerConfig, kind: TopicKind) -> bool {
-    check_may_be_tiered(config, broker, kind).is_empty()
+/// Returns the settings that a compacted topic cannot have while it is tiered.
+fn check_compacted(config: &TopicConfig) -> Vec<ConfigError> {
+    const COMPACT: (&str, &dyn std::fmt::Display) = ("cleanup.policy", &"compact");
+    let mut errors = Vec::new();
+    if config.strandline_table_format != TableFormat::None {
+        errors.push(conflict(&[COMPACT, ("strandline.table.format", &"parquet")],
+            "a compacted topic cannot have a table, which would keep its overwritten and deleted values"));
+    }
+    if config.remote_log_copy_disable {
+        errors.push(conflict(
+            &[COMPACT, ("remote.log.copy.disable", &true)],
+            "a tiered topic is compacted only in the bucket, so it needs its uploads",
+        ));
+    }
+    errors
 }
 
 /// Returns the reasons why the topic cannot have `remote.storage.enable=true`.
-fn check_may_be_tiered(
-    config: &TopicConfig,
-    broker: &BrokerConfig,
-    kind: TopicKind,
-) -> Vec<ConfigError> {
+fn check_may_be_tiered(broker: &BrokerConfig, kind: TopicKind) -> Vec<ConfigError> {
     const ENABLE: (&str, &dyn std::fmt::Display) = ("remote.storage.enable", &true);
     let mut errors = Vec::new();
     if !broker.settings.remote_log_storage_system_enable {
@@ -95,12 +107,6 @@ fn check_may_be_tiered(
             &false as &dyn std::fmt::Display,
         );
         errors.push(conflict(&[ENABLE, system], "the broker has no cold tier"));
-    }
-    if config.cleanup_policy.compact {
-        errors.push(conflict(
-            &[ENABLE, ("cleanup.policy", &"compact")],
-            "a compacted topic cannot be tiered",
-        ));
     }
     if kind == TopicKind::Internal {
         errors.push(conflict(&[ENABLE], "an internal topic cannot be tiered"));
@@ -133,7 +139,8 @@ fn check_local_retention(
         ),
     ] {
         // Tools also write back the cheap default (D-42).
-        let is_default = config.strandline_tier_cheap_defaults_enable
+        let is_default = (config.strandline_tier_cheap_defaults_enable
+            || config.cleanup_policy.compact)
             && (local_name, local) == ("local.retention.ms", cheap::LOCAL_RETENTION_MS);
         if local == -2 || is_default || !is_overridden(local_name, overrides, broker) {
             continue;

@@ -44,8 +44,8 @@ fn only_valid_dynamic_settings_can_be_changed() {
     assert_eq!(
         messages,
         [
-            "log.cleanup.policy = 'compact', remote.log.storage.system.enable = 'true': a compacted \
-             topic cannot be tiered: set cleanup.policy on individual topics instead",
+            "log.cleanup.policy = 'compact', remote.log.storage.system.enable = 'true': a default \
+             cannot compact tiered topics: set cleanup.policy on individual topics instead",
             "request: unknown setting 'log.retention.mss'; did you mean 'log.retention.ms'?",
             "request: log.segment.bytes = '5' is not allowed: must be INT, 1048576 or more",
             "metrics.num.samples = '4' is not supported yet: it cannot be set",

@@ -173,8 +173,8 @@ fn all_errors_are_reported_together() {
          the minimum must not exceed the maximum",
         "queued.max.request.bytes = '9', socket.request.max.bytes = '104857600': \
          the largest request must fit into the memory for requests",
-        "log.cleanup.policy = 'compact', remote.log.storage.system.enable = 'true': a compacted \
-         topic cannot be tiered: set cleanup.policy on individual topics instead",
+        "log.cleanup.policy = 'compact', remote.log.storage.system.enable = 'true': a default \
+         cannot compact tiered topics: set cleanup.policy on individual topics instead",
         "log.local.retention.ms = '3600001', log.retention.ms = '3600000': \
          the local retention must not exceed the total retention",
         "log.local.retention.bytes = '-1', log.retention.bytes = '5': \
@@ -349,6 +349,7 @@ fn environment_names_are_unambiguous() {
 fn a_broker_is_described_with_sources() {
     let config = broker("log.retention.hours=5\nmax.connections=10");
     let dynamic = DynamicConfigs {
+        may_compact_in_bucket: false,
         has_three_brokers: false,
         longest_retention: None,
         has_new_defaults: false,

@@ -65,6 +65,7 @@ fn a_topic_inherits_unset_values_from_the_broker() {
         7
     );
     let dynamic = DynamicConfigs {
+        may_compact_in_bucket: false,
         has_three_brokers: false,
         longest_retention: None,
         has_new_defaults: false,
@@ -129,7 +130,7 @@ fn unsupported_settings_only_accept_their_default() {
 
 // L-40, L-43
 #[test]
-fn a_compacted_topic_works_and_is_not_tiered() {
+fn a_compacted_topic_of_an_upgraded_cluster_is_not_tiered() {
     let set = [
         ("cleanup.policy", "compact,delete"),
         ("min.cleanable.dirty.ratio", "0.1"),
@@ -143,19 +144,7 @@ fn a_compacted_topic_works_and_is_not_tiered() {
     assert_eq!(topic.min_cleanable_dirty_ratio.to_string(), "0.1");
     let lags = (topic.min_compaction_lag_ms, topic.max_compaction_lag_ms);
     assert_eq!((lags, topic.delete_retention_ms), ((5, 6), 7));
-    // A topic cannot enable both compaction and tiering. Switching a tiered topic to compaction
-    // fails too, unless the user agrees to delete the tiered data.
-    let both = [
-        ("cleanup.policy", "compact"),
-        ("remote.storage.enable", "true"),
-    ];
-    assert_eq!(
-        rejections("", &both),
-        [
-            "remote.storage.enable = 'true', cleanup.policy = 'compact': a compacted topic cannot be \
-          tiered"
-        ]
-    );
+    // Here the policy ends tiering, so the user must agree to delete the tiered data.
     let change = |wanted: &[(&'static str, &'static str)]| {
         let kind = TopicKind::User;
         TopicConfig::resolve_change(Some(&map(&[])), &map(wanted), &broker(""), kind)
@@ -171,8 +160,103 @@ fn a_compacted_topic_works_and_is_not_tiered() {
     assert!(internal.cleanup_policy.compact && !internal.remote_storage_enable);
 }
 
-// Compacted topics are not tiered, so `compact` as the default would turn off tiering for every
-// topic that inherits it.
+#[test]
+fn a_topic_keeps_the_place_of_its_compaction() {
+    const COMPACT: (&str, &str) = ("cleanup.policy", "compact");
+    let store = |is_new, previous: Option<&Overrides>, wanted: &[(&str, &str)]| {
+        let dynamic = DynamicConfigs {
+            has_new_defaults: is_new,
+            may_compact_in_bucket: true,
+            ..DynamicConfigs::default()
+        };
+        TopicConfig::with_place_of_compaction(
+            previous,
+            &map(wanted),
+            &broker("").with_dynamic(&dynamic).0,
+            TopicKind::User,
+        )
+    };
+    let (new, old) = (
+        store(true, None, &[COMPACT]),
+        store(false, None, &[COMPACT]),
+    );
+    for (stored, is_tiered) in [
+        (store(false, Some(&new), &[COMPACT]), true),
+        (store(true, Some(&old), &[COMPACT]), false),
+        (
+            store(
+                false,
+                Some(&old),
+                &[COMPACT, ("remote.storage.enable", "true")],
+            ),
+            true,
+        ),
+        (
+            store(
+                true,
+                Some(&new),
+                &[COMPACT, ("remote.storage.enable", "false")],
+            ),
+            false,
+        ),
+        (
+            store(
+                false,
+                None,
+                &[COMPACT, (strandline_types::TIERED_COMPACTION, "true")],
+            ),
+            false,
+        ),
+    ] {
+        for file in ["", "strandline.remote.storage.enable=false"] {
+            let topic = TopicConfig::resolve(&stored, &broker(file), TopicKind::User).unwrap();
+            assert_eq!(
+                (
+                    topic.remote_storage_enable,
+                    TopicConfig::ends_tiering(&stored)
+                ),
+                (is_tiered, !is_tiered),
+                "{stored:?}"
+            );
+        }
+    }
+}
+
+#[test]
+fn a_compacted_topic_in_the_bucket_drops_nothing_and_meets_its_lag() {
+    let with = |setting| {
+        [
+            ("cleanup.policy", "compact"),
+            ("remote.storage.enable", "true"),
+            setting,
+        ]
+    };
+    let topic = resolve("", &with(("strandline.tier.outage.policy", "drop")));
+    assert_eq!(
+        (
+            topic.strandline_tier_outage_policy,
+            topic.local_retention_ms
+        ),
+        (strandline_config::OutagePolicy::Refuse, 3_600_000)
+    );
+    let topic = resolve(
+        "strandline.tier.max.delay.ms=0",
+        &with(("max.compaction.lag.ms", "1000")),
+    );
+    assert_eq!(
+        (topic.strandline_tier_max_delay_ms, topic.local_retention_ms),
+        (500, 1000)
+    );
+    assert!(
+        rejections("", &with(("strandline.table.format", "parquet")))[0]
+            .contains("cannot have a table")
+    );
+    assert!(
+        rejections("", &with(("remote.log.copy.disable", "true")))[0].contains("needs its uploads")
+    );
+}
+
+// H-1
 #[test]
 fn the_default_policy_is_compact_only_without_a_cold_tier() {
     let file = "log.cleanup.policy=compact\nremote.log.storage.system.enable=false";

@@ -1,16 +1,17 @@
 //! Low-priority threads that compact logs (`log.cleaner.…`, L-40).
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
 use strandline_config::{BrokerSettings, TopicConfig};
 use strandline_env::{Clock, Pool, PoolOptions};
-use strandline_log::{CleanerOptions, Cleaning, Log, LogCleaner};
+use strandline_log::{CleanerOptions, CleanerStatus, Cleaning, Log, LogCleaner};
 use strandline_types::{millis_or_zero, size_or_zero};
 
 use crate::disks::cleaner_metrics::CleanerMetrics;
 use crate::host::Host;
+use crate::tiering::compaction::Compactor;
 
 /// Gives compaction a lower priority than client requests.
 const NICENESS: i32 = 10;
@@ -38,6 +39,8 @@ pub struct CleanerThreads {
     cleaner: LogCleaner,
     host: Host,
     metrics: Arc<CleanerMetrics>,
+    /// The state of compaction in the bucket, once that runs.
+    in_bucket: OnceLock<Arc<Mutex<CleanerStatus>>>,
     /// Indexed by thread number. Only the first `log.cleaner.threads` threads are active.
     threads: Mutex<Vec<CleanerThread>>,
 }
@@ -55,6 +58,7 @@ impl CleanerThreads {
             cleaner: LogCleaner::new(options(&host.config.get().settings, &host.clock)),
             host,
             metrics,
+            in_bucket: OnceLock::new(),
             threads: Mutex::default(),
         })
     }
@@ -68,6 +72,16 @@ impl CleanerThreads {
         }
         self.cleaner
             .set_options(options(&self.host.config.get().settings, &self.host.clock));
+        self.in_bucket.get_or_init(|| {
+            let status = Arc::default();
+            let compactor = Compactor::new(
+                self.host.clone(),
+                Arc::clone(&self.metrics),
+                Arc::clone(&status),
+            );
+            self.host.tasks.spawn("compact chains", compactor.run());
+            status
+        });
         let mut all = self.threads.lock();
         while all.len() < wanted {
             let pool = Pool::start(&PoolOptions {
@@ -133,7 +147,7 @@ impl CleanerThreads {
         }
     }
 
-    /// Returns the compacted logs, including follower logs. Each replica compacts its own log.
+    /// Returns the compacted logs, including follower logs. The cleaner only rolls the tiered ones.
     fn logs(&self) -> Vec<Arc<Log>> {
         let is_compacted = |config: &TopicConfig| config.cleanup_policy.compact;
         let led = self.host.replicas.led_matching(is_compacted);
@@ -145,7 +159,15 @@ impl CleanerThreads {
 
     /// Updates the cleaner's gauges.
     pub fn refresh(&self) {
-        let status = self.cleaner.status(&self.logs(), self.host.clock.now_ms());
+        let mut status = self.cleaner.status(&self.logs(), self.host.clock.now_ms());
+        if let Some(cold) = self.in_bucket.get().map(|it| *it.lock()) {
+            status.max_dirty_ratio = status.max_dirty_ratio.max(cold.max_dirty_ratio);
+            status.max_compaction_delay_ms = status
+                .max_compaction_delay_ms
+                .max(cold.max_compaction_delay_ms);
+            status.uncleanable_partitions += cold.uncleanable_partitions;
+            status.uncleanable_bytes += cold.uncleanable_bytes;
+        }
         self.metrics.set_status(&status);
     }
 

@@ -61,7 +61,7 @@ impl Captured {
     /// Returns which records the catalogue should hold.
     pub fn content(&self, with_untiered: bool) -> Content {
         let config = self.partition.config();
-        if config.cleanup_policy.compact {
+        if self.partition.is_compacted_locally() {
             Content::Compacted
         } else if !config.remote_storage_enable {
             Content::Nothing
@@ -153,7 +153,7 @@ impl Captured {
         Ok(Update {
             is_continued,
             goes_back: self.goes_back(resume),
-            must_erase: content == Content::Compacted && erasures::has_deadline(&self.partition),
+            must_erase: erasures::has_deadline(&self.partition),
             joined_from,
             log,
         })

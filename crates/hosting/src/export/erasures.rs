@@ -30,7 +30,8 @@ pub(super) fn has_deadline(partition: &LedPartition) -> bool {
 impl Erasures {
     /// Returns the log's `cleanings` if it must be exported again now.
     pub(super) fn due(&self, partition: &LedPartition, monotonic_ms: i64) -> Option<u32> {
-        let cleanings = has_deadline(partition).then(|| partition.log().cleanings())??;
+        let applies = has_deadline(partition) && partition.is_compacted_locally();
+        let cleanings = applies.then(|| partition.log().cleanings())??;
         let lag_ms = partition.config().max_compaction_lag_ms;
         let last = self.0.lock().get(&partition.identity()).copied();
         // A new leader does not know what the catalogue has.

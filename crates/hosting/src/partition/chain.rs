@@ -5,6 +5,7 @@
 
 use std::fmt;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, Ordering};
 
 use arc_swap::ArcSwapOption;
 use parking_lot::Mutex;
@@ -29,6 +30,8 @@ struct Shared {
     opened: ArcSwapOption<RemotePartition>,
     /// Serializes opening and refreshing.
     opening: Arc<AsyncMutex<()>>,
+    /// The monotonic time at which [`Chain::load_since`] last loaded the manifest.
+    loaded_ms: AtomicI64,
     /// The result of a listing, until a turn finishes its sweep.
     listing: Mutex<Option<Result<SweepListing, TieringError>>>,
 }
@@ -42,6 +45,7 @@ impl Chain {
             permit: Leadership::default(),
             opened: ArcSwapOption::empty(),
             opening: Arc::default(),
+            loaded_ms: AtomicI64::new(i64::MIN),
             listing: Mutex::default(),
         }))
     }
@@ -89,8 +93,49 @@ impl Chain {
                 self.refresh(Arc::clone(&remote), known).await?;
                 read(remote).await
             }
+            // Compaction may have replaced the object, even that of a deposed leader.
+            Err(error)
+                if error.missing_segment().is_some()
+                    && remote.view().manifest().cleaned_end() > 0 =>
+            {
+                self.refresh(Arc::clone(&remote), known).await?;
+                read(remote).await
+            }
             result => result,
         }
+    }
+
+    /// Returns `true` if [`Chain::load_since`] would do nothing.
+    pub(crate) fn is_loaded_since(&self, since_ms: i64) -> bool {
+        self.0.loaded_ms.load(Ordering::Acquire) >= since_ms
+    }
+
+    /// Loads the newest manifest, unless this method has done so since a monotonic time.
+    pub(crate) async fn load_since(
+        &self,
+        since_ms: i64,
+        clock: &Clock,
+    ) -> Result<(), TieringError> {
+        let remote = self.open().await?;
+        let opening = Arc::clone(&self.0.opening).lock_owned().await;
+        if self.is_loaded_since(since_ms) {
+            return Ok(());
+        }
+        let (chain, clock) = (Arc::clone(&self.0), clock.clone());
+        // Use a separate task, as in `open`.
+        let loaded = strandline_env::spawn("refresh a chain", async move {
+            let _opening = opening;
+            remote.refresh().await?;
+            chain
+                .loaded_ms
+                .store(clock.monotonic_ms(), Ordering::Release);
+            Ok(())
+        });
+        loaded
+            .join()
+            .await
+            .and_then(Result::ok)
+            .unwrap_or(Err(TieringError::Cancelled))
     }
 
     /// Loads the newest manifest. Does nothing if another reader has already loaded a manifest

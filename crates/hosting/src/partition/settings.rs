@@ -25,6 +25,8 @@ pub(crate) struct TopicSettings {
     read_only: Option<Arc<TopicConfig>>,
     /// Whether the topic's own settings turn tiering off.
     pub(crate) ends_tiering: bool,
+    /// Whether the topic is or was compacted in the bucket.
+    pub(crate) compacts_in_bucket: bool,
     /// Set while a lowered retention can be undone, or is being made final.
     pub(crate) hold: Option<Arc<RetentionHold>>,
     producer_id_expiration_ms: i64,
@@ -61,6 +63,7 @@ impl TopicSettings {
             is_importing: image.import().is_some(),
             read_only,
             ends_tiering: is_off && TopicConfig::ends_tiering(overrides),
+            compacts_in_bucket: TopicConfig::compacts_in_bucket(overrides),
             hold,
             producer_id_expiration_ms: live.producer_id_expiration_ms(),
         })
@@ -79,7 +82,10 @@ impl TopicSettings {
         let is_held = |it: &TopicConfig| {
             self.hold.is_some() && !self.ends_tiering && it.remote_storage_enable
         };
-        let read_only = read_only.filter(|it| (depends_on_bucket || is_held(it)) && !may_lose_them);
+        // K-4: a broker without a cold tier must not clean a log that will continue its chain.
+        let needs_chain = depends_on_bucket
+            || self.compacts_in_bucket && self.topic.cleanup_policy.compact && !self.ends_tiering;
+        let read_only = read_only.filter(|it| (needs_chain || is_held(it)) && !may_lose_them);
         read_only.unwrap_or(&self.topic)
     }
 

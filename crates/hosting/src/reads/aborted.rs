@@ -6,10 +6,12 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use strandline_env::Pool;
+use strandline_log::AbortedTransaction;
 use strandline_tiering::TieringError;
 use strandline_types::{Offset, ProducerId};
 
 use crate::partition::{Partition, PartitionError};
+use crate::reads::cleaned;
 use crate::reads::reader::remote_error;
 
 /// An aborted transaction. Consumers skip its records from `first_offset` to its marker.
@@ -26,16 +28,23 @@ pub struct Aborted {
 pub struct LocalAborts<'p> {
     partition: &'p Partition,
     offsets: Range<Offset>,
-    found: Vec<(Offset, ProducerId)>,
+    found: Vec<AbortedTransaction>,
 }
 
 impl LocalAborts<'_> {
     /// Returns the whole list, sorted by first offset. Waits only if the range starts in the bucket.
     pub async fn complete(self) -> Result<Vec<Aborted>, PartitionError> {
-        let (Range { start, end }, mut found) = (self.offsets, self.found);
-        if start < self.partition.log.local_log_start_offset() {
-            found.extend(aborted_in_bucket(self.partition, start, end).await?);
-        }
+        let (Range { start, end }, partition) = (self.offsets, self.partition);
+        cleaned::load(partition, start)
+            .await
+            .map_err(|e| remote_error(partition, &e))?;
+        let (mut found, cleaned_end) = match start < cleaned::bucket_end(partition) {
+            true => aborted_in_bucket(partition, start, end).await?,
+            false => (Vec::new(), 0),
+        };
+        // K-3: if the bucket has dropped a marker, its entry would hide the producer's later transactions.
+        let local = self.found.iter().filter(|it| it.last_offset >= cleaned_end);
+        found.extend(local.map(|it| (it.first_offset, it.producer_id)));
         found.sort_unstable();
         found.dedup(); // some are in both tiers
         let aborted = |(first_offset, producer_id)| Aborted {
@@ -67,9 +76,7 @@ pub async fn aborted_locally<'p>(
     let found = if partition.log.may_have_aborted_from(from) {
         let log = Arc::clone(&partition.log);
         let listed = io.run(move || log.aborted_transactions(from, to));
-        let listed = listed.await.map_err(|_| PartitionError::Moved)?;
-        let local = listed?.into_iter().map(|a| (a.first_offset, a.producer_id));
-        local.collect()
+        listed.await.map_err(|_| PartitionError::Moved)??
     } else {
         Vec::new()
     };
@@ -80,11 +87,12 @@ pub async fn aborted_locally<'p>(
     })
 }
 
+/// Also returns the chain's cleaned end.
 async fn aborted_in_bucket(
     partition: &Partition,
     from: Offset,
     to: Offset,
-) -> Result<Vec<(Offset, ProducerId)>, PartitionError> {
+) -> Result<(Vec<(Offset, ProducerId)>, Offset), PartitionError> {
     let chain = partition.chain();
     if !chain.exists() || from < partition.log.log_start_offset() {
         // Retention deleted the range after its records were read. The client retries and gets
@@ -105,9 +113,13 @@ async fn aborted_in_bucket(
                 end_offset,
             });
         }
-        remote.aborted_transactions(from, to).await
+        let (listed, _) = remote.aborted_transactions(from, to).await?;
+        Ok((listed, view.manifest().cleaned_end()))
     });
-    let (listed, _) = listed.await.map_err(|e| remote_error(partition, &e))?;
+    let (listed, cleaned_end) = listed.await.map_err(|e| remote_error(partition, &e))?;
     let listed = listed.into_iter();
-    Ok(listed.map(|a| (a.first_offset, a.producer_id)).collect())
+    Ok((
+        listed.map(|a| (a.first_offset, a.producer_id)).collect(),
+        cleaned_end,
+    ))
 }

@@ -6,6 +6,7 @@ use strandline_env::Pool;
 use strandline_types::{IsolationLevel, ListOffsetsTimestamp, Offset};
 
 use crate::partition::{Partition, PartitionError};
+use crate::reads::cleaned;
 use crate::reads::reader::{Reader, Visible, remote_error};
 
 /// The result of an offset lookup. All fields are -1 if nothing was found.
@@ -100,7 +101,7 @@ fn at(partition: &Partition, offset: Offset) -> OffsetLookup {
 }
 
 fn has_remote_part(partition: &Partition) -> bool {
-    partition.log.log_start_offset() < partition.log.local_log_start_offset()
+    partition.log.log_start_offset() < cleaned::bucket_end(partition)
 }
 
 async fn latest_tiered(partition: &Partition) -> Result<OffsetLookup, PartitionError> {
@@ -135,9 +136,10 @@ async fn at_time(
             .offset_for_timestamp(timestamp, visible.log_start_offset)
             .await
             .map_err(|e| remote_error(partition, &e))?;
-        // Prefer the local log for a record that is in both tiers.
+        // Prefer the local log for a record that is in both tiers, unless it has records that compaction has removed.
         let local_start = partition.log.local_log_start_offset();
-        if let Some(found) = found.filter(|f| f.offset < local_start) {
+        let is_cleaned = cleaned::bucket_end(partition) > local_start;
+        if let Some(found) = found.filter(|f| f.offset < local_start || is_cleaned) {
             return Ok(if_visible(
                 visible,
                 OffsetLookup {

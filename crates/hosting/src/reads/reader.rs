@@ -4,13 +4,14 @@
 //! matches the leader's log. It serves only records below the leader's high watermark. A stale
 //! follower therefore serves fewer records, but never wrong records.
 //!
-//! Rules: F-9, F-10, F-20 … F-23, F-26, F-60 … F-66.
+//! Rules: F-9, F-10, F-20 … F-23, F-26, F-60 … F-66, K-3.
 
 use strandline_log::{DiskWatch, EpochEnd, LogError, LogRead};
 use strandline_tiering::{Cutoff, PreparedRead, TieringError};
 use strandline_types::{IsolationLevel, LeaderEpoch, Offset};
 
 use crate::partition::{Partition, PartitionError, compare_epochs};
+use crate::reads::cleaned;
 
 /// A snapshot of the offsets that a reader can see, taken before the read (F-9).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -30,7 +31,7 @@ pub struct Visible {
 pub enum ReadPlan {
     /// Read from this broker's memory or disk.
     Local,
-    /// Read from the bucket, because the offset is below the local log start.
+    /// Read from the bucket, because the offset is below the local log start, or may be compacted there.
     Remote,
     /// No records are visible to the reader yet.
     AtEnd,
@@ -124,7 +125,9 @@ impl<'p> Reader<'p> {
         }
         let plan = if offset >= visible.upper {
             ReadPlan::AtEnd
-        } else if offset < self.partition.log.local_log_start_offset() {
+        } else if offset < self.partition.log.local_log_start_offset()
+            || !request.is_follower && cleaned::needs_bucket(self.partition, offset)
+        {
             ReadPlan::Remote
         } else {
             ReadPlan::Local
@@ -179,7 +182,7 @@ impl<'p> Reader<'p> {
     }
 
     /// Reads whole batches below `upper` from the bucket (F-64). Returns `None` if the `cutoff`
-    /// comes before the read has a batch.
+    /// comes before the read has a batch, or if the manifest shows that the disk can serve the read.
     pub async fn read_remote(
         self,
         offset: Offset,
@@ -188,8 +191,14 @@ impl<'p> Reader<'p> {
         min_one: bool,
         cutoff: &Cutoff,
     ) -> Result<Option<PreparedRead>, PartitionError> {
+        cleaned::load(self.partition, offset)
+            .await
+            .map_err(|e| remote_error(self.partition, &e))?;
         // Later segments may come from another cluster that uses the same prefix by mistake.
-        let end = self.partition.log.local_log_start_offset().min(upper);
+        let end = cleaned::bucket_end(self.partition).min(upper);
+        if offset >= end {
+            return Ok(None);
+        }
         let chain = self.partition.chain();
         let read = chain.read(|remote| async move {
             remote

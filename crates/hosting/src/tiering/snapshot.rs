@@ -18,6 +18,9 @@ use crate::partition::Partition;
 use crate::partition::chain::Chain;
 use crate::tiering::lag;
 
+/// `max.compaction.lag.ms` causes at most one sweep in this time.
+const MIN_ERASING_SWEEP_MS: i64 = 60_000;
+
 /// Returns `true` if this broker leads the partition, and a turn has work to do.
 pub fn is_due(partition: &Partition) -> bool {
     let now = now(&partition.clock);
@@ -98,7 +101,13 @@ pub(super) fn settings(partition: &Partition) -> Settings {
         max_delay_ms: topic.strandline_tier_max_delay_ms,
         storage_class_after_ms: has_class.then_some(topic.strandline_tier_storage_class_after_ms),
         retention_check_interval_ms: broker.settings.log_retention_check_interval_ms,
-        sweep_interval_ms: broker.strandline.tier_sweep_interval_ms,
+        // The object of a failed upload may have erased values.
+        sweep_interval_ms: broker.strandline.tier_sweep_interval_ms.min(
+            match topic.cleanup_policy.compact {
+                true => topic.max_compaction_lag_ms.max(MIN_ERASING_SWEEP_MS),
+                false => i64::MAX,
+            },
+        ),
         // The large odd factor spreads a topic's partitions over the interval.
         phase_ms: topic_id.0.as_fields().0 ^ index.cast_unsigned().wrapping_mul(0x9e37_79b9),
     }

@@ -274,6 +274,10 @@ impl<'a> TierTurn<'a> {
     /// Merges small segments, up to the size of a local segment.
     async fn merge(&mut self, remote: &RemotePartition, now_ms: i64) -> Done {
         let config = self.partition.config();
+        if config.cleanup_policy.compact {
+            // Compaction joins them, and a merge would interrupt its round.
+            return Ok(());
+        }
         let limits = MergeLimits {
             segments: MERGE_SEGMENTS,
             bytes: u64::try_from(config.segment_bytes).unwrap_or(0),

@@ -1,4 +1,4 @@
-//! Uploads the next ranges of a partition's log, and handles damaged batches. Rules: S-1, S-49.
+//! Uploads the next ranges of a partition's log, and handles damaged batches. Rules: K-4, K-6, S-1, S-49.
 
 use std::io;
 use std::sync::Arc;
@@ -6,17 +6,22 @@ use std::sync::Arc;
 use strandline_env::Pool;
 use strandline_log::{Damage, LogError, LogRange};
 use strandline_partition::tiering::Upload;
-use strandline_tiering::{ExpireWithUpload, RemotePartition, TieringError};
-use strandline_types::{LeaderEpoch, Offset};
+use strandline_records::Recompression;
+use strandline_tiering::{
+    ExpireWithUpload, Recompressed, RemotePartition, SegmentSource, Staged, TieringError,
+};
+use strandline_types::{LeaderEpoch, Offset, size_or_zero};
 
 use crate::partition::Partition;
 use crate::replication::damage;
-use crate::tiering::{gaps, snapshot};
+use crate::tiering::{entry, gaps, snapshot};
 
 /// A smaller upload mostly waits for the store. It is never delayed, and needs no further connections.
 pub(super) const LARGE_BYTES: u64 = 4 << 20;
 /// This much data has a part for each connection.
 const BACKLOG_BYTES: usize = 512 << 20;
+/// A larger batch hardly compresses better, and a seek must decompress all of it.
+const JOINED_BATCH_BYTES: usize = 256 << 10;
 
 /// What an upload needs.
 pub(super) struct Uploader<'a> {
@@ -33,6 +38,13 @@ impl Uploader<'_> {
     /// Returns the number of ranges, which is 0 if the log has none that the plan accepts.
     pub(super) async fn run(&self, plan: Upload) -> Result<usize, TieringError> {
         let (end, expiry) = (self.remote.view().end_offset(), self.expiry(&plan));
+        if let Some(least_end) = entry::whole_end(self.partition, end.unwrap_or(0)) {
+            return if plan.limit < least_end {
+                Ok(0)
+            } else {
+                self.upload_whole(plan.limit).await
+            };
+        }
         let range = self.range(plan.from, plan.limit).await?;
         let Some(range) = range.filter(|it| plan.accepts(it.base_offset, it.ends_segment)) else {
             return Ok(0);
@@ -59,6 +71,63 @@ impl Uploader<'_> {
         self.partition
             .with_progress(self.epoch, |it| it.uploaded(ends_segment));
         Ok(ranges.len())
+    }
+
+    /// Replaces the chain's records with all those of the log below `limit`.
+    async fn upload_whole(&self, limit: Offset) -> Result<usize, TieringError> {
+        let (partition, mut staged) = (self.partition, Vec::new());
+        if let Err(error) = self.stage_all(limit, &mut staged).await {
+            if matches!(error, TieringError::DamagedSource { .. }) {
+                damage::hand_over_once(partition);
+            }
+            self.remote.discard(&staged).await;
+            return Err(error);
+        }
+        if !staged.is_empty() {
+            self.remote
+                .replace_all(&staged, self.epoch, partition.clock.now_ms())
+                .await?;
+            partition.with_progress(self.epoch, |it| it.uploaded(false));
+            tracing::info!(partition = %partition.id, end = limit, "the compacted log is in the bucket, and is compacted there from now on");
+        }
+        Ok(staged.len())
+    }
+
+    async fn stage_all(&self, limit: Offset, staged: &mut Vec<Staged>) -> Result<(), TieringError> {
+        let log = &self.partition.log;
+        let (cleanings, mut from) = (log.cleanings(), log.stored_start_offset());
+        while from < limit
+            && let Some(range) = self.range(from, limit).await?
+        {
+            from = range.next_offset;
+            staged.push(
+                self.remote
+                    .stage(self.source(range), self.epoch, self.now_ms)
+                    .await?,
+            );
+        }
+        // The local cleaner may have finished its last swap in the meantime.
+        (log.cleanings() == cleanings)
+            .then_some(())
+            .ok_or(TieringError::SegmentsChanged)
+    }
+
+    fn source(&self, range: LogRange) -> Arc<dyn SegmentSource> {
+        let config = self.partition.config();
+        if config.strandline_cold_compression != "zstd" {
+            return Arc::new(range);
+        }
+        let limit = config
+            .max_message_bytes
+            .min(config.max_decompressed_message_bytes);
+        let max_batch_bytes = size_or_zero(limit).min(JOINED_BATCH_BYTES);
+        Arc::new(Recompressed(
+            range,
+            Recompression {
+                max_batch_bytes,
+                level: config.compression_zstd_level,
+            },
+        ))
     }
 
     /// Adds the whole segments that follow `first`.
@@ -103,7 +172,7 @@ impl Uploader<'_> {
         limit: Offset,
         expiry: Option<ExpireWithUpload>,
     ) -> Result<(), TieringError> {
-        let sources: Vec<_> = ranges.iter().map(|it| Arc::new(it.clone()) as _).collect();
+        let sources: Vec<_> = ranges.iter().map(|it| self.source(it.clone())).collect();
         let last = self
             .remote
             .upload_and_expire(&sources, limit, expiry, self.epoch, self.now_ms)

@@ -252,7 +252,15 @@ impl PartitionCopy {
             return Ok(());
         };
         let (written_ms, theirs) = (ours.header().max_timestamp, theirs.cloned());
+        let is_cold = self.next() <= self.partition.log.local_log_start_offset();
         tokio::task::spawn_blocking(move || {
+            if is_cold
+                && theirs
+                    .as_ref()
+                    .is_some_and(|it| rules::is_rewritten(&ours, it))
+            {
+                return Ok(());
+            }
             rules::check_same(&ours, theirs.as_ref(), is_compacted)
         })
         .await

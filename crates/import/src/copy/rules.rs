@@ -68,6 +68,15 @@ pub(super) fn check_same(
     }
 }
 
+/// Returns `true` if compaction or recompression in the bucket can have made `ours` from `theirs`.
+pub(super) fn is_rewritten(ours: &Batch, theirs: &Batch) -> bool {
+    let (own, other) = (ours.header(), theirs.header());
+    own.base_offset <= other.base_offset
+        && own.last_offset() == other.last_offset()
+        && [-1, other.producer_id].contains(&own.producer_id)
+        && shared_records_agree(ours, theirs) == Some(true)
+}
+
 /// Either side may have removed records.
 fn shared_records_agree(ours: &Batch, theirs: &Batch) -> Option<bool> {
     let decode = |batch: &Batch| match batch.header().record_count {
@@ -142,6 +151,26 @@ mod tests {
             },
             built.body().clone(),
         )
+    }
+
+    // I-3
+    #[test]
+    fn a_joined_or_emptied_batch_matches_only_the_same_records() {
+        let ours = batch(10, b"abc");
+        let last = |values| {
+            let it = batch(12, values);
+            Batch::build(
+                &BatchHeader {
+                    last_offset_delta: 0,
+                    ..it.header()
+                },
+                it.body().clone(),
+            )
+        };
+        assert!(is_rewritten(&ours, &last(b"c")));
+        assert!(is_rewritten(&ours.emptied(), &last(b"c")));
+        assert!(!is_rewritten(&ours, &last(b"x")));
+        assert!(!is_rewritten(&ours, &batch(12, b"cd")));
     }
 
     // I-3

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use strandline_metadata::{Image, ImportRecord, TopicImage, TopicImport};
 use strandline_node::import_messages::{Report, State, TopicReport, Trouble};
-use strandline_types::{Offset, ResourceType};
+use strandline_types::{Offset, ResourceType, TIERED_COMPACTION};
 
 use crate::backend::{GroupOffsets, Node};
 use crate::manage::progress::{Partitions, Tracker};
@@ -192,9 +192,10 @@ impl Round {
         let mut ours = (0..topic.partitions().len() as i32)
             .filter_map(|it| self.partitions.get(&(topic.id(), it)));
         if own("cleanup.policy").is_some_and(|it| it.contains("compact"))
+            && own(TIERED_COMPACTION).is_none()
             && ours.any(|it| it.is_cold)
         {
-            notes.push(format!("topic {name} is not compacted here, because some records are only in the bucket: delete it here to copy it again"));
+            notes.push(format!("topic {name} is not compacted here, because some records are only in the bucket: set remote.storage.enable=true on it to compact them there"));
         }
         notes
     }

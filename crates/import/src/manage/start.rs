@@ -176,14 +176,19 @@ impl Plan {
             });
         }
         report.remaining = round::total(&report.topics);
-        if report.topics.iter().any(|it| {
-            it.settings
-                .get("cleanup.policy")
-                .is_some_and(|it| it.contains("compact"))
-        }) {
+        let config = node.host.config.get();
+        let are_tiered =
+            config.dynamic().has_new_defaults && config.strandline.remote_storage_enable;
+        if !are_tiered
+            && report.topics.iter().any(|it| {
+                it.settings
+                    .get("cleanup.policy")
+                    .is_some_and(|it| it.contains("compact"))
+            })
+        {
             report
                 .notes
-                .push("compacted topics are not tiered, so they must fit on the disks".to_owned());
+                .push("compacted topics must fit on the disks, unless you set remote.storage.enable=true on them".to_owned());
         }
     }
 }

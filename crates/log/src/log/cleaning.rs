@@ -57,7 +57,10 @@ impl Log {
     /// closed, or has a swap in progress.
     pub(crate) fn cleaner_view(&self) -> Option<LogFacts> {
         let state = self.state.lock();
-        if self.check_open(&state).is_err() || !state.config.compact || state.cleaning.is_swapping {
+        if self.check_open(&state).is_err()
+            || !state.config.is_compacted_locally()
+            || state.cleaning.is_swapping
+        {
             return None;
         }
         let offsets = self.offsets.view();

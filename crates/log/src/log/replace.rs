@@ -112,7 +112,7 @@ impl Log {
     fn begin_swap(&self, old: &[SegmentId]) -> Result<bool, LogError> {
         let mut state = self.state.lock();
         self.check_open(&state)?;
-        if !state.config.compact || !state.segments.has(old) {
+        if !state.config.is_compacted_locally() || !state.segments.has(old) {
             return Ok(false);
         }
         state.cleaning.is_swapping = true;

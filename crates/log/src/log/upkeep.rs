@@ -267,7 +267,7 @@ impl Log {
                 is_active: s.base_offset == active,
             });
         let facts: Vec<_> = facts.collect();
-        let log = LogFacts {
+        let mut log = LogFacts {
             // Unless the segments are tiered, their deletion would make a hidden start final.
             log_start: match state.config.tiers_before_deletion() {
                 true => offsets.log_start,
@@ -277,6 +277,14 @@ impl Log {
             highest_offset_in_remote_storage,
         };
         let mut config = state.config.clone();
+        // K-4: the chain may have records whose tombstones this log lacks. Only the whole log can replace it.
+        let tiered_end = highest_offset_in_remote_storage.map_or(0, |it| it.saturating_add(1));
+        if config.compact
+            && self.tombstones().removed_end() > tiered_end
+            && !self.depends_on_bucket()
+        {
+            log.highest_offset_in_remote_storage = None;
+        }
         if pass == Pass::Forced {
             if !config.remote {
                 return retention::RetentionPlan::default();

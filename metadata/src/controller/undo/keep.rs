@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use strandline_types::{Retention, TopicId};
+use strandline_types::{Retention, TIERED_COMPACTION, TopicId};
 use uuid::Uuid;
 
 use crate::controller::cluster::draft;
@@ -99,8 +99,12 @@ fn lowered(
     let own_policy = old.and_then(|it| it.get(POLICY).cloned());
     let policy =
         own_policy.or_else(|| validator.list_default(&ConfigResource::topic(topic.name()), POLICY));
-    if policy.is_some_and(|list| list.split(',').any(|it| it.trim() == "compact")) {
-        // The bucket has a compacted topic only in the cuts. The exporter keeps its last state as a copy.
+    let is_off = |value: &String| value.trim().eq_ignore_ascii_case("false");
+    let has_chain = old.is_some_and(|it| {
+        it.contains_key(TIERED_COMPACTION) && !it.get("remote.storage.enable").is_some_and(is_off)
+    });
+    if !has_chain && policy.is_some_and(|list| list.split(',').any(|it| it.trim() == "compact")) {
+        // The bucket has this topic only in the cuts. The exporter keeps its last state as a copy.
         let mut copy = kept(before, topic, window);
         let salt = u128::from(before.offset().cast_unsigned()).wrapping_mul(0x9e37_79b9_7f4a_7c15);
         copy.topic_id = TopicId(Uuid::from_u128(topic.id().0.as_u128() ^ salt));

@@ -16,6 +16,11 @@ impl Chain {
         if next.inline.len() < self.options.seal_segments.max(1) {
             return Ok(());
         }
+        self.seal(next).await
+    }
+
+    /// Moves the inline segments of `next` into a new sealed list.
+    pub(crate) async fn seal(&self, next: &mut Manifest) -> Result<(), TieringError> {
         if let Some((pointer, bytes)) = encode_sealed(next, random_uuid()) {
             let key = self.keys.absolute(&pointer.relative);
             self.bucket.put(&key, bytes.clone()).await?;

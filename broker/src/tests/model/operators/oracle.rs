@@ -46,12 +46,15 @@ impl Rules {
         let setting = |name: &str| own(name).or_else(|| default(&format!("log.{name}")));
         let is_compacted = setting("cleanup.policy") == Some("compact");
         let tiering = own("remote.storage.enable");
+        let in_bucket = is_compacted && own(strandline_types::TIERED_COMPACTION).is_some();
         Self {
             is_compacted,
-            is_tiered: !is_compacted
-                && tiering.or(default("strandline.remote.storage.enable")) != Some("false"),
+            is_tiered: in_bucket && tiering != Some("false")
+                || !is_compacted
+                    && tiering.or(default("strandline.remote.storage.enable")) != Some("false"),
             retention_ms: setting("retention.ms").map_or(WEEK_MS, |it| it.parse().unwrap()),
-            ends_tiering: tiering == Some("false") || own("cleanup.policy") == Some("compact"),
+            ends_tiering: tiering == Some("false")
+                || own("cleanup.policy") == Some("compact") && !in_bucket,
             is_confirmed: own("remote.log.delete.on.disable") == Some("true"),
         }
     }

@@ -1,0 +1,99 @@
+//! Finds the offsets whose local copies must not be served, because the chain is compacted. Rules: K-3.
+//!
+//! A reader could get an old value from the disk, continue in the bucket, and miss the tombstone that
+//! has expired there. A replica may therefore act on outdated knowledge only for [`slack_ms`].
+
+use strandline_config::TopicConfig;
+use strandline_tiering::TieringError;
+use strandline_types::Offset;
+
+use crate::partition::Partition;
+
+/// The limits of the time for which a follower trusts its manifest.
+const MIN_TRUST_MS: i64 = 1000;
+const MAX_TRUST_MS: i64 = 10_000;
+
+/// Returns the time by which tombstones and markers in the bucket outlast `delete.retention.ms`.
+pub(crate) fn slack_ms(config: &TopicConfig) -> i64 {
+    config.delete_retention_ms / 10
+}
+
+/// Returns the offset below which the bucket serves consumers, according to the cached manifest.
+pub(super) fn bucket_end(partition: &Partition) -> Offset {
+    let remote = partition
+        .may_have_cleaned_chain()
+        .then(|| partition.chain().get())
+        .flatten();
+    let cleaned_end = remote.map_or(0, |it| it.view().manifest().cleaned_end());
+    cleaned_end.max(partition.log.local_log_start_offset())
+}
+
+/// Returns `true` if a read at `offset` needs the bucket, if only for a newer manifest.
+pub(super) fn needs_bucket(partition: &Partition, offset: Offset) -> bool {
+    // In this order, a manifest that arrives in between is not missed.
+    needs_manifest(partition, offset) || offset < bucket_end(partition)
+}
+
+/// Makes [`bucket_end`] recent enough for a read at `offset`.
+pub(super) async fn load(partition: &Partition, offset: Offset) -> Result<(), TieringError> {
+    if !needs_manifest(partition, offset) {
+        return Ok(());
+    }
+    let chain = partition.chain();
+    match partition.term_epoch() {
+        Some(_) => chain.open().await.map(drop),
+        None => {
+            chain
+                .load_since(trusted_since_ms(partition), &partition.clock)
+                .await
+        }
+    }
+}
+
+fn needs_manifest(partition: &Partition, offset: Offset) -> bool {
+    if !partition.may_have_cleaned_chain() {
+        return false;
+    }
+    let (chain, is_leader, tiered_end) = {
+        let replica = partition.replica();
+        (
+            replica.chain().clone(),
+            replica.term().is_some(),
+            replica.last_known_tiered_end(),
+        )
+    };
+    let is_current =
+        chain.get().is_some() && (is_leader || chain.is_loaded_since(trusted_since_ms(partition)));
+    if is_current || !chain.exists() || (1..=offset).contains(&tiered_end) {
+        return false;
+    }
+    // A new leader must serve recent records even if the store is down.
+    !((is_leader || tiered_end == 0) && is_recent(partition, offset))
+}
+
+/// Returns `true` if no tombstone or marker after `offset` can be older than the slack.
+fn is_recent(partition: &Partition, offset: Offset) -> bool {
+    let since_ms = partition
+        .clock
+        .now_ms()
+        .saturating_sub(slack_ms(&partition.config()));
+    let local = partition.log.suffix_from(offset);
+    offset >= partition.log.local_log_start_offset()
+        && local
+            .first_append_ms
+            .min(Some(local.first_largest_timestamp))
+            >= Some(since_ms)
+        || offset >= first_of_term(partition)
+}
+
+/// Only this broker can have compacted the records of its own term, and it would know of that.
+fn first_of_term(partition: &Partition) -> Offset {
+    partition
+        .replica()
+        .term()
+        .map_or(Offset::MAX, |it| it.isr.start_offset())
+}
+
+fn trusted_since_ms(partition: &Partition) -> i64 {
+    partition.clock.monotonic_ms() - slack_ms(&partition.config()).clamp(MIN_TRUST_MS, MAX_TRUST_MS)
+}

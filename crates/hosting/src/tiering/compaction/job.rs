@@ -1,0 +1,149 @@
+//! One round of compaction in the bucket, with the settings of its topic and its broker.
+
+use std::sync::Arc;
+
+use strandline_config::TopicConfig;
+use strandline_log::CleanerOptions;
+use strandline_tiering::{
+    CompactionOptions, CompactionPlan, CompactionPolicy, CompactionReport, MergeLimits,
+    RemotePartition, TieringError,
+};
+use strandline_types::{LeaderEpoch, size_or_zero};
+use tokio::sync::oneshot;
+
+use crate::host::Host;
+use crate::partition::Partition;
+use crate::reads::cleaned;
+use crate::tiering::{entry, gaps, lineage, snapshot};
+
+/// The largest object that a round writes. It is assembled in memory, so a small broker writes smaller ones.
+const OBJECT_BYTES: usize = 32 << 20;
+
+/// Returns `true` if a partition with these settings is compacted in the bucket.
+pub(super) fn applies_to(config: &TopicConfig) -> bool {
+    config.cleanup_policy.compact && config.remote_storage_enable
+}
+
+#[derive(Clone)]
+pub(super) struct Job {
+    pub(super) partition: Arc<Partition>,
+    pub(super) plan: CompactionPlan,
+    remote: Arc<RemotePartition>,
+    epoch: LeaderEpoch,
+    config: Arc<TopicConfig>,
+    confirmed_ms: i64,
+}
+
+impl Job {
+    /// Returns `None` while the chain cannot be compacted. The turns of tiering report the reasons.
+    pub(super) async fn plan(partition: Arc<Partition>) -> Option<Self> {
+        let (epoch, remote, config) = (
+            partition.term_epoch()?,
+            partition.chain().get()?,
+            partition.config(),
+        );
+        let is_foreign = partition.with_progress(epoch, |it| it.is_contested || it.is_other_log)?;
+        if is_foreign || entry::whole_end(&partition, remote.view().end_offset()?).is_some() {
+            return None;
+        }
+        let policy = CompactionPolicy {
+            min_dirty_ratio: config.min_cleanable_dirty_ratio,
+            min_lag_ms: config.min_compaction_lag_ms,
+            max_wait_ms: config.max_compaction_wait_ms(),
+        };
+        let confirmed_ms = partition
+            .neighbours
+            .second_clock
+            .confirmed_ms(snapshot::now(&partition.clock))?;
+        let plan = remote.plan_compaction(policy, confirmed_ms).await.ok()?;
+        Some(Self {
+            partition,
+            plan,
+            remote,
+            epoch,
+            config,
+            confirmed_ms,
+        })
+    }
+
+    /// Returns `false` once the term has ended, or the topic keeps records that this round would remove.
+    pub(super) fn is_wanted(&self) -> bool {
+        let now = self.partition.config();
+        applies_to(&now)
+            && self.partition.may_have_cleaned_chain()
+            && now.min_compaction_lag_ms <= self.config.min_compaction_lag_ms
+            && now.delete_retention_ms <= self.config.delete_retention_ms
+            && self.partition.term_epoch() == Some(self.epoch)
+    }
+
+    pub(super) fn has_table_files(&self) -> bool {
+        matches!(self.remote.table(), Ok(Some(state)) if state.has_files())
+    }
+
+    /// Runs the round in its own task, until the result is dropped. A panic is logged, and counts as a failure.
+    pub(super) fn start(
+        &self,
+        host: &Host,
+    ) -> impl Future<Output = Result<CompactionReport, TieringError>> + use<> {
+        let (job, host, (mut sender, outcome)) = (self.clone(), host.clone(), oneshot::channel());
+        self.remote
+            .background()
+            .spawn("compact a chain", async move {
+                tokio::select! {
+                    () = sender.closed() => {}
+                    outcome = job.run(&host) => drop(sender.send(outcome)),
+                }
+            });
+        async move { outcome.await.unwrap_or(Err(TieringError::Cancelled)) }
+    }
+
+    async fn run(&self, host: &Host) -> Result<CompactionReport, TieringError> {
+        let (partition, remote, epoch) = (&self.partition, &self.remote, self.epoch);
+        lineage::check(partition, remote, epoch)?;
+        gaps::find(partition, remote, epoch).await?;
+        let (options, end) = (self.options(host).await?, self.plan.due_end.unwrap_or(0));
+        remote
+            .compact(
+                end,
+                &options,
+                &|| self.is_wanted(),
+                epoch,
+                host.clock.now_ms(),
+            )
+            .await
+    }
+
+    async fn options(&self, host: &Host) -> Result<CompactionOptions, TieringError> {
+        let (topic, broker) = (&self.config, host.config.get());
+        let threads = size_or_zero(broker.settings.log_cleaner_threads).max(1);
+        let dir = self.partition.log.log_dir();
+        let disk = host
+            .io
+            .run(move || rustix::fs::statvfs(&*dir))
+            .await
+            .map_err(|_| TieringError::Cancelled)?;
+        let disk = disk.map_err(|error| TieringError::Scratch(error.into()))?;
+        let memory_bytes = usize::try_from(broker.settings.log_cleaner_dedupe_buffer_size)
+            .unwrap_or(usize::MAX)
+            / threads;
+        Ok(CompactionOptions {
+            delete_retention_ms: topic
+                .delete_retention_ms
+                .saturating_add(cleaned::slack_ms(topic)),
+            confirmed_ms: self.confirmed_ms,
+            object_bytes: size_or_zero(topic.segment_bytes)
+                .min(memory_bytes.clamp(OBJECT_BYTES / 4, OBJECT_BYTES)),
+            span_ms: match topic.retention().ms {
+                ..0 => i64::MAX,
+                ms => MergeLimits::span_ms(topic.segment_ms, ms),
+            },
+            memory_bytes,
+            scratch_dir: self.partition.log.log_dir().to_path_buf(),
+            // The logs need the rest.
+            scratch_bytes: disk.f_bavail.saturating_mul(disk.f_frsize) / 4 / threads as u64,
+            max_decompressed_bytes: CleanerOptions::default().max_decompressed_bytes,
+            max_bytes_per_second: broker.settings.log_cleaner_io_max_bytes_per_second
+                / threads as f64,
+        })
+    }
+}

@@ -1,0 +1,16 @@
+//! The parts of a round of compaction in the bucket. `partition/compacting.rs` runs the round.
+//!
+//! 1. [`plan`] says whether a round is due, and where it ends.
+//! 2. [`scan`] passes all keys to [`newest`], which marks the overwritten records in [`dead`].
+//! 3. [`filter`] removes records, and [`piece`] collects the others for new objects.
+
+pub(crate) mod aborts;
+pub(crate) mod dead;
+pub(crate) mod download;
+pub(crate) mod filter;
+pub(crate) mod newest;
+pub(crate) mod options;
+pub(crate) mod piece;
+pub(crate) mod plan;
+pub(crate) mod scan;
+mod scratch;

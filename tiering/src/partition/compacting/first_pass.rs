@@ -1,0 +1,112 @@
+//! Reads all segments of a round to find the overwritten records. Rules: K-5.
+
+use std::io;
+use std::sync::Arc;
+
+use super::round::{Round, blocking};
+use crate::compaction::aborts::Aborts;
+use crate::compaction::dead::DeadRecords;
+use crate::compaction::newest::NewestRecords;
+use crate::compaction::scan::{Findings, KeyShare, Scan, Scope};
+use crate::error::TieringError;
+use crate::manifest::SegmentEntry;
+
+/// The most passes among which the keys are divided if the disk has too little space for them.
+const MAX_SHARES: u64 = 256;
+
+pub(super) async fn run(
+    round: &mut Round<'_>,
+    segments: &[SegmentEntry],
+) -> Result<(Scope, Findings), TieringError> {
+    let (mut scope, mut shares) = (read_scope(round, segments).await?, 1);
+    loop {
+        match scan_in_shares(round, segments, &scope, shares).await {
+            Err(TieringError::Scratch(error))
+                if error.kind() == io::ErrorKind::FileTooLarge && shares < MAX_SHARES =>
+            {
+                shares *= 2
+            }
+            // The producer snapshot did not have this transaction.
+            Ok(Findings {
+                first_open: Some(open),
+                ..
+            }) if open < scope.decided_end => scope.decided_end = open,
+            findings => return Ok((scope, findings?)),
+        }
+    }
+}
+
+async fn read_scope(
+    round: &mut Round<'_>,
+    segments: &[SegmentEntry],
+) -> Result<Scope, TieringError> {
+    let end = segments.last().map_or(0, SegmentEntry::next_offset);
+    let (mut aborts, mut decided_end) = (Aborts::default(), end);
+    for entry in segments {
+        let is_last = entry.next_offset() == end;
+        if (entry.has_aborted || is_last) && round.has_object(entry) {
+            let tail = round.open(entry).await?.tail;
+            aborts.extend(&tail.aborted);
+            if is_last
+                && let Some(open) = strandline_log::first_open_offset(&tail.producer_snapshot)
+            {
+                decided_end = open.min(end);
+            }
+        }
+    }
+    Ok(Scope {
+        aborts: Arc::new(aborts),
+        decided_end,
+        max_decompressed_bytes: round.options.max_decompressed_bytes,
+    })
+}
+
+async fn scan_in_shares(
+    round: &mut Round<'_>,
+    segments: &[SegmentEntry],
+    scope: &Scope,
+    count: u64,
+) -> Result<Findings, TieringError> {
+    let mut share = KeyShare {
+        hashers: Default::default(),
+        index: 0,
+        count,
+    };
+    let (dir, eighth) = (
+        round.options.scratch_dir.clone(),
+        round.options.memory_bytes / 8,
+    );
+    let mut dead = blocking(move || DeadRecords::new(&dir, eighth)).await?;
+    // All passes must give a record the same number, so retention may not change this choice.
+    let has_object: Vec<_> = segments.iter().map(|it| round.has_object(it)).collect();
+    loop {
+        let (dir, limit) = (
+            round.options.scratch_dir.clone(),
+            round.options.scratch_bytes,
+        );
+        let newest = blocking(move || NewestRecords::new(&dir, 7 * eighth, limit)).await?;
+        let mut scan = Scan::new(scope.clone(), share.clone(), newest, dead);
+        for (entry, has_object) in segments.iter().zip(&has_object) {
+            if *has_object {
+                let mut download = round.open(entry).await?;
+                while let Some(batches) = round.read(&mut download).await? {
+                    scan = blocking(move || {
+                        batches
+                            .iter()
+                            .try_for_each(|it| scan.add(it))
+                            .map(|()| scan)
+                    })
+                    .await?;
+                }
+            }
+            scan.end_segment(entry.is_gap());
+        }
+        let findings = blocking(move || scan.finish()).await?;
+        round.report.spilled_bytes += findings.spilled_bytes;
+        share.index += 1;
+        if share.index == count {
+            return Ok(findings);
+        }
+        dead = findings.dead;
+    }
+}

@@ -1,0 +1,223 @@
+//! Replaces segments of a chain with new objects in one commit. Rules: K-2, K-4, T-4, T-13.
+//!
+//! **Crash safety**: until the commit, the new objects are orphans. The same commit schedules the
+//! deletion of the old ones. **Consistency**: a replacement is prepared for one manifest, and again
+//! if the chain advances.
+
+use std::sync::Arc;
+
+use futures::{StreamExt, TryStreamExt, stream};
+use strandline_types::LeaderEpoch;
+
+use super::RemotePartition;
+use super::deletion::drop_segments;
+use super::uploading::{append, check_not_swept};
+use crate::error::TieringError;
+use crate::invariants;
+use crate::manifest::chain::Verdict;
+use crate::manifest::cleaning::Cleaning;
+use crate::manifest::{Manifest, ManifestView, PendingDelete, SegmentEntry};
+use crate::upload::Written;
+use crate::upload::source::SegmentSource;
+
+const PARALLEL_CHECKS: usize = 16;
+
+/// An uploaded object that is not part of the chain yet.
+#[derive(Debug)]
+pub struct Staged(pub(super) Written);
+
+/// The segments that a commit replaces.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Replaced<'a> {
+    All,
+    /// Neighbours in the manifest, or in one sealed list.
+    These(&'a [SegmentEntry]),
+}
+
+impl RemotePartition {
+    /// Uploads a range for [`RemotePartition::replace_all`].
+    pub async fn stage(
+        &self,
+        source: Arc<dyn SegmentSource>,
+        epoch: LeaderEpoch,
+        now_ms: i64,
+    ) -> Result<Staged, TieringError> {
+        let _upload = self.uploads.read().await;
+        self.chain.check_leader(epoch)?;
+        if self.chain.manifest().deleted {
+            return Err(TieringError::Deleted);
+        }
+        let (entry, summary) = self.uploader().write(source, epoch, now_ms).await?;
+        Ok(Staged(Written {
+            entry,
+            summary: Arc::new(summary),
+        }))
+    }
+
+    /// Deletes objects for which no commit was tried. After a failure, a sweep does that.
+    pub async fn discard(&self, staged: &[Staged]) {
+        let keys: Vec<_> = staged
+            .iter()
+            .map(|it| self.keys.object(&it.0.entry))
+            .collect();
+        if let Err(error) = self.bucket().delete_many(&keys).await {
+            tracing::debug!(%error, "unused objects remain until the next sweep");
+        }
+    }
+
+    /// Makes the consecutive ranges of a log that was compacted locally the chain's only segments (K-4).
+    /// Fails unless they cover all offsets of the chain.
+    pub async fn replace_all(
+        &self,
+        new: &[Staged],
+        epoch: LeaderEpoch,
+        now_ms: i64,
+    ) -> Result<(), TieringError> {
+        self.replace(Replaced::All, new, epoch, now_ms).await?;
+        new.iter()
+            .for_each(|it| self.count_upload(it.0.entry.log_bytes));
+        Ok(())
+    }
+
+    pub(super) async fn replace(
+        &self,
+        old: Replaced<'_>,
+        new: &[Staged],
+        epoch: LeaderEpoch,
+        now_ms: i64,
+    ) -> Result<(), TieringError> {
+        // Otherwise the commits of a busy partition could make this repeat forever.
+        let _others_wait = self.table_commits.write().await;
+        loop {
+            let replaced = self.try_replace(old, new, epoch, now_ms).await;
+            // The deletion of the partition may have listed its objects before these arrived.
+            if self.chain.manifest().deleted {
+                self.discard(new).await;
+            }
+            if replaced? {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Returns `false` if the chain has advanced. A sweep may then have deleted a new object.
+    async fn try_replace(
+        &self,
+        old: Replaced<'_>,
+        new: &[Staged],
+        epoch: LeaderEpoch,
+        now_ms: i64,
+    ) -> Result<bool, TieringError> {
+        let (view, uploader) = (self.view(), self.uploader());
+        let checks: Vec<_> = new
+            .iter()
+            .map(|it| uploader.verify(&it.0.entry, &it.0.summary))
+            .collect();
+        stream::iter(checks)
+            .buffer_unordered(PARALLEL_CHECKS)
+            .try_collect::<()>()
+            .await?;
+        let new: Vec<_> = new.iter().map(|it| it.0.entry.clone()).collect();
+        new.iter()
+            .try_for_each(|it| check_not_swept(view.manifest(), it))?;
+        let (mut next, unused) = match old {
+            Replaced::All => with_only(&view, &new).await?,
+            Replaced::These(old) => self.with_replacement(&view, old, &new).await?,
+        };
+        let (cleaning, end) = (
+            next.cleaning(),
+            new.last().map_or(0, SegmentEntry::next_offset),
+        );
+        next.set_cleaning(Cleaning {
+            cleaned_end: cleaning.cleaned_end.max(end),
+            ..cleaning
+        });
+        let due_ms = now_ms.saturating_add(self.shared.delete_grace_ms);
+        next.pending_deletes.extend(
+            unused
+                .into_iter()
+                .map(|relative| PendingDelete { relative, due_ms }),
+        );
+        let mut is_current = true;
+        self.commit(epoch, now_ms, |manifest| {
+            is_current = manifest.number == next.number;
+            if !is_current {
+                return Ok(Verdict::Keep);
+            }
+            manifest.clone_from(&next);
+            Ok(Verdict::Write)
+        })
+        .await?;
+        Ok(is_current)
+    }
+
+    /// Returns the manifest with `new` in place of `old`, and the names that it no longer needs.
+    async fn with_replacement(
+        &self,
+        view: &ManifestView,
+        old: &[SegmentEntry],
+        new: &[SegmentEntry],
+    ) -> Result<(Manifest, Vec<String>), TieringError> {
+        let (mut next, mut unused) = (view.manifest().clone(), names(old));
+        let base = old.first().map_or(0, |it| it.base_offset);
+        let Some(at) = next.sealed.iter().position(|it| it.last_offset >= base) else {
+            splice(&mut next.inline, old, new)?;
+            return Ok((next, unused));
+        };
+        let inline = view.live_segments(&next.sealed[at]).await?;
+        let mut list = Manifest {
+            sealed: Vec::new(),
+            inline,
+            ..next.clone()
+        };
+        splice(&mut list.inline, old, new)?;
+        self.chain.seal(&mut list).await?;
+        unused.extend(
+            next.sealed
+                .splice(at..=at, list.sealed)
+                .map(|it| it.relative),
+        );
+        Ok((next, unused))
+    }
+}
+
+/// Returns the manifest with only the segments `new`, and the names that it no longer needs.
+async fn with_only(
+    view: &ManifestView,
+    new: &[SegmentEntry],
+) -> Result<(Manifest, Vec<String>), TieringError> {
+    let (mut next, old) = (view.manifest().clone(), view.segments_from(0).await?);
+    let mut unused = names(&old);
+    unused.extend(next.sealed.iter().map(|it| it.relative.clone()));
+    drop_segments(&mut next);
+    for entry in new {
+        append(&mut next, entry)?;
+    }
+    // An earlier attempt may have succeeded after all.
+    let is_done = new.first().is_some_and(|it| old.contains(it));
+    if is_done || next.end_offset() < view.end_offset() {
+        return Err(TieringError::SegmentsChanged);
+    }
+    Ok((next, unused))
+}
+
+fn splice(
+    all: &mut Vec<SegmentEntry>,
+    old: &[SegmentEntry],
+    new: &[SegmentEntry],
+) -> Result<(), TieringError> {
+    let range = |it: &[SegmentEntry]| Some(it.first()?.base_offset..it.last()?.next_offset());
+    let at = all.windows(old.len().max(1)).position(|it| it == old);
+    let at = at
+        .filter(|_| range(old) == range(new))
+        .ok_or(TieringError::SegmentsChanged)?;
+    all.splice(at..at + old.len(), new.iter().cloned());
+    Ok(invariants::check_entries(all)?)
+}
+
+fn names(entries: &[SegmentEntry]) -> Vec<String> {
+    let own = entries
+        .iter()
+        .filter(|it| !it.is_gap() && it.lender().is_none());
+    own.map(|it| it.name().relative()).collect()
+}
