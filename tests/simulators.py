@@ -28,6 +28,7 @@ SIMULATORS = {
     "power-cuts": Simulator("crates/log/src/lib.rs", "durable_records_survive_a_power_loss", 8),
     "truncations": Simulator("crates/log/src/lib.rs", "power_loss_never_mixes_truncated_and_new_records", 8),
     "bucket": Simulator("tiering/tests/cold_tier/main.rs", "random_histories_keep_the_invariants", 1000),
+    "compaction": Simulator("tiering/tests/cold_tier/main.rs", "random_histories_keep_the_newest_value", 100),
     "tables": Simulator("crates/lake/tests/histories/main.rs", "t14_t15_random_histories", 12),
     "groups": Simulator("crates/group-coordinator/tests/rules/main.rs", "random_histories_keep_the_promises", 200),
     "broker": Simulator("broker/src/lib.rs", "every_reader_agrees_with_the_model_in_other_histories", 48),

@@ -45,6 +45,7 @@ SHORT_WAITS = {
 # Topic settings. A warm topic has its records in the bucket and on the disks, and a cold one only in the bucket.
 WARM = {"strandline.tier.max.delay.ms": 200}
 COLD = {**WARM, "local.retention.ms": 1}
+LOCAL = {"remote.storage.enable": "false"}
 COMPACTED = {"cleanup.policy": "compact"}
 QUICKLY_COMPACTED = {**COMPACTED, "segment.ms": 200, "delete.retention.ms": 200, "min.cleanable.dirty.ratio": 0.01}
 EXPECTED_AFTER_LOST_LOGS = (
@@ -207,6 +208,12 @@ class Operated:
     def call(self, api: str, version: int, request: Mapping[str, object], address: str | None = None) -> Any:
         with wire.Connection(address or self.bootstrap, timeout=LIMIT_S) as connection:
             return messages.call(connection, api, version, request)
+
+    def set_level(self, feature: str, level: int) -> None:
+        """Raises or lowers `strandline.<feature>.version`."""
+        update = {"Feature": f"strandline.{feature}.version", "MaxVersionLevel": level, "UpgradeType": 2 if level == 0 else 1}
+        response = self.call("UpdateFeatures", 2, {"timeoutMs": 10_000, "FeatureUpdates": [update]})
+        require(not response["ErrorCode"], str(response))
 
     def cluster_id(self) -> str:
         return str(self.call("DescribeCluster", 0, {})["ClusterId"])

@@ -1,4 +1,4 @@
-"""Tests compacted topics from a client's point of view.
+"""Tests topics that are compacted on their disks, from a client's point of view.
 
 The newest value of every key survives compaction and kills, and tombstones expire. `__consumer_offsets` and `__transaction_state` stay
 small. Kafka's tools can create, fill, read and dump a compacted topic.
@@ -24,7 +24,7 @@ KEYS = 300
 SETTINGS = {"log.cleaner.backoff.ms": "200", "offsets.topic.num.partitions": "1",
             "transaction.state.log.segment.bytes": "1048576", "transaction.state.log.num.partitions": "1",
             "log.segment.delete.delay.ms": "1000", "log.initial.task.delay.ms": "500"}
-TABLE = {"cleanup.policy": "compact", "segment.bytes": 1048576, "min.cleanable.dirty.ratio": 0.01, "delete.retention.ms": 1500}
+TABLE = {"cleanup.policy": "compact", "remote.storage.enable": "false", "segment.bytes": 1048576, "min.cleanable.dirty.ratio": 0.01, "delete.retention.ms": 1500}
 
 
 def text(data):
@@ -109,7 +109,7 @@ def tools(broker):
 
 
 def refusals(broker):
-    for configs, what in [({"cleanup.policy": "compact", "remote.storage.enable": "true"}, "compacted and tiered"),
+    for configs, what in [({"cleanup.policy": "compact", "remote.storage.enable": "true", "remote.log.copy.disable": "true"}, "tiered without uploads"),
                           ({"cleanup.policy": "compact", "min.compaction.lag.ms": "5", "max.compaction.lag.ms": "4"}, "a minimum lag above the maximum lag")]:
         code, message = wire.create_topic(broker.bootstrap, "refused", 1, configs)
         equal(code, 40, f"error code for {what} ({message})")

@@ -122,7 +122,7 @@ def fill(node):
         send(node, "tiered", 3, 400_000)
         await_tiered(node, "tiered")
     wire.set_topic_config(node.bootstrap, "tiered", "strandline.tier.max.delay.ms", "3600000")
-    load.create(node, "compacted", cleanup_policy="compact")
+    load.create(node, "compacted", cleanup_policy="compact", remote_storage_enable="false")
     load.create(node, "local", remote_storage_enable="false")
     load.create(node, "removed", **AT_ONCE)
     for topic in ("tiered", "compacted", "local", "removed"):
@@ -527,8 +527,8 @@ def self_repair(check, stack):
     with check("a running cluster exports lost objects again, and compaction shrinks the catalogue"):
         site = Site(stack)
         node = site.node({"strandline.tier.delete.delay.ms": "0", "log.cleaner.backoff.ms": "100"}).start()
-        load.create(node, "kept", cleanup_policy="compact")
-        load.create(node, "busy", cleanup_policy="compact", segment_ms=100, min_cleanable_dirty_ratio=0.01)
+        load.create(node, "kept", cleanup_policy="compact", remote_storage_enable="false")
+        load.create(node, "busy", cleanup_policy="compact", remote_storage_enable="false", segment_ms=100, min_cleanable_dirty_ratio=0.01)
         send(node, "kept", 10, 300_000)
         await_cut(node)
         for path in site.bucket.glob("recovery/*/objects/*"):
@@ -566,7 +566,7 @@ def damaged_batch(check, stack):
     with check("a damaged batch is reported, and the records before it are not uploaded again and again"):
         node = Site(stack).node().start()
         # With this setting, a partition whose export lags starts again at its first record.
-        load.create(node, "kept", cleanup_policy="compact", delete_retention_ms=0, **kept)
+        load.create(node, "kept", cleanup_policy="compact", remote_storage_enable="false", delete_retention_ms=0, **kept)
         send(node, "kept", 1)
         await_cut(node)
         node.terminate()

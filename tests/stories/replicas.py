@@ -53,7 +53,7 @@ def produce(cluster, topic, batches, records_of, **settings):
 
 
 def compacted(cluster):
-    create(cluster, "compacted", cleanup_policy="compact", segment_bytes="1048576", min_cleanable_dirty_ratio="0.01")
+    create(cluster, "compacted", cleanup_policy="compact", remote_storage_enable="false", segment_bytes="1048576", min_cleanable_dirty_ratio="0.01")
     produce(cluster, "compacted", 100, lambda batch: [(str(key), f"{batch}".ljust(6000)) for key in range(10)])
 
     def sizes():

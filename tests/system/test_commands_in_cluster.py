@@ -45,7 +45,7 @@ def test_a_replay_outlasts_the_empty_fetches_of_a_slow_bucket(s3):
 
 def test_an_upload_says_why_it_cannot_finish(operate):
     commands = Commands(operate(1).start().bootstrap)
-    commands.run("topics create latest --set cleanup.policy=compact")
+    commands.run("topics create latest --set remote.storage.enable=false")
     assert "is not tiered" in commands.error("topics upload latest")
     commands.run("topics create paid")
     commands.run("topics upload paid")

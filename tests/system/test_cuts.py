@@ -109,7 +109,7 @@ def test_a_purged_cut_leaves_the_bucket(operate):
 
 def test_an_erased_value_leaves_the_catalogue(operate):
     site = operate(1).start()
-    site.create("users", {**QUICKLY_COMPACTED, "max.compaction.lag.ms": 1000, "delete.retention.ms": 3_600_000})
+    site.create("users", {**QUICKLY_COMPACTED, **UNTIERED, "max.compaction.lag.ms": 1000, "delete.retention.ms": 3_600_000})
     # The erased value is a small part of the topic, so its size alone causes no new export.
     kept = site.write("users", numbered("other", 200))
     site.write("users", [(b"erased", b"personal data")])

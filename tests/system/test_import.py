@@ -653,14 +653,21 @@ def test_a_promotion_refuses_a_copy_that_was_trimmed_here(kafka, site, moving):
     assert "offsets 0 to 4 were deleted here" in " ".join(moving.promote()["notes"])
 
 
-def test_a_cold_copy_that_becomes_compacted_gets_a_note(kafka, site, moving):
-    fill(kafka, "turned")
+def test_a_cold_copy_that_becomes_compacted_is_compacted_in_the_bucket(kafka, site, moving):
+    kafka.create("turned")
+    for _ in range(3):
+        kafka.write("turned", numbered("turned"))
     moving.copy("turned")
-    succeeded(site.command("configs", "set", "--topic", "turned", "local.retention.ms=0"))
+    succeeded(site.command("configs", "set", "--topic", "turned", "local.retention.ms=0", "strandline.cold.compression=zstd"))
     succeeded(site.command("topics", "upload", "turned"))
     eventually(lambda: wire.list_offset(site.bootstrap, "turned", 0, wire.EARLIEST_LOCAL) > 0, "the local retention")
     kafka.run("configs", "set", "--topic", "turned", "cleanup.policy=compact")
-    eventually(lambda: "is not compacted here" in " ".join(moving.report("status")["notes"]), "the note")
+    eventually(lambda: [row.offset for row in read(site, "turned")] == list(range(40, 60)), "the compaction")
+    assert "is not compacted here" not in " ".join(moving.report("status")["notes"])
+    # The next leader compares the rewritten last batch with the source's.
+    site.edit_files({}, site.partitions()["turned"].leader)
+    kafka.write("turned", numbered("later", 1))
+    eventually(lambda: read(site, "turned")[-1].offset == 60, "the copy to continue")
 
 
 def test_a_forced_promotion_needs_no_source_and_aborts_open_transactions(kafka, site, moving):

@@ -3,7 +3,7 @@
 import pytest
 
 import wire
-from operated import COMPACTED, EXPECTED_AFTER_LOST_LOGS, eventually, numbered, succeeded
+from operated import COMPACTED, EXPECTED_AFTER_LOST_LOGS, LOCAL, eventually, numbered, succeeded
 
 INSTANCE_DISKS = {"strandline.instance.disks.enable": "true"}
 NEW_ID = "AAAAAAAAQACAAAAAAAAAAQ"
@@ -15,7 +15,7 @@ pytestmark = pytest.mark.expected_lines(WAITING, *EXPECTED_AFTER_LOST_LOGS)
 def fill(site):
     """Stores tiered, un-tiered and compacted records and a group's offset, and takes a cut. Returns the records by topic."""
     written = {"cold": site.history("cold")}
-    for topic, settings in (("recent", {}), ("table", COMPACTED)):
+    for topic, settings in (("recent", {}), ("table", COMPACTED | LOCAL)):
         site.create(topic, settings)
         written[topic] = site.write(topic, numbered(topic))
     site.commit("readers", "cold", 7)

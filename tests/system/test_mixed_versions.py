@@ -6,10 +6,11 @@ import shutil
 import pytest
 
 import wire
+from changelog import EAGER, TOPIC, Changelog
 from checks import wait_until
 from cluster import EXPECTED_AFTER_FAULTS
 from flight_topic import FlightTopic
-from operated import EXPECTED_AFTER_LOST_LOGS
+from operated import EXPECTED_AFTER_LOST_LOGS, eventually, numbered
 from strandline import binary
 from upgrade import build_release
 
@@ -116,3 +117,28 @@ def test_an_upgraded_cluster_keeps_its_paths_and_settings_on_empty_disks(operate
     assert site.command_on(1, "rebuild", "--from", site.nodes[1].settings["strandline.store.url"]).returncode == 0
     site.start()
     assert_unchanged()
+
+
+def test_a_compacted_topic_of_the_last_release_enters_the_bucket_only_on_request(operate, programs):
+    site, tiered = operate(), {"remote.storage.enable": "true", "local.retention.ms": 1}
+    for node in site.nodes.values():
+        node.program = programs["old"]
+    site.start().create(TOPIC, {**EAGER, "segment.ms": 100})
+    log = Changelog(site)
+    log.write([*numbered("kept"), (b"gone", b"value"), (b"gone", None)])
+    eventually(lambda: log.write(numbered("more", 1)) or 21 not in site.read(TOPIC), "the local cleaner")
+    for node in site.nodes.values():
+        node.program = programs["new"]
+    site.edit_files({})
+    for settings in (tiered, {"strandline.cold.compression": "zstd"}):
+        assert "strandline.metadata.version" in site.try_alter(TOPIC, settings)
+    site.set_level("defaults", 1)
+    site.create("newer", EAGER)
+    site.set_level("metadata", 2)
+    site.alter(TOPIC, {"segment.ms": 200})
+    for topic in (TOPIC, "newer"):
+        assert "is not tiered" in site.command("topics", "upload", topic).stderr
+    site.alter(TOPIC, tiered)
+    site.await_line("the compacted log is in the bucket")
+    site.await_cold(TOPIC)
+    log.await_clean()

@@ -19,7 +19,7 @@ def test_pieces_are_joined(operate, brokers, partitions):
     site = operate(brokers, {**dict.fromkeys(SHORT_WAITS), INTERVAL: DAY_MS, "default.replication.factor": 1}).start()
     written = {"delete": set(), "compact": set()}
     for policy in written:
-        load.create(site, policy, partitions, cleanup_policy=policy)
+        load.create(site, policy, partitions, cleanup_policy=policy, remote_storage_enable=str(policy == "delete").lower())
     producer, sizes = Producer({"bootstrap.servers": site.bootstrap, "enable.idempotence": True}), []
     for offset in range(48):
         for topic, records in written.items():

@@ -5,12 +5,13 @@ import pytest
 import load
 import rebuilding
 import wire
-from operated import COMPACTED, LIMIT_S, QUICKLY_COMPACTED, WARM, eventually, numbered
+from operated import COMPACTED, LIMIT_S, LOCAL, QUICKLY_COMPACTED, WARM, eventually, numbered
 
 DEFAULT_TIERING = "strandline.remote.storage.enable"
 COLD_TIER = "remote.log.storage.system.enable"
 CONFIRMED = {"remote.log.delete.on.disable": "true"}
-ENDS = pytest.mark.parametrize("end", [COMPACTED, {"remote.storage.enable": "false"}], ids=["compact", "disable"])
+# The policy ends tiering only with the defaults of an upgraded cluster.
+ENDS = pytest.mark.parametrize("end", [COMPACTED, LOCAL], ids=["compact", "disable"])
 
 
 def test_history_outlives_the_default_tiering_a_disk_and_the_cluster(operate):
@@ -62,6 +63,7 @@ def test_history_outlives_brokers_without_a_cold_tier(operate):
 def test_the_end_of_tiering_is_refused_if_records_would_go(operate, end):
     # The topic has no settings of its own.
     site = operate(1, {**WARM, "log.local.retention.ms": 1}).start()
+    site.set_level("defaults", 0)
     site.create("orders")
     history = site.write("orders", numbered("orders"))
     site.await_cold("orders")
@@ -76,6 +78,7 @@ def test_the_end_of_tiering_is_refused_if_records_would_go(operate, end):
 @ENDS
 def test_the_end_of_tiering_is_accepted_if_the_disks_have_all_records(operate, end):
     site = operate().start()
+    site.set_level("defaults", 0)
     site.create("empty", {"retention.ms": -1})
     site.alter("empty", end)
     site.create("warm", WARM)
@@ -99,7 +102,7 @@ def test_a_replica_that_started_at_the_tiered_end_truncates_no_other(operate, is
     assert min(int(path.stem) for path in site.nodes[3].log_files("orders")["orders-0"]) > 0
     if is_one_down:
         site.stop(2)
-    site.alter("orders", {**COMPACTED, **CONFIRMED})
+    site.alter("orders", {**COMPACTED, **LOCAL, **CONFIRMED})
     eventually(lambda: not site.segment_objects(), "the deletion of the objects")
     if is_one_down:
         site.start(2).await_whole()
@@ -110,7 +113,7 @@ def test_a_replica_that_started_at_the_tiered_end_truncates_no_other(operate, is
 
 def test_an_absent_follower_revives_no_deleted_key(operate):
     site = operate().start()
-    site.create("table", QUICKLY_COMPACTED, [3, 1, 2])
+    site.create("table", QUICKLY_COMPACTED | LOCAL, [3, 1, 2])
     deleted = numbered("deleted")
     site.write("table", deleted)
     site.stop(3)
@@ -127,7 +130,7 @@ def test_an_absent_follower_revives_no_deleted_key(operate):
 
 def test_an_absent_follower_revives_no_aborted_record(operate):
     site = operate(3, {"transaction.state.log.num.partitions": 1}).start()
-    site.create("table", QUICKLY_COMPACTED, [3, 1, 2])
+    site.create("table", QUICKLY_COMPACTED | LOCAL, [3, 1, 2])
     producer = load.producer(site.bootstrap, transactional_id="writer")
     producer.init_transactions(LIMIT_S)
     producer.begin_transaction()

@@ -9,7 +9,7 @@ import messages
 import wire
 from admin_commands import AdminCommands
 from broker import free_ports
-from operated import COLD, COMPACTED, DAY_MS, WARM, eventually, numbered, succeeded
+from operated import COLD, COMPACTED, DAY_MS, LOCAL, WARM, eventually, numbered, succeeded
 
 WINDOW = "strandline.undo.window.ms"
 
@@ -28,7 +28,7 @@ def test_deleted_topics_return_with_their_offsets_and_settings(operate, size):
     written = {"cold": site.history("cold")}
     assert site.delete_records("cold", 5) == set()
     written["cold"] = {offset: record for offset, record in written["cold"].items() if offset >= 5}
-    for topic, settings in (("recent", {}), ("table", COMPACTED)):
+    for topic, settings in (("recent", {}), ("table", COMPACTED | LOCAL)):
         site.create(topic, settings)
         written[topic] = site.write(topic, numbered(topic))
     site.cut()

@@ -16,7 +16,7 @@ from typing import Any, NamedTuple
 import wire
 from checks import require, wait_until
 from histories.oracle import Oracle
-from operated import COLD, DAY_MS, QUICKLY_COMPACTED, WARM, Operated, Record, Records, eventually, numbered, succeeded
+from operated import COLD, DAY_MS, LOCAL, QUICKLY_COMPACTED, WARM, Operated, Record, Records, Settings, eventually, numbered, succeeded
 
 NODES = (1, 2, 3)
 ACTIONS_PER_HISTORY = 3
@@ -58,7 +58,9 @@ class Stage:
         for topic, settings in TOPICS.items():
             # The confirmation alone must remove nothing, whichever setting of a broker turns tiering off.
             confirmation = {CONFIRM: "true"} if topic != TABLE and self.chance.random() < 0.3 else {}
-            self.site.create(topic, {**settings, **confirmation}, self.chance.sample(NODES, 3))
+            # The table is compacted on its disks, or in the bucket with or without local copies.
+            place: Settings = self.chance.choice((LOCAL, WARM, COLD)) if topic == TABLE else {}
+            self.site.create(topic, {**settings, **confirmation, **place}, self.chance.sample(NODES, 3))
         self.write(OLD_MS)
         for oracle in self.oracles.values():
             oracle.old_end_offset = oracle.end_offset
@@ -140,7 +142,7 @@ def action(function: Action) -> Action:
 @action
 def end_tiering(stage: Stage, _: int, chance: random.Random) -> None:
     topic, is_confirmed = chance.choice(list(TOPICS)), chance.random() < 0.4
-    change = chance.choice(({"remote.storage.enable": "false"}, {"cleanup.policy": "compact"}))
+    change = chance.choice((LOCAL, {**LOCAL, "cleanup.policy": "compact"}))
     if stage.alter(topic, {**change, CONFIRM: str(is_confirmed).lower()}):
         oracle = stage.oracles[topic]
         # The disks now have the only copy, until a cut exports the topic as a compacted one.
@@ -155,6 +157,11 @@ def resume_tiering(stage: Stage, _: int, chance: random.Random) -> None:
     topic = chance.choice(ended or [TABLE])
     # `has_ended_tiering` stays set, because the old chain may still be deleted.
     stage.alter(topic, dict.fromkeys(("remote.storage.enable", "cleanup.policy", CONFIRM)))
+
+
+@action
+def compact_in_bucket(stage: Stage, _: int, chance: random.Random) -> None:
+    stage.alter(chance.choice(list(TOPICS)), {"cleanup.policy": "compact", "remote.storage.enable": "true"})
 
 
 @action

@@ -1,0 +1,248 @@
+"""Compacted topics in the bucket (K-1 to K-5)."""
+
+import contextlib
+import random
+import shutil
+from collections import Counter
+
+import pytest
+from confluent_kafka import Consumer, TopicPartition
+
+import load
+import wire
+from changelog import EAGER, TOPIC, Changelog
+from checks import wait_until
+from mounts import SmallDisk
+from operated import COLD, COMPACTED, DAY_MS, EXPECTED_AFTER_LOST_LOGS, LOCAL, eventually, numbered, succeeded
+from streams import Application
+
+QUICK = {
+    "transaction.state.log.num.partitions": 1,
+    "remote.log.manager.task.interval.ms": 100,
+    "log.cleaner.backoff.ms": 100,
+    "broker.session.timeout.ms": 2000,
+}
+
+
+def deleted(records):
+    return [(key, None) for key, _ in records]
+
+
+def test_no_replica_serves_a_local_copy_that_the_bucket_has_cleaned(operate):
+    site = operate(3, QUICK).start()
+    site.create(TOPIC, EAGER, [1, 2, 3])
+    log = Changelog(site)
+    log.write(numbered("gone") + numbered("kept"))
+    log.begin(deleted(numbered("kept")))
+    site.stop(3)
+    log.end(commits=False)
+    log.begin(deleted(numbered("gone")) + numbered("later"))
+    log.end(commits=True)
+    log.await_clean()
+    assert site.offset(TOPIC, wire.EARLIEST_LOCAL) == 0
+    assert wire.list_offset(site.bootstrap, TOPIC, 0, 1) == 20
+    site.start(3).assign(TOPIC, [3, 1, 2])
+    assert log.check()
+
+
+def test_an_erased_value_leaves_the_bucket_and_the_disk(operate):
+    site = operate(1, {**QUICK, "strandline.recovery.interval.ms": DAY_MS}).start()
+    site.create("other")
+    site.create(TOPIC, {**COMPACTED, "min.cleanable.dirty.ratio": 1})
+    log = Changelog(site)
+    # The other topic keeps the shared object of this cut in use.
+    other = site.write("other", numbered("other", 2000))
+    log.write([*numbered("kept", 200), (b"erased", b"personal data")])
+    site.cut()
+    site.alter(TOPIC, {"max.compaction.lag.ms": 1000})
+    site.await_tiered(TOPIC)
+    assert {"recovery" in path.parts for path in eventually(lambda: site.objects_with(b"personal data"), "both")} == {True, False}
+    site.alter(None, {"strandline.recovery.interval.ms": 500})
+    log.write([(b"erased", None)])
+    site.cut()
+    eventually(lambda: not site.objects_with(b"personal data"), "the value to leave the bucket")
+    site.await_cold(TOPIC)
+    site.stop(1)
+    site.rebuild()
+    log.check()
+    assert site.read("other") == other
+
+
+@pytest.mark.expected_lines(*EXPECTED_AFTER_LOST_LOGS)
+def test_a_cold_topic_changes_its_policy_and_returns_after_mistakes(operate):
+    site = operate(1, QUICK).start()
+    site.create(TOPIC, {**COLD, "retention.ms": -1})
+    log = Changelog(site)
+    site.write(TOPIC, numbered("key") * 3, 3 * DAY_MS)
+    log.state.update(numbered("key"))
+    site.await_cold(TOPIC)
+    assert "cannot have a table" in site.try_alter(TOPIC, {**EAGER, "strandline.table.format": "parquet"})
+    site.alter(TOPIC, EAGER)
+    log.await_clean()
+    site.alter(TOPIC, {"cleanup.policy": "compact,delete", "retention.ms": DAY_MS})
+    eventually(lambda: site.offset(TOPIC, wire.EARLIEST) == 60, "the expiry")
+    succeeded(site.command("undelete", TOPIC, "--restore"))
+    assert log.check()
+    site.delete(TOPIC)
+    succeeded(site.command("undelete", TOPIC, "--restore"))
+    log.write(numbered("key", 5))
+    log.await_clean()
+    site.alter(TOPIC, {"cleanup.policy": "delete", "retention.ms": -1})
+    site.write(TOPIC, [(None, b"no key")])
+    written = site.write(TOPIC, numbered("key") * 2)
+    site.await_cold(TOPIC)
+    assert site.read(TOPIC).items() > written.items()
+    succeeded(site.command_on(1, "verify", site.nodes[1].settings["strandline.store.url"]))
+
+
+def test_a_copy_of_the_cluster_outlives_the_compaction_of_the_original(operate):
+    site = operate(1, QUICK).start()
+    site.create(TOPIC, {**EAGER, **COLD})
+    log = Changelog(site)
+    log.write(numbered("key") * 2)
+    log.await_clean()
+    objects, written = site.segment_objects(), site.read(TOPIC)
+    site.cut()
+    copy = operate(1, {"strandline.store.url": site.nodes[1].settings["strandline.store.url"]})
+    copy.rebuild("--as-copy")
+    log.write(deleted(numbered("key")))
+    eventually(lambda: not objects & site.segment_objects(), "the replacement of the objects")
+    assert copy.read(TOPIC) == written
+
+
+def test_a_log_that_was_cleaned_on_its_disk_replaces_an_old_chain(operate):
+    site = operate(1, QUICK).start()
+    site.create(TOPIC, {**EAGER, "segment.ms": 100, "delete.retention.ms": 0})
+    log = Changelog(site)
+    log.write(numbered("gone") + numbered("kept"))
+    site.await_tiered(TOPIC)
+    # The chain outlives the end of tiering, because the broker cannot remove it.
+    site.edit_files({"remote.log.storage.system.enable": "false"})
+    site.alter(TOPIC, LOCAL)
+    log.write(deleted(numbered("gone")))
+    eventually(
+        lambda: log.write(numbered("more", 1)) or not any(b"gone" in key for key, _ in site.read(TOPIC).values()),
+        "the local cleaner",
+    )
+    site.alter(TOPIC, {"remote.storage.enable": None, "local.retention.ms": 1})
+    assert site.objects_with(b"value of gone")
+    site.edit_files({"remote.log.storage.system.enable": None})
+    site.await_cold(TOPIC)
+    log.await_clean()
+
+
+def disturb(site, chance):
+    """Causes one fault. At most one node is down afterwards."""
+    down, number = [it for it, node in site.nodes.items() if not node.running], chance.choice(list(site.nodes))
+    kind = "return" if down else chance.choice(("kill", "kill leader", "stop", "empty", "move", "policy"))
+    print(kind, down or number)
+    if kind == "return":
+        site.start(*down).assign(TOPIC, sorted(site.nodes, key=lambda it: it not in down))
+        site.cluster.await_voters()
+    elif kind == "kill leader":
+        site.kill(site.partitions()[TOPIC].leader)
+    elif kind == "move":
+        site.assign(TOPIC, chance.sample(list(site.nodes), 3))
+    elif kind == "policy":
+        site.alter(TOPIC, {"cleanup.policy": chance.choice(("delete", "compact", "compact,delete"))})
+    else:
+        {"kill": site.kill, "stop": site.stop, "empty": site.empty}[kind](number)
+    site.await_whole()
+
+
+@pytest.mark.long
+@pytest.mark.expected_lines(*EXPECTED_AFTER_LOST_LOGS)
+@pytest.mark.parametrize("seed", range(12))
+def test_random_histories_keep_the_state_on_every_replica(operate, seed):
+    site, chance = operate(3, QUICK).start(), random.Random(seed)
+    settings = {"segment.ms": 300, "local.retention.ms": (1, 2000, DAY_MS)[seed % 3]}
+    settings["strandline.cold.compression"] = chance.choice(("none", "zstd"))
+    # Every second topic is first compacted on its disks.
+    site.create(TOPIC, {**EAGER, **settings, **(LOCAL if seed % 2 else {})})
+    log = Changelog(site)
+
+    def rows():
+        return [(b"%d" % key, chance.choice((None, chance.randbytes(8) * 5))) for key in chance.sample(range(60), 8)]
+
+    for step in range(10):
+        for _ in range(3):
+            log.write(rows())
+            log.begin(rows())
+            log.end(commits=chance.random() < 0.6)
+        if step == 4:
+            site.alter(TOPIC, {**COMPACTED, "remote.storage.enable": "true"})
+        log.begin(rows())
+        disturb(site, chance)
+        log.end(commits=chance.random() < 0.5)
+        log.check()
+        if step == 7:
+            site.alter(TOPIC, COMPACTED)
+            log.await_clean()
+    site.alter(TOPIC, COMPACTED)
+    log.producer = None
+    site.cut()
+    if seed % 4 < 2:
+        site.rebuild()
+    else:
+        if down := [it for it, node in site.nodes.items() if not node.running]:
+            site.start(*down)
+        site.cluster.await_voters()
+        site.empty(part="log")
+        succeeded(site.start().command("restore"))
+        site.await_whole()
+    log.await_clean()
+    succeeded(site.command_on(1, "verify", site.nodes[1].settings["strandline.store.url"]))
+
+
+@pytest.mark.long
+@pytest.mark.timeout(1500)
+def test_streams_restores_from_a_changelog_of_five_times_the_disk(operate, tmp_path):
+    disk_mib, word_bytes, words, changelog = 64, 16 << 10, 21_000, "words-counts-changelog"
+    site, expected = operate(1, {"transaction.state.log.num.partitions": 1}), Counter()
+
+    def count(numbers):
+        """Sends long words, and waits until the application has counted them."""
+        producer = load.producer(site.bootstrap, delivery_timeout_ms=600_000)
+        for number in numbers:
+            producer.produce("input", f"{number}-".ljust(word_bytes, "x"))
+            expected[number] += 1
+            if number % 200 == 0:
+                assert producer.flush(600) == 0
+        assert producer.flush(600) == 0
+
+        def has_counted():
+            for message in output.consume(5000, 0.5):
+                counted[int(message.key().partition(b"-")[0])] = int.from_bytes(message.value(), "big")
+                updates.append(message.offset())
+            return len(updates) >= expected.total()
+
+        wait_until(has_counted, "the counts", 600)
+        assert counted == expected
+
+    with SmallDisk(disk_mib) as disk, contextlib.ExitStack() as stack:
+        site.nodes[1].settings["strandline.data.dir"] = disk.path
+        stack.callback(site.start().kill)
+        for topic in ("input", "output"):
+            site.create(topic)
+        output, counted, updates = Consumer({"bootstrap.servers": site.bootstrap, "group.id": "judge"}), {}, []
+        stack.callback(output.close)
+        output.assign([TopicPartition("output", 0, 0)])
+        application = Application(site, tmp_path, 1)
+        application.start()
+        stack.callback(application.kill)
+        count([*range(0, words, 3), *range(words)])
+        succeeded(site.command("topics", "upload", changelog))
+        site.alter(changelog, {"min.cleanable.dirty.ratio": 0})
+
+        def tiered_bytes():
+            return site.cluster.metric("strandline_tiered_bytes", topic=changelog)
+
+        wait_until(lambda: tiered_bytes() < 1.05 * words * word_bytes, "the compaction", 300)
+        print(f"the compacted changelog has {tiered_bytes() / (disk_mib << 20):.2f} times the size of the disk")
+        assert tiered_bytes() > 5 * disk_mib << 20
+        site.alter(changelog, {"min.cleanable.dirty.ratio": None})
+        application.kill()
+        shutil.rmtree(application.state)
+        application.start()
+        # Each count continues from its restored value.
+        count(range(words))
