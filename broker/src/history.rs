@@ -2,6 +2,7 @@
 //! tell where data went. Rules: H-1 to H-7.
 
 pub(crate) mod calls;
+pub(crate) mod erasure;
 pub(crate) mod lines;
 pub(crate) mod listing;
 pub(crate) mod repair_table;

@@ -131,6 +131,17 @@ def test_a_log_that_was_cleaned_on_its_disk_replaces_an_old_chain(operate):
     log.await_clean()
 
 
+@pytest.mark.expected_lines("compaction cannot remove all old values")
+def test_the_files_of_a_former_table_rule_out_a_deadline(operate):
+    site = operate(1, QUICK).start()
+    site.history(TOPIC, {"strandline.table.format": "parquet"})
+    eventually(lambda: list(site.cluster.bucket.glob("tables/**/*.parquet")), "the table")
+    change = {**COMPACTED, "strandline.table.format": None}
+    assert "would keep erased values" in site.try_alter(TOPIC, {**change, "max.compaction.lag.ms": DAY_MS})
+    site.alter(TOPIC, change)
+    site.await_line("former table")
+
+
 def disturb(site, chance):
     """Causes one fault. At most one node is down afterwards."""
     down, number = [it for it, node in site.nodes.items() if not node.running], chance.choice(list(site.nodes))

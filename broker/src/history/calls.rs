@@ -16,7 +16,7 @@ use strandline_wire::messages::DescribeLogDirsRequest;
 
 use crate::broker::Broker;
 use crate::cluster::peers::{Peers, SENDER_TAG};
-use crate::history::waiting;
+use crate::history::{erasure, waiting};
 
 /// The field's tag, in requests and in responses.
 pub(crate) const CALL_TAG: i32 = 21_361;
@@ -40,6 +40,8 @@ pub(crate) enum Call {
     Starts(Vec<(TopicId, i32)>),
     /// Counts the records of a topic's led partitions that only the bucket has: `i64`.
     OnlyInBucket(TopicId),
+    /// Reports whether a topic's led partitions have files of a table: `bool`.
+    HasTableFiles(TopicId),
     /// A call about the import from another cluster.
     Import(strandline_import::Call),
 }
@@ -144,6 +146,7 @@ pub(crate) async fn serve(broker: &Broker, call: Call) -> Result<Value, Refusal>
                     .collect::<Vec<_>>()
             )
         }
+        Call::HasTableFiles(id) => json!(erasure::has_table_files(broker, id)),
         Call::OnlyInBucket(id) => {
             let led = replicas
                 .led()

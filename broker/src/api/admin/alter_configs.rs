@@ -23,6 +23,7 @@ use crate::api::security::access::{DENIED, message_of};
 use crate::cluster::configs::Validator;
 use crate::error_codes::{Failure, failure};
 use crate::history::calls::{self, Call};
+use crate::history::erasure;
 use crate::history::lines;
 
 /// What the controller must store for a resource. `None` if the change is already complete.
@@ -143,7 +144,7 @@ async fn validate_locally(context: &RequestContext, change: Change) -> Change {
         return Ok(None);
     };
     if resource.kind == ConfigResourceType::Topic {
-        check_end_of_tiering(context, &resource, &alteration).await?;
+        check_bucket(context, &resource, &alteration).await?;
     }
     if resource.kind != ConfigResourceType::Broker || resource.name.is_empty() {
         return Ok(Some((resource, alteration)));
@@ -165,8 +166,9 @@ async fn validate_locally(context: &RequestContext, change: Change) -> Change {
 }
 
 /// Refuses to end a topic's tiering without a confirmation while only the bucket has some of its
-/// records. If a leader misses the question, those records stay in the bucket (H-1).
-async fn check_end_of_tiering(
+/// records. If a leader misses the question, those records stay in the bucket (H-1). Also refuses a
+/// deadline for erasure while the topic has files of a table.
+async fn check_bucket(
     context: &RequestContext,
     resource: &ConfigResource,
     alteration: &ConfigAlteration,
@@ -180,10 +182,18 @@ async fn check_end_of_tiering(
     ) else {
         return Ok(());
     };
-    let had_ended = image
-        .configs()
-        .get(resource)
-        .is_some_and(|it| TopicConfig::ends_tiering(it));
+    let previous = image.configs().get(resource);
+    if erasure::has_deadline(broker, &wanted)
+        && !previous.is_some_and(|it| erasure::has_deadline(broker, it))
+    {
+        let answers = calls::ask_all::<bool>(broker, Call::HasTableFiles(topic.id())).await;
+        if answers.into_iter().flatten().any(|it| it) {
+            let why = "the files of the topic's table would keep erased values beyond max.compaction.lag.ms: \
+                wait until they have expired, or copy the records to a new topic";
+            return Err((ErrorCode::InvalidConfig, why.to_owned()));
+        }
+    }
+    let had_ended = previous.is_some_and(|it| TopicConfig::ends_tiering(it));
     if had_ended || !TopicConfig::ends_tiering(&wanted) || TopicConfig::confirms_deletion(&wanted) {
         return Ok(());
     }
@@ -194,7 +204,7 @@ async fn check_end_of_tiering(
             ErrorCode::InvalidConfig,
             format!(
                 "this change ends the topic's tiering, and {count} of its records are only in the bucket: set remote.log.delete.on.disable=true \
-             with it to delete them, or copy the records to a new topic"
+             with it to delete them, or remote.storage.enable=true to keep them"
             ),
         )),
     }
