@@ -5,12 +5,23 @@
 //! entry of each producer.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
+use strandline_types::{Offset, ProducerId};
 
-use crate::producer_state::{BatchMetadata, ProducerEntry, ProducerState};
+use crate::producer_state::{BatchMetadata, OpenTransactions, ProducerEntry, ProducerState};
 
 const VERSION: i16 = 1;
 const CRC_END: usize = 6;
 const ENTRY_BYTES: usize = 46;
+
+impl OpenTransactions {
+    /// Returns the first offset of each open transaction in a producer snapshot, or `None` if it is corrupt.
+    pub fn in_snapshot(snapshot: &[u8]) -> Option<Vec<(ProducerId, Offset)>> {
+        let state = decode(snapshot)?;
+        let all = state.entries().iter();
+        let all = all.map(|(id, entry)| (*id, entry.current_txn_first_offset));
+        Some(all.filter(|(_, first)| *first >= 0).collect())
+    }
+}
 
 /// Encodes a snapshot, ordered by producer id.
 pub(crate) fn encode(state: &ProducerState) -> Bytes {

@@ -196,7 +196,7 @@ impl Catalogue {
     }
 
     /// Returns the number of the newest cut, unless it is below `first`.
-    pub(crate) async fn newest_from(&self, first: u64) -> Result<Option<u64>, RecoveryError> {
+    pub async fn newest_from(&self, first: u64) -> Result<Option<u64>, RecoveryError> {
         Ok(self.list_cuts(first).await?.pop().map(|it| it.0))
     }
 
