@@ -6,6 +6,7 @@ mod context;
 mod delegated;
 mod groups;
 mod once;
+mod read_only;
 mod records;
 mod refusals;
 mod security;
@@ -181,6 +182,11 @@ async fn start(
 ) -> Result<Slot, WireError> {
     macro_rules! serve {
         ($($arguments:tt)*) => { pending!(context, body, $($arguments)*) };
+    }
+    if context.broker.replay().is_some()
+        && let Some(refusal) = read_only::refusal(&context, &body)?
+    {
+        return Ok(Slot::Ready(refusal));
     }
     Ok(match context.header.api.api {
         Api::Produce => produce::start(context, session, body).await?,

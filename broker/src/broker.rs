@@ -13,6 +13,7 @@ use strandline_import::Importer;
 use strandline_log::TailBudget;
 use strandline_metadata::{CreateTopics, CreatedTopic, Image, Metadata, NewTopic, RequestError};
 use strandline_net::{Network, OpenListeners};
+use strandline_replay::Replay;
 use strandline_telemetry::Throttle;
 use strandline_types::{BrokerId, TopicPartition};
 
@@ -20,6 +21,7 @@ use crate::cluster::balancer::Balancer;
 use crate::cluster::contacts::Contacts;
 use crate::cluster::departures::Departures;
 use crate::cluster::peers::Peers;
+use crate::cluster::served::Served;
 use crate::coordinators::settings;
 use crate::coordinators::{GroupCoordinators, MarkerWriter, RetryPolicy, TransactionCoordinators};
 use crate::export::Participant;
@@ -48,6 +50,7 @@ pub(crate) struct Broker {
     pub(crate) clock: Clock,
     pub(crate) started: Instant,
     pub(crate) metadata: Metadata,
+    pub(crate) served: Served,
     pub(crate) authorization: Arc<Authorization>,
     pub(crate) controller: Arc<Controller>,
     pub(crate) log_dirs: Arc<LogDirs>,
@@ -85,6 +88,16 @@ pub(crate) struct Broker {
 }
 
 impl Broker {
+    /// Returns the metadata that clients see.
+    pub(crate) fn image(&self) -> Arc<Image> {
+        self.served.image()
+    }
+
+    /// Returns the source, if this is a replay broker.
+    pub(crate) fn replay(&self) -> Option<&Replay> {
+        self.served.replay.as_deref()
+    }
+
     /// Returns the components shared by the tasks that work on this broker's partitions.
     pub(crate) fn host(&self) -> Host {
         Host {

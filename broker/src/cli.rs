@@ -1,5 +1,5 @@
 //! The command line of the `strandline` program. `strandline-commands` has every command except
-//! `server`.
+//! `server` and `replay`.
 
 #[cfg(test)]
 mod manuals;
@@ -10,8 +10,9 @@ use std::process::ExitCode;
 
 use clap::{Args, Parser, Subcommand};
 use strandline_commands::exit::{EXIT_FAILURE, EXIT_USAGE, format_error, print_error, usage_error};
-use strandline_commands::settings::{Choice, ServerArgs, load};
+use strandline_commands::settings::{Choice, ServerArgs, load, load_for_bucket};
 use strandline_config::LogLineFormat;
+use strandline_replay::{FIXED_SETTINGS, ReplayOptions};
 use strandline_telemetry::LineFormat;
 
 use crate::server;
@@ -32,6 +33,11 @@ struct Cli {
 enum Command {
     /// Runs a broker (the default command).
     Server(ServerCommand),
+    /// Runs a read-only broker that serves a cluster's topics from its bucket.
+    ///
+    /// It needs only read access to the bucket, and never contacts the cluster. It keeps group offsets
+    /// of its own in its data directory, and enforces the cluster's ACLs.
+    Replay(ReplayCommand),
     #[command(flatten)]
     Operator(strandline_commands::Command),
 }
@@ -41,6 +47,24 @@ struct ServerCommand {
     /// The same as --config. 'strandline FILE' works too.
     #[arg(conflicts_with = "config")]
     file: Option<PathBuf>,
+    #[command(flatten)]
+    settings: ServerArgs,
+}
+
+#[derive(Debug, Args)]
+struct ReplayCommand {
+    /// URL of the bucket, such as s3://bucket/prefix or file:///srv/bucket
+    #[arg(long, value_name = "URL")]
+    from: String,
+    /// The cluster to replay, if the bucket holds several.
+    #[arg(long, value_name = "ID", allow_hyphen_values = true)]
+    cluster: Option<String>,
+    /// Access rules that replace the cluster's ACLs, with lines such as 'allow read topic orders User:alice'.
+    #[arg(long, value_name = "FILE")]
+    acls: Option<PathBuf>,
+    /// Allows listeners without logins on other addresses than loopback. ACLs still apply.
+    #[arg(long)]
+    allow_anonymous: bool,
     #[command(flatten)]
     settings: ServerArgs,
 }
@@ -58,7 +82,15 @@ pub fn run() -> ExitCode {
     match command {
         Command::Server(ServerCommand { file, mut settings }) => {
             settings.config = settings.config.or(file);
-            run_server(&settings)
+            run_node(load(&settings), serve)
+        }
+        Command::Replay(mut command) => {
+            command
+                .settings
+                .set
+                .extend(FIXED_SETTINGS.map(str::to_owned));
+            let choice = load_for_bucket(&command.settings, &command.from);
+            run_node(choice, |choice| replay(&choice, command))
         }
         Command::Operator(command) => strandline_commands::run(command),
     }
@@ -85,8 +117,11 @@ fn parse(mut words: Vec<OsString>) -> Result<Command, clap::Error> {
         .unwrap_or(Command::Server(ServerCommand { file, settings })))
 }
 
-fn run_server(args: &ServerArgs) -> ExitCode {
-    let choice = match load(args) {
+fn run_node(
+    choice: Result<Choice, Vec<String>>,
+    serve: impl FnOnce(Choice) -> Result<ExitCode, ServerError>,
+) -> ExitCode {
+    let choice = match choice {
         Ok(choice) => choice,
         Err(lines) => return usage_error(&lines),
     };
@@ -138,6 +173,19 @@ fn serve(choice: Choice) -> Result<ExitCode, ServerError> {
             result => return result.map(|()| ExitCode::SUCCESS),
         }
     }
+}
+
+fn replay(choice: &Choice, command: ReplayCommand) -> Result<ExitCode, ServerError> {
+    let (config, rules) = (&choice.loaded().config, command.acls.as_deref());
+    let options = match ReplayOptions::new(config, command.cluster, rules, command.allow_anonymous)
+    {
+        Ok(options) => options,
+        Err(error) => return Ok(usage_error(&[error.to_string()])),
+    };
+    for warning in &choice.loaded().warnings {
+        tracing::warn!("{warning}");
+    }
+    server::run_replay(config.clone(), options).map(|()| ExitCode::SUCCESS)
 }
 
 #[cfg(test)]

@@ -10,4 +10,5 @@ pub(crate) mod envelope;
 pub(crate) mod heartbeat;
 pub(crate) mod leader_balance;
 pub(crate) mod peers;
+pub(crate) mod served;
 pub(crate) mod siblings;

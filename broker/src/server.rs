@@ -14,8 +14,10 @@ mod metadata;
 mod older_cluster;
 mod open;
 mod registration;
+mod replay;
 mod sasl;
 mod security;
+mod start;
 mod stop;
 mod tier;
 mod tls;
@@ -26,7 +28,6 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use strandline_commands::NotRebuilt;
 use strandline_config::{BrokerConfig, HTTP_LISTENER, HostPort};
 use strandline_console::Console;
 use strandline_env::{Clock, Shutdown, Tasks};
@@ -37,6 +38,7 @@ use strandline_hosting::tiering::{bucket_survey, disk_watermark};
 use strandline_metadata::Image;
 use strandline_net::BoundListener;
 use strandline_node::stop_signal;
+use strandline_replay::{ReplayOptions, is_replay_directory};
 use strandline_security::TlsContexts;
 use strandline_telemetry::{MetricsRegistry, data_log};
 use strandline_tiering::LastRun;
@@ -54,6 +56,7 @@ use crate::replication::followers;
 use crate::security::group_tracking;
 use crate::server::controller::ControllerNode;
 use crate::server::error::ServerError;
+use crate::server::start::Start;
 use crate::server::stop::begin_stop;
 
 pub(crate) use older_cluster::is_in_older_cluster;
@@ -68,49 +71,34 @@ const MOVE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Runs a broker until it receives a stop signal or fails.
 pub(crate) fn run(config: BrokerConfig) -> Result<(), ServerError> {
     strandline_node::check_directories(&config)?;
-    match run_once(config.clone(), None) {
+    if is_replay_directory(&config.metadata_log_dir) {
+        return Err(ServerError::ReplayDirectory(config.metadata_log_dir));
+    }
+    match run_once(config.clone(), Start::Plain) {
         // The new runtime ensures that nothing of the first attempt holds the directories.
-        Err(ServerError::MustRebuild(cluster)) => run_once(config, Some(Rebuild { cluster })),
+        Err(ServerError::MustRebuild(cluster)) => run_once(config, Start::Rebuild(cluster)),
         result => result,
     }
 }
 
-/// A rebuild that precedes the start.
-struct Rebuild {
-    cluster: Option<String>,
+/// Like [`run`], for a broker that serves another cluster's bucket.
+pub(crate) fn run_replay(config: BrokerConfig, options: ReplayOptions) -> Result<(), ServerError> {
+    strandline_node::check_directories(&config)?;
+    run_once(config, Start::Replay(options))
 }
 
-impl Rebuild {
-    async fn run(self, config: BrokerConfig, health: &Health) -> Result<(), ServerError> {
-        health.set(Phase::Starting("rebuilding the cluster from the bucket"));
-        tracing::warn!(
-            cluster = self.cluster,
-            "the voters have lost their metadata: rebuilding the cluster from the bucket (strandline.instance.disks.enable)"
-        );
-        let rebuilt = tokio::task::spawn_blocking(|| {
-            strandline_commands::rebuild_at_start(config, self.cluster)
-        });
-        match rebuilt.await {
-            Ok(Ok(())) => Ok(()),
-            Ok(Err(NotRebuilt::OtherMeaning)) => Err(ServerError::OtherMeaning),
-            Ok(Err(NotRebuilt::Failed(why))) => Err(ServerError::Rebuild(why)),
-            Err(error) => Err(ServerError::Rebuild(error.to_string())),
-        }
-    }
-}
-
-fn run_once(config: BrokerConfig, rebuild: Option<Rebuild>) -> Result<(), ServerError> {
+fn run_once(config: BrokerConfig, start: Start) -> Result<(), ServerError> {
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .thread_name("strandline")
         .build()
         .map_err(ServerError::Runtime)?;
-    let result = runtime.block_on(serve(config, rebuild));
+    let result = runtime.block_on(serve(config, start));
     runtime.shutdown_timeout(STOP_TIMEOUT);
     result
 }
 
-async fn serve(config: BrokerConfig, rebuild: Option<Rebuild>) -> Result<(), ServerError> {
+async fn serve(config: BrokerConfig, start: Start) -> Result<(), ServerError> {
     let clock = Clock::system();
     let started = clock.instant();
     let stop = stop_signal();
@@ -145,11 +133,9 @@ async fn serve(config: BrokerConfig, rebuild: Option<Rebuild>) -> Result<(), Ser
     // Allow a stop signal here, because startup may wait a long time for the quorum. Interrupting
     // startup is equivalent to a crash.
     let opened = async {
-        if let Some(rebuild) = rebuild {
-            rebuild.run(config.clone(), &health).await?;
-        }
+        let setup = start.prepare(&config, &sockets, &registry, &health, &clock);
         open(
-            config.clone(),
+            setup.await?,
             sockets_of,
             &registry,
             &health,
@@ -210,6 +196,7 @@ async fn run_until_stopped(
         never = become_ready(broker, node, health) => never,
         why = failed(broker) => Some(why),
         why = bucket_check::check_later(broker) => Some(why),
+        why = replay::follow(broker) => Some(why),
         why = &mut export => Some(why),
     };
     tracing::info!("stopping");
@@ -397,7 +384,7 @@ fn announce(broker: &Broker, http: &str, took: Duration) {
         .iter()
         .map(ToString::to_string)
         .collect();
-    let bucket = if config.settings.remote_log_storage_system_enable {
+    let bucket = if config.settings.remote_log_storage_system_enable || broker.replay().is_some() {
         config.store_url.as_str()
     } else {
         "none (remote.log.storage.system.enable=false)"
@@ -454,6 +441,10 @@ pub(crate) async fn close(broker: &Arc<Broker>) {
                 "timed out while saving the chunk cache: it will be empty after the next start"
             );
         }
+    }
+    if let Some(replay) = broker.replay() {
+        // After a timeout, the cache is empty at the next start.
+        let _ = broker.clock.timeout(STOP_TIMEOUT, replay.close()).await;
     }
     broker.metadata.shutdown().await;
     security::flush_audit(&broker.authorization.audit).await;

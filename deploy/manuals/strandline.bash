@@ -64,6 +64,9 @@ _strandline() {
             strandline,rebuild)
                 cmd="strandline__subcmd__rebuild"
                 ;;
+            strandline,replay)
+                cmd="strandline__subcmd__replay"
+                ;;
             strandline,restore)
                 cmd="strandline__subcmd__restore"
                 ;;
@@ -216,6 +219,9 @@ _strandline() {
                 ;;
             strandline__subcmd__help,rebuild)
                 cmd="strandline__subcmd__help__subcmd__rebuild"
+                ;;
+            strandline__subcmd__help,replay)
+                cmd="strandline__subcmd__help__subcmd__replay"
                 ;;
             strandline__subcmd__help,restore)
                 cmd="strandline__subcmd__help__subcmd__restore"
@@ -440,7 +446,7 @@ _strandline() {
 
     case "${cmd}" in
         strandline)
-            opts="-h -V --config --set --help --version server topics groups configs acls users cluster produce consume import settings doctor copy-bucket rebuild verify tier drain undrain balance undelete restore cut format metadata help"
+            opts="-h -V --config --set --help --version server replay topics groups configs acls users cluster produce consume import settings doctor copy-bucket rebuild verify tier drain undrain balance undelete restore cut format metadata help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 1 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1320,7 +1326,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__help)
-            opts="server topics groups configs acls users cluster produce consume import settings doctor copy-bucket rebuild verify tier drain undrain balance undelete restore cut format metadata help"
+            opts="server replay topics groups configs acls users cluster produce consume import settings doctor copy-bucket rebuild verify tier drain undrain balance undelete restore cut format metadata help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1768,6 +1774,20 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__help__subcmd__rebuild)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__help__subcmd__replay)
             opts=""
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
@@ -2467,6 +2487,40 @@ _strandline() {
                     return 0
                     ;;
                 --cut)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --set)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__replay)
+            opts="-h --from --cluster --acls --allow-anonymous --config --set --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --from)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --cluster)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --acls)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;

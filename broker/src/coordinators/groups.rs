@@ -16,9 +16,10 @@ use strandline_group_coordinator::{
 };
 use strandline_hosting::Partition;
 use strandline_log::VerificationGuard;
-use strandline_metadata::{Image, Metadata};
+use strandline_metadata::Image;
 use strandline_types::{BrokerId, CONSUMER_OFFSETS_TOPIC, LeaderEpoch, TopicName};
 
+use crate::cluster::served::Served;
 use crate::coordinators::groups::cluster::ClusterView;
 use crate::coordinators::runtime::{Runtime, RuntimeContext};
 use crate::coordinators::shards::Shards;
@@ -32,7 +33,7 @@ pub(crate) struct GroupCoordinators {
     config: GroupConfig,
     context: RuntimeContext,
     node_id: BrokerId,
-    metadata: Metadata,
+    metadata: Served,
     /// The newest image whose topic deletions have been applied to the shards.
     applied: ArcSwap<Image>,
     /// The view of the newest image that a request has needed.
@@ -46,7 +47,7 @@ impl GroupCoordinators {
         config: GroupConfig,
         live: Arc<LiveConfig>,
         context: RuntimeContext,
-        metadata: Metadata,
+        metadata: Served,
     ) -> Self {
         Self {
             node_id,

@@ -11,6 +11,7 @@ mod history;
 pub(crate) mod lag;
 mod partitions;
 mod process;
+mod replay;
 mod requests;
 
 use std::fmt;
@@ -152,6 +153,7 @@ impl Scraper {
             broker.metrics.cold_clients.write(&mut page);
             partitions::write(&mut page, broker, skip.below);
             history::write(&mut page, broker);
+            replay::write(&mut page, broker);
         }
         if let Some(groups) = groups {
             groups::write(&mut page, &groups, skip.below, self.clock.now_ms());

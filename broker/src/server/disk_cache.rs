@@ -7,8 +7,8 @@ use strandline_config::BrokerConfig;
 use strandline_tiering::trim_disk_cache;
 
 /// Returns the cache's size, and frees the disk from an earlier, larger cache.
-pub(super) fn prepare(config: &BrokerConfig) -> u64 {
-    let wanted = match config.settings.remote_log_storage_system_enable {
+pub(super) fn prepare(config: &BrokerConfig, has_tier: bool) -> u64 {
+    let wanted = match has_tier {
         true => config.strandline.cache_disk_bytes,
         false => 0,
     };

@@ -17,6 +17,10 @@ use strandline_types::BrokerId;
 pub(crate) enum ServerError {
     #[error(transparent)]
     Foreign(#[from] ForeignDirectory),
+    #[error(transparent)]
+    Replay(#[from] strandline_replay::ReplayError),
+    #[error("{} belongs to a replay broker: start it with 'strandline replay', or choose an empty directory", .0.display())]
+    ReplayDirectory(PathBuf),
     #[error("cannot start the runtime")]
     Runtime(#[source] std::io::Error),
     #[error("cannot listen on {address}")]

@@ -104,7 +104,10 @@ pub(crate) async fn apply_image(
         followed.topics().by_id(it.topic_id).is_none()
             && followed.undo().topic(it.topic_id).is_none()
     });
-    broker.groups.on_applied(followed);
+    // The groups of a replay broker follow the topics of its source.
+    if broker.replay().is_none() {
+        broker.groups.on_applied(followed);
+    }
     broker.followed.update(&broker.replicas);
     if !change.deleted.is_empty() {
         for topic in &change.deleted {

@@ -9,6 +9,7 @@ use strandline_hosting::{CleanerThreads, Controller, Host, ProducerIds, ReplicaM
 use strandline_log::TailBudget;
 use strandline_metadata::Metadata;
 use strandline_net::{BoundListener, Network, NetworkMetrics, OpenListeners, Security};
+use strandline_replay::Replay;
 use strandline_security::TlsContexts;
 use strandline_telemetry::{MetricsRegistry, Throttle};
 use strandline_tiering::RemoteTier;
@@ -22,6 +23,7 @@ use crate::cluster::contacts::Contacts;
 use crate::cluster::departures::Departures;
 use crate::cluster::heartbeat;
 use crate::cluster::peers::{Peers, RequestOrder};
+use crate::cluster::served::Served;
 use crate::coordinators::settings;
 use crate::coordinators::{
     GroupCoordinators, MarkerWriter, RemoteAdmission, RemoteMarkers, RuntimeContext,
@@ -64,9 +66,25 @@ pub(crate) struct Sockets<'a> {
     pub(crate) tls: Arc<TlsContexts>,
 }
 
+/// The settings of a broker, and the source if it is a replay broker.
+#[derive(Debug)]
+pub(crate) struct Setup {
+    pub(super) config: BrokerConfig,
+    pub(super) replay: Option<Arc<Replay>>,
+}
+
+impl From<BrokerConfig> for Setup {
+    fn from(config: BrokerConfig) -> Self {
+        Self {
+            config,
+            replay: None,
+        }
+    }
+}
+
 /// Opens a broker that hosts its partitions but does not accept connections yet.
 pub(crate) async fn open(
-    config: BrokerConfig,
+    setup: impl Into<Setup>,
     sockets: Sockets<'_>,
     registry: &MetricsRegistry,
     health: &Health,
@@ -74,6 +92,7 @@ pub(crate) async fn open(
     tasks: Tasks,
     shutdown: &Shutdown,
 ) -> Result<Arc<Broker>, ServerError> {
+    let Setup { config, replay } = setup.into();
     // Register the metrics first, so that they exist during a slow startup.
     let metrics = BrokerMetrics::register(registry);
     let network_metrics = NetworkMetrics::register(registry);
@@ -84,7 +103,9 @@ pub(crate) async fn open(
     let gate = Gate::new(live.get(), &clock);
     let metadata = open_metadata(&live, sockets.controller, &security, &gate, background).await?;
     let (config, cluster_id) = (live.get(), metadata.cluster_id().to_owned());
-    let tier = open_tier(&config, &cluster_id, registry, &clock)?;
+    let own_tier = || open_tier(&config, &cluster_id, registry, &clock);
+    let tier = if replay.is_some() { None } else { own_tier()? };
+    let served = Served::new(&metadata, replay);
     let storage = Storage {
         live,
         metadata: &metadata,
@@ -95,9 +116,9 @@ pub(crate) async fn open(
     let (host, tail, run, applied_sender) =
         storage.open(sockets.clients, health, clock, tasks).await?;
     let node_id = BrokerId(config.settings.node_id);
-    let network = network(&host, &metadata, network_metrics, &security);
+    let network = network(&host, &served, network_metrics, &security);
     let ids = Arc::new(ProducerIds::new(node_id, &host));
-    let (groups, markers, transactions) = coordinators(&host, &metadata, &ids, &security, shutdown);
+    let (groups, markers, transactions) = coordinators(&host, &served, &ids, &security, shutdown);
     let broker = Arc::new(Broker {
         tables: Default::default(),
         contacts: contacts(&host),
@@ -117,6 +138,7 @@ pub(crate) async fn open(
         config: host.config,
         clock: host.clock,
         metadata,
+        served,
         authorization: security.authorization,
         controller: host.controller,
         log_dirs: host.log_dirs,
@@ -229,13 +251,13 @@ fn fetch_sessions(config: &BrokerConfig) -> FetchSessions {
 
 fn network(
     host: &Host,
-    metadata: &Metadata,
+    served: &Served,
     metrics: NetworkMetrics,
     security: &NodeSecurity,
 ) -> Arc<Network> {
     let security = Security {
         tls: Arc::clone(&security.tls),
-        scram: scram_users(metadata),
+        scram: scram_users(served),
         sasl_metrics: security.sasl_metrics.clone(),
         audit: security.authorization.audit.clone(),
     };
@@ -257,7 +279,7 @@ type Coordinators = (
 
 fn coordinators(
     host: &Host,
-    metadata: &Metadata,
+    served: &Served,
     producer_ids: &Arc<ProducerIds>,
     NodeSecurity { tls, .. }: &NodeSecurity,
     shutdown: &Shutdown,
@@ -269,14 +291,14 @@ fn coordinators(
         tasks: host.tasks.clone(),
         commit_timeout: host.config.offsets_commit_timeout(),
     };
-    let config = host.config.get();
+    let (config, metadata) = (host.config.get(), &served.own);
     let node_id = BrokerId(config.settings.node_id);
     let groups = Arc::new(GroupCoordinators::new(
         node_id,
         settings::group_config(&config),
         Arc::clone(&host.config),
         context.clone(),
-        metadata.clone(),
+        served.clone(),
     ));
     let markers = Arc::new(MarkerWriter {
         replicas: Arc::clone(&host.replicas),

@@ -4,10 +4,10 @@ use std::fmt;
 use std::sync::Arc;
 
 use strandline_config::BrokerConfig;
-use strandline_metadata::Metadata;
 use strandline_security::{NodeLogin, NodeUsers, SaslContext, SaslError, SaslMetrics, ScramUsers};
 use strandline_types::{ScramCredential, ScramMechanism};
 
+use crate::cluster::served::Served;
 use crate::server::error::ServerError;
 
 /// Checks the settings of the SASL client listeners, before the node waits for the quorum.
@@ -33,7 +33,7 @@ pub(super) fn check_sasl(config: &BrokerConfig, metrics: &SaslMetrics) -> Result
 }
 
 /// Returns the SCRAM credentials in the metadata.
-pub(super) fn scram_users(metadata: &Metadata) -> Arc<dyn ScramUsers> {
+pub(super) fn scram_users(metadata: &Served) -> Arc<dyn ScramUsers> {
     Arc::new(StoredUsers(metadata.clone()))
 }
 
@@ -42,7 +42,7 @@ pub(super) fn unusable(listener: &str) -> impl FnOnce(SaslError) -> ServerError 
     |source| ServerError::Sasl { listener, source }
 }
 
-struct StoredUsers(Metadata);
+struct StoredUsers(Served);
 
 impl ScramUsers for StoredUsers {
     fn credential(&self, user: &str, mechanism: ScramMechanism) -> Option<ScramCredential> {

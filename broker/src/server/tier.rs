@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use strandline_bucket::{Bucket, CloudService, CloudSigner};
+use prometheus_client::registry::Registry;
+use strandline_bucket::{Bucket, BucketOptions, CloudService, CloudSigner, OpenBucketError};
 use strandline_config::{BrokerConfig, CatalogAuth};
 use strandline_env::{Background, Clock, Shutdown};
 use strandline_hosting::TableScheduler;
@@ -25,44 +26,76 @@ pub(super) fn open_tier(
     registry: &MetricsRegistry,
     clock: &Clock,
 ) -> Result<Option<Arc<RemoteTier>>, ServerError> {
-    let cache_disk_bytes = disk_cache::prepare(config);
-    if !config.settings.remote_log_storage_system_enable {
+    let has_tier = config.settings.remote_log_storage_system_enable;
+    let cache_disk_bytes = disk_cache::prepare(config, has_tier);
+    if !has_tier {
         return Ok(None);
     }
-    let raw = registry.raw();
-    let mut options = bucket_options(config, clock);
-    let pools = config.pool_sizes();
-    options.idle_buffer_bytes = usize::try_from(pools.idle_buffer_bytes).unwrap_or(usize::MAX);
-    let downloads = background("store", clock);
-    options.background = downloads.clone();
-    let url = config.store_url.clone();
-    let bucket =
-        Bucket::open(&url, options, &mut raw.lock()).map_err(|source| ServerError::OpenBucket {
-            url: url.clone(),
-            source,
-        })?;
-    let node_id = BrokerId(config.settings.node_id);
-    let ours = &config.strandline;
-    let mut options = RemoteTierOptions::new(bucket, cluster_id, node_id, config.cache_dir.clone());
-    options.downloads = downloads;
-    options.uploads = background("upload", clock);
-    options.upload_memory_bytes = ours.upload_memory_bytes;
-    options.read_ahead_budget_bytes = ours.read_ahead_memory_bytes;
-    options.fill_budget_bytes = pools.fill_bytes;
-    options.response_budget_bytes = pools.response_slack_bytes;
-    options.index_cache_bytes = usize::try_from(pools.index_cache_bytes).unwrap_or(usize::MAX);
-    options.cache_write_bytes = pools.cache_write_bytes;
-    options.cache_memory_bytes = ours.cache_memory_bytes;
-    options.cache_disk_bytes = Some(cache_disk_bytes);
-    options.delete_grace_ms = ours.tier_delete_delay_ms;
-    if let Some(path) = ours.store_prices_file.clone() {
-        let prices = std::fs::read_to_string(&path)
-            .and_then(|text| text.parse().map_err(std::io::Error::other));
-        options.prices = prices.map_err(|source| ServerError::Prices { path, source })?;
-    }
-    let tier = RemoteTier::open(options, &mut raw.lock())?;
+    let store = Store::open(config, Bucket::open, registry, clock)?;
+    let tier = store.tier(config, cluster_id, cache_disk_bytes, registry)?;
     tier.set_locked(true);
     Ok(Some(Arc::new(tier)))
+}
+
+/// The bucket, and the threads that read from it.
+#[derive(Debug)]
+pub(super) struct Store {
+    pub(super) bucket: Arc<Bucket>,
+    pub(super) downloads: Background,
+}
+
+impl Store {
+    pub(super) fn open(
+        config: &BrokerConfig,
+        open: impl FnOnce(&str, BucketOptions, &mut Registry) -> Result<Arc<Bucket>, OpenBucketError>,
+        registry: &MetricsRegistry,
+        clock: &Clock,
+    ) -> Result<Self, ServerError> {
+        let raw = registry.raw();
+        let mut options = bucket_options(config, clock);
+        let pools = config.pool_sizes();
+        options.idle_buffer_bytes = usize::try_from(pools.idle_buffer_bytes).unwrap_or(usize::MAX);
+        let downloads = background("store", clock);
+        options.background = downloads.clone();
+        let url = config.store_url.clone();
+        let bucket =
+            open(&url, options, &mut raw.lock()).map_err(|source| ServerError::OpenBucket {
+                url: url.clone(),
+                source,
+            })?;
+        Ok(Self { bucket, downloads })
+    }
+
+    pub(super) fn tier(
+        &self,
+        config: &BrokerConfig,
+        cluster_id: &str,
+        cache_disk_bytes: u64,
+        registry: &MetricsRegistry,
+    ) -> Result<RemoteTier, ServerError> {
+        let (bucket, pools) = (Arc::clone(&self.bucket), config.pool_sizes());
+        let node_id = BrokerId(config.settings.node_id);
+        let ours = &config.strandline;
+        let mut options =
+            RemoteTierOptions::new(bucket, cluster_id, node_id, config.cache_dir.clone());
+        options.downloads = self.downloads.clone();
+        options.uploads = background("upload", self.bucket.clock());
+        options.upload_memory_bytes = ours.upload_memory_bytes;
+        options.read_ahead_budget_bytes = ours.read_ahead_memory_bytes;
+        options.fill_budget_bytes = pools.fill_bytes;
+        options.response_budget_bytes = pools.response_slack_bytes;
+        options.index_cache_bytes = usize::try_from(pools.index_cache_bytes).unwrap_or(usize::MAX);
+        options.cache_write_bytes = pools.cache_write_bytes;
+        options.cache_memory_bytes = ours.cache_memory_bytes;
+        options.cache_disk_bytes = Some(cache_disk_bytes);
+        options.delete_grace_ms = ours.tier_delete_delay_ms;
+        if let Some(path) = ours.store_prices_file.clone() {
+            let prices = std::fs::read_to_string(&path)
+                .and_then(|text| text.parse().map_err(std::io::Error::other));
+            options.prices = prices.map_err(|source| ServerError::Prices { path, source })?;
+        }
+        Ok(RemoteTier::open(options, &mut registry.raw().lock())?)
+    }
 }
 
 /// Starts the uploads and the conversions to tables, if the cold tier is enabled.

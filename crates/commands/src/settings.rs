@@ -33,6 +33,11 @@ pub fn load(args: &ServerArgs) -> Result<Choice, Vec<String>> {
     choose(args, None)?.for_start()
 }
 
+/// Like [`load`], for a node whose bucket is an argument.
+pub fn load_for_bucket(args: &ServerArgs, url: &str) -> Result<Choice, Vec<String>> {
+    choose(args, Some(url))?.for_start()
+}
+
 /// Loads the settings of a command that only uses a bucket.
 pub(crate) fn load_with_bucket(
     args: &ServerArgs,

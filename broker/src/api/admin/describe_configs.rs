@@ -83,7 +83,7 @@ fn entries(
     match ConfigResourceType::from_id(resource.resource_type) {
         Some(ConfigResourceType::Topic) => {
             TopicName::new(name).map_err(|e| (ErrorCode::InvalidTopicException, e.to_string()))?;
-            let image = broker.metadata.image();
+            let image = broker.image();
             if image.topics().by_name(name).is_none() {
                 let text = format!("topic '{name}' does not exist");
                 return Err((ErrorCode::UnknownTopicOrPartition, text));

@@ -21,7 +21,7 @@ pub(crate) async fn handle(
     if !has_valid_cursor(&request) {
         return invalid_request(&request);
     }
-    let image = context.broker.metadata.image();
+    let image = context.broker.image();
     let max_partitions = context.broker.config.max_request_partition_size_limit();
     let mut left = size_or_zero(request.response_partition_limit).clamp(1, max_partitions);
     let mut names: Vec<String> = if request.topics.is_empty() {

@@ -28,7 +28,7 @@ pub(crate) async fn handle(
     if !requested.iter().all(|kind| all.contains(kind)) {
         return response.with_error_code(ErrorCode::UnsupportedVersion.code());
     }
-    let image = context.broker.metadata.image();
+    let image = context.broker.image();
     let names = |kind: i8| -> Vec<String> {
         match ConfigResourceType::from_id(kind) {
             Some(Topic) => image

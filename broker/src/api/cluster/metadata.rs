@@ -26,7 +26,7 @@ pub(crate) async fn handle(context: &RequestContext, request: MetadataRequest) -
         .departures
         .wait_for_decision(&broker.metadata, &broker.clock)
         .await;
-    let image = broker.metadata.image();
+    let image = broker.image();
     let topics = match &request.topics {
         Some(topics) if !(version == 0 && topics.is_empty()) => {
             if !is_well_formed(&request, version) {

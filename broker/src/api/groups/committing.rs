@@ -54,7 +54,7 @@ impl ExistingPartitions {
     pub(crate) fn new<'r>(context: &RequestContext, topics: impl Iterator<Item = &'r str>) -> Self {
         let denied = topics.filter(|name| !context.may(Read, Resource::topic(name)));
         Self {
-            image: context.broker.metadata.image(),
+            image: context.broker.image(),
             denied: denied.map(str::to_owned).collect(),
         }
     }

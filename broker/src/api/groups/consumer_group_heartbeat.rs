@@ -49,11 +49,8 @@ async fn heartbeat(
     request: ConsumerGroupHeartbeatRequest,
 ) -> Result<ConsumerHeartbeatReply, Failure> {
     let groups = &context.broker.groups;
-    features::require_consumer_groups(
-        &context.broker.metadata.image(),
-        &context.broker.config.get(),
-    )
-    .map_err(|why| (ErrorCode::UnsupportedVersion, Some(why.into())))?;
+    features::require_consumer_groups(&context.broker.image(), &context.broker.config.get())
+        .map_err(|why| (ErrorCode::UnsupportedVersion, Some(why.into())))?;
     for name in request.subscribed_topic_names.iter().flatten() {
         let access = context.require(Describe, Resource::topic(name));
         access.map_err(|code| (code, None))?;

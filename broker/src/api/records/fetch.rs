@@ -11,6 +11,7 @@ mod partition_read;
 mod pass;
 mod plan;
 mod remote;
+mod replayed;
 mod reply;
 mod resolve;
 
@@ -19,7 +20,7 @@ use std::sync::Arc;
 use strandline_hosting::{Leader, Watch};
 use strandline_net::Outcome;
 use strandline_types::AclOperation::ClusterAction;
-use strandline_types::Resource;
+use strandline_types::{Resource, TopicId};
 use strandline_wire::messages::FetchRequest;
 use strandline_wire::{ErrorCode, FetchResponseHead, encode_fetch_response};
 
@@ -78,7 +79,11 @@ pub(crate) async fn handle(context: &RequestContext, request: FetchRequest) -> O
     if let Some(meter) = meter {
         apply_quotas(context, meter, &wanted, &mut limits);
     }
-    let pass = poll(context, &wanted, &limits).await;
+    let pass = match broker.replay() {
+        None => poll(context, &wanted, &limits).await,
+        // The box keeps this state out of an ordinary broker's fetches.
+        Some(replay) => Box::pin(replayed::poll(context, replay, &wanted, &limits)).await,
+    };
     let throttle_time_ms = meter.map_or(0, |meter| meter.finish_fetch(pass.bytes));
     if throttle_time_ms > 0 {
         // F-46: a client does not use the session of a throttled full fetch.
@@ -96,11 +101,18 @@ fn apply_quotas(
     wanted: &[RequestedPartition],
     limits: &mut Limits,
 ) {
-    let mut cold = Vec::new();
+    let (mut cold, mut replayed) = (Vec::new(), Vec::new());
     if meter.limits_remote() {
         let is_remote = |w: &&RequestedPartition| matches!(plan(w, limits), Plan::Remote(_));
         let partitions = wanted.iter().filter(is_remote).flat_map(|w| &w.partition);
         cold.extend(partitions.map(|partition| &partition.id));
+        let keys = wanted.iter().map(|w| &w.fetch.key);
+        replayed.extend(
+            keys.filter_map(|key| {
+                context.replayed(&key.topic, TopicId(key.topic_id), key.partition)
+            }),
+        );
+        cold.extend(replayed.iter().map(|partition| &partition.id));
     }
     if !cold.is_empty() {
         meter.find_groups(context.client.peer.ip(), &cold);

@@ -44,7 +44,7 @@ impl LeaderHints {
         if !is_elsewhere {
             return None;
         }
-        let image = context.broker.metadata.image();
+        let image = context.broker.image();
         let topic = match topic_id {
             id if id.is_nil() => image.topics().by_name(topic),
             id => image.topics().by_id(TopicId(id)),
@@ -70,7 +70,7 @@ impl LeaderHints {
         if self.named.is_empty() {
             return Vec::new();
         }
-        let image = context.broker.metadata.image();
+        let image = context.broker.image();
         let named = self.named.into_iter();
         let endpoint = |id: BrokerId| {
             let broker = image.cluster().broker(id)?;

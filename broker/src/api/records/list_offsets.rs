@@ -5,8 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strandline_hosting::{Leader, OffsetLookup, Partition, reads};
+use strandline_replay::ReplayedPartition;
 use strandline_types::AclOperation::{ClusterAction, Describe};
-use strandline_types::{IsolationLevel, ListOffsetsTimestamp, Resource};
+use strandline_types::{IsolationLevel, ListOffsetsTimestamp, Resource, TopicId};
 use strandline_wire::ErrorCode;
 use strandline_wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsRequest};
 use strandline_wire::messages::list_offsets_response::{
@@ -16,6 +17,11 @@ use strandline_wire::messages::list_offsets_response::{
 use crate::api::context::RequestContext;
 use crate::error_codes;
 use crate::observability::first_unread::{self, FIRST_UNREAD_TAG};
+
+enum Found {
+    Hosted(Arc<Partition>),
+    Replayed(Arc<ReplayedPartition>),
+}
 
 pub(crate) async fn handle(
     context: &RequestContext,
@@ -43,10 +49,13 @@ pub(crate) async fn handle(
                 Err(ErrorCode::TopicAuthorizationFailed)
             } else if duplicates.contains(&(topic.name.as_str(), p.partition_index)) {
                 Err(ErrorCode::InvalidRequest) // O-1
+            } else if let Some(it) = context.replayed(&topic.name, TopicId::ZERO, p.partition_index)
+            {
+                Ok(Found::Replayed(it))
             } else {
                 let replicas = &context.broker.replicas;
                 let found = replicas.by_name(&topic.name, p.partition_index);
-                found.map_err(error_codes::for_partition)
+                found.map(Found::Hosted).map_err(error_codes::for_partition)
             };
             list_partition(context, found, p, isolation, timeout)
         });
@@ -124,14 +133,19 @@ fn timeout(context: &RequestContext, request: &ListOffsetsRequest) -> Duration {
 
 async fn list_partition(
     context: &RequestContext,
-    found: Result<Arc<Partition>, ErrorCode>,
+    found: Result<Found, ErrorCode>,
     requested: &ListOffsetsPartition,
     isolation: IsolationLevel,
     timeout: Duration,
 ) -> ListOffsetsPartitionResponse {
     let version = context.version();
     let result = match found {
-        Ok(partition) => lookup(context, &partition, requested, isolation, timeout).await,
+        Ok(Found::Replayed(partition)) => {
+            lookup_replayed(context, &partition, requested, isolation, timeout).await
+        }
+        Ok(Found::Hosted(partition)) => {
+            lookup(context, &partition, requested, isolation, timeout).await
+        }
         Err(code) => Err(code),
     };
     let out = ListOffsetsPartitionResponse::default()
@@ -165,9 +179,7 @@ async fn lookup(
         let checked = partition.check_epoch(requested.current_leader_epoch); // O-6
         checked.map_err(error_codes::for_partition)?;
     }
-    let wanted = ListOffsetsTimestamp::from_wire(requested.timestamp)
-        .filter(|t| version >= first_version(*t))
-        .ok_or(ErrorCode::UnsupportedVersion)?; // O-1
+    let wanted = timestamp(requested, version)?;
     let needs_end = matches!(
         wanted,
         ListOffsetsTimestamp::Latest
@@ -185,6 +197,29 @@ async fn lookup(
     let result = context.broker.clock.timeout(timeout, result).await;
     let found = result.map_err(|_| ErrorCode::RequestTimedOut)?;
     found.map_err(|error| error_codes::for_partition(partition.unless_deleted(error)))
+}
+
+async fn lookup_replayed(
+    context: &RequestContext,
+    partition: &Arc<ReplayedPartition>,
+    requested: &ListOffsetsPartition,
+    isolation: IsolationLevel,
+    timeout: Duration,
+) -> Result<OffsetLookup, ErrorCode> {
+    let wanted = timestamp(requested, context.version())?;
+    let result = Box::pin(partition.list_offset(requested.current_leader_epoch, wanted, isolation));
+    let result = context.broker.clock.timeout(timeout, result).await;
+    let found = result.map_err(|_| ErrorCode::RequestTimedOut)?;
+    found.map_err(error_codes::for_partition)
+}
+
+fn timestamp(
+    requested: &ListOffsetsPartition,
+    version: i16,
+) -> Result<ListOffsetsTimestamp, ErrorCode> {
+    ListOffsetsTimestamp::from_wire(requested.timestamp)
+        .filter(|t| version >= first_version(*t))
+        .ok_or(ErrorCode::UnsupportedVersion) // O-1
 }
 
 /// Returns the first request version that supports this timestamp.

@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
+use futures::future::join_all;
 use strandline_hosting::{Leader, PartitionError};
 use strandline_types::AclOperation::{ClusterAction, Describe};
-use strandline_types::Resource;
+use strandline_types::{Offset, Resource, TopicId};
 use strandline_wire::ErrorCode;
 use strandline_wire::messages::OffsetForLeaderEpochRequest;
 use strandline_wire::messages::offset_for_leader_epoch_request::{
@@ -34,8 +35,8 @@ pub(crate) async fn handle(
         .map(|it| (it, is_allowed(it)))
         .collect();
     let is_confirmed = confirm_if_needed(context, &topics).await;
-    let topics = topics.into_iter().map(|(topic, is_allowed)| {
-        let partitions = topic.partitions.iter().map(|requested| {
+    let topics = topics.into_iter().map(|(topic, is_allowed)| async move {
+        let partitions = topic.partitions.iter().map(|requested| async move {
             let result = EpochEndOffset::default()
                 .with_partition(requested.partition)
                 .with_leader_epoch(-1)
@@ -43,16 +44,16 @@ pub(crate) async fn handle(
             if !is_allowed {
                 return result.with_error_code(ErrorCode::TopicAuthorizationFailed.code());
             }
-            match end_offset(context, &topic.topic, requested, is_confirmed) {
+            match end_offset(context, &topic.topic, requested, is_confirmed).await {
                 Ok((epoch, end)) => result.with_leader_epoch(epoch).with_end_offset(end),
                 Err(error) => result.with_error_code(error_codes::for_partition(error).code()),
             }
         });
         OffsetForLeaderTopicResult::default()
             .with_topic(topic.topic.clone())
-            .with_partitions(partitions.collect())
+            .with_partitions(join_all(partitions).await)
     });
-    OffsetForLeaderEpochResponse::default().with_topics(topics.collect())
+    OffsetForLeaderEpochResponse::default().with_topics(join_all(topics).await)
 }
 
 /// Catches up with the controller if the client has seen a newer leader epoch than this broker.
@@ -75,12 +76,23 @@ async fn confirm_if_needed(
     is_needed && broker.clock.timeout(CONFIRM_TIMEOUT, caught_up).await == Ok(true)
 }
 
-fn end_offset(
+async fn end_offset(
     context: &RequestContext,
     topic: &str,
     requested: &OffsetForLeaderPartition,
     is_confirmed: bool,
 ) -> Result<(i32, i64), PartitionError> {
+    if let Some(partition) = context.replayed(topic, TopicId::ZERO, requested.partition) {
+        let timeout = context.broker.config.remote_list_offsets_timeout();
+        let view = context
+            .broker
+            .clock
+            .timeout(timeout, Box::pin(partition.view(Offset::MAX)));
+        let view = view.await.map_err(|_| PartitionError::Storage)??;
+        view.check_epoch(requested.current_leader_epoch)?;
+        let end = view.end_of_epoch(requested.leader_epoch);
+        return Ok((end.epoch, end.end_offset));
+    }
     let partition = context
         .broker
         .replicas

@@ -23,7 +23,7 @@ impl RequestContext {
     /// Returns the operations that the client may perform on a resource.
     pub(crate) fn operations(&self, resource: Resource<'_>) -> Operations {
         self.authorizer().map_or(Operations::ALL, |authorizer| {
-            let image = self.broker.metadata.image();
+            let image = self.broker.image();
             authorizer.operations(image.acls(), self.requester(), resource)
         })
     }
@@ -59,7 +59,7 @@ impl RequestContext {
         let Some(authorizer) = self.authorizer() else {
             return Ok(());
         };
-        let image = self.broker.metadata.image();
+        let image = self.broker.image();
         let (acls, id) = (image.acls(), TopicId(id));
         let topic = || match id.is_zero() {
             true => Some(Resource::topic(name)),
@@ -97,7 +97,7 @@ impl RequestContext {
     /// Returns `true` if there is a topic name that the client may write to.
     pub(crate) fn may_write_any_topic(&self) -> bool {
         self.authorizer().is_none_or(|authorizer| {
-            let (image, client) = (self.broker.metadata.image(), self.requester());
+            let (image, client) = (self.broker.image(), self.requester());
             authorizer.allows_any(
                 image.acls(),
                 client,
@@ -117,7 +117,10 @@ impl RequestContext {
     }
 
     pub(crate) fn authorizer(&self) -> Option<&Authorizer> {
-        self.broker.authorization.authorizer.as_ref()
+        match self.broker.replay() {
+            None => self.broker.authorization.authorizer.as_ref(),
+            Some(replay) => replay.authorizer(),
+        }
     }
 
     fn requester(&self) -> Requester<'_> {

@@ -19,9 +19,7 @@ pub(crate) async fn handle(
         // No ACL has an unknown id.
         return DescribeAclsResponse::default();
     };
-    let acls: Vec<Acl> = filter
-        .select(context.broker.metadata.image().acls())
-        .collect();
+    let acls: Vec<Acl> = filter.select(context.broker.image().acls()).collect();
     let resources = acls.chunk_by(|a, b| a.pattern == b.pattern).map(|acls| {
         let entries = acls.iter().map(|Acl { entry, .. }| {
             AclDescription::default()

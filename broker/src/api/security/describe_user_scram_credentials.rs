@@ -18,7 +18,7 @@ pub(crate) async fn handle(
     context: &RequestContext,
     request: DescribeUserScramCredentialsRequest,
 ) -> DescribeUserScramCredentialsResponse {
-    let image = context.broker.metadata.image();
+    let image = context.broker.image();
     // Each user, and whether the request repeats it.
     let mut users = BTreeMap::new();
     for user in request.users.iter().flatten() {

@@ -23,6 +23,12 @@ pub(super) fn readyz(health: &Health, node: Option<&Node>, with_names: bool) -> 
         _ if broker.is_some_and(|broker| broker.log_dirs.is_offline()) => {
             "every log directory is offline\n".to_owned()
         }
+        _ if broker
+            .and_then(|it| it.replay())
+            .is_some_and(|it| !it.has_store()) =>
+        {
+            "the source's bucket does not respond\n".to_owned()
+        }
         Phase::CatchingUp(missing) => format!("catching up\n{}", missing.lines(with_names)),
         Phase::Ready => return (StatusCode::OK, "ready\n".to_owned()),
     };

@@ -132,7 +132,7 @@ impl LagReader {
         broker: &Broker,
         groups: Vec<GroupSummary>,
     ) -> Vec<Group> {
-        let image = broker.metadata.image();
+        let image = broker.image();
         let calls = questions(&image, &groups).into_iter().map(|(id, wanted)| {
             let peers = &self.peers;
             self.ask(Leader { broker, peers, id }, wanted)

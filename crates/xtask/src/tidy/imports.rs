@@ -11,7 +11,7 @@ use crate::run::Failure;
 use crate::tidy::finding::Finding;
 
 /// The workspace crates, lowest layer first, each with the workspace crates that it may import.
-const ALLOWED_IMPORTS: [(&str, &[&str]); 32] = [
+const ALLOWED_IMPORTS: [(&str, &[&str]); 33] = [
     ("types", &[]),
     ("env", &[]),
     ("records", &["types"]),
@@ -144,6 +144,23 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 32] = [
         ],
     ),
     (
+        "replay",
+        &[
+            "bucket",
+            "config",
+            "env",
+            "hosting",
+            "log",
+            "metadata",
+            "node",
+            "records",
+            "recovery",
+            "telemetry",
+            "tiering",
+            "types",
+        ],
+    ),
+    (
         "broker",
         &[
             "types",
@@ -169,6 +186,7 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 32] = [
             "commands",
             "console",
             "import",
+            "replay",
         ],
     ),
     // Measures the crates that it imports; nothing imports it.

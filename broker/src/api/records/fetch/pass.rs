@@ -120,7 +120,7 @@ fn queue_retries(entries: &mut [Entry<'_>], round: Round, max_bytes: usize) -> O
 
 /// Removes the records that exceed the response's limit (F-4). Remote reads run concurrently, so
 /// the later partitions do not know that the first batch was larger than its share.
-fn fit_to_budget(entries: &mut [Entry<'_>], mut budget: Budget) {
+pub(super) fn fit_to_budget(entries: &mut [Entry<'_>], mut budget: Budget) {
     for Entry { result, .. } in entries {
         if !budget.try_spend(result.bytes)
             && let Some(visible) = result.visible
@@ -155,14 +155,16 @@ impl<'a> Pass<'a> {
     }
 
     /// Adds the topics and the redirections to the results, and computes the totals.
-    fn new(mut entries: Vec<Entry<'a>>) -> Self {
+    pub(super) fn new(mut entries: Vec<Entry<'a>>) -> Self {
         let (mut bytes, mut must_respond) = (0, false);
         for Entry {
             request, result, ..
         } in &mut entries
         {
             let is_readable = result.code == ErrorCode::None && result.diverging.is_none();
-            result.topic = request.partition.as_ref().ok().map(|p| p.id.topic.clone());
+            if let Ok(partition) = &request.partition {
+                result.topic = Some(partition.id.topic.clone());
+            }
             result.read_replica = request.read_replica.filter(|_| is_readable);
             bytes += result.bytes;
             must_respond |= !is_readable || result.read_replica.is_some();

@@ -114,7 +114,7 @@ pub(super) async fn read_remote(
     round
 }
 
-fn add_records(read: &mut PartitionRead, data: RemoteRead, memory: Option<Share>) {
+pub(super) fn add_records(read: &mut PartitionRead, data: RemoteRead, memory: Option<Share>) {
     read.bytes = data.parts.iter().map(bytes::Bytes::len).sum();
     read.memory = memory;
     read.end_offset = data.end_offset;
@@ -190,7 +190,7 @@ fn note_replay(context: &RequestContext, partition: &Partition, read: &RemoteRea
 }
 
 /// Counts a read in the client's metrics and quotas.
-fn charge(context: &RequestContext, bytes: usize) {
+pub(super) fn charge(context: &RequestContext, bytes: usize) {
     let clients = &context.broker.metrics.cold_clients;
     clients.record(context.client.principal.name(), context.client_id(), bytes);
     if let Some(meter) = &context.meter {

@@ -42,6 +42,10 @@ pub(super) struct Leader<'a> {
 
 impl Leader<'_> {
     pub(super) async fn high_watermarks(&self, questions: &[Question]) -> Vec<Option<Offset>> {
+        if let Some(replay) = self.broker.replay() {
+            let end = |it: &Question| replay.high_watermark(it.topic.id(), it.partition);
+            return questions.iter().map(end).collect();
+        }
         if self.id == self.broker.node_id {
             let partitions = questions.iter().map(|question| self.local(question));
             return partitions.map(|p| Some(p?.log.high_watermark())).collect();

@@ -1,0 +1,123 @@
+//! Decides which requests a replay broker refuses, and finds the partitions of its source.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use strandline_net::Outcome;
+use strandline_node::history_messages::{HISTORY_TAG, Refusal};
+use strandline_replay::ReplayedPartition;
+use strandline_telemetry::Throttle;
+use strandline_types::TopicId;
+use strandline_wire::messages::{
+    CreateTopicsRequest, CreateTopicsResponse, FindCoordinatorRequest, InitProducerIdRequest,
+    ProduceRequest,
+};
+use strandline_wire::{Api, ErrorCode, WireError, decode_request};
+
+use crate::api::context::{RequestContext, respond};
+use crate::api::refusals;
+
+const WHY: &str =
+    "this is a read-only replay broker: send writes and changes to the source cluster";
+const KEY_TYPE_TRANSACTION: i8 = 1;
+
+/// Returns the refusal, unless the request only reads or concerns a group. No client retries these errors.
+pub(super) fn refusal(
+    context: &RequestContext,
+    body: &Bytes,
+) -> Result<Option<Outcome>, WireError> {
+    static LINES: Throttle = Throttle::new(10_000);
+    let Some(code) = error_for(context, body.clone())? else {
+        return Ok(None);
+    };
+    let header = &context.header;
+    context.count_error(code.code());
+    // Some responses have no room for a message.
+    if let Some(suppressed) = LINES.pass(context.broker.clock.monotonic_ms()) {
+        tracing::info!(api = header.api.name, client_id = context.client_id(), peer = %context.client.peer, suppressed, "refused a request, because {WHY}");
+    }
+    Ok(Some(match header.api.api {
+        Api::Produce if decode_request::<ProduceRequest>(header, body.clone())?.acks == 0 => {
+            Outcome::Close(WHY)
+        }
+        Api::CreateTopics
+            if decode_request::<CreateTopicsRequest>(header, body.clone())?
+                .unknown_tagged_fields
+                .contains_key(&HISTORY_TAG) =>
+        {
+            // This type always encodes.
+            let field = serde_json::to_vec(&Err::<(), _>(Refusal::Invalid(WHY.to_owned())))
+                .unwrap_or_default();
+            respond(
+                context,
+                CreateTopicsResponse::default()
+                    .with_unknown_tagged_field(HISTORY_TAG, field.into()),
+            )
+        }
+        _ => Outcome::frame(refusals::frame(header, body.clone(), code, WHY)?),
+    }))
+}
+
+fn error_for(context: &RequestContext, body: Bytes) -> Result<Option<ErrorCode>, WireError> {
+    let header = &context.header;
+    let is_transactional = match header.api.api {
+        Api::FindCoordinator => {
+            decode_request::<FindCoordinatorRequest>(header, body)?.key_type == KEY_TYPE_TRANSACTION
+        }
+        // An idempotent producer gets an id, because only Produce can tell it why it fails.
+        Api::InitProducerId => decode_request::<InitProducerIdRequest>(header, body)?
+            .transactional_id
+            .is_some(),
+        Api::ApiVersions
+        | Api::SaslHandshake
+        | Api::SaslAuthenticate
+        | Api::Metadata
+        | Api::Fetch
+        | Api::ListOffsets
+        | Api::OffsetForLeaderEpoch
+        | Api::JoinGroup
+        | Api::SyncGroup
+        | Api::Heartbeat
+        | Api::LeaveGroup
+        | Api::ConsumerGroupHeartbeat
+        | Api::ConsumerGroupDescribe
+        | Api::OffsetCommit
+        | Api::OffsetFetch
+        | Api::OffsetDelete
+        | Api::ListGroups
+        | Api::DescribeGroups
+        | Api::DeleteGroups
+        | Api::DescribeAcls
+        | Api::DescribeClientQuotas
+        | Api::DescribeCluster
+        | Api::DescribeConfigs
+        | Api::DescribeLogDirs
+        | Api::DescribeQuorum
+        | Api::DescribeTopicPartitions
+        | Api::DescribeUserScramCredentials
+        | Api::ListConfigResources
+        | Api::ListPartitionReassignments
+        | Api::ListTransactions => false,
+        _ => return Ok(Some(ErrorCode::PolicyViolation)),
+    };
+    Ok(is_transactional.then_some(ErrorCode::TransactionalIdAuthorizationFailed))
+}
+
+impl RequestContext {
+    /// Returns a partition of a replay broker's source. Finds the topic by `id` unless that is zero.
+    pub(super) fn replayed(
+        &self,
+        name: &str,
+        id: TopicId,
+        index: i32,
+    ) -> Option<Arc<ReplayedPartition>> {
+        let (replay, image) = (self.broker.replay()?, self.broker.image());
+        let topic = match id.is_zero() {
+            true => image.topics().by_name(name),
+            false => image.topics().by_id(id),
+        };
+        replay
+            .partition(topic.filter(|it| !it.name().is_internal())?, index)
+            .ok()
+    }
+}

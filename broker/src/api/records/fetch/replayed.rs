@@ -1,0 +1,236 @@
+//! A consumer's fetch on a replay broker. Rules: F-4, F-6, F-31, F-60, F-62.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use futures::future::join_all;
+use strandline_hosting::{ReadPlan, ReadRequest};
+use strandline_replay::{ReadError, Replay, ReplayedPartition, View};
+use strandline_tiering::Cutoff;
+use strandline_types::AclOperation::Read;
+use strandline_types::TopicId;
+use strandline_wire::ErrorCode;
+
+use crate::api::context::RequestContext;
+use crate::api::records::fetch::budget::{Allowance, Budget};
+use crate::api::records::fetch::entry::Entry;
+use crate::api::records::fetch::limits::Limits;
+use crate::api::records::fetch::partition_read::{PartitionRead, RequestedPartition};
+use crate::api::records::fetch::pass::{self, Pass, fit_to_budget};
+use crate::api::records::fetch::plan::Reason;
+use crate::api::records::fetch::remote::{add_records, charge};
+
+/// A waiting fetch looks again after this time, because a chain can grow without a cut.
+const RECHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// A partition of the source with records to read.
+type Unread = Option<(Arc<ReplayedPartition>, Arc<View>)>;
+
+/// Reads until there are records, or the wait times out. Records arrive only with a cut, so waiting
+/// for `min_bytes` would gain nothing.
+pub(super) async fn poll<'a>(
+    context: &RequestContext,
+    replay: &Replay,
+    wanted: &'a [RequestedPartition],
+    limits: &Limits,
+) -> Pass<'a> {
+    let clock = &context.broker.clock;
+    let deadline = clock.after(limits.max_wait);
+    loop {
+        let next_cut = replay.next_cut();
+        let pass = read(context, wanted, limits).await;
+        // Some clients repeat a fetch at once after a storage error, and each attempt costs requests.
+        let is_urgent = |it: &Entry<'_>| {
+            it.result.diverging.is_some()
+                || !matches!(
+                    it.result.code,
+                    ErrorCode::None | ErrorCode::KafkaStorageError
+                )
+        };
+        if pass.bytes >= limits.min_bytes.min(1)
+            || wanted.is_empty()
+            || pass.entries.iter().any(is_urgent)
+        {
+            return pass;
+        }
+        let _ = clock
+            .timeout_at(deadline.min(clock.after(RECHECK_INTERVAL)), next_cut)
+            .await;
+        if clock.instant() >= deadline {
+            return pass;
+        }
+    }
+}
+
+async fn read<'a>(
+    context: &RequestContext,
+    wanted: &'a [RequestedPartition],
+    limits: &Limits,
+) -> Pass<'a> {
+    let deadline = || {
+        context
+            .broker
+            .clock
+            .after(context.broker.config.remote_fetch_max_wait())
+    };
+    let mut planned = join_all(
+        wanted
+            .iter()
+            .map(|it| plan(context, it, limits, deadline())),
+    )
+    .await;
+    let (until, cutoff) = (deadline(), &Cutoff::default());
+    // If no read returns records, their budget goes to the next partitions.
+    while !cutoff.is_triggered() && planned.iter().any(|it| it.1.is_some()) {
+        let (mut budget, mut reads) = (Budget::new(limits.max_bytes), Vec::new());
+        for (entry, unread) in planned.iter_mut().filter(|it| it.1.is_some()) {
+            if let Some(allowance) = budget.reserve(entry.request.fetch.max_bytes)
+                && let Some((partition, view)) = unread.take()
+            {
+                let job = Job {
+                    context,
+                    limits,
+                    allowance,
+                    until,
+                    cutoff,
+                };
+                reads.push(async move { job.run(&partition, &view, entry).await });
+            }
+        }
+        join_all(reads).await;
+        if context.broker.clock.instant() >= until {
+            break;
+        }
+    }
+    let mut entries: Vec<_> = planned.into_iter().map(|it| it.0).collect();
+    fit_to_budget(&mut entries, Budget::new(limits.max_bytes));
+    Pass::new(entries)
+}
+
+async fn plan<'a>(
+    context: &RequestContext,
+    wanted: &'a RequestedPartition,
+    limits: &Limits,
+    until: Instant,
+) -> (Entry<'a>, Unread) {
+    let (fetch, key) = (&wanted.fetch, &wanted.fetch.key);
+    let is_unknown_here = matches!(
+        wanted.partition,
+        Err(ErrorCode::UnknownTopicId | ErrorCode::UnknownTopicOrPartition)
+    );
+    let find = || context.replayed(&key.topic, TopicId(key.topic_id), key.partition);
+    let Some(partition) = is_unknown_here.then(find).flatten() else {
+        // The request has failed, or is for this broker's own `__consumer_offsets`.
+        let limits = Limits {
+            may_hold_batches: false,
+            ..*limits
+        };
+        let mut own = pass::read(context, std::slice::from_ref(wanted), &limits).await;
+        return (
+            own.entries.pop().unwrap_or_else(|| Entry::unread(wanted)),
+            None,
+        );
+    };
+    // The topic id may have been unknown when the request was authorized.
+    if let Err(code) = context.require_for_records(Read, &key.topic, key.topic_id) {
+        return (Entry::done(wanted, PartitionRead::error(code)), None);
+    }
+    let request = ReadRequest {
+        offset: fetch.fetch_offset,
+        current_leader_epoch: fetch.current_leader_epoch,
+        last_fetched_epoch: fetch.last_fetched_epoch,
+        isolation: limits.isolation,
+        is_follower: false,
+        has_rack: false,
+    };
+    let view = context
+        .broker
+        .clock
+        .timeout_at(until, partition.view(request.offset))
+        .await;
+    let planned = view.map(|view| view.and_then(|view| Ok((view.plan_read(&request)?, view))));
+    let (mut result, view) = match planned {
+        // F-60: the view keeps loading for a later fetch.
+        Err(_) => (PartitionRead::error(ErrorCode::None), None),
+        Ok(Err(error)) => (PartitionRead::from_error(error), None),
+        Ok(Ok(((visible, ReadPlan::Diverging(at)), _))) => {
+            (Reason::Diverging(visible, at).into_result(), None)
+        }
+        Ok(Ok(((visible, plan), view))) => (
+            PartitionRead::empty(visible),
+            (plan == ReadPlan::Remote && !limits.defers_remote).then_some(view),
+        ),
+    };
+    result.topic = Some(partition.id.topic.clone());
+    (
+        Entry::done(wanted, result),
+        view.map(|view| (partition, view)),
+    )
+}
+
+/// The read of one partition.
+struct Job<'a> {
+    context: &'a RequestContext,
+    limits: &'a Limits,
+    allowance: Allowance,
+    until: Instant,
+    cutoff: &'a Cutoff,
+}
+
+impl Job<'_> {
+    async fn run(&self, partition: &Arc<ReplayedPartition>, view: &View, entry: &mut Entry<'_>) {
+        let broker = &self.context.broker;
+        let read = async {
+            match self.read(view, entry).await {
+                Ok(()) => Ok(()),
+                Err(error) => partition.recover(view, &error).await,
+            }
+        };
+        let result = broker
+            .clock
+            .timeout_at(self.until, read)
+            .await
+            .ok()
+            .transpose();
+        broker.metrics.cold.observe(&result);
+        match result {
+            Ok(Some(())) => {}
+            Ok(None) => {
+                broker.warn_slow_bucket(&partition.id, broker.config.remote_fetch_max_wait())
+            }
+            Err(error) => {
+                entry.result = PartitionRead {
+                    topic: entry.result.topic.take(),
+                    ..PartitionRead::from_error(error)
+                }
+            }
+        }
+    }
+
+    async fn read(&self, view: &View, entry: &mut Entry<'_>) -> Result<(), ReadError> {
+        let (Allowance { max_bytes, min_one }, isolation) = (self.allowance, self.limits.isolation);
+        let offsets = entry.request.fetch.fetch_offset..view.visible(isolation).upper;
+        let prepared = view.read(offsets, max_bytes, min_one, self.cutoff).await?;
+        let Some(prepared) = prepared.filter(|it| it.size_in_bytes() > 0) else {
+            return Ok(());
+        };
+        let (bytes, memory) = (
+            prepared.size_in_bytes(),
+            &self.context.broker.network.memory,
+        );
+        let Some(memory) = self
+            .cutoff
+            .wait(memory.for_response(bytes, self.until))
+            .await
+            .flatten()
+        else {
+            return Ok(());
+        };
+        self.cutoff.trigger();
+        let (records, aborted) = prepared.take(isolation).await?;
+        charge(self.context, bytes);
+        add_records(&mut entry.result, records, Some(memory));
+        entry.result.aborted = aborted;
+        Ok(())
+    }
+}

@@ -1,0 +1,144 @@
+//! Builds the views of one partition, and reads only what the previous view lacked.
+//!
+//! **Retries**: the outlines of a failed attempt are kept for the next one.
+
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+
+use futures::{StreamExt, TryStreamExt, stream};
+use strandline_log::{LeaderEpochs, OpenTransactions};
+use strandline_recovery::{ChainRange, ExportedLog, Piece};
+use strandline_tiering::{
+    Leadership, ManifestView, RemotePartition, RemotePartitionId, RemoteTier,
+};
+use strandline_types::{Offset, ProducerId};
+
+use crate::error::ReadError;
+use crate::read::extent::{Extent, needs_chain};
+use crate::read::outline::Outline;
+use crate::read::pieces::{Key, Pieces, key};
+use crate::read::tail::Tail;
+use crate::read::view::View;
+use crate::source::snapshot::Exported;
+
+const PARALLEL_PIECES: usize = 16;
+
+#[derive(Debug)]
+pub(super) struct Loader {
+    id: RemotePartitionId,
+    tier: RemoteTier,
+    pieces: Arc<Pieces>,
+    chain: Option<Arc<RemotePartition>>,
+    outlines: HashMap<Key, Outline>,
+}
+
+impl Loader {
+    pub(super) fn new(id: RemotePartitionId, tier: RemoteTier, pieces: Arc<Pieces>) -> Self {
+        Self {
+            id,
+            tier,
+            pieces,
+            chain: None,
+            outlines: HashMap::new(),
+        }
+    }
+
+    /// Without `must_refresh`, the known manifest is used if the pieces continue it.
+    pub(super) async fn load(
+        &mut self,
+        exported: Exported<'_>,
+        must_refresh: bool,
+    ) -> Result<View, ReadError> {
+        self.open_chain(exported.log, must_refresh).await?;
+        let manifest = self.chain.as_ref().map(|it| it.view());
+        if manifest.as_ref().is_some_and(|it| it.manifest().deleted) {
+            return Err(ReadError::Deleted);
+        }
+        let extent = extent(exported.log, manifest.as_ref());
+        let open = self.open_transactions(extent.tail_start).await?;
+        self.read_outlines(&extent.pieces).await?;
+        let outlines = extent
+            .pieces
+            .iter()
+            .filter_map(|it| self.outlines.get(&key(it)));
+        let tail = Tail::new(extent.tail_start, &open, outlines);
+        let tiered = manifest.iter().flat_map(ManifestView::leader_epochs);
+        let mut epochs: Vec<_> = tiered
+            .filter(|it| it.start_offset < extent.tail_start)
+            .map(|it| (it.epoch, it.start_offset))
+            .collect();
+        let last_tiered = epochs.last().map(|it| it.0);
+        epochs.extend(tail.epochs.iter().filter(|it| Some(it.0) > last_tiered));
+        Ok(View {
+            source_end: exported.log.end_offset.max(extent.end_offset),
+            extent,
+            tail,
+            chain: self.chain.clone(),
+            pieces: Arc::clone(&self.pieces),
+            epochs: LeaderEpochs::new(epochs),
+            leader_epoch: exported.leader_epoch,
+            hidden_end: exported.hidden_end,
+            manifest: manifest.map_or(0, |it| it.manifest().number),
+        })
+    }
+
+    async fn open_chain(&mut self, log: &ExportedLog, must_refresh: bool) -> Result<(), ReadError> {
+        match &self.chain {
+            _ if !needs_chain(log) => self.chain = None,
+            Some(chain) => {
+                let known = extent(log, Some(&chain.view()));
+                if must_refresh || known.has_hole || known.tail_start < log.tiered_end {
+                    chain.refresh().await?;
+                }
+            }
+            // Without a leadership, the chain rejects all writes.
+            None => {
+                self.chain = Some(
+                    self.tier
+                        .open_partition(self.id.clone(), Leadership::default())
+                        .await?,
+                )
+            }
+        }
+        Ok(())
+    }
+
+    /// A transaction can have its records in the chain, and its marker in a piece.
+    async fn open_transactions(
+        &self,
+        offset: Offset,
+    ) -> Result<Vec<(ProducerId, Offset)>, ReadError> {
+        let Some(chain) = &self.chain else {
+            return Ok(Vec::new());
+        };
+        match chain.state_at(offset).await? {
+            Some((snapshot, _)) if !snapshot.is_empty() => {
+                OpenTransactions::in_snapshot(&snapshot).ok_or(ReadError::Transactions(offset))
+            }
+            _ => Ok(Vec::new()),
+        }
+    }
+
+    async fn read_outlines(&mut self, wanted: &[Piece]) -> Result<(), ReadError> {
+        let keys: HashSet<_> = wanted.iter().map(key).collect();
+        self.outlines.retain(|key, _| keys.contains(key));
+        let (mut new, pieces) = (wanted.to_vec(), &self.pieces);
+        new.retain(|it| !self.outlines.contains_key(&key(it)));
+        let reads = stream::iter(new)
+            .map(|piece| async move { pieces.outline(&piece).await.map(|it| (key(&piece), it)) });
+        let mut reads = reads.buffer_unordered(PARALLEL_PIECES);
+        while let Some((key, outline)) = reads.try_next().await? {
+            self.outlines.insert(key, outline);
+        }
+        Ok(())
+    }
+}
+
+fn extent(log: &ExportedLog, manifest: Option<&ManifestView>) -> Extent {
+    let range = manifest.map(|it| ChainRange {
+        log_start_offset: it.log_start_offset(),
+        end_offset: it.end_offset(),
+    });
+    let epoch = manifest.and_then(|it| it.epoch_for_offset(it.highest_offset()?));
+    Extent::of(log, range.unwrap_or_default(), epoch)
+}

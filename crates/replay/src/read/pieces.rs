@@ -1,0 +1,142 @@
+//! Downloads the pieces of cuts, and keeps their newest slices in memory.
+//!
+//! **Consistency**: objects never change, and each download verifies its batches. **Cancellation**: a
+//! slice's download continues without its reader, so a fetch that timed out finds it next time.
+
+use std::collections::{HashMap, VecDeque};
+use std::sync::Arc;
+
+use bytes::{Bytes, BytesMut};
+use futures::FutureExt;
+use futures::future::{self, BoxFuture, Shared};
+use parking_lot::Mutex;
+use strandline_env::Background;
+use strandline_records::{Batch, BatchHeader};
+use strandline_recovery::{Catalogue, ObjectId, Piece, RecoveryError};
+use tokio::sync::{Semaphore, SemaphorePermit};
+
+use crate::error::ReadError;
+use crate::read::outline::Outline;
+
+/// The total size of the downloads in progress, and the smallest cache.
+const DOWNLOAD_BYTES: u32 = 32 << 20;
+/// Roughly the memory of a cached slice besides its batches.
+const ENTRY_BYTES: u64 = 512;
+
+/// The object, the position and the size.
+pub(super) type Key = (ObjectId, u64, u64);
+type Download = Shared<BoxFuture<'static, Result<Bytes, Arc<RecoveryError>>>>;
+
+#[derive(Debug)]
+pub(crate) struct Pieces {
+    catalogue: Catalogue,
+    pub(super) background: Background,
+    downloads: Semaphore,
+    cache: Mutex<Cache>,
+}
+
+#[derive(Debug, Default)]
+struct Cache {
+    slices: HashMap<Key, Download>,
+    oldest_first: VecDeque<Key>,
+    bytes: u64,
+    max_bytes: u64,
+}
+
+impl Pieces {
+    pub(crate) fn new(catalogue: Catalogue, background: Background, cache_bytes: u64) -> Self {
+        let max_bytes = cache_bytes.max(DOWNLOAD_BYTES.into());
+        Self {
+            catalogue,
+            background,
+            downloads: Semaphore::new(DOWNLOAD_BYTES as usize),
+            cache: Mutex::new(Cache {
+                max_bytes,
+                ..Cache::default()
+            }),
+        }
+    }
+
+    /// Reads a whole piece, and caches its slices.
+    pub(super) async fn outline(&self, piece: &Piece) -> Result<Outline, ReadError> {
+        let _memory = self.reserve(piece).await;
+        let batches = self.catalogue.get_piece(piece).await.map_err(Arc::new)?;
+        let (outline, mut rest) = (Outline::of(piece, &batches)?, &batches[..]);
+        for slice in &outline.slices {
+            let count =
+                rest.partition_point(|it| it.header().base_offset < slice.piece.next_offset);
+            let (own, later) = rest.split_at(count);
+            let ready = future::ready(Ok(joined(own))).boxed().shared();
+            self.cache.lock().insert(key(&slice.piece), ready);
+            rest = later;
+        }
+        Ok(outline)
+    }
+
+    /// Returns the batches of a slice. Its download starts with this call.
+    pub(super) fn slice(self: &Arc<Self>, piece: Piece) -> Download {
+        let mut cache = self.cache.lock();
+        let known = cache.slices.get(&key(&piece));
+        if let Some(known) = known.filter(|it| it.peek().is_none_or(Result::is_ok)) {
+            return known.clone();
+        }
+        let own = Arc::clone(self);
+        let task = self.background.spawn("read a piece", async move {
+            let _memory = own.reserve(&piece).await;
+            Ok(joined(&own.catalogue.get_piece(&piece).await?))
+        });
+        let result = task.join().map(|it| {
+            it.and_then(Result::ok)
+                .unwrap_or_else(|| Err(Arc::new(RecoveryError::Cancelled)))
+        });
+        let download = result.boxed().shared();
+        cache.insert(key(&piece), download.clone());
+        download
+    }
+
+    async fn reserve(&self, piece: &Piece) -> Option<SemaphorePermit<'_>> {
+        let bytes = u32::try_from(piece.bytes).unwrap_or(u32::MAX);
+        self.downloads
+            .acquire_many(bytes.min(DOWNLOAD_BYTES))
+            .await
+            .ok()
+    }
+}
+
+impl Cache {
+    fn insert(&mut self, key: Key, download: Download) {
+        if self.slices.insert(key, download).is_some() {
+            return;
+        }
+        self.bytes += key.2 + ENTRY_BYTES;
+        while self.bytes > self.max_bytes
+            && let Some(oldest) = self.oldest_first.pop_front()
+        {
+            self.slices.remove(&oldest);
+            self.bytes -= oldest.2 + ENTRY_BYTES;
+        }
+        self.oldest_first.push_back(key);
+    }
+}
+
+pub(super) fn key(piece: &Piece) -> Key {
+    (piece.object, piece.position, piece.bytes)
+}
+
+/// Returns the header and the position of each batch in a verified slice.
+pub(super) fn headers(slice: &[u8]) -> impl Iterator<Item = (BatchHeader, usize)> {
+    let at = |position: usize| Some((BatchHeader::parse(slice.get(position..)?).ok()?, position));
+    std::iter::successors(at(0), move |(header, position)| {
+        at(position + header.size_in_bytes())
+    })
+}
+
+/// Copies the batches, so that they do not keep a larger download in memory.
+fn joined(batches: &[Batch]) -> Bytes {
+    let mut bytes = BytesMut::with_capacity(batches.iter().map(Batch::size_in_bytes).sum());
+    for batch in batches {
+        bytes.extend_from_slice(batch.head());
+        bytes.extend_from_slice(batch.body());
+    }
+    bytes.freeze()
+}

@@ -1,0 +1,102 @@
+//! Finds the source cluster in a bucket, and the topics of a cluster whose catalogue is unavailable.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use futures::{StreamExt, TryStreamExt, stream};
+use strandline_bucket::Bucket;
+use strandline_recovery::{Catalogue, Content, Cut, ExportedLog, ExportedTopic};
+use strandline_tiering::{Leadership, RemotePartitionId, RemoteTier};
+use strandline_types::{TopicId, TopicName};
+
+use crate::error::ReplayError;
+
+const PARALLEL_REQUESTS: usize = 32;
+
+/// Returns the id of the cluster to replay. `known` is the source of the node's earlier runs.
+pub(crate) async fn choose_cluster(
+    bucket: &Arc<Bucket>,
+    wanted: Option<&str>,
+    known: Option<&str>,
+) -> Result<String, ReplayError> {
+    let id = wanted.or(known);
+    let mut found = match Catalogue::clusters(bucket).await.map_err(ReplayError::from) {
+        Err(error) if error.is_denied() => Vec::new(),
+        found => found?,
+    };
+    let has = |found: &[String]| found.iter().any(|it| id.is_none_or(|id| it == id));
+    if !has(&found) {
+        found = all_clusters(bucket).await?;
+    }
+    let (url, list) = (bucket.url(), found.join(", "));
+    Err(ReplayError::Refused(match (known, id, found.as_slice()) {
+        (.., []) => format!("{url} holds no cluster: check the URL"),
+        (Some(known), ..) if id != Some(known) || !has(&found) => format!(
+            "the data directory has group offsets for cluster {known}, and {url} holds {list}: to replay another cluster, choose an empty directory"
+        ),
+        (_, Some(id), _) if has(&found) => return Ok(id.to_owned()),
+        (_, Some(id), _) => format!("{url} does not hold cluster {id}, only {list}"),
+        (_, None, [id]) => return Ok(id.clone()),
+        (_, None, _) => format!("{url} holds the clusters {list}: choose one with --cluster"),
+    }))
+}
+
+/// Each key of a cluster starts with four hex digits and its id.
+async fn all_clusters(bucket: &Bucket) -> Result<Vec<String>, ReplayError> {
+    let mut hashes = bucket.list_children("").await?.prefixes;
+    hashes.retain(|name| name.len() == 4 && name.bytes().all(|it| it.is_ascii_hexdigit()));
+    let listings = stream::iter(hashes)
+        .map(|hash| async move { bucket.list_children(&hash).await.map(|it| it.prefixes) });
+    let prefixes = listings
+        .buffer_unordered(PARALLEL_REQUESTS)
+        .try_concat()
+        .await?;
+    let ids: BTreeSet<_> = prefixes
+        .iter()
+        .filter_map(|it| it.rsplit('/').next())
+        .collect();
+    Ok(ids.into_iter().map(str::to_owned).collect())
+}
+
+/// Describes the manifest chains as a cut with the number 0, in which all partitions are stale.
+pub(super) async fn survey(catalogue: &Catalogue, tier: &RemoteTier) -> Result<Cut, ReplayError> {
+    let chains = stream::iter(catalogue.traces().await?.partitions).map(|(topic_id, partition)| {
+        let id = RemotePartitionId {
+            topic_id,
+            topic: topic_id.to_string(),
+            partition,
+        };
+        tier.open_partition(id, Leadership::default())
+    });
+    let mut chains = chains.buffer_unordered(PARALLEL_REQUESTS);
+    let mut counts = BTreeMap::<TopicId, usize>::new();
+    // A deleted topic keeps its chains in the undo window, so the last writer gets the name.
+    let mut newest = BTreeMap::<TopicName, (i64, TopicId)>::new();
+    while let Some(chain) = chains.try_next().await? {
+        let view = chain.view();
+        let manifest = view.manifest();
+        if manifest.number > 0
+            && !manifest.deleted
+            && let Ok(name) = TopicName::new(&manifest.topic)
+        {
+            let count = counts.entry(manifest.topic_id).or_default();
+            *count = (*count).max(manifest.partition.unsigned_abs() as usize + 1);
+            let written = (manifest.created_ms, manifest.topic_id);
+            let best = newest.entry(name).or_insert(written);
+            *best = written.max(*best);
+        }
+    }
+    let log = ExportedLog {
+        content: Content::OnlyTiered,
+        stale_since_ms: Some(0),
+        ..ExportedLog::default()
+    };
+    let topics = newest.into_iter().filter_map(|(name, (_, id))| {
+        let partitions = vec![log.clone(); *counts.get(&id)?];
+        Some((id, ExportedTopic { name, partitions }))
+    });
+    Ok(Cut {
+        topics: topics.collect(),
+        ..Cut::default()
+    })
+}

@@ -1,0 +1,140 @@
+//! Decides what clients see of one cut: topics, settings, users and ACLs. This module does no I/O.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use strandline_metadata::{
+    BrokerList, ConfigResourceType, Image, PartitionRecord, Record, TopicRecord,
+};
+use strandline_recovery::{Content, Cut, ExportedLog, ExportedTopic};
+use strandline_types::{Acl, BrokerId, LeaderEpoch, Offset, TopicId};
+
+/// Clients ignore metadata whose leader epoch is below that of their records. A chain can be ahead of
+/// the cut, so the broker adds this to the source's epochs. Clients still see each change, and then
+/// check whether the log was truncated.
+const EPOCH_MARGIN: LeaderEpoch = 1_000_000;
+
+/// The source at one cut.
+#[derive(Debug, Default)]
+pub(crate) struct Snapshot {
+    pub(crate) cut: Cut,
+    /// `None` if the metadata cannot be read.
+    pub(crate) metadata: Option<Image>,
+    /// The records that add the source to the broker's own metadata. Equal lists share a pointer.
+    pub(crate) records: Arc<Vec<Record>>,
+    /// Whether the source has ACLs, or has had some.
+    pub(crate) has_seen_acls: bool,
+}
+
+/// One partition in a snapshot.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Exported<'a> {
+    pub(crate) log: &'a ExportedLog,
+    /// A lowered retention hides the records below this offset while it can be undone.
+    pub(crate) hidden_end: Offset,
+    /// The leader epoch for clients, or -1.
+    pub(crate) leader_epoch: LeaderEpoch,
+}
+
+impl Snapshot {
+    /// Returns the successor, in which `node` leads all partitions. `rules` replace the source's ACLs.
+    pub(super) fn next(
+        &self,
+        cut: Cut,
+        metadata: Option<Image>,
+        rules: Option<&[Acl]>,
+        node: BrokerId,
+    ) -> Self {
+        let has_acls = metadata
+            .as_ref()
+            .is_some_and(|it| it.acls().iter().next().is_some());
+        let mut next = Self {
+            cut,
+            metadata,
+            records: Arc::clone(&self.records),
+            has_seen_acls: self.has_seen_acls || has_acls,
+        };
+        let records = next.describe(rules, node);
+        if records != *self.records {
+            next.records = Arc::new(records);
+        }
+        next
+    }
+
+    pub(crate) fn partition(&self, id: TopicId, index: i32) -> Option<Exported<'_>> {
+        let hold = self.metadata.as_ref().and_then(|it| it.undo().hold(id));
+        Some(Exported {
+            log: self.cut.log(id, index)?,
+            hidden_end: hold
+                .and_then(|it| it.hidden.get(&index).copied())
+                .unwrap_or(0),
+            leader_epoch: self.leader_epoch(id, index),
+        })
+    }
+
+    fn leader_epoch(&self, id: TopicId, index: i32) -> LeaderEpoch {
+        let image = self.metadata.as_ref();
+        let partition = image.and_then(|it| it.topics().by_id(id)?.partition(index));
+        partition.map_or(-1, |it| it.leader_epoch.saturating_add(EPOCH_MARGIN))
+    }
+
+    fn describe(&self, rules: Option<&[Acl]>, node: BrokerId) -> Vec<Record> {
+        let (topics, mut records) = (self.topics(), Vec::new());
+        let nodes = BrokerList::from(vec![node]);
+        for (topic_id, topic) in topics.values().copied() {
+            let name = topic.name.clone();
+            records.push(Record::Topic(TopicRecord { name, topic_id }));
+            records.extend((0..).take(topic.partitions.len()).map(|index| {
+                Record::Partition(PartitionRecord {
+                    leader_epoch: self.leader_epoch(topic_id, index),
+                    ..PartitionRecord::new(topic_id, index, nodes.clone(), nodes.clone())
+                })
+            }));
+        }
+        let of_source = self.metadata.iter().flat_map(Image::records);
+        records.extend(of_source.filter(|record| match record {
+            Record::Config(it) => {
+                it.resource.kind == ConfigResourceType::Topic
+                    && topics.contains_key(&it.resource.name.replace('.', "_"))
+            }
+            Record::AccessControlEntry(_) => rules.is_none(),
+            Record::UserScramCredential(_) => true,
+            _ => false,
+        }));
+        records.extend(
+            rules
+                .into_iter()
+                .flatten()
+                .cloned()
+                .map(Record::AccessControlEntry),
+        );
+        records
+    }
+
+    /// Returns the topics with records in the bucket, by the key under which names collide.
+    fn topics(&self) -> BTreeMap<String, (TopicId, &ExportedTopic)> {
+        let mut found = BTreeMap::new();
+        for (id, topic) in &self.cut.topics {
+            // A cut also has the topics in their undo window.
+            let may_exist = self
+                .metadata
+                .as_ref()
+                .is_none_or(|it| it.topics().by_id(*id).is_some());
+            let has_records = topic
+                .partitions
+                .iter()
+                .any(|it| it.content != Content::Nothing);
+            if may_exist && !topic.name.is_internal() {
+                // Only the metadata says which of two topics with one name is current.
+                let entry = found.entry(topic.name.collision_key());
+                entry
+                    .and_modify(|it| *it = None)
+                    .or_insert(has_records.then_some((*id, topic)));
+            }
+        }
+        found
+            .into_iter()
+            .filter_map(|(key, it)| Some((key, it?)))
+            .collect()
+    }
+}
