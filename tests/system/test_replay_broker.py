@@ -14,6 +14,7 @@ import pytest
 from confluent_kafka import Consumer, KafkaException, Producer
 
 import access
+import logfile
 import messages
 import wire
 from admin_commands import AdminCommands
@@ -525,3 +526,39 @@ def test_the_bucket_of_the_last_release_is_served(operate, replay):
             workload.step()
         await_same(site, broker, *topics)
     assert wire.list_offset(broker.bootstrap, "cold", 0, wire.LATEST_TIERED) > 0
+
+
+@pytest.mark.long
+def test_a_compacted_topic_enters_the_tier_and_another_is_recompressed(operate, replay):
+    site = operate(1, TRANSACTIONS).start()
+    topics = {"keys": {**QUICKLY_COMPACTED, **LOCAL}, "small": {**COLD, "strandline.cold.compression": "zstd"}}
+    for topic, settings in topics.items():
+        site.create(topic, settings)
+    site.cut()
+    broker, workload = replay(site).start(), Workload(site, topics)
+
+    def has_same_state():
+        return state(read(broker.bootstrap, "keys", COMMITTED).records) == state(read(site.bootstrap, "keys", COMMITTED).records)
+
+    for number in range(4):
+        if number == 2:
+            site.alter("keys", {**COLD, "remote.storage.enable": "true"})
+        for _ in range(30):
+            workload.step()
+        eventually(has_same_state, "the same state")
+    for producer in list(workload.outcomes):
+        workload.end(producer)
+    site.await_cold("small")
+    site.await_tiered("keys")
+    await_same(site, broker, "keys")
+    assert wire.list_offset(broker.bootstrap, "keys", 0, wire.LATEST_TIERED) > 0
+    with wire.Connection(broker.bootstrap) as connection:
+        assert eventually(
+            lambda: "zstd" in {it[2] for it in logfile.batches_in(fetch(connection, "small", 0)["Records"])}, "zstd"
+        )
+    for isolation in ("read_uncommitted", "read_committed"):
+        line = ["kcat", "-C", "-e", "-t", "small", "-f", "%o %T %k %s", "-X", f"isolation.level={isolation}", "-b"]
+        found = [
+            subprocess.run([*line, it.bootstrap], capture_output=True, check=True, timeout=60).stdout for it in (site, broker)
+        ]
+        assert found[0] == found[1] != b""
