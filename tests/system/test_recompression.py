@@ -7,12 +7,12 @@ import json
 import subprocess
 
 import pytest
+from clients import COMMANDS, SARAMA, Client
 
 import ledger
 import load
 import logfile
 import wire
-from clients import COMMANDS, SARAMA, Client
 from flight_topic import flights
 from operated import eventually, succeeded
 

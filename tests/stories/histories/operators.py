@@ -16,7 +16,20 @@ from typing import Any, NamedTuple
 import wire
 from checks import require, wait_until
 from histories.oracle import Oracle
-from operated import COLD, DAY_MS, LOCAL, QUICKLY_COMPACTED, WARM, Operated, Record, Records, Settings, eventually, numbered, succeeded
+from operated import (
+    COLD,
+    DAY_MS,
+    LOCAL,
+    QUICKLY_COMPACTED,
+    WARM,
+    Operated,
+    Record,
+    Records,
+    Settings,
+    eventually,
+    numbered,
+    succeeded,
+)
 
 NODES = (1, 2, 3)
 ACTIONS_PER_HISTORY = 3

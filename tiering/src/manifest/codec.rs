@@ -216,11 +216,22 @@ pub(crate) mod tests {
         let bytes = manifest().encode();
         assert_eq!(Manifest::decode("k", &bytes).unwrap(), manifest());
         let mut newer = bytes.to_vec();
-        (newer[9], newer[11]) = (4, 3);
+        (newer[9], newer[11]) = (5, 4);
         assert!(matches!(
             Manifest::decode("k", &newer),
-            Err(TieringError::Version { version: 4, .. })
+            Err(TieringError::Version { version: 5, .. })
         ));
+    }
+
+    #[test]
+    fn only_a_compacted_chain_needs_a_reader_of_version_3() {
+        let mut manifest = manifest();
+        assert_eq!(manifest.encode()[8..12], [0, 2, 0, 2]);
+        manifest.set_cleaning(crate::manifest::cleaning::Cleaning {
+            cleaned_end: 1,
+            ..manifest.cleaning()
+        });
+        assert_eq!(manifest.encode()[8..12], [0, 3, 0, 3]);
     }
 
     #[test]
