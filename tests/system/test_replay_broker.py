@@ -99,6 +99,8 @@ def test_transactions_and_seeks_across_the_tiered_end(operate, replay):
     site.write("orders", numbered("old"), age_ms=DAY_MS)
     early.begin_transaction()
     send(early, topics, numbered("aborted"))
+    # Otherwise the piece with the marker would have these records too.
+    site.cut()
     late.begin_transaction()
     send(late, topics, numbered("open"))
     early.abort_transaction(60)
