@@ -385,7 +385,7 @@ def without_untiered_records(check, stack):
     with check("without the un-tiered records, offsets are lowered and transactions that lost a part are listed"):
         node = Site(stack).node({"strandline.recovery.untiered.enable": "false"}).start()
         load.create(node, "debits", **AT_ONCE)
-        load.create(node, "credits", cleanup_policy="compact")
+        load.create(node, "credits", cleanup_policy="compact", remote_storage_enable="false")
         send(node, "debits", 5)
         await_tiered(node, "debits")
         wire.set_topic_config(node.bootstrap, "debits", "strandline.tier.max.delay.ms", "3600000")
