@@ -162,6 +162,13 @@ groups:
         annotations:
           summary: "{{ $value }} cuts are kept, because they have records that the cluster has lost"
           runbook_url: docs/operations/alerts.md#strandlinekeptcuts
+      - alert: StrandlineTableLostRows
+        expr: sum by (job, namespace, topic) (strandline_table_lost_rows{job="strandline"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The table of {{ $labels.topic }} lacks {{ $value }} rows that have left the log"
+          runbook_url: docs/operations/alerts.md#strandlinetablelostrows
       - alert: StrandlineLogsSetAside
         expr: strandline_stray_partitions{job="strandline"} > 0
         for: 5m

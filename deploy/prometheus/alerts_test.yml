@@ -368,6 +368,20 @@ tests:
             exp_annotations:
               summary: 2 cuts are kept, because they have records that the cluster has lost
               runbook_url: docs/operations/alerts.md#strandlinekeptcuts
+  - name: "TableLostRows: the leaders' counts add up"
+    interval: 1m
+    input_series:
+      - {series: 'strandline_table_lost_rows{job="strandline",instance="a",topic="t"}', values: 0 2x9}
+      - {series: 'strandline_table_lost_rows{job="strandline",instance="b",topic="t"}', values: 0 3x9}
+    alert_rule_test:
+      - {alertname: StrandlineTableLostRows, eval_time: 5m}
+      - alertname: StrandlineTableLostRows
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {job: strandline, topic: t, severity: warning}
+            exp_annotations:
+              summary: The table of t lacks 5 rows that have left the log
+              runbook_url: docs/operations/alerts.md#strandlinetablelostrows
   - name: "LogsSetAside: the alert names the broker"
     interval: 1m
     input_series:

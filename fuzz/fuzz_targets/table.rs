@@ -1,12 +1,13 @@
-//! Fuzzes the parsers of tables: JSON values, Iceberg manifests and manifest lists.
+//! Fuzzes the parsers of tables: JSON, Avro and Protobuf values, Iceberg manifests and manifest lists.
 //!
 //! No input may cause a panic. A value that the table drops must be in its columns completely.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use strandline_lake::testing::{files_in, manifests_in, split_json_lines};
+use strandline_lake::testing::{convert_with_schemas, files_in, manifests_in, split_json_lines};
 
 fuzz_target!(|data: &[u8]| {
     split_json_lines(data);
+    convert_with_schemas(data);
     let _ = (manifests_in(data), files_in(data));
 });

@@ -324,7 +324,9 @@ def main():
             with suite.check("U3: every query of the dashboards returns data"):
                 dashboards(prometheus)
             with suite.check("every alert selects existing series, and has a unit test and a runbook"):
+                load.create(cluster, "table", strandline_table_format="parquet")
                 alerts(prometheus)
+                wire.delete_topic(cluster.bootstrap, "table")
             with suite.check("a frozen leader hides only the lag of its own partitions"):
                 frozen_leader(cluster)
             with suite.check("the counts show a stopped broker, and the next coordinator reports the lag"):

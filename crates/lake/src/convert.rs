@@ -20,7 +20,7 @@ use crate::columns::rows::{GROUP_BYTES, Row, Rows};
 use crate::committed::Committed;
 use crate::placement::Placement;
 use crate::schema::Schema;
-use crate::schema::evolve::Wish;
+use crate::schema::evolve::ColumnRequest;
 use crate::schema::physical::FIXED_LEAVES;
 
 /// Maximum number of files of one conversion. A wide table has fewer.
@@ -37,7 +37,7 @@ pub(crate) enum Need {
     /// A read that starts at this offset.
     Records(Offset),
     /// Columns for these fields.
-    Columns(Vec<Wish>),
+    Columns(Vec<ColumnRequest>),
     /// These schemas from the registry.
     Schemas(Wanted),
     /// Nothing, because it is complete.
@@ -138,10 +138,6 @@ impl Conversion {
         !self.files.is_empty()
     }
 
-    pub(crate) fn has_misfits(&self) -> bool {
-        self.covered.misfits > 0
-    }
-
     /// Works until the conversion needs something.
     pub(crate) fn advance(&mut self) -> Result<Need, ParquetError> {
         while !self.is_complete {
@@ -152,8 +148,8 @@ impl Conversion {
             if let Some(wanted) = self.missing_schemas() {
                 return Ok(Need::Schemas(wanted));
             }
-            if let Some(wishes) = self.encode(end)? {
-                return Ok(Need::Columns(wishes));
+            if let Some(requests) = self.encode(end)? {
+                return Ok(Need::Columns(requests));
             }
         }
         Ok(Need::Nothing)
@@ -210,7 +206,7 @@ impl Conversion {
     }
 
     /// Writes the first rows of the group to the files, unless they need columns. Returns these.
-    fn encode(&mut self, end: Offset) -> Result<Option<Vec<Wish>>, ParquetError> {
+    fn encode(&mut self, end: Offset) -> Result<Option<Vec<ColumnRequest>>, ParquetError> {
         let (layout, decoding) = (Layout::of(&self.schema)?, &self.task.decoding);
         let mut writer = RowWriter::new(&self.schema, decoding, &self.resolved);
         let (mut days, mut bytes, mut count) = (BTreeMap::new(), 0, 0);
@@ -232,8 +228,8 @@ impl Conversion {
             }
         }
         let misfits = writer.misfits;
-        if let Some(wishes) = writer.wishes() {
-            return Ok(Some(wishes));
+        if let Some(requests) = writer.requests() {
+            return Ok(Some(requests));
         }
         self.covered.misfits += misfits;
         self.write(&layout, days, count, end).map(|()| None)

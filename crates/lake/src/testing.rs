@@ -7,7 +7,7 @@ use bytes::Bytes;
 use parquet::file::reader::{FileReader, SerializedFileReader};
 use parquet::record::Field;
 use strandline_records::{BatchBuilder, Compression};
-use strandline_schemas::{Frame, Resolved, without_bom};
+use strandline_schemas::{Format, Frame, Resolved, SchemaId, Source, without_bom};
 use strandline_types::{Scalar, TimestampType};
 
 use crate::columns::file::Encoded;
@@ -68,9 +68,10 @@ impl MemoryTable {
         let mut conversion = Conversion::new(task, Arc::clone(&self.schema));
         conversion.set_input(Committed::of_batch(batch.build().unwrap()), 0);
         conversion.set_resolved(self.resolved.clone());
-        while let Need::Columns(wishes) = conversion.advance().unwrap() {
-            self.schema =
-                Arc::new(evolve::next(&self.schema, &wishes, self.decoding.has_format_2).unwrap());
+        while let Need::Columns(requests) = conversion.advance().unwrap() {
+            self.schema = Arc::new(
+                evolve::next(&self.schema, &requests, self.decoding.has_format_2).unwrap(),
+            );
             conversion.set_schema(Arc::clone(&self.schema));
         }
         let (mut files, covered) = conversion.finish(0).unwrap();
@@ -139,5 +140,31 @@ pub fn split_json_lines(data: &[u8]) {
                 .all(|(name, it)| it.is_null() || columns().any(|it| it.0.field == *name)),
             "{fields:?} are lost"
         );
+    }
+}
+
+/// Converts `data` as Avro and as Protobuf, with schemas that have nested, recursive and logical types.
+pub fn convert_with_schemas(data: &[u8]) {
+    const AVRO: &str = r#"{"type":"record","name":"R","fields":[{"name":"a","type":["null","R","string",
+        {"type":"array","items":["null",{"type":"bytes","logicalType":"decimal","precision":9,"scale":2}]},
+        {"type":"map","values":{"type":"long","logicalType":"timestamp-millis"}}]}]}"#;
+    const PROTOBUF: &str = "syntax = 'proto3'; import 'google/protobuf/timestamp.proto';
+        message M { repeated M a = 1; map<int32, google.protobuf.Timestamp> b = 2; repeated uint64 c = 3; }";
+    for (format, text) in [(Format::Avro, AVRO), (Format::Protobuf, PROTOBUF)] {
+        let (mut table, source) = (
+            MemoryTable::of_json(""),
+            Source {
+                format,
+                text: text.to_owned(),
+                references: Vec::new(),
+            },
+        );
+        table.decoding.value = ValueFormat::Registry;
+        table.resolved.insert(
+            SchemaId::Number(0),
+            strandline_schemas::Schema::compile(&source).unwrap(),
+        );
+        let rows = rows_in(table.convert(&[[&[0; 5], data].concat()]).1);
+        assert!(table.misfits == 0 || rows[0][5].1 != Field::Null);
     }
 }

@@ -15,7 +15,7 @@ use strandline_tiering::TableKeys;
 
 use crate::error::LakeError;
 use crate::lake::Lake;
-use crate::schema::evolve::{self, Wish};
+use crate::schema::evolve::{self, ColumnRequest};
 use crate::schema::{Schema, store};
 pub(crate) use inventory::Inventory;
 use inventory::Newest;
@@ -95,22 +95,22 @@ impl TopicTable {
             .await
     }
 
-    /// Returns a schema that fulfils the wishes, as far as there is room.
+    /// Returns a schema that fulfils the requests, as far as there is room.
     pub(crate) async fn extend(
         &self,
-        wishes: &[Wish],
+        requests: &[ColumnRequest],
         has_format_2: bool,
     ) -> Result<Arc<Schema>, LakeError> {
         let mut known = self.schema.lock().await;
         loop {
             if let Some(schema) = known
                 .clone()
-                .filter(|it| evolve::next(it, wishes, has_format_2).is_none())
+                .filter(|it| evolve::next(it, requests, has_format_2).is_none())
             {
                 return Ok(schema);
             }
             let newest = self.load(&mut known, Purpose::Extend).await?;
-            if let Some(next) = evolve::next(&newest, wishes, has_format_2)
+            if let Some(next) = evolve::next(&newest, requests, has_format_2)
                 && store::put(&self.lake.bucket, &self.keys, &next).await?
             {
                 *known = Some(Arc::new(next));

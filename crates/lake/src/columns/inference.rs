@@ -3,7 +3,7 @@
 use strandline_types::{DataField, DataType, MAX_COLUMNS, Scalar};
 
 use super::numbers::MAX_EXACT;
-use crate::schema::evolve::{Cause, MAX_NAME_BYTES, Wish};
+use crate::schema::evolve::{Cause, ColumnRequest, MAX_NAME_BYTES};
 use crate::schema::{Column, Kind, Role};
 
 /// The columns that some rows need.
@@ -52,7 +52,7 @@ impl Inference {
         self.accepted = self.wanted.len();
     }
 
-    pub(super) fn wishes(&self) -> impl Iterator<Item = Wish> {
+    pub(super) fn requests(&self) -> impl Iterator<Item = ColumnRequest> {
         self.wanted
             .iter()
             .map(|&(parent, ref field, scalar, cause)| {
@@ -62,7 +62,7 @@ impl Inference {
                 } else {
                     scalar
                 });
-                Wish {
+                ColumnRequest {
                     parent,
                     role: Role::Field,
                     field: DataField::new(field, kind),

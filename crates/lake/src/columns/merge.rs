@@ -10,13 +10,16 @@ use strandline_tiering::TableFile;
 use super::file::{Encoded, FileWriter, Layout};
 use super::rows::{GROUP_BYTES, Level, Origin, Rows};
 use super::tree::{Node, Parts};
-use crate::schema::evolve::Wish;
+use crate::schema::evolve::ColumnRequest;
 use crate::schema::physical::{FIXED_LEAVES, schema_of};
 use crate::schema::{Kind, Schema};
 
 /// Returns the columns of the files that `schema` does not extend.
-pub(crate) fn wishes(schema: &Schema, contents: &[Bytes]) -> Result<Vec<Wish>, ParquetError> {
-    let mut wishes = Vec::new();
+pub(crate) fn requests(
+    schema: &Schema,
+    contents: &[Bytes],
+) -> Result<Vec<ColumnRequest>, ParquetError> {
+    let mut requests = Vec::new();
     for content in contents {
         let own = schema_of(
             SerializedFileReader::new(content.clone())?
@@ -24,10 +27,15 @@ pub(crate) fn wishes(schema: &Schema, contents: &[Bytes]) -> Result<Vec<Wish>, P
                 .file_metadata(),
         )?;
         if !schema.extends(&own) {
-            wishes.extend(own.explained_by(schema).columns.iter().map(Wish::of_column));
+            requests.extend(
+                own.explained_by(schema)
+                    .columns
+                    .iter()
+                    .map(ColumnRequest::of_column),
+            );
         }
     }
-    Ok(wishes)
+    Ok(requests)
 }
 
 /// Merges `parts`, which are sorted by offset. Fails if `schema` lacks one of their columns.

@@ -10,7 +10,7 @@ use super::inference::Inference;
 use super::rows::{Level, Row, Rows};
 use super::shred::Shredder;
 use super::tree::Parts;
-use crate::schema::evolve::{self, Wish};
+use crate::schema::evolve::{self, ColumnRequest};
 use crate::schema::physical::FIXED_LEAVES;
 use crate::schema::{Role, Schema};
 
@@ -71,18 +71,18 @@ struct Registered<'a> {
     declared: Vec<DataField>,
     /// Whether each type of a key or of a value can have fields.
     seen: BTreeMap<(bool, SchemaId, &'a [u8]), bool>,
-    wishes: Vec<Wish>,
+    requests: Vec<ColumnRequest>,
 }
 
 impl<'a> RowWriter<'a> {
     pub(crate) fn new(schema: &'a Schema, decoding: &'a Decoding, schemas: &'a Resolved) -> Self {
         // The settings reject an invalid declaration.
         let declared = parse_declaration(&decoding.declared).unwrap_or_default();
-        let wishes = declared
+        let requests = declared
             .iter()
             .filter(|_| decoding.value != ValueFormat::Bytes)
             .cloned()
-            .map(Wish::declared)
+            .map(ColumnRequest::declared)
             .collect();
         Self {
             schema,
@@ -93,7 +93,7 @@ impl<'a> RowWriter<'a> {
                 schemas,
                 declared,
                 seen: BTreeMap::new(),
-                wishes,
+                requests,
             },
             misfits: 0,
             has_value_errors: decoding.value == ValueFormat::Registry,
@@ -115,10 +115,10 @@ impl<'a> RowWriter<'a> {
         rows.end_row(partition, row, keeps_value);
     }
 
-    /// Returns the wishes that would change the schema. The rows must then be written again.
-    pub(crate) fn wishes(self) -> Option<Vec<Wish>> {
-        let mut fields = self.registered.wishes;
-        fields.extend(self.inference.wishes());
+    /// Returns the requests that would change the schema. The rows must then be written again.
+    pub(crate) fn requests(self) -> Option<Vec<ColumnRequest>> {
+        let mut fields = self.registered.requests;
+        fields.extend(self.inference.requests());
         let roles = [
             (Role::KeyError, self.decoding.has_key_schemas),
             (Role::ValueError, self.has_value_errors),
@@ -126,7 +126,7 @@ impl<'a> RowWriter<'a> {
         let errors = roles
             .iter()
             .filter(|it| it.1)
-            .map(|it| Wish::of_role(it.0, DataType::Scalar(Scalar::String)));
+            .map(|it| ColumnRequest::of_role(it.0, DataType::Scalar(Scalar::String)));
         // The misfits may be gone once the fields have their columns.
         [fields, errors.collect()]
             .into_iter()
@@ -197,7 +197,7 @@ impl<'a> Registered<'a> {
         let has_fields = match self.seen.get(&key) {
             Some(known) => *known,
             None => {
-                let has_fields = self.wish(role, schema.data_type(selector)?, &decoded.datum);
+                let has_fields = self.request(role, schema.data_type(selector)?, &decoded.datum);
                 *self.seen.entry(key).or_insert(has_fields)
             }
         };
@@ -219,11 +219,12 @@ impl<'a> Registered<'a> {
     }
 
     /// Returns `true` if the type's fields are columns of the table itself.
-    fn wish(&mut self, role: Role, kind: DataType, sample: &Datum<'_>) -> bool {
+    fn request(&mut self, role: Role, kind: DataType, sample: &Datum<'_>) -> bool {
         match (role, kind, sample) {
             (Role::Value, DataType::Struct(mut fields), _) => {
                 fields.retain(|field| self.declared.iter().all(|it| it.name != field.name));
-                self.wishes.extend(fields.into_iter().map(Wish::declared));
+                self.requests
+                    .extend(fields.into_iter().map(ColumnRequest::declared));
                 true
             }
             (Role::Value, DataType::Scalar(Scalar::Json), Datum::Json(text))
@@ -232,7 +233,7 @@ impl<'a> Registered<'a> {
                 true
             }
             (_, kind, _) => {
-                self.wishes.push(Wish::of_role(role, kind));
+                self.requests.push(ColumnRequest::of_role(role, kind));
                 false
             }
         }

@@ -53,7 +53,7 @@ fn names(table: &MemoryTable) -> Vec<&str> {
 
 fn merged(schema: &Schema, files: &[Encoded]) -> Encoded {
     let (parts, contents): (Vec<_>, Vec<_>) = files.iter().cloned().unzip();
-    let wider = evolve::next(schema, &merge::wishes(schema, &contents).unwrap(), true);
+    let wider = evolve::next(schema, &merge::requests(schema, &contents).unwrap(), true);
     merge::merge(wider.as_ref().unwrap_or(schema), &parts, contents, 0).unwrap()
 }
 
@@ -328,6 +328,11 @@ fn nested() -> impl Strategy<Value = Value> {
 
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(48))]
+
+    #[test]
+    fn any_bytes_become_a_row(bytes in prop::collection::vec(prop_oneof![0..12u8, any::<u8>()], 0..8)) {
+        crate::testing::convert_with_schemas(&bytes);
+    }
 
     /// Each file has its own schema, so the same ids and positions have other meanings.
     #[test]

@@ -81,6 +81,7 @@ impl Converter {
             (turn.topic, task.offsets.clone(), task.decoding.has_format_2);
         // A rewrite must not replace decoded rows with undecoded ones.
         let may_give_up = !matches!(task.placement, Placement::Again { .. });
+        let mut has_given_up = false;
         let mut conversion = Conversion::new(task, topic.schema().await?);
         loop {
             let need;
@@ -94,8 +95,8 @@ impl Converter {
                         Committed::read(turn.remote, log, start..offsets.end).await?;
                     conversion.set_input(input, bytes);
                 }
-                Need::Columns(wishes) => {
-                    conversion.set_schema(topic.extend(&wishes, has_format_2).await?)
+                Need::Columns(requests) => {
+                    conversion.set_schema(topic.extend(&requests, has_format_2).await?)
                 }
                 Need::Schemas(wanted) => match resolve(turn, &wanted).await {
                     Ok(resolved) => conversion.set_resolved(resolved),
@@ -103,6 +104,7 @@ impl Converter {
                     Err(_) if conversion.has_files() => break,
                     Err(error) if may_give_up && self.may_expire(turn, offsets.start).await? => {
                         tracing::warn!(topic = turn.remote.id().topic, partition = turn.partition(), %error, "records would expire while they wait for the schema registry, so their rows keep only their bytes");
+                        has_given_up = true;
                         conversion
                             .set_resolved(Resolved::failed(&wanted, &Undecodable::new(error)));
                     }
@@ -112,7 +114,7 @@ impl Converter {
             }
         }
         let now_ms = turn.now_ms;
-        self.outage_since_ms = self.outage_since_ms.filter(|_| conversion.has_misfits());
+        self.outage_since_ms = self.outage_since_ms.filter(|_| has_given_up);
         Ok(topic
             .lake
             .compute(move || conversion.finish(now_ms))

@@ -68,18 +68,18 @@ impl Turn<'_> {
         contents: Vec<Bytes>,
     ) -> Result<Encoded, LakeError> {
         let (topic, settings) = (self.topic, &self.situation.settings);
-        let wishes = async |schema: std::sync::Arc<_>| {
+        let requests = async |schema: std::sync::Arc<_>| {
             let contents = contents.clone();
             topic
                 .lake
-                .compute(move || merge::wishes(&schema, &contents))
+                .compute(move || merge::requests(&schema, &contents))
                 .await
         };
         let mut schema = topic.schema().await?;
-        if !wishes(schema.clone()).await??.is_empty() {
-            let wishes = wishes(topic.newest_schema().await?).await??;
+        if !requests(schema.clone()).await??.is_empty() {
+            let requests = requests(topic.newest_schema().await?).await??;
             schema = topic
-                .extend(&wishes, settings.decoding.has_format_2)
+                .extend(&requests, settings.decoding.has_format_2)
                 .await?;
         }
         let (parts, file_bytes) = (parts.to_vec(), settings.file_bytes);

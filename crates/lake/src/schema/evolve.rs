@@ -9,7 +9,7 @@ pub(crate) const MAX_NAME_BYTES: usize = 128;
 
 /// A request for a column.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Wish {
+pub(crate) struct ColumnRequest {
     /// The id of a struct, or 0 for the table itself.
     pub(crate) parent: i32,
     pub(crate) role: Role,
@@ -27,7 +27,7 @@ pub(crate) enum Cause {
     Declared,
 }
 
-impl Wish {
+impl ColumnRequest {
     pub(crate) fn declared(field: DataField) -> Self {
         Self {
             parent: 0,
@@ -61,20 +61,24 @@ impl Wish {
 
 /// Returns the successor of `schema`, or `None` if it would add nothing. Without `has_format_2`, it
 /// adds only columns that release 0.3.3 understands.
-pub(crate) fn next(schema: &Schema, wishes: &[Wish], has_format_2: bool) -> Option<Schema> {
+pub(crate) fn next(
+    schema: &Schema,
+    requests: &[ColumnRequest],
+    has_format_2: bool,
+) -> Option<Schema> {
     let mut columns = schema.columns.clone();
     let mut growth = Growth {
         last_id: schema.last_id(),
         leaves: schema.leaves(),
     };
-    for wish in wishes {
-        let Some(siblings) = parts_of(&mut columns, wish.parent) else {
+    for request in requests {
+        let Some(siblings) = parts_of(&mut columns, request.parent) else {
             continue;
         };
         let is_known = siblings
             .iter()
-            .any(|it| (it.role, &it.field) == (wish.role, &wish.field.name));
-        let is_wanted = match wish.cause {
+            .any(|it| (it.role, &it.field) == (request.role, &request.field.name));
+        let is_wanted = match request.cause {
             Cause::FirstValue => !is_known,
             Cause::Values => has_format_2 || !is_known,
             Cause::Declared => has_format_2,
@@ -82,9 +86,9 @@ pub(crate) fn next(schema: &Schema, wishes: &[Wish], has_format_2: bool) -> Opti
         if is_wanted {
             growth.provide(
                 siblings,
-                wish.role,
-                &wish.field,
-                wish.cause == Cause::Declared,
+                request.role,
+                &request.field,
+                request.cause == Cause::Declared,
             );
         }
     }
