@@ -152,7 +152,7 @@ def main():
                     output = tool("ConfigCommand", "--bootstrap-server", broker.bootstrap, "--describe", "--all", "--entity-type", "topics", "--entity-name", topic)
                     require("cleanup.policy=compact " in output, f"{topic}: {output}")
                     if broker.kind == "strandline":
-                        require("remote.storage.enable=false " in output, f"{topic}: {output}")
+                        require("remote.storage.enable=true " in output, f"{topic}: {output}")
             with suite.check("a file goes through the topic line by line", needed=True):
                 worker.put("source", {"connector.class": "FileStreamSource", "tasks.max": "1", "file": str(files.source), "topic": "lines", "batch.size": "50"})
                 worker.put("sink", {"connector.class": "FileStreamSink", "tasks.max": "1", "file": str(files.sink), "topics": "lines"})

@@ -172,6 +172,7 @@ mod tests {
     fn dynamic_settings_are_applied_only_when_they_change() {
         let live = LiveConfig::new(broker_config([""; 0]).unwrap());
         let stored = |partitions: &str| DynamicConfigs {
+            may_compact_in_bucket: false,
             has_three_brokers: false,
             longest_retention: None,
             has_new_defaults: false,
