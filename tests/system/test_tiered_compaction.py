@@ -110,11 +110,16 @@ def test_a_copy_of_the_cluster_outlives_the_compaction_of_the_original(operate):
     assert copy.read(TOPIC) == written
 
 
-def test_a_log_that_was_cleaned_on_its_disk_replaces_an_old_chain(operate):
-    site = operate(1, QUICK).start()
-    site.create(TOPIC, {**EAGER, "segment.ms": 100, "delete.retention.ms": 0})
+@pytest.mark.expected_lines(*EXPECTED_AFTER_LOST_LOGS)
+@pytest.mark.parametrize("event", ["rebuild", *(pytest.param(it, marks=pytest.mark.long) for it in ("nothing", "restore", "move"))])
+def test_a_log_that_was_cleaned_on_its_disk_replaces_an_old_chain(operate, event):
+    """The event comes before the log's upload."""
+    site = operate(3 if event == "move" else 1, {**QUICK, "replica.fetch.max.bytes": 1}).start()
+    site.create(TOPIC, {**EAGER, "segment.ms": 100, "delete.retention.ms": 0}, [1])
     log = Changelog(site)
-    log.write(numbered("gone") + numbered("kept"))
+    # A new replica skips to the tiered end if its first fetch ends far below it.
+    for records in (numbered("first", 1), numbered("gone"), numbered("kept")):
+        log.write(records)
     site.await_tiered(TOPIC)
     # The chain outlives the end of tiering, because the broker cannot remove it.
     site.edit_files({"remote.log.storage.system.enable": "false"})
@@ -124,9 +129,20 @@ def test_a_log_that_was_cleaned_on_its_disk_replaces_an_old_chain(operate):
         lambda: log.write(numbered("more", 1)) or not any(b"gone" in key for key, _ in site.read(TOPIC).values()),
         "the local cleaner",
     )
-    site.alter(TOPIC, {"remote.storage.enable": None, "local.retention.ms": 1})
+    site.alter(TOPIC, {"remote.storage.enable": None, "remote.copy.lag.ms": 600_000, "strandline.tier.max.delay.ms": 0})
     assert site.objects_with(b"value of gone")
     site.edit_files({"remote.log.storage.system.enable": None})
+    site.cut()
+    if event == "move":
+        site.assign(TOPIC, [2])
+    elif event == "rebuild":
+        site.rebuild()
+    elif event == "restore":
+        site.empty(part="log")
+        succeeded(site.start().command("restore"))
+    assert site.objects_with(b"value of gone")
+    assert not any(b"gone" in key for key, _ in site.read(TOPIC).values())
+    site.alter(TOPIC, {**EAGER, "remote.copy.lag.ms": None, "local.retention.ms": 1})
     site.await_cold(TOPIC)
     log.await_clean()
 

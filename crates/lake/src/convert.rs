@@ -223,6 +223,9 @@ impl Conversion {
             bytes -= rows.bytes;
             writer.write(rows, self.task.partition, row);
             (bytes, count) = (bytes + rows.bytes, count + 1);
+            if writer.lacks_columns() {
+                break;
+            }
             if count % ROWS_PER_YIELD == 0 {
                 yield_processor();
             }

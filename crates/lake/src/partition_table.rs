@@ -259,14 +259,7 @@ impl PartitionTable {
                 self.close(turn, positions).await?;
                 self.may_merge = true;
             }
-            Step::Reopen(positions) => {
-                let mut next = state.successor();
-                for at in positions {
-                    let file = &mut next.files[at];
-                    (file.is_small, file.is_reopened, file.version) = (true, true, next.version);
-                }
-                turn.commit(&next).await?;
-            }
+            Step::Reopen(positions) => turn.commit(&reopened(state, positions)).await?,
             Step::Convert(offsets) => {
                 self.converter
                     .convert(turn, offsets, u64::MAX, transactions)
@@ -338,4 +331,13 @@ impl PartitionTable {
         }
         Ok(contents)
     }
+}
+
+fn reopened(state: &TableState, positions: Vec<usize>) -> TableState {
+    let mut next = state.successor();
+    for at in positions {
+        let file = &mut next.files[at];
+        (file.is_small, file.is_reopened, file.version) = (true, true, next.version);
+    }
+    next
 }

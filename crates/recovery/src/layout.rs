@@ -40,7 +40,16 @@ impl Layout {
     /// Combines a partition's state in the cut with its chain.
     pub fn of(log: &ExportedLog, chain: ChainRange, is_lost: impl Fn(ObjectId) -> bool) -> Self {
         let mut log_start_offset = log.log_start_offset.max(chain.log_start_offset);
-        let tiered_end = chain.end_offset.unwrap_or(0);
+        // K-4: a log that was compacted on its disk may lack the tombstones of the chain's records.
+        let is_whole = log.content == Content::Compacted
+            && log.tiered_end == 0
+            && log
+                .pieces
+                .first()
+                .is_some_and(|it| it.base_offset <= log_start_offset)
+            && log.pieces.last().map(|it| it.next_offset) > chain.end_offset
+            && !log.pieces.iter().any(|it| is_lost(it.object));
+        let tiered_end = chain.end_offset.filter(|_| !is_whole).unwrap_or(0);
         let covered = tiered_end.max(log_start_offset);
         let needed = log.pieces.iter().filter(|it| it.next_offset > covered);
         let resume = needed

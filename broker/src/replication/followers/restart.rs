@@ -122,6 +122,8 @@ async fn restart(
     let chain = broker.replicas.fresh_chain(partition);
     let chain =
         chain.filter(|it| it.exists() && Follower::of(partition).needs_chain((stored, local)));
+    // K-4: the leader may lack the tombstones of the chain too. Otherwise the new log skips to its end later.
+    let chain = chain.filter(|_| !position.is_outdated || stored < local);
     let in_bucket = match &chain {
         Some(chain) => remote_start(chain)
             .await

@@ -99,6 +99,16 @@ impl LogWriter {
         self.settle_groups(&mut open)?;
         let log = &open.log;
         open.wait_until(|| log.written_end_offset() >= log.log_end_offset())?;
+        // K-4: a log that repeats the offsets of its chain must replace it.
+        if partition.is_compacted
+            && partition
+                .chain
+                .as_ref()
+                .and_then(|it| it.range().end_offset)
+                > Some(start.next_offset)
+        {
+            log.note_removed_tombstones(end)?;
+        }
         log.set_high_watermark(log.log_end_offset());
         log.set_log_start_offset(partition.layout.log_start_offset)?;
         Ok(())

@@ -247,7 +247,15 @@ impl<'p> Follower<'p> {
             at_ms: partition.clock.monotonic_ms(),
         };
         let local = log.local_log_start_offset()..position.offset;
+        // K-4: the chain may have records whose tombstones the leader lacks.
+        let is_chain_outdated = offsets.tiered_end == Some(0) && partition.may_have_cleaned_chain();
         let mut replica = partition.replica();
+        if is_chain_outdated {
+            replica.set_reported_tiered_end(0);
+            if log.depends_on_bucket() {
+                return Some(Followed::MustCopyAgain);
+            }
+        }
         match resume_compacted(
             local,
             now,

@@ -8,6 +8,7 @@ use strandline_replication::{LeaderState, ReplicaFetch, must_confirm_leadership}
 use strandline_types::{BrokerId, LeaderEpoch, Offset};
 
 use crate::partition::{Partition, PartitionError};
+use crate::tiering::entry;
 
 /// How often DeleteRecords checks whether the followers have moved their log start.
 const DELETION_CHECK_INTERVAL: Duration = Duration::from_millis(5);
@@ -82,6 +83,14 @@ impl<'p> Leader<'p> {
             .log
             .tombstones()
             .keep_from(lowest.unwrap_or(Offset::MAX));
+    }
+
+    /// Returns `true` if a follower at `offset` must copy this log instead of continuing the chain (K-4).
+    pub fn replaces_chain_above(self, offset: Offset) -> bool {
+        self.removed_end_above(offset).is_some() && {
+            let tiered_end = self.partition.replica().last_known_tiered_end();
+            entry::whole_end(self.partition, tiered_end).is_some()
+        }
     }
 
     /// Returns the offset after the last removed tombstone or marker, if `offset` is below it (H-7).

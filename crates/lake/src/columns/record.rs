@@ -62,6 +62,8 @@ pub(crate) struct RowWriter<'a> {
     /// The rows whose columns do not hold the whole key or value.
     pub(crate) misfits: u64,
     has_value_errors: bool,
+    /// How many of the registered requests the schema is known to fulfil.
+    checked: usize,
 }
 
 /// The types that the records have named so far.
@@ -96,6 +98,7 @@ impl<'a> RowWriter<'a> {
                 requests,
             },
             misfits: 0,
+            checked: 0,
             has_value_errors: decoding.value == ValueFormat::Registry,
         }
     }
@@ -115,6 +118,15 @@ impl<'a> RowWriter<'a> {
         rows.end_row(partition, row, keeps_value);
     }
 
+    /// Returns `true` if the last row has shown that a type from the registry lacks columns. Further rows would be written in vain.
+    pub(crate) fn lacks_columns(&mut self) -> bool {
+        let known = self.registered.requests.len();
+        let new = &self.registered.requests[std::mem::replace(&mut self.checked, known)..];
+        !new.is_empty()
+            && !self.registered.seen.is_empty()
+            && evolve::next(self.schema, new, self.decoding.has_format_2).is_some()
+    }
+
     /// Returns the requests that would change the schema. The rows must then be written again.
     pub(crate) fn requests(self) -> Option<Vec<ColumnRequest>> {
         let mut fields = self.registered.requests;
@@ -127,6 +139,9 @@ impl<'a> RowWriter<'a> {
             .iter()
             .filter(|it| it.1)
             .map(|it| ColumnRequest::of_role(it.0, DataType::Scalar(Scalar::String)));
+        if self.decoding.value == ValueFormat::Registry {
+            fields.extend(errors.clone());
+        }
         // The misfits may be gone once the fields have their columns.
         [fields, errors.collect()]
             .into_iter()

@@ -143,7 +143,7 @@ impl Rows {
     /// Cells and columns get their types from the same schema. A mismatch would leave the column
     /// too short, which the file's writer rejects.
     #[inline]
-    pub(super) fn push(&mut self, leaf: usize, at: Level, cell: Cell<'_>) {
+    pub(super) fn push(&mut self, leaf: usize, at: Level, cell: &Cell<'_>) {
         let leaf = &mut self.leaves[leaf];
         leaf.push_level(self.count, at);
         self.bytes += LEVEL_BYTES + 8;
@@ -157,11 +157,11 @@ impl Rows {
             ByteArray::from(self.arena.split().freeze())
         };
         match (&mut leaf.values, cell) {
-            (Values::Boolean(all), Cell::Boolean(it)) => all.push(it),
-            (Values::Int(all), Cell::Whole(it)) => all.push(it as i32),
-            (Values::Long(all), Cell::Whole(it)) => all.push(it as i64),
-            (Values::Double(all), Cell::Double(it)) => all.push(it),
-            (Values::Bytes(all), Cell::Bytes(it)) => all.push(keep(&it)),
+            (Values::Boolean(all), Cell::Boolean(it)) => all.push(*it),
+            (Values::Int(all), Cell::Whole(it)) => all.push(*it as i32),
+            (Values::Long(all), Cell::Whole(it)) => all.push(*it as i64),
+            (Values::Double(all), Cell::Double(it)) => all.push(*it),
+            (Values::Bytes(all), Cell::Bytes(it)) => all.push(keep(it)),
             (Values::Fixed(all, size), Cell::Whole(it)) => {
                 all.push(keep(&it.to_be_bytes()[16 - *size..]).into())
             }
@@ -192,7 +192,7 @@ impl Rows {
         .into_iter()
         .enumerate()
         {
-            self.push(leaf, top, Cell::Whole(number.into()));
+            self.push(leaf, top, &Cell::Whole(number.into()));
         }
         if let [_, _, _, _, key, value, names, contents, ..] = &mut self.leaves[..] {
             key.push_optional(self.count, top, record.key.as_ref());

@@ -171,7 +171,8 @@ impl<'a> Shredder<'a> {
         value: &Datum<'_>,
         at: Level,
     ) -> Option<()> {
-        let (cell, is_exact) = cell(scalar, value)?;
+        let found = cell(scalar, value);
+        let (cell, is_exact) = found.as_ref()?;
         self.rows.push(node.leaves.start, at, cell);
         if !is_exact {
             self.note(format_args!(
@@ -203,7 +204,7 @@ impl<'a> Shredder<'a> {
             self.rows.push(
                 node.leaves.start,
                 at.element(number),
-                Cell::Bytes(key.as_bytes().into()),
+                &Cell::Bytes(key.as_bytes().into()),
             );
             self.write(values, value, at.element(number));
         }

@@ -41,131 +41,155 @@ impl<'de> Deserialize<'de> for Root {
         let nodes = NODES
             .take()
             .ok_or_else(|| Error::custom("the schema is missing"))?;
-        let context = Context {
+        let mut builder = Builder {
             nodes: &nodes.all,
+            node: &Node::Null,
             budget: Budget::new(),
+            depth: 0,
+            values: Vec::with_capacity(1),
         };
-        context.seed(nodes.root, 0).deserialize(input).map(Self)
+        builder.at(nodes.root).deserialize(input)?;
+        Ok(Self(builder.pop()))
     }
 }
 
-struct Context<'a> {
+/// Appends each value to its parent, which is much faster than returning it through the library.
+struct Builder<'a> {
     nodes: &'a [Node],
+    /// The type of the next value.
+    node: &'a Node,
     budget: Budget,
+    depth: usize,
+    /// The values of the innermost record or list.
+    values: Vec<Datum<'static>>,
 }
 
-impl Context<'_> {
-    fn seed(&self, at: usize, depth: usize) -> Seed<'_> {
-        Seed {
-            context: self,
-            node: &self.nodes[at],
-            depth,
-        }
+impl Builder<'_> {
+    fn at(&mut self, node: usize) -> &mut Self {
+        self.node = &self.nodes[node];
+        self
+    }
+
+    #[inline]
+    fn push<E>(&mut self, value: Datum<'static>) -> Result<(), E> {
+        self.values.push(value);
+        Ok(())
+    }
+
+    fn pop(&mut self) -> Datum<'static> {
+        self.values.pop().unwrap_or(Datum::Null)
     }
 
     fn spend<E: Error>(&self, bytes: usize) -> Result<(), E> {
         self.budget.spend(bytes).map_err(E::custom)
     }
+
+    /// Returns the values that `read` appends one level deeper.
+    fn nested<E: Error>(
+        &mut self,
+        count: usize,
+        read: impl FnOnce(&mut Self) -> Result<(), E>,
+    ) -> Result<Vec<Datum<'static>>, E> {
+        self.depth = deeper(self.depth).map_err(E::custom)?;
+        let outer = std::mem::replace(&mut self.values, Vec::with_capacity(count));
+        read(self)?;
+        self.depth -= 1;
+        Ok(std::mem::replace(&mut self.values, outer))
+    }
 }
 
-#[derive(Clone, Copy)]
-struct Seed<'a> {
-    context: &'a Context<'a>,
-    node: &'a Node,
-    depth: usize,
-}
+impl<'de> DeserializeSeed<'de> for &mut Builder<'_> {
+    type Value = ();
 
-impl<'de> DeserializeSeed<'de> for Seed<'_> {
-    type Value = Datum<'static>;
-
-    fn deserialize<D: Deserializer<'de>>(self, input: D) -> Result<Self::Value, D::Error> {
+    #[inline]
+    fn deserialize<D: Deserializer<'de>>(self, input: D) -> Result<(), D::Error> {
         match self.node {
-            Node::Optional(inner) => input.deserialize_any(self.context.seed(*inner, self.depth)),
+            Node::Optional(inner) => input.deserialize_any(self.at(*inner)),
             Node::Union(_) => input.deserialize_enum("", &[], self),
             _ => input.deserialize_any(self),
         }
     }
 }
 
-impl<'de> Visitor<'de> for Seed<'_> {
-    type Value = Datum<'static>;
+impl<'de> Visitor<'de> for &mut Builder<'_> {
+    type Value = ();
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("a value of the schema's type")
     }
 
-    fn visit_unit<E>(self) -> Result<Self::Value, E> {
-        Ok(Datum::Null)
+    fn visit_unit<E>(self) -> Result<(), E> {
+        self.push(Datum::Null)
     }
 
-    fn visit_bool<E>(self, value: bool) -> Result<Self::Value, E> {
-        Ok(Datum::Boolean(value))
+    fn visit_bool<E>(self, value: bool) -> Result<(), E> {
+        self.push(Datum::Boolean(value))
     }
 
-    fn visit_f64<E>(self, value: f64) -> Result<Self::Value, E> {
-        Ok(Datum::Double(value))
+    fn visit_f64<E>(self, value: f64) -> Result<(), E> {
+        self.push(Datum::Double(value))
     }
 
-    fn visit_i64<E: Error>(self, value: i64) -> Result<Self::Value, E> {
+    fn visit_i64<E: Error>(self, value: i64) -> Result<(), E> {
         let nanos = |per_second: i64| (value.rem_euclid(per_second) * (NANOS / per_second)) as u32;
         match *self.node {
-            Node::Plain(Scalar::Date) => value.try_into().map(Datum::Date).map_err(E::custom),
-            Node::Time { per_second } => {
-                Datum::time(value.div_euclid(per_second), nanos(per_second)).map_err(E::custom)
+            Node::Plain(Scalar::Date) => {
+                self.push(Datum::Date(value.try_into().map_err(E::custom)?))
             }
-            Node::Timestamp { per_second, is_utc } => Ok(Datum::Timestamp {
+            Node::Time { per_second } => self.push(
+                Datum::time(value.div_euclid(per_second), nanos(per_second)).map_err(E::custom)?,
+            ),
+            Node::Timestamp { per_second, is_utc } => self.push(Datum::Timestamp {
                 seconds: value.div_euclid(per_second),
                 nanos: nanos(per_second),
                 is_utc,
             }),
-            _ => Ok(Datum::Long(value)),
+            _ => self.push(Datum::Long(value)),
         }
     }
 
     /// The library passes the position of a union's branch this way.
-    fn visit_u32<E>(self, index: u32) -> Result<Self::Value, E> {
-        Ok(Datum::Long(index.into()))
+    fn visit_u32<E>(self, index: u32) -> Result<(), E> {
+        self.push(Datum::Long(index.into()))
     }
 
-    fn visit_str<E: Error>(self, value: &str) -> Result<Self::Value, E> {
+    fn visit_str<E: Error>(self, value: &str) -> Result<(), E> {
         self.visit_string(value.to_owned())
     }
 
-    fn visit_string<E: Error>(self, value: String) -> Result<Self::Value, E> {
-        self.context.spend(value.len()).map(|()| Datum::Text(value))
+    fn visit_string<E: Error>(self, value: String) -> Result<(), E> {
+        self.spend(value.len())?;
+        self.push(Datum::Text(value))
     }
 
-    fn visit_byte_buf<E: Error>(self, value: Vec<u8>) -> Result<Self::Value, E> {
-        self.context.spend(value.len())?;
+    fn visit_byte_buf<E: Error>(self, value: Vec<u8>) -> Result<(), E> {
+        self.spend(value.len())?;
         let datum = of_bytes(self.node, value).map_err(E::custom)?;
         if let Datum::Decimal(text) = &datum {
-            self.context.spend(text.len())?;
+            self.spend(text.len())?;
         }
-        Ok(datum)
+        self.push(datum)
     }
 
-    fn visit_seq<A: SeqAccess<'de>>(self, mut input: A) -> Result<Self::Value, A::Error> {
-        let Node::List(element) = self.node else {
+    #[inline(never)]
+    fn visit_seq<A: SeqAccess<'de>>(self, mut input: A) -> Result<(), A::Error> {
+        let Node::List(element) = *self.node else {
             return Err(Error::custom("an array is in the place of another type"));
         };
-        let (seed, mut items) = (
-            self.context
-                .seed(*element, deeper(self.depth).map_err(Error::custom)?),
-            Vec::new(),
-        );
         // Elements can have no bytes, so a false count must fail before they are built.
         Budget::new()
             .spend(input.size_hint().unwrap_or(0).saturating_mul(DATUM_BYTES))
             .map_err(Error::custom)?;
-        while let Some(item) = input.next_element_seed(seed)? {
-            self.context.spend(DATUM_BYTES)?;
-            items.push(item);
-        }
-        Ok(Datum::List(items))
+        let items = self.nested(0, |it| {
+            while input.next_element_seed(it.at(element))?.is_some() {
+                it.spend(DATUM_BYTES)?;
+            }
+            Ok(())
+        })?;
+        self.push(Datum::List(items))
     }
 
-    fn visit_map<A: MapAccess<'de>>(self, mut input: A) -> Result<Self::Value, A::Error> {
-        let (context, depth) = (self.context, deeper(self.depth).map_err(Error::custom)?);
+    fn visit_map<A: MapAccess<'de>>(self, mut input: A) -> Result<(), A::Error> {
         match self.node {
             // The library needs no request for the keys.
             Node::Record {
@@ -173,43 +197,45 @@ impl<'de> Visitor<'de> for Seed<'_> {
                 fields,
                 bytes,
             } if input.size_hint() == Some(fields.len()) => {
-                context.spend(*bytes)?;
-                let mut values = Vec::with_capacity(fields.len());
-                for field in fields {
-                    values.push(input.next_value_seed(context.seed(*field, depth))?);
-                }
-                Ok(Datum::Record(Arc::clone(shape), values))
+                self.spend(*bytes)?;
+                let values = self.nested(fields.len(), |it| {
+                    fields
+                        .iter()
+                        .try_for_each(|field| input.next_value_seed(it.at(*field)))
+                })?;
+                self.push(Datum::Record(Arc::clone(shape), values))
             }
             Node::Map(value) => {
                 let mut entries = Vec::new();
-                while let Some(key) = input.next_key::<String>()? {
-                    context.spend(2 * DATUM_BYTES + key.len())?;
-                    entries.push((key, input.next_value_seed(context.seed(*value, depth))?));
-                }
-                Ok(Datum::Map(entries))
+                self.nested(0, |it| {
+                    while let Some(key) = input.next_key::<String>()? {
+                        it.spend(2 * DATUM_BYTES + key.len())?;
+                        input.next_value_seed(it.at(*value))?;
+                        entries.push((key, it.pop()));
+                    }
+                    Ok(())
+                })?;
+                self.push(Datum::Map(entries))
             }
             _ => Err(Error::custom("a record is in the place of another type")),
         }
     }
 
-    fn visit_enum<A: EnumAccess<'de>>(self, input: A) -> Result<Self::Value, A::Error> {
-        let (chosen, rest) = input.variant_seed(Seed {
-            node: &Node::Null,
-            ..self
-        })?;
-        let (Node::Union(branches), Datum::Long(index)) = (self.node, &chosen) else {
-            return rest.unit_variant().map(|()| chosen);
+    fn visit_enum<A: EnumAccess<'de>>(self, input: A) -> Result<(), A::Error> {
+        let node = std::mem::replace(&mut self.node, &Node::Null);
+        let ((), rest) = input.variant_seed(&mut *self)?;
+        let (shape, branch) = match (node, self.pop()) {
+            (Node::Union(branches), Datum::Long(index)) => branches
+                .get(index as usize)
+                .ok_or_else(|| Error::custom("a union has no such branch"))?,
+            (_, symbol) => return rest.unit_variant().and(self.push(symbol)),
         };
-        let (shape, branch) = branches
-            .get(*index as usize)
-            .ok_or_else(|| Error::custom("a union has no such branch"))?;
-        self.context.spend(DATUM_BYTES + shape[0].name.len())?;
-        Ok(
-            match rest.newtype_variant_seed(self.context.seed(*branch, self.depth))? {
-                Datum::Null => Datum::Null,
-                value => Datum::Record(Arc::clone(shape), vec![value]),
-            },
-        )
+        self.spend(DATUM_BYTES + shape[0].name.len())?;
+        rest.newtype_variant_seed(self.at(*branch))?;
+        match self.pop() {
+            Datum::Null => self.push(Datum::Null),
+            value => self.push(Datum::Record(Arc::clone(shape), vec![value])),
+        }
     }
 }
 

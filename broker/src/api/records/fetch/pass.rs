@@ -225,7 +225,11 @@ impl<'a> Pass<'a> {
                 let stored = partition.log.stored_start_offset();
                 visible.log_start_offset = visible.log_start_offset.min(stored);
             }
-            result.tiered_end = Leader::of(partition).end_for_followers();
+            result.tiered_end =
+                match Leader::of(partition).replaces_chain_above(request.fetch.fetch_offset) {
+                    true => Some(0),
+                    false => Leader::of(partition).end_for_followers(),
+                };
             result.segment_start =
                 Leader::of(partition).segment_start_from(request.fetch.fetch_offset);
             result.removed_end =
