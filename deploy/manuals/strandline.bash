@@ -313,6 +313,9 @@ _strandline() {
             strandline__subcmd__help__subcmd__topics,list)
                 cmd="strandline__subcmd__help__subcmd__topics__subcmd__list"
                 ;;
+            strandline__subcmd__help__subcmd__topics,repair-table)
+                cmd="strandline__subcmd__help__subcmd__topics__subcmd__repair__subcmd__table"
+                ;;
             strandline__subcmd__help__subcmd__topics,upload)
                 cmd="strandline__subcmd__help__subcmd__topics__subcmd__upload"
                 ;;
@@ -391,6 +394,9 @@ _strandline() {
             strandline__subcmd__topics,list)
                 cmd="strandline__subcmd__topics__subcmd__list"
                 ;;
+            strandline__subcmd__topics,repair-table)
+                cmd="strandline__subcmd__topics__subcmd__repair__subcmd__table"
+                ;;
             strandline__subcmd__topics,upload)
                 cmd="strandline__subcmd__topics__subcmd__upload"
                 ;;
@@ -411,6 +417,9 @@ _strandline() {
                 ;;
             strandline__subcmd__topics__subcmd__help,list)
                 cmd="strandline__subcmd__topics__subcmd__help__subcmd__list"
+                ;;
+            strandline__subcmd__topics__subcmd__help,repair-table)
+                cmd="strandline__subcmd__topics__subcmd__help__subcmd__repair__subcmd__table"
                 ;;
             strandline__subcmd__topics__subcmd__help,upload)
                 cmd="strandline__subcmd__topics__subcmd__help__subcmd__upload"
@@ -932,7 +941,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__consume)
-            opts="-f -p -n -k -h --from --to --max-lateness --follow --partition --max-records --key-separator --uncommitted --bootstrap-server --command-config --json --help"
+            opts="-f -p -n -k -h --from --to --max-lateness --follow --partition --max-records --key-separator --uncommitted --schema-registry --bootstrap-server --command-config --json --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -971,6 +980,10 @@ _strandline() {
                     return 0
                     ;;
                 -k)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --schema-registry)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -1858,7 +1871,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__help__subcmd__topics)
-            opts="list describe create grow delete upload"
+            opts="list describe create grow delete upload repair-table"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1928,6 +1941,20 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__help__subcmd__topics__subcmd__list)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__help__subcmd__topics__subcmd__repair__subcmd__table)
             opts=""
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
@@ -2628,7 +2655,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__topics)
-            opts="-h --bootstrap-server --command-config --json --help list describe create grow delete upload help"
+            opts="-h --bootstrap-server --command-config --json --help list describe create grow delete upload repair-table help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -2766,7 +2793,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__topics__subcmd__help)
-            opts="list describe create grow delete upload help"
+            opts="list describe create grow delete upload repair-table help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -2863,6 +2890,20 @@ _strandline() {
             COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
             return 0
             ;;
+        strandline__subcmd__topics__subcmd__help__subcmd__repair__subcmd__table)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
         strandline__subcmd__topics__subcmd__help__subcmd__upload)
             opts=""
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
@@ -2884,6 +2925,32 @@ _strandline() {
                 return 0
             fi
             case "${prev}" in
+                --bootstrap-server)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__topics__subcmd__repair__subcmd__table)
+            opts="-h --rewrite --recreate --accept-loss --no-wait --timeout --bootstrap-server --command-config --json --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --timeout)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
                 --bootstrap-server)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0

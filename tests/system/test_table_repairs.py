@@ -28,7 +28,7 @@ def amounts(rows):
     return [(row["debit"], row["credit"]) for row in rows]
 
 
-def test_three_brokers_repair_a_purged_table_and_one_that_another_writer_has_changed():
+def test_three_brokers_repair_a_purged_table_and_one_that_another_writer_has_changed(tmp_path):
     with apache_catalog() as url, Cluster(settings=catalog_settings(url), env=S3Server.environment()) as cluster:
         topic = TableTopic(cluster, "ledger", url, 3, merge_delay_ms=0)
         for partition in range(3):
@@ -50,6 +50,9 @@ def test_three_brokers_repair_a_purged_table_and_one_that_another_writer_has_cha
         damaged.write_bytes(damaged.read_bytes()[::-1])
         assert topic.repair()["repaired_files"] == 1
         assert amounts(topic.duckdb_rows()) == [(100, 1)] * 3
+
+        topic.folder.rename(tmp_path / "gone")
+        assert amounts(topic.rows()) == [(100, 1)] * 3
         assert cluster.complaints(EXPECTED) == []
 
 

@@ -179,7 +179,7 @@ impl Column {
         match self.kind {
             Kind::Scalar(scalar) => scalar.to_string(),
             Kind::List => format!("list<{}>", last()),
-            Kind::Map => format!("map<{}>", last()),
+            Kind::Map => format!("map<string,{}>", last()),
             Kind::Struct => "struct".to_owned(),
         }
     }

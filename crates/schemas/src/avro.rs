@@ -3,6 +3,7 @@
 mod nodes;
 mod values;
 
+use std::collections::HashSet;
 use std::sync::{Arc, Once};
 
 use apache_avro::reader::datum::GenericDatumReader;
@@ -108,10 +109,24 @@ fn remove_defaults(schema: &mut Value) {
             object.retain(|name, value| name != "default" && name != "doc" && !value.is_null());
             // These would make the library unwrap records.
             object.retain(|name, _| !name.starts_with("org.apache.avro.rust."));
+            if let Some(Value::Array(fields)) = object.get_mut("fields") {
+                remove_taken_aliases(fields);
+            }
             object.values_mut().for_each(remove_defaults);
         }
         Value::Array(items) => items.iter_mut().for_each(remove_defaults),
         _ => {}
+    }
+}
+
+/// A new field may take the old name of a renamed one.
+fn remove_taken_aliases(fields: &mut [Value]) {
+    let mut taken: HashSet<_> = fields.iter().map(|it| it["name"].clone()).collect();
+    for aliases in fields
+        .iter_mut()
+        .filter_map(|it| it.get_mut("aliases")?.as_array_mut())
+    {
+        aliases.retain(|it| taken.insert(it.clone()));
     }
 }
 

@@ -74,6 +74,21 @@ pub struct Decoded<'a> {
 #[error("{0}")]
 pub struct Undecodable(String);
 
+impl FieldName {
+    /// Names a branch of a union. A branch is a record with this single field.
+    pub(crate) fn of_branch(name: String) -> Self {
+        Self {
+            aliases: vec![format!("|{name}")],
+            name,
+        }
+    }
+
+    /// Returns `true` if these are the aliases of a union's branch.
+    pub fn is_branch(aliases: &[String]) -> bool {
+        matches!(aliases, [only] if only.starts_with('|'))
+    }
+}
+
 impl Undecodable {
     /// Keeps the start of the reason.
     pub fn new(why: impl ToString) -> Self {

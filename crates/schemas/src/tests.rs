@@ -89,7 +89,7 @@ fn avro_values_have_their_logical_types() {
 #[test]
 fn avro_has_references_any_names_and_invalid_defaults() {
     let state = json!({"type": "enum", "name": "State", "namespace": "my-shop", "symbols": ["neu", "grün"]});
-    let fields = json!([{"name": "状态", "type": "State", "default": null}, {"name": "all", "type": {"type": "array", "items": ["null", "my-shop.State"]}}]);
+    let fields = json!([{"name": "状态", "type": "State", "default": null, "aliases": ["all"]}, {"name": "all", "type": {"type": "array", "items": ["null", "my-shop.State"]}}]);
     let schema = compile(
         Format::Avro,
         json!({"type": "record", "name": "my-shop.O", "fields": fields}),

@@ -252,8 +252,10 @@ impl Worker {
         self.has_repaired |= progress.repaired_files > 0;
         if let Some(job) = exchange.repairs.open(index) {
             let status = &mut job.status;
-            (status.files, status.open_files) =
-                (state.files.len(), open_files.unwrap_or(state.files.len()));
+            (status.files, status.open_files) = (
+                state.files.iter().filter(|it| !it.is_lost).count(),
+                open_files.unwrap_or(state.files.len()),
+            );
             status.repaired_files += progress.repaired_files;
             if open_files == Some(0) && !state.is_publishing {
                 let lost = state.files.iter().filter(|it| it.is_lost);

@@ -134,6 +134,10 @@ fn timestamp(value: &Datum<'_>, has_zone: bool) -> Option<(Cell<'static>, bool)>
             {
                 text.insert_str(16, ":00");
             }
+            // PostgreSQL omits the minutes of a zone.
+            if has_zone && matches!(text.as_bytes(), [.., b'+' | b'-', _, _]) {
+                text.push_str(":00");
+            }
             let at = if has_zone {
                 text.parse::<DateTime<FixedOffset>>().ok()?.to_utc()
             } else {

@@ -4,15 +4,16 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use parquet::basic::{Compression, ZstdLevel};
+use parquet::column::writer::{ColumnCloseResult, get_column_writer};
 use parquet::errors::ParquetError;
 use parquet::file::metadata::KeyValue;
 use parquet::file::properties::{EnabledStatistics, WriterProperties};
-use parquet::file::writer::SerializedFileWriter;
-use parquet::schema::types::{ColumnPath, SchemaDescriptor};
+use parquet::file::writer::{SerializedFileWriter, SerializedPageWriter, TrackedWrite};
+use parquet::schema::types::{ColumnDescPtr, ColumnPath, SchemaDescriptor};
 use strandline_env::yield_processor;
 use strandline_tiering::TableFile;
 
-use super::rows::Rows;
+use super::rows::{Rows, WriteLeaf};
 use crate::schema::Schema;
 use crate::schema::physical::{self, SCHEMA_KEY};
 
@@ -50,8 +51,13 @@ impl FileWriter {
 
     /// Appends `rows` as one row group.
     pub(crate) fn write(&mut self, rows: Rows) -> Result<(), ParquetError> {
+        let mut columns = self.0.schema_descr().columns().to_vec().into_iter();
         let mut group = self.0.next_row_group()?;
-        rows.write(|write_leaf| {
+        rows.write(|write_leaf, has_nan| {
+            if let Some(column) = columns.next().filter(|_| has_nan) {
+                let (chunk, closed) = without_statistics(column, write_leaf)?;
+                return group.append_column(&chunk, closed);
+            }
             let missing = || ParquetError::General("the rows have too many columns".into());
             let mut column = group.next_column()?.ok_or_else(missing)?;
             write_leaf(column.untyped())?;
@@ -75,6 +81,26 @@ impl FileWriter {
         };
         Ok((file, content.into()))
     }
+}
+
+/// Bounds leave NaN out, so DuckDB would filter such a column wrongly.
+fn without_statistics(
+    column: ColumnDescPtr,
+    write_leaf: &mut WriteLeaf<'_>,
+) -> Result<(Bytes, ColumnCloseResult), ParquetError> {
+    let properties = properties(&Schema::default())?
+        .into_builder()
+        .set_statistics_enabled(EnabledStatistics::None)
+        .build();
+    let mut chunk = TrackedWrite::new(Vec::new());
+    let mut writer = get_column_writer(
+        column,
+        Arc::new(properties),
+        Box::new(SerializedPageWriter::new(&mut chunk)),
+    );
+    write_leaf(&mut writer)?;
+    let closed = writer.close()?;
+    Ok((chunk.into_inner()?.into(), closed))
 }
 
 /// Spark's reader knows only the plain and the dictionary encoding before Iceberg 1.10.

@@ -86,10 +86,12 @@ impl<'a> RowWriter<'a> {
             .cloned()
             .map(ColumnRequest::declared)
             .collect();
+        let mut table = Parts::new(0, &schema.columns, FIXED_LEAVES);
+        table.declare(&declared);
         Self {
             schema,
             decoding,
-            table: Parts::new(0, &schema.columns, FIXED_LEAVES),
+            table,
             inference: Inference::new(schema.leaves()),
             registered: Registered {
                 schemas,

@@ -241,14 +241,16 @@ impl Rows {
         Ok(())
     }
 
-    /// Passes each column to the writer that `write_column` provides.
+    /// Passes each column to the writer that `write_column` provides, and says whether it has a NaN.
     pub(crate) fn write(
         self,
-        mut write_column: impl FnMut(&mut WriteLeaf<'_>) -> Result<(), ParquetError>,
+        mut write_column: impl FnMut(&mut WriteLeaf<'_>, bool) -> Result<(), ParquetError>,
     ) -> Result<(), ParquetError> {
         for mut leaf in self.leaves {
             leaf.pad(self.count);
-            write_column(&mut |writer| leaf.write(writer))?;
+            let has_nan =
+                matches!(&leaf.values, Values::Double(all) if all.iter().any(|it| it.is_nan()));
+            write_column(&mut |writer| leaf.write(writer), has_nan)?;
         }
         Ok(())
     }

@@ -5,7 +5,7 @@
 use std::collections::HashSet;
 use std::fmt::Arguments;
 
-use strandline_schemas::{Datum, MAX_EXPANDED_BYTES, Shape};
+use strandline_schemas::{Datum, FieldName, MAX_EXPANDED_BYTES, Shape};
 use strandline_types::{MAX_COLUMNS, Scalar};
 
 use super::cell::{Cell, cell};
@@ -68,8 +68,20 @@ impl<'a> Shredder<'a> {
         at: Level,
     ) {
         let binding = parts.binding(shape);
-        for (node, field) in parts.nodes.iter().zip(&binding.fields) {
-            self.write(node, field.map_or(&Datum::Null, |it| &values[it]), at);
+        // The struct may have the fields of a record from before its type became a union.
+        let inner = match branch(shape, values) {
+            Some(Datum::Record(shape, values)) => Some((parts.binding(shape), values)),
+            _ => None,
+        };
+        for (position, (node, field)) in parts.nodes.iter().zip(&binding.fields).enumerate() {
+            let value = match (field, &inner) {
+                (Some(field), _) => &values[*field],
+                (None, Some((binding, values))) if !FieldName::is_branch(&node.column.aliases) => {
+                    binding.fields[position].map_or(&Datum::Null, |it| &values[it])
+                }
+                _ => &Datum::Null,
+            };
+            self.field(node, value, at);
         }
         if let Some(field) = binding.unbound.iter().find(|it| !values[**it].is_null()) {
             self.note_without_column(&shape[*field].name);
@@ -104,11 +116,20 @@ impl<'a> Shredder<'a> {
         }
         for node in &parts.nodes {
             match slots[node.slot] {
-                Some(text) => self.write(node, &Datum::Json(text), at),
+                Some(text) => self.field(node, &Datum::Json(text), at),
                 None => self.rows.push_nulls(&node.leaves, at),
             }
         }
         Ok(())
+    }
+
+    #[inline]
+    fn field(&mut self, node: &Node<'_>, value: &Datum<'_>, at: Level) {
+        let is_excused = node.is_superseded && self.misfit.is_none();
+        self.write(node, value, at);
+        if is_excused {
+            self.misfit = None;
+        }
     }
 
     fn write(&mut self, node: &Node<'_>, value: &Datum<'_>, at: Level) {
@@ -142,8 +163,18 @@ impl<'a> Shredder<'a> {
 
     #[cold]
     fn refuse(&mut self, node: &Node<'_>, value: &Datum<'_>, at: Level) {
+        // The column may be from before its field became a union.
+        if let Datum::Record(shape, values) = value
+            && let Some(inner) = branch(shape, values)
+        {
+            return self.write(node, inner, at);
+        }
         let column = node.column;
         let hint = match column.kind {
+            _ if matches!(value, Datum::Timestamp { .. } | Datum::Date(_)) => {
+                ": it has another type, or is outside the years 1 to 9999"
+            }
+            Kind::Map => ": it takes objects with distinct keys",
             Kind::Scalar(Scalar::Timestamp) => {
                 ": it takes ISO times with a zone, in the years 1 to 9999"
             }
@@ -234,6 +265,13 @@ impl<'a> Shredder<'a> {
     fn note_without_column(&mut self, field: &str) {
         self.note(format_args!("the field '{field:.MAX_NAME_BYTES$}' has no column: the limits are {MAX_COLUMNS} columns, and {MAX_NAME_BYTES} bytes per name"));
     }
+}
+
+/// Returns the value of a union.
+fn branch<'d, 'v>(shape: &Shape, values: &'d [Datum<'v>]) -> Option<&'d Datum<'v>> {
+    values
+        .first()
+        .filter(|_| matches!(&shape[..], [only] if FieldName::is_branch(&only.aliases)))
 }
 
 /// Stops after more elements than any row has room for.

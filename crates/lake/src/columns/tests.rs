@@ -133,6 +133,7 @@ fn value_keeps_its_bytes_unless_its_column_holds_it_exactly() {
         timestamp "1970-01-01T00:01Z" 60000000 true
         timestamp "1969-12-31T23:59:59.9999999Z" -1 false
         timestamp "1970-01-01T00:00:00" null false
+        timestamp "1970-01-01T01:00:01+01" 1000000 true
         timestamp 1000 null false
         timestamp_ntz "1970-01-01\u002000:00:01" 1000000 true
         timestamp_ntz "1970-01-01T00:00:00Z" null false
@@ -275,6 +276,77 @@ fn registered_fields_follow_renames_promotions_and_changes_of_type() {
             changed,
             json!({"value_data": "x"})
         ]
+    );
+}
+
+/// Converts records whose only field has this Avro type.
+fn convert_avro(table: &mut MemoryTable, kind: Value, payloads: &[&[u8]]) -> Encoded {
+    let text =
+        json!({"type": "record", "name": "R", "fields": [{"name": "f", "type": kind}]}).to_string();
+    let source = Source {
+        format: Format::Avro,
+        text,
+        references: Vec::new(),
+    };
+    table.decoding.value = ValueFormat::Registry;
+    table.resolved.insert(
+        SchemaId::Number(0),
+        strandline_schemas::Schema::compile(&source).unwrap(),
+    );
+    table.convert(&Vec::from_iter(
+        payloads.iter().map(|it| [&[0; 5], *it].concat()),
+    ))
+}
+
+#[test]
+fn column_continues_when_its_field_becomes_a_union() {
+    let record = json!({"type": "record", "name": "A", "fields": [{"name": "x", "type": "long"}]});
+    for (kind, expected) in [
+        (json!("long"), json!({"f": 2, "f_struct": {"long": 2}})),
+        (record, json!({"f": {"x": 2, "A": {"x": 2}}})),
+    ] {
+        let mut table = MemoryTable::of_json("");
+        convert_avro(&mut table, json!(["null", kind]), &[&[2, 2]]);
+        assert_eq!(
+            read(&convert_avro(
+                &mut table,
+                json!(["null", kind, "string"]),
+                &[&[2, 4]]
+            )),
+            [expected]
+        );
+    }
+}
+
+#[test]
+fn column_with_nan_has_no_bounds() {
+    let file = convert_avro(
+        &mut MemoryTable::of_json(""),
+        json!("double"),
+        &[&1_f64.to_le_bytes(), &f64::NAN.to_le_bytes()],
+    );
+    assert_eq!(read(&file), [json!({"f": 1.0}), json!({"f": f64::NAN})]);
+    let reader = SerializedFileReader::new(file.1).unwrap();
+    assert!(
+        reader
+            .metadata()
+            .row_group(0)
+            .column(8)
+            .statistics()
+            .is_none()
+    );
+}
+
+#[test]
+fn declaration_gets_its_name_and_can_be_corrected() {
+    let mut table = MemoryTable::of_json("id date");
+    table.convert(&[r#"{"ID":5,"id":"a"}"#]);
+    table.decoding.declared = "id string".to_owned();
+    let rows = read(&table.convert(&[r#"{"id":"b"}"#, r#"{"id":1}"#]));
+    assert_eq!((&rows[0], table.misfits), (&json!({"id_string": "b"}), 2));
+    assert_eq!(
+        names(&table),
+        ["id", "value_ID", "value_error", "id_string"]
     );
 }
 

@@ -7,8 +7,9 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use strandline_schemas::{FieldName, Shape};
+use strandline_types::{DataField, DataType};
 
-use crate::schema::Column;
+use crate::schema::{Column, Kind};
 
 /// A column with the positions of its leaves.
 #[derive(Debug)]
@@ -20,6 +21,8 @@ pub(super) struct Node<'s> {
     pub(super) slot: usize,
     /// The id of the parent, if the field has no other column.
     pub(super) alone_in: Option<i32>,
+    /// Whether another column has the type that is now declared for the field. Only that one must hold its values.
+    pub(super) is_superseded: bool,
 }
 
 /// The parts of a column, or the columns of a table.
@@ -40,6 +43,25 @@ pub(super) struct Binding {
     pub(super) fields: Vec<Option<usize>>,
     /// The fields without a column.
     pub(super) unbound: Vec<usize>,
+}
+
+impl Node<'_> {
+    /// Returns `false` if the column has another type.
+    fn declare(&mut self, kind: &DataType) -> bool {
+        match (self.column.kind, kind) {
+            (Kind::Scalar(ours), DataType::Scalar(theirs)) => ours == *theirs,
+            (Kind::List, DataType::List(inner)) | (Kind::Map, DataType::Map(inner)) => self
+                .parts
+                .nodes
+                .last_mut()
+                .is_some_and(|it| it.declare(inner)),
+            (Kind::Struct, DataType::Struct(fields)) => {
+                self.parts.declare(fields);
+                true
+            }
+            _ => false,
+        }
+    }
 }
 
 impl<'s> Parts<'s> {
@@ -64,6 +86,7 @@ impl<'s> Parts<'s> {
                 leaves,
                 parts,
                 slot,
+                is_superseded: false,
                 alone_in: (slot == at).then_some(id),
             });
         }
@@ -72,6 +95,20 @@ impl<'s> Parts<'s> {
             nodes,
             slots,
             bindings: RefCell::default(),
+        }
+    }
+
+    pub(super) fn declare(&mut self, fields: &[DataField]) {
+        for field in fields {
+            let mut same = Vec::from_iter(
+                self.nodes
+                    .iter_mut()
+                    .filter(|it| it.column.role.is_field() && it.column.field == field.name),
+            );
+            if let Some(declared) = same.iter_mut().position(|it| it.declare(&field.kind)) {
+                same.remove(declared);
+                same.into_iter().for_each(|it| it.is_superseded = true);
+            }
         }
     }
 

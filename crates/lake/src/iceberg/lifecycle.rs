@@ -54,7 +54,7 @@ impl Lifecycle {
         has_mixed_days: bool,
         is_deleted: impl Fn(TopicId) -> bool + Send,
     ) -> Result<TableMetadata, LakeError> {
-        let mut found = self.catalog.load(&self.name).await?;
+        let mut found = self.load().await?;
         let owner = found.as_ref().and_then(|table| self.topic_of(table));
         if let Some(earlier) = owner.filter(|id| is_deleted(*id)) {
             self.drop_table(earlier).await?;
@@ -156,6 +156,30 @@ impl Lifecycle {
             .parse()
             .ok()
             .filter(|_| is_ours)
+    }
+
+    /// Returns `None` also if the catalogue has lost the table's metadata, and the table must be replaced.
+    async fn load(&mut self) -> Result<Option<TableMetadata>, LakeError> {
+        let (loaded, files) = (
+            self.catalog.load(&self.name).await,
+            format!("{}/metadata", self.locations.keys.prefix()),
+        );
+        let Err(LakeError::Rejected {
+            status: 400 | 500,
+            message,
+        }) = &loaded
+        else {
+            return loaded;
+        };
+        // Only the file's name shows that the unreadable table is this topic's.
+        let is_named = message.contains(&files);
+        self.must_recreate |=
+            is_named && self.topic.lake.bucket.list(&files, None).await?.is_empty();
+        match (self.must_recreate, is_named) {
+            (true, _) if is_named || self.known.is_some() => Ok(None),
+            (_, true) => Err(self.foreign("the catalogue cannot read its metadata file")),
+            _ => loaded,
+        }
     }
 
     /// Does what a table needs once per broker.

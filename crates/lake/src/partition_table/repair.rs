@@ -86,10 +86,10 @@ impl<'a> Repair<'a> {
             self.replace(fault, old, parts).await?;
         }
         turn.commit(&self.next).await?;
-        let (topic, partition, example) = (
+        let (topic, partition, first_offset) = (
             &turn.remote.id().topic,
             turn.partition(),
-            files.first().map(|it| turn.key(it)),
+            files.first().map(|it| it.first_offset),
         );
         turn.topic
             .lake
@@ -103,7 +103,7 @@ impl<'a> Repair<'a> {
                 partition,
                 rows = self.lost_rows,
                 ?fault,
-                example,
+                first_offset,
                 "the table has lost rows whose records have left the log: `strandline topics repair-table` lists their files"
             );
         }
@@ -113,7 +113,6 @@ impl<'a> Repair<'a> {
                 partition,
                 files = self.repaired_files,
                 ?fault,
-                example,
                 "repaired files of the table"
             );
         }

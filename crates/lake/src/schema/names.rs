@@ -36,7 +36,7 @@ const ROLES: [(Role, &str); 4] = [
     (Role::ValueError, "value_error"),
 ];
 
-/// Names the columns that have no name. The order of the fields in a record has no influence.
+/// Names the columns that have no name. Declared ones choose first, and the order of the fields in a record has no influence.
 pub(super) fn assign(columns: &mut [Column], is_top: bool) {
     let mut taken: HashSet<_> = columns.iter().map(|it| it.name.to_lowercase()).collect();
     taken.extend(
@@ -49,14 +49,16 @@ pub(super) fn assign(columns: &mut [Column], is_top: bool) {
     let mut new = Vec::from_iter((0..columns.len()).filter(|at| columns[*at].name.is_empty()));
     new.sort_by_cached_key(|at| {
         (
+            !columns[*at].is_declared,
             plain(&columns[*at].field) != columns[*at].field,
             columns[*at].field.clone(),
         )
     });
     for at in new {
         let column = &columns[at];
-        let first = columns[..at]
+        let first = columns
             .iter()
+            .filter(|it| !it.name.is_empty())
             .find(|it| (it.role, &it.field) == (column.role, &column.field));
         let base = match (first, ROLES.iter().find(|it| it.0 == column.role)) {
             (Some(first), _) => format!(

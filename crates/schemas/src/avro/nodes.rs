@@ -153,10 +153,7 @@ impl Nodes {
                 _ => short(variant),
             };
             branches.push((
-                Arc::new(vec![FieldName {
-                    name,
-                    aliases: Vec::new(),
-                }]),
+                Arc::new(vec![FieldName::of_branch(name)]),
                 self.add(variant)?,
             ));
         }

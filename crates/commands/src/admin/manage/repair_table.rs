@@ -138,7 +138,7 @@ impl Progress {
             (true, _) => format!(
                 "the table of topic {topic} has {}; repaired {}",
                 count(files, "file"),
-                count(repaired, "file")
+                count(repaired, "data file")
             ),
             (false, true) => self.progress(),
             (false, false) => {
@@ -146,7 +146,7 @@ impl Progress {
             }
         });
         if lost_rows > 0 {
-            listing = listing.line(&format!("the table lacks {}, whose records have left the log: restore these files and repeat the command, or use --accept-loss", count(lost_rows, "row")));
+            listing = listing.line(&format!("the table lacks {}, whose records have left the log: restore the files that have a key here and repeat the command, or use --accept-loss", count(lost_rows, "row")));
         }
         listing
             .table(
