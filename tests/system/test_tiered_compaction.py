@@ -10,6 +10,7 @@ from confluent_kafka import Consumer, TopicPartition
 
 import load
 import wire
+from broker import free_ports
 from changelog import EAGER, TOPIC, Changelog
 from checks import wait_until
 from mounts import SmallDisk
@@ -43,6 +44,33 @@ def test_no_replica_serves_a_local_copy_that_the_bucket_has_cleaned(operate):
     assert wire.list_offset(site.bootstrap, TOPIC, 0, 1) == 20
     site.start(3).assign(TOPIC, [3, 1, 2])
     assert log.check()
+
+
+@pytest.mark.expected_lines("bucket", "store", "cold tier", "catalogue")
+def test_a_restart_during_an_outage_serves_no_value_whose_tombstone_has_expired(operate):
+    site = operate(1, QUICK).start()
+    site.create(TOPIC, EAGER)
+    log = Changelog(site)
+    log.write(numbered("gone") + deleted(numbered("gone")) + numbered("kept"))
+    log.await_clean()
+    site.alter(TOPIC, {"delete.retention.ms": DAY_MS})
+    site.stop(1)
+    closed = {"strandline.store.url": "s3://down", "strandline.store.s3.endpoint": f"http://127.0.0.1:{free_ports(1)[0]}"}
+    site.nodes[1].settings.update(closed)
+    site.nodes[1].start_degraded()
+    eventually(lambda: site.offset(TOPIC, wire.LATEST) == 60, "the leader")
+    with wire.Connection(site.bootstrap) as connection:
+        assert b"value of gone" not in wire.fetch(connection, TOPIC, 0)[2]
+
+
+def test_a_mistaken_policy_leaves_the_records_without_a_key(operate):
+    site = operate(1, QUICK).start()
+    site.create(TOPIC, COLD)
+    written = site.write(TOPIC, [(b"k", b"old"), (None, b"event"), (None, None), (b"k", b"new")])
+    site.alter(TOPIC, EAGER)
+    del written[0]
+    eventually(lambda: 0 not in site.read(TOPIC), "the compaction")
+    assert site.read(TOPIC) == written
 
 
 def test_an_erased_value_leaves_the_bucket_and_the_disk(operate):
@@ -111,7 +139,9 @@ def test_a_copy_of_the_cluster_outlives_the_compaction_of_the_original(operate):
 
 
 @pytest.mark.expected_lines(*EXPECTED_AFTER_LOST_LOGS)
-@pytest.mark.parametrize("event", ["rebuild", *(pytest.param(it, marks=pytest.mark.long) for it in ("nothing", "restore", "move"))])
+@pytest.mark.parametrize(
+    "event", ["rebuild", *(pytest.param(it, marks=pytest.mark.long) for it in ("nothing", "restore", "move"))]
+)
 def test_a_log_that_was_cleaned_on_its_disk_replaces_an_old_chain(operate, event):
     """The event comes before the log's upload."""
     site = operate(3 if event == "move" else 1, {**QUICK, "replica.fetch.max.bytes": 1}).start()

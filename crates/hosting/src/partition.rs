@@ -19,7 +19,7 @@ pub(crate) mod wait;
 pub(crate) mod watch;
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 
 use arc_swap::ArcSwap;
 use parking_lot::{Mutex, MutexGuard};
@@ -56,6 +56,8 @@ pub struct Partition {
     setting_changes: Mutex<()>,
     /// Whether the leader may lack committed records, according to the metadata.
     pub(crate) is_after_unclean_election: AtomicBool,
+    /// Tombstones below this offset may have expired with a shorter `delete.retention.ms` than today's.
+    pub(crate) tombstone_retention_start: AtomicI64,
     replica: Mutex<Replica>,
     /// Held during a change of role, and while a follower changes its log.
     role_changes: Mutex<()>,
@@ -78,6 +80,7 @@ impl Partition {
         let (fenced, now_ms) = (&mut FencedLog(&log, neighbours), clock.monotonic_ms());
         let replica = Replica::new(neighbours.node_id, assignment(image), chain, fenced, now_ms);
         let partition = Arc::new(Self {
+            tombstone_retention_start: AtomicI64::new(log.log_end_offset()),
             id,
             log,
             config: ArcSwap::new(Arc::clone(&settings.topic)),
@@ -344,6 +347,10 @@ impl Partition {
 
     /// Replaces the settings that apply to this partition.
     pub fn set_config(&self, config: Arc<TopicConfig>, log: LogConfig) {
+        if config.delete_retention_ms > self.config().delete_retention_ms {
+            self.tombstone_retention_start
+                .store(self.log.log_end_offset(), Ordering::Release);
+        }
         self.log.update_config(log);
         if !config.remote_storage_enable {
             // A purge may delete the tiered records.

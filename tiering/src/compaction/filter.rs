@@ -108,8 +108,10 @@ impl Filter {
                 false
             });
             self.number += 1;
-            let is_kept = !is_dead && record.key.is_some() && (record.has_value || !has_expired);
-            has_tombstone |= is_kept && !record.has_value;
+            // Unlike on a disk, records without a key stay, so a mistaken policy cannot empty a history.
+            let is_tombstone = record.key.is_some() && !record.has_value;
+            let is_kept = !(is_dead || is_tombstone && has_expired);
+            has_tombstone |= is_kept && is_tombstone;
             is_kept
         };
         let at_ms = known.unwrap_or(horizons.tombstone_ms);

@@ -120,7 +120,7 @@ impl Scan {
         let walked = open.each(|record| {
             let number = self.current.numbers.end;
             self.current.numbers.end += 1;
-            self.current.needs_filter |= record.key.is_none() || !record.has_value;
+            self.current.needs_filter |= record.key.is_some() && !record.has_value;
             if let Some(key) = record.key.filter(|_| inserted.is_ok()) {
                 let hash = self.share.hashers.each_ref().map(|it| it.hash_one(key));
                 if hash[1] % self.share.count == self.share.index {

@@ -3,6 +3,8 @@
 //! A reader could get an old value from the disk, continue in the bucket, and miss the tombstone that
 //! has expired there. A replica may therefore act on outdated knowledge only for [`slack_ms`].
 
+use std::sync::atomic::Ordering;
+
 use strandline_config::TopicConfig;
 use strandline_tiering::TieringError;
 use strandline_types::Offset;
@@ -79,6 +81,7 @@ fn is_recent(partition: &Partition, offset: Offset) -> bool {
         .saturating_sub(slack_ms(&partition.config()));
     let local = partition.log.suffix_from(offset);
     offset >= partition.log.local_log_start_offset()
+        && offset >= partition.tombstone_retention_start.load(Ordering::Acquire)
         && local
             .first_append_ms
             .min(Some(local.first_largest_timestamp))

@@ -2,6 +2,7 @@
 
 use strandline_types::{
     Acl, AclEntry, AclOperation, PatternType, Permission, Resource, ResourcePattern, ResourceType,
+    TopicName,
 };
 
 const FORM: &str = "a rule looks like 'allow read topic orders User:alice'";
@@ -56,8 +57,14 @@ fn rule(mut rest: &str) -> Result<Acl, String> {
     if name.contains('*') && (pattern_type, name) != (PatternType::Literal, "*") {
         return Err("a name can have '*' only at its end".to_owned());
     }
+    if kind == ResourceType::Topic && name != "*" && TopicName::new(name).is_err()
+        || name.starts_with(['"', '\''])
+    {
+        return Err(format!("'{name}' is not one name without quotes"));
+    }
     let user = rest.strip_prefix("User:").unwrap_or_default();
     if user.is_empty()
+        || user != "*" && user.ends_with(['*', '"', ',', ';'])
         || user.contains("User:")
         || user.split_whitespace().any(|it| it.starts_with('#'))
     {
@@ -117,6 +124,9 @@ mod tests {
     fn a_rule_that_could_match_nothing_is_rejected() {
         for line in [
             "deny",
+            "deny read topic t,d User:a",
+            "deny read group \"g\" User:a",
+            "deny read topic t User:ANON*",
             "deny read topic User:a",
             "deny raed topic t User:a",
             "deny read topic t alice",
