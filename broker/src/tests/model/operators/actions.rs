@@ -343,7 +343,16 @@ impl Operator {
 
     async fn read(&self, topic: usize, mut at: Offset) -> Vec<ModelRecord> {
         let (mut records, deadline) = (Vec::new(), Deadline::begin());
-        let local_start = self.world.partition(topic).log.local_log_start_offset();
+        let (offsets, config) = (
+            self.world.partition(topic).log.offsets(),
+            self.world.partition(topic).config(),
+        );
+        // K-3: even a local record of a tiered topic can need the manifest first.
+        let may_wait_below = if config.remote_storage_enable {
+            offsets.high_watermark
+        } else {
+            offsets.local_log_start
+        };
         loop {
             let fetched = self.world.fetch(topic, false, at, EVERYTHING).await;
             assert_eq!(fetched.code, 0, "read of {} at {at}", TOPICS[topic]);
@@ -352,7 +361,7 @@ impl Operator {
             match fetched.batches.last() {
                 Some(last) => at = last.header().next_offset(),
                 // A fetch may be empty while a chunk is loading from the bucket.
-                None if at < local_start => assert!(!deadline.is_over(), "nothing at {at}"),
+                None if at < may_wait_below => assert!(!deadline.is_over(), "nothing at {at}"),
                 None => return records,
             }
         }
