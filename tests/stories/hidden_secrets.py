@@ -66,6 +66,8 @@ def secret_settings(folder, closed):
         "strandline.table.catalog.token": "MARK-catalog", "strandline.table.catalog.oauth.client.secret": "MARK-oauth",
         "strandline.table.catalog.oauth.client.id": "id", "strandline.table.catalog.url": f"http://MARK-user:MARK-rest@{closed}/api",
         "strandline.table.catalog.oauth.token.url": f"http://MARK-user:MARK-login@{closed}/token?sig=MARK-query",
+        "strandline.schema.registry.url": f"http://MARK-user:MARK-registry@{closed}",
+        "strandline.schema.registry.token": "MARK-schemas", "strandline.schema.registry.user.info": "MARK-user:MARK-info",
         "sasl.oauthbearer.client.credentials.client.secret": "MARK-unsupported"}
 
 
