@@ -157,7 +157,7 @@ fn a_cut_stays_small() {
     }
 }
 
-/// Takes minutes. The figures are in `docs/operations/cost.md`.
+/// Takes minutes. The figures are in `docs/benchmarks/operations.md`.
 fn a_day_of_cuts() {
     // All partitions reach 32 MiB-hours together, which makes the largest cuts.
     for (partitions, cuts_per_upload, most_objects) in [(100, 116, 3.1), (10_000, 1159, 12.0)] {
