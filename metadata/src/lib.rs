@@ -74,7 +74,8 @@ pub use record::{
     ConfigResource, ConfigResourceType, FeatureLevelRecord, GenerationRecord,
     LATEST_METADATA_VERSION, Listener, METADATA_VERSION, PartitionChangeRecord, PartitionRecord,
     ProducerIdsRecord, Record, RegisterBrokerRecord, RemoveTopicRecord, SETTINGS_VERSION,
-    SupportedFeature, TopicRecord, UnregisterBrokerRecord, UserScramCredentialRecord,
+    SHARE_VERSION, SupportedFeature, TopicRecord, UnregisterBrokerRecord,
+    UserScramCredentialRecord,
 };
 pub use record::{
     BrokerRetentionRecord, HISTORY_LEVEL, HideRecordsRecord, KeptTopicRecord, RetentionHoldRecord,

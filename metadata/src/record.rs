@@ -38,6 +38,9 @@ pub const METADATA_VERSION: &str = "strandline.metadata.version";
 /// meaning. The level never changes, because it decides where the nodes' directories are.
 pub const SETTINGS_VERSION: &str = "strandline.settings.version";
 
+/// Level 1 enables share groups (KIP-932) and their settings. Level 2 adds dead-letter queues.
+pub const SHARE_VERSION: &str = "share.version";
+
 /// The highest level of [`METADATA_VERSION`] that this release can read.
 pub const LATEST_METADATA_VERSION: i16 = 2;
 

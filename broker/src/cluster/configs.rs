@@ -7,7 +7,7 @@ use std::sync::Arc;
 use strandline_config::{
     BrokerConfig, CLIENT_MATCH_KEYS, ConfigEntry, ConfigErrors, ConfigType, DynamicFor, LiveConfig,
     Overrides, Scope, TopicConfig, TopicKind, settings_of, validate_broker_dynamic,
-    validate_client_metrics,
+    validate_client_metrics, validate_group,
 };
 use strandline_env::Clock;
 use strandline_group_coordinator::TopicPattern;
@@ -142,11 +142,11 @@ impl ConfigValidator for Validator {
                 validate_topic(&resource.name, previous, overrides, &broker)
                     .map_err(|e| RequestError::InvalidConfig(join_errors(&e)))
             }
-            ConfigResourceType::Group => broker
-                .consumer_groups
-                .validate_group(overrides)
-                .map(|()| overrides.clone())
-                .map_err(|e| RequestError::InvalidConfig(join_errors(&e))),
+            ConfigResourceType::Group => {
+                validate_group(overrides, &broker.consumer_groups, &broker.share_groups)
+                    .map(|()| overrides.clone())
+                    .map_err(|e| RequestError::InvalidConfig(join_errors(&e)))
+            }
             ConfigResourceType::ClientMetrics => {
                 // Kafka has different codes for a value of the wrong type and for all other faults.
                 let interval = overrides.get("interval.ms");

@@ -177,6 +177,7 @@ fn api_versions() {
                 finalized,
                 [
                     ("group.version", 1, 1),
+                    ("share.version", 2, 2),
                     ("strandline.console.version", 1, 1),
                     ("strandline.defaults.version", 1, 1),
                     ("strandline.metadata.version", 2, 2),
@@ -188,7 +189,7 @@ fn api_versions() {
             // A range that starts at 0 is only sent to clients that accept it.
             assert_eq!(
                 response.supported_features.len(),
-                6 * usize::from(version >= 4)
+                7 * usize::from(version >= 4)
             );
         }
     }

@@ -23,7 +23,8 @@ use crate::broker::settings::BrokerSettings;
 use crate::def::Setting;
 use crate::dynamic_value::check_dynamic;
 use crate::error::{ConfigErrors, ConfigWarning, conflict};
-use crate::group::ConsumerGroupSettings;
+use crate::group::consumer::ConsumerGroupSettings;
+use crate::group::share::ShareGroupSettings;
 use crate::layers::{DynamicConfigs, Layers};
 use crate::listeners::{HostPort, Listener, ListenerSettings};
 use crate::meaning::{Meaning, Reading};
@@ -75,6 +76,8 @@ pub struct BrokerConfig {
     pub strandline: StrandlineSettings,
     /// The settings for consumer groups.
     pub consumer_groups: ConsumerGroupSettings,
+    /// The settings for share groups.
+    pub share_groups: ShareGroupSettings,
     /// Client listeners. A broker has at least one, and a controller-only node has none.
     pub listeners: Vec<Listener>,
     /// Addresses advertised to clients: one per entry of `listeners`, in the same order. Port 0
@@ -146,7 +149,7 @@ impl BrokerConfig {
             &mut errors,
         ));
         derive(&mut layers, machine);
-        let (settings, strandline, consumer_groups, read_errors) = read(&layers);
+        let (settings, strandline, consumer_groups, share_groups, read_errors) = read(&layers);
         errors.0.extend(read_errors.0);
         errors.0.extend(check_broker(&layers, &settings));
         errors.0.extend(storage_class::check(
@@ -189,6 +192,7 @@ impl BrokerConfig {
             settings,
             strandline,
             consumer_groups,
+            share_groups,
             layers: Arc::new(layers),
         };
         if config.has_https() && config.tls_listeners().any(|name| name == HTTP_LISTENER) {
@@ -197,6 +201,8 @@ impl BrokerConfig {
                 .0
                 .push(conflict(&[("strandline.http.ssl.enable", &true)], reason));
         }
+        let conflicts = config.share_groups.limits().check_broker();
+        warnings.extend(conflicts.into_iter().map(ConfigWarning::Adjusted));
         warnings.extend(config.ipv6_warning());
         (Loaded { config, warnings }, errors)
     }
@@ -223,12 +229,13 @@ impl BrokerConfig {
             ..*dynamic
         };
         derive_from_cluster(&mut layers);
-        let (settings, strandline, consumer_groups, read_errors) = read(&layers);
+        let (settings, strandline, consumer_groups, share_groups, read_errors) = read(&layers);
         errors.0.extend(read_errors.0);
         let mut next = Self {
             settings,
             strandline,
             consumer_groups,
+            share_groups,
             layers: Arc::new(layers),
             ..self.clone()
         };
@@ -379,6 +386,7 @@ fn read(
     BrokerSettings,
     StrandlineSettings,
     ConsumerGroupSettings,
+    ShareGroupSettings,
     ConfigErrors,
 ) {
     let lookup = |setting: &Setting| -> Option<Given> { layers.value(setting.name) };
@@ -387,8 +395,18 @@ fn read(
     let settings = BrokerSettings::read(&mut reader);
     let strandline = StrandlineSettings::read(&mut reader);
     let consumer_groups = ConsumerGroupSettings::read(&mut reader);
-    reader.errors.0.extend(consumer_groups.check());
-    (settings, strandline, consumer_groups, reader.errors)
+    reader
+        .errors
+        .0
+        .extend(consumer_groups.limits().check_broker());
+    let share_groups = ShareGroupSettings::read(&mut reader);
+    (
+        settings,
+        strandline,
+        consumer_groups,
+        share_groups,
+        reader.errors,
+    )
 }
 
 /// Computes the defaults that depend on the size and the age of the cluster.

@@ -1,4 +1,4 @@
-//! The definition of a setting: name, type, default, allowed values and whether it is supported.
+//! The definition of a setting: name, type, default and allowed values.
 //!
 //! Parsing, validation, DescribeConfigs, synonyms and the reference page all use this definition.
 //! Rules: D-34, D-35, D-36.
@@ -76,8 +76,6 @@ pub struct Setting {
     pub allowed: Allowed,
     /// Whether the setting can be changed at runtime. Only for broker settings.
     pub dynamic: bool,
-    /// Whether Strandline implements the setting. An unsupported setting only accepts its default.
-    pub supported: bool,
     /// The broker settings to inherit from, in Kafka's order (D-34). Only for topic settings.
     pub synonyms: &'static [Synonym],
     /// Description for users, including the unit.
@@ -97,7 +95,6 @@ const fn setting(
         kafka_default: None,
         allowed,
         dynamic: false,
-        supported: true,
         synonyms: &[],
         doc: "",
     }
@@ -230,11 +227,6 @@ impl Setting {
 
     pub(crate) const fn dynamic(mut self) -> Self {
         self.dynamic = true;
-        self
-    }
-
-    pub(crate) const fn unsupported(mut self) -> Self {
-        self.supported = false;
         self
     }
 

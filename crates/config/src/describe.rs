@@ -126,8 +126,7 @@ pub fn describe_topic(
 
 /// Describes this broker's settings, sorted by name. If `keys` is `None`, describes all of them.
 pub fn describe_broker(broker: &BrokerConfig, keys: Option<&[String]>) -> Vec<ConfigEntry> {
-    let requested =
-        broker_settings().filter(|setting| setting.supported && is_requested(keys, setting.name));
+    let requested = broker_settings().filter(|setting| is_requested(keys, setting.name));
     let general = requested.map(|setting| {
         let synonyms = broker_layers(&broker_synonyms(setting.name), broker);
         let own = BROKER_SOURCES

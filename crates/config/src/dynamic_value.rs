@@ -33,9 +33,6 @@ pub(crate) fn check_dynamic(
             }
         });
     };
-    if !setting.supported {
-        return Err(cannot_be_set());
-    }
     // As in Kafka, every override of a listener is dynamic.
     if !setting.dynamic && listener_override(name).is_none() {
         return Err(ConfigError::ReadOnly { name: quote(name) });

@@ -234,6 +234,12 @@ pub enum ConfigWarning {
     /// The setting exists in neither Kafka nor Strandline. It may belong to a plugin.
     #[error("ignored: {0}")]
     Unknown(ConfigError),
+    /// A setting of share groups has an invalid value, with which an older release started.
+    #[error("ignored: {0}")]
+    Invalid(ConfigError),
+    /// Settings of share groups contradict each other.
+    #[error("{0}: using a value that fits instead")]
+    Adjusted(ConfigError),
     /// A `STRANDLINE_…` variable looks as if a container platform had set it.
     #[error(
         "environment variable {variable} matches no setting and was probably set by a container platform: ignored"

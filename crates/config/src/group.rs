@@ -1,170 +1,37 @@
-//! The settings of consumer groups: the broker's, and those that a single group can override.
+//! The settings of groups: the broker's, and those that a single group can override.
 //!
-//! Rules: D-37, N-25, N-30.
+//! Rules: D-37, D-43.
+
+pub(crate) mod consumer;
+mod limits;
+pub(crate) mod offset_reset;
+pub(crate) mod share;
 
 use std::collections::BTreeMap;
-use std::ops::RangeInclusive;
+use std::sync::LazyLock;
 
-use crate::def::{Setting, Synonym, boolean, int, list, one_of};
-use crate::error::{ConfigError, ConfigErrors, conflict};
-use crate::table::{parse_overrides, settings};
+use crate::def::Setting;
+use crate::error::ConfigErrors;
+use crate::group::consumer::{CONSUMER_OVERRIDES, ConsumerGroupSettings};
+use crate::group::share::{SHARE_OVERRIDES, ShareGroupSettings};
+use crate::table::parse_overrides;
 
-settings! {
-    /// The broker's settings for consumer groups. Field names omit the `group.consumer.` prefix.
-    pub struct ConsumerGroupSettings from CONSUMER_GROUP_SETTINGS;
+/// The settings of one group, for all types of groups.
+pub(crate) static GROUP_SETTINGS: LazyLock<Vec<Setting>> =
+    LazyLock::new(|| [CONSUMER_OVERRIDES, SHARE_OVERRIDES].concat());
 
-    "How long a member of a consumer group may send no heartbeat before it is removed, in ms."
-    session_timeout_ms: i32 = int("group.consumer.session.timeout.ms", "45000").at_least(1);
-    "Minimum session timeout of a consumer group, in ms."
-    min_session_timeout_ms: i32 = int("group.consumer.min.session.timeout.ms", "45000").at_least(1);
-    "Maximum session timeout of a consumer group, in ms."
-    max_session_timeout_ms: i32 = int("group.consumer.max.session.timeout.ms", "60000").at_least(1);
-    "Time between the heartbeats of a member of a consumer group, in ms. A member learns of a new assignment at its next heartbeat."
-    heartbeat_interval_ms: i32 = int("group.consumer.heartbeat.interval.ms", "5000").at_least(1);
-    "Minimum heartbeat interval of a consumer group, in ms."
-    min_heartbeat_interval_ms: i32 = int("group.consumer.min.heartbeat.interval.ms", "5000").at_least(1);
-    "Maximum heartbeat interval of a consumer group, in ms."
-    max_heartbeat_interval_ms: i32 = int("group.consumer.max.heartbeat.interval.ms", "15000").at_least(1);
-    "Minimum time between two assignments of a consumer group, in ms. Changes within that time share one assignment."
-    assignment_interval_ms: i32 = int("group.consumer.assignment.interval.ms", "1000").at_least(0).dynamic();
-    "Minimum assignment interval of a consumer group, in ms."
-    min_assignment_interval_ms: i32 = int("group.consumer.min.assignment.interval.ms", "0").at_least(0);
-    "Maximum assignment interval of a consumer group, in ms."
-    max_assignment_interval_ms: i32 = int("group.consumer.max.assignment.interval.ms", "15000").at_least(0);
-    "Maximum number of members in a consumer group."
-    max_size: i32 = int("group.consumer.max.size", "2147483647").at_least(1);
-    "The assignors that members can choose with `group.remote.assignor`. The first one is the default."
-    assignors: Vec<String> = list("group.consumer.assignors", "uniform,range").check("LIST of uniform, range, not empty", is_assignor_list);
-    "Which conversions are allowed while a group has members. `upgrade` turns a classic group into a consumer group, and `downgrade` turns it back."
-    migration_policy: String = one_of("group.consumer.migration.policy", "bidirectional", &["bidirectional", "upgrade", "downgrade", "disabled"]);
-    "How often the regular expression of a subscription is matched again without a reason, in ms. A new topic or a change of the ACLs always causes a new match."
-    regex_refresh_interval_ms: i32 = int("group.consumer.regex.refresh.interval.ms", "600000").at_least(10_000);
-    "The group protocols that clients may use. Without `consumer`, the broker refuses `group.protocol=consumer`. `share` and `streams` have no effect."
-    rebalance_protocols: Vec<String> = list("group.coordinator.rebalance.protocols", "classic,consumer,streams").check("LIST of classic, consumer, share, streams, with classic", is_protocol_list);
+/// Validates the overrides of a group against the broker's limits (D-43).
+pub fn validate_group(
+    overrides: &BTreeMap<String, String>,
+    consumer: &ConsumerGroupSettings,
+    share: &ShareGroupSettings,
+) -> Result<(), ConfigErrors> {
+    let (consumer, share) = (consumer.limits(), share.limits());
+    let settings = [consumer.narrowed(), share.narrowed()].concat();
+    let mut errors = parse_overrides(&settings, overrides);
+    if errors.0.is_empty() {
+        errors.0.extend(consumer.check_group(overrides));
+        errors.0.extend(share.check_group(overrides));
+    }
+    errors.into_result(())
 }
-
-fn is_protocol_list(text: &str) -> bool {
-    let text = text.to_ascii_lowercase();
-    let mut names = text.split(',').map(str::trim);
-    let is_known = |name| matches!(name, "classic" | "consumer" | "share" | "streams");
-    names.clone().all(is_known) && names.any(|name| name == "classic")
-}
-
-fn is_assignor_list(text: &str) -> bool {
-    let mut names = text.split(',');
-    names.all(|name| matches!(short_name(name.trim()), "uniform" | "range"))
-}
-
-/// Kafka also accepts the class names of its assignors.
-fn short_name(assignor: &str) -> &str {
-    match assignor.strip_prefix("org.apache.kafka.coordinator.group.assignor.") {
-        Some("UniformAssignor") => "uniform",
-        Some("RangeAssignor") => "range",
-        _ => assignor,
-    }
-}
-
-const fn from(name: &'static str) -> [Synonym; 1] {
-    [Synonym {
-        name,
-        multiplier: 1,
-    }]
-}
-
-/// The settings of one group. The first ones have the order of [`ConsumerGroupSettings::bounded`].
-pub(crate) const GROUP_SETTINGS: [Setting; 4] = [
-    int("consumer.session.timeout.ms", "45000")
-        .at_least(1)
-        .inherits(&from("group.consumer.session.timeout.ms"))
-        .doc("Session timeout of the group's members, in ms."),
-    int("consumer.heartbeat.interval.ms", "5000")
-        .at_least(1)
-        .inherits(&from("group.consumer.heartbeat.interval.ms"))
-        .doc("Heartbeat interval of the group's members, in ms."),
-    int("consumer.assignment.interval.ms", "1000")
-        .at_least(0)
-        .inherits(&from("group.consumer.assignment.interval.ms"))
-        .doc("Minimum time between two assignments of the group, in ms."),
-    boolean("consumer.assignor.offload.enable", "true")
-        .inherits(&from("group.consumer.assignor.offload.enable"))
-        .doc("Has no effect. Strandline does not have this thread pool."),
-];
-
-impl ConsumerGroupSettings {
-    /// Returns `true` unless `group.coordinator.rebalance.protocols` turns consumer groups off.
-    pub fn are_allowed(&self) -> bool {
-        let mut protocols = self.rebalance_protocols.iter();
-        protocols.any(|name| name.eq_ignore_ascii_case("consumer"))
-    }
-
-    /// Returns the short names of the assignors.
-    pub fn assignor_names(&self) -> impl Iterator<Item = &str> {
-        self.assignors.iter().map(|name| short_name(name))
-    }
-
-    /// Returns the session timeout, the heartbeat interval and the assignment interval of a group.
-    /// An override outside this broker's limits counts as the nearest limit.
-    pub fn of_group(&self, overrides: Option<&BTreeMap<String, String>>) -> [i32; 3] {
-        let mut settings = GROUP_SETTINGS.iter();
-        self.bounded().map(|(default, limits)| {
-            let text = settings.next().and_then(|it| overrides?.get(it.name));
-            let value = text.and_then(|text| text.trim().parse().ok());
-            value
-                .unwrap_or(default)
-                .min(*limits.end())
-                .max(*limits.start())
-        })
-    }
-
-    /// Validates the overrides of a group (D-43).
-    pub fn validate_group(&self, overrides: &BTreeMap<String, String>) -> Result<(), ConfigErrors> {
-        let mut settings = GROUP_SETTINGS;
-        for (setting, (_, limits)) in settings.iter_mut().zip(self.bounded()) {
-            *setting = setting.between((*limits.start()).into(), (*limits.end()).into());
-        }
-        let mut errors = parse_overrides(&settings, overrides);
-        let [session_ms, heartbeat_ms, _] = self.of_group(Some(overrides));
-        if errors.0.is_empty() && heartbeat_ms >= session_ms {
-            let values = [
-                (settings[1].name, &heartbeat_ms as _),
-                (settings[0].name, &session_ms as _),
-            ];
-            errors.0.push(conflict(&values, HEARTBEAT_RULE));
-        }
-        errors.into_result(())
-    }
-
-    /// Checks the broker's settings against each other.
-    pub(crate) fn check(&self) -> Vec<ConfigError> {
-        let mut errors = Vec::new();
-        let names = GROUP_SETTINGS.map(|setting| setting.synonyms[0].name);
-        for (name, (value, limits)) in names.into_iter().zip(self.bounded()) {
-            if !limits.contains(&value) {
-                let rule = "must be within the limits of its `min` and `max` settings";
-                errors.push(conflict(&[(name, &value)], rule));
-            }
-        }
-        if self.heartbeat_interval_ms >= self.session_timeout_ms {
-            let values = [
-                (names[1], &self.heartbeat_interval_ms as _),
-                (names[0], &self.session_timeout_ms as _),
-            ];
-            errors.push(conflict(&values, HEARTBEAT_RULE));
-        }
-        errors
-    }
-
-    /// Returns the default and the limits of each group setting.
-    fn bounded(&self) -> [(i32, RangeInclusive<i32>); 3] {
-        let session = self.min_session_timeout_ms..=self.max_session_timeout_ms;
-        let heartbeat = self.min_heartbeat_interval_ms..=self.max_heartbeat_interval_ms;
-        let assignment = self.min_assignment_interval_ms..=self.max_assignment_interval_ms;
-        [
-            (self.session_timeout_ms, session),
-            (self.heartbeat_interval_ms, heartbeat),
-            (self.assignment_interval_ms, assignment),
-        ]
-    }
-}
-
-const HEARTBEAT_RULE: &str = "the heartbeat interval must be shorter than the session timeout";

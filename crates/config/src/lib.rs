@@ -63,7 +63,8 @@ pub use describe::{
     describe_group, describe_topic,
 };
 pub use error::{ConfigError, ConfigErrors, ConfigWarning, Conflict, Origin};
-pub use group::ConsumerGroupSettings;
+pub use group::share::{ShareGroupConfig, ShareGroupSettings};
+pub use group::{consumer::ConsumerGroupSettings, offset_reset::OffsetReset, validate_group};
 pub use lake::{CatalogAuth, HistoryOrder, TableFormat, TableKey, TableValue};
 pub use layers::{ConfigSource, DynamicConfigs, DynamicFor};
 pub use listeners::{HostPort, Listener};
@@ -87,7 +88,7 @@ pub use value::{
 };
 pub use variables::environment_name;
 
-/// Returns all settings defined for a scope in table order, including unsupported ones.
+/// Returns all settings defined for a scope in table order.
 pub fn settings_of(scope: Scope) -> Vec<&'static Setting> {
     match scope {
         Scope::Broker => broker::names::broker_settings().collect(),

@@ -39,12 +39,12 @@ The broker checks every name and value:
 | Problem | Result |
 |---|---|
 | Invalid value | The broker prints the allowed values and exits with code 2. |
+| Invalid value of a broker setting for share groups | The broker logs a warning and ignores the value. It replaces a value outside its `min` and `max` settings with the nearest limit. |
 | Unknown name in `--set` or in a `STRANDLINE_` variable | The broker exits with code 2. |
 | Unknown `strandline.*` name in the file | The broker exits with code 2. |
 | Any other unknown name in the file | The broker logs a warning and ignores the setting. |
 | [Refused Kafka setting](#kafka-settings-that-are-refused) | The broker exits with code 2. |
 | Any other unsupported Kafka broker setting | The broker logs a warning and ignores the setting. |
-| Unsupported topic setting | The broker rejects any value except the default. |
 
 *Live* means that the setting can be changed while the broker runs. For `ssl.*` and `sasl.*`, see
 [Change security settings at runtime](../operations/security.md#change-security-settings-at-runtime).
@@ -70,10 +70,7 @@ pub fn reference_markdown() -> String {
         .copied()
         .filter(|setting| setting.is_strandline_only());
     section(&mut page, "Strandline settings", ours);
-    let kafka = &mut broker
-        .iter()
-        .copied()
-        .filter(|s| !s.is_strandline_only() && s.supported);
+    let kafka = &mut broker.iter().copied().filter(|s| !s.is_strandline_only());
     section(&mut page, "Broker settings with Kafka's names", kafka);
     resources(&mut page, "Topic", TOPICS, TOPIC_SETTINGS);
     resources(&mut page, "Group", GROUPS, &GROUP_SETTINGS);
@@ -85,7 +82,7 @@ pub fn reference_markdown() -> String {
     );
     differences(&mut page, &broker);
     refused(&mut page);
-    unsupported(&mut page, &broker);
+    unsupported(&mut page);
     page
 }
 
@@ -104,7 +101,8 @@ fn broker_row(page: &mut String, setting: &Setting) {
 const TOPICS: &str = "By default, a topic inherits the broker setting in the *From* column. \
 If the column lists several, the first one with a value applies.";
 const GROUPS: &str = "Set these with `kafka-configs --entity-type groups`. They apply to \
-[consumer groups](../operations/consumer-groups.md), within the broker's `min` and `max` settings.";
+[consumer groups](../operations/consumer-groups.md) and share groups, within the broker's `min` and `max` settings. \
+Those of share groups need the feature `share.version`.";
 const CLIENT_METRICS: &str = "Set these with `kafka-client-metrics`. Like Kafka without a \
 telemetry plugin, the broker stores subscriptions but collects no metrics from clients.";
 
@@ -118,14 +116,9 @@ fn resources(page: &mut String, kind: &str, introduction: &str, settings: &[Sett
             .iter()
             .map(|s| format!("`{}`", s.name))
             .collect();
-        let note = if setting.supported {
-            ""
-        } else {
-            " *Not supported yet.*"
-        };
         let _ = writeln!(
             page,
-            "| `{}` | {} | {} | {} | {}{note} |",
+            "| `{}` | {} | {} | {} | {} |",
             setting.name,
             cell(&setting.allowed_text()),
             default_cell(setting),
@@ -168,19 +161,14 @@ fn refused(page: &mut String) {
     }
 }
 
-fn unsupported(page: &mut String, broker: &[&Setting]) {
+fn unsupported(page: &mut String) {
     page.push_str("\n## Kafka settings that are not supported yet\n\n");
     page.push_str(
         "The broker logs a warning for these settings and ignores them. It rejects them at ",
     );
     page.push_str("runtime, and does not start with `delegation.token.secret.key`:\n\n");
-    let rows = broker
-        .iter()
-        .filter(|setting| !setting.supported)
-        .map(|setting| setting.name);
-    let mut names: Vec<_> = KNOWN_TO_KAFKA.iter().copied().chain(rows).collect();
+    let mut names = KNOWN_TO_KAFKA.to_vec();
     names.retain(|name| !REFUSED.iter().any(|it| it.0 == *name));
-    names.sort_unstable();
     let prefixes = KNOWN_PREFIXES.iter().map(|prefix| format!("`{prefix}…`"));
     let all: Vec<_> = names
         .iter()

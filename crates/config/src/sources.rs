@@ -10,6 +10,7 @@ use crate::broker::names::{broker_setting, known_names, setting_of, unknown_brok
 use crate::broker::no_effect::NO_EFFECT;
 use crate::broker::refusals::refusals;
 use crate::error::{ConfigError, ConfigErrors, ConfigWarning, Origin, quote};
+use crate::group::share::was_ignored;
 use crate::layers::Layers;
 use crate::listener_overrides::{listener_override, override_of_variable};
 use crate::meaning::Meaning;
@@ -230,8 +231,17 @@ impl Merged {
         }
     }
 
-    /// Resolves the references in a value, and adds it.
     fn set(&mut self, name: &str, text: String, origin: Origin) {
+        let earlier = self.errors.0.len();
+        self.resolve(name, text, origin);
+        if was_ignored(name) {
+            let errors = self.errors.0.drain(earlier..);
+            self.warnings.extend(errors.map(ConfigWarning::Invalid));
+        }
+    }
+
+    /// Resolves the references in a value, and adds it.
+    fn resolve(&mut self, name: &str, text: String, origin: Origin) {
         if let Some(provider) = declared_name(name) {
             self.declared
                 .insert(provider.to_owned(), text.trim().to_owned());
@@ -240,7 +250,7 @@ impl Merged {
         if name == BOOTSTRAP_SERVERS && self.meaning == Meaning::Legacy {
             return self.warn_legacy(format!("{origin}: {name} is ignored. Only controller.quorum.voters makes the node a part of a quorum"));
         }
-        let Some(setting) = setting_of(name).filter(|setting| setting.supported) else {
+        let Some(setting) = setting_of(name) else {
             return self.add(name, Given { text, origin });
         };
         match self.providers.resolve(&text) {
@@ -294,13 +304,12 @@ impl Merged {
             Some(_) if name == "cordoned.log.dirs" && !given.text.trim().is_empty() => {
                 self.unsupported(name, given.origin)
             }
-            Some(setting) if setting.supported => match parse(setting, &given) {
+            Some(setting) => match parse(setting, &given) {
                 Ok(_) => {
                     self.layers.given.insert(setting.name, given);
                 }
                 Err(error) => self.errors.0.push(error),
             },
-            Some(_) => self.unsupported(name, given.origin),
             None => match kafka_status(name) {
                 KafkaStatus::Known => self.unsupported(name, given.origin),
                 KafkaStatus::Removed => self.warnings.push(ConfigWarning::Removed {

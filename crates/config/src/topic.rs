@@ -68,8 +68,8 @@ settings! {
     compression_zstd_level: i32 = int("compression.zstd.level", "3").between(-131_072, 22).inherits(&[same("compression.zstd.level")]);
     "How long a compacted topic keeps tombstones, in ms. The time starts when the cleaner first processes the tombstone. It also applies to a transaction marker once compaction has removed all records of that transaction."
     delete_retention_ms: i64 = long("delete.retention.ms", "86400000").at_least(0).inherits(&[same("log.cleaner.delete.retention.ms")]);
-    "Whether share groups can use the topic as a dead letter queue for undeliverable records."
-    errors_deadletterqueue_group_enable: bool = boolean("errors.deadletterqueue.group.enable", "false").unsupported();
+    "Whether share groups can use the topic as a dead-letter queue for undeliverable records."
+    errors_deadletterqueue_group_enable: bool = boolean("errors.deadletterqueue.group.enable", "false");
     "How long the file of a deleted segment stays on disk, in ms."
     file_delete_delay_ms: i64 = long("file.delete.delay.ms", "60000").at_least(0).inherits(&[same("log.segment.delete.delay.ms")]);
     "Number of records after which the log is flushed to disk."

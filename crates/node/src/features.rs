@@ -2,6 +2,7 @@
 //! D-60, D-62.
 
 use strandline_config::{BrokerConfig, Meaning};
+pub use strandline_metadata::SHARE_VERSION;
 use strandline_metadata::{
     Image, LATEST_METADATA_VERSION, METADATA_VERSION, SETTINGS_VERSION, SupportedFeature,
 };
@@ -33,6 +34,16 @@ pub fn require_consumer_groups(image: &Image, config: &BrokerConfig) -> Result<(
     Ok(())
 }
 
+/// Fails with an explanation for the client if share groups are disabled.
+pub fn require_share_groups(image: &Image) -> Result<(), &'static str> {
+    match image.features().level(SHARE_VERSION) {
+        1.. => Ok(()),
+        _ => {
+            Err("share groups are disabled: run `kafka-features upgrade --feature share.version=2`")
+        }
+    }
+}
+
 /// A feature and its inclusive range of supported levels.
 #[derive(Debug, Clone, Copy)]
 pub struct Supported {
@@ -45,11 +56,16 @@ pub struct Supported {
 }
 
 /// All supported features, sorted by name.
-pub const SUPPORTED: [Supported; 6] = [
+pub const SUPPORTED: [Supported; 7] = [
     Supported {
         name: GROUP_VERSION,
         min: 0,
         max: 1,
+    },
+    Supported {
+        name: SHARE_VERSION,
+        min: 0,
+        max: 2,
     },
     Supported {
         name: CONSOLE_VERSION,

@@ -7,7 +7,9 @@ use serde::{Deserialize, Serialize};
 use crate::controller::Decision;
 use crate::error::RequestError;
 use crate::image::Image;
-use crate::record::{FeatureLevelRecord, METADATA_VERSION, Record, SETTINGS_VERSION};
+use crate::record::{
+    FeatureLevelRecord, METADATA_VERSION, Record, SETTINGS_VERSION, SHARE_VERSION,
+};
 
 /// One feature of an UpdateFeatures request.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -84,10 +86,17 @@ pub(crate) fn update(
     Ok((records, ()))
 }
 
-/// Rejects a decision with a record that the cluster's [`METADATA_VERSION`] does not allow. Every
+/// Rejects a decision with a record that the cluster's feature levels do not allow. Every
 /// request passes this gate, so older nodes can read the metadata until the level is raised.
 pub(crate) fn gate<T>(image: &Image, decision: Decision<T>) -> Decision<T> {
     let (records, reply) = decision?;
+    if image.features().level(SHARE_VERSION) < 1
+        && let Some(name) = records.iter().find_map(Record::share_setting)
+    {
+        return Err(RequestError::InvalidConfig(format!(
+            "{name} needs share groups: run `kafka-features upgrade --feature {SHARE_VERSION}=2`"
+        )));
+    }
     let mut level = image.features().level(METADATA_VERSION);
     for record in &records {
         match record {

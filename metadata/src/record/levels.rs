@@ -3,12 +3,26 @@
 use strandline_types::TIERED_COMPACTION;
 
 use crate::record::kinds::kind_of;
-use crate::record::{HISTORY_LEVEL, Record};
+use crate::record::{ConfigResourceType, HISTORY_LEVEL, Record};
 
 impl Record {
     /// Returns the name of the record type. Types that exist in Kafka have Kafka's name.
     pub fn name(&self) -> &'static str {
         kind_of(self).name
+    }
+
+    /// Returns the name of the setting if the record needs `SHARE_VERSION`. With such a setting,
+    /// an older version would refuse all other changes to the group or topic.
+    pub(crate) fn share_setting(&self) -> Option<&str> {
+        let Self::Config(it) = self else { return None };
+        let value = it.value.as_deref()?.trim();
+        let is_for_dead_letters = it.name.starts_with("errors.deadletterqueue.");
+        let is_new = match it.resource.kind {
+            ConfigResourceType::Group => is_for_dead_letters || it.name.starts_with("share."),
+            ConfigResourceType::Topic => is_for_dead_letters && value.eq_ignore_ascii_case("true"),
+            ConfigResourceType::Broker | ConfigResourceType::ClientMetrics => false,
+        };
+        is_new.then_some(&it.name)
     }
 
     /// Returns the level of `METADATA_VERSION` that the cluster needs for this record.

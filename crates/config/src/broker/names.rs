@@ -8,7 +8,8 @@ use crate::broker::settings::KAFKA_SETTINGS;
 use crate::broker::topic_defaults::TOPIC_DEFAULTS;
 use crate::def::Setting;
 use crate::error::{ConfigError, Origin, quote};
-use crate::group::CONSUMER_GROUP_SETTINGS;
+use crate::group::consumer::CONSUMER_GROUP_SETTINGS;
+use crate::group::share::SHARE_GROUP_SETTINGS;
 use crate::listener_overrides::listener_override;
 use crate::nearest::nearest;
 use crate::sasl::SASL_SETTINGS;
@@ -16,11 +17,12 @@ use crate::ssl::SSL_SETTINGS;
 use crate::strandline::STRANDLINE_SETTINGS;
 use crate::topic::topic_setting;
 
-/// Returns all supported broker settings, plus the unsupported ones that provide topic defaults.
+/// Returns all supported broker settings.
 pub(crate) fn broker_settings() -> impl Iterator<Item = &'static Setting> {
     KAFKA_SETTINGS
         .iter()
         .chain(CONSUMER_GROUP_SETTINGS)
+        .chain(SHARE_GROUP_SETTINGS)
         .chain(SSL_SETTINGS)
         .chain(SASL_SETTINGS)
         .chain(TOPIC_DEFAULTS)

@@ -3,11 +3,11 @@
 //! The broker validates, stores and describes them, so that tools can manage them. This table must
 //! hold no security setting, because an operator would rely on its effect.
 
-use crate::def::{Setting, boolean, int, list, long, string};
+use crate::def::{Setting, boolean, int, list, long};
 
 const THREADS: &str = "Has no effect. Strandline does not have this thread pool.";
 const BUFFER: &str = "Has no effect. Strandline does not have this buffer.";
-const GROUPS: &str = "Has no effect. Strandline has no share groups and no streams groups.";
+const GROUPS: &str = "Has no effect. Strandline has no streams groups.";
 
 const fn ignored(setting: Setting, doc: &'static str) -> Setting {
     setting.dynamic().doc(doc)
@@ -16,13 +16,11 @@ const fn ignored(setting: Setting, doc: &'static str) -> Setting {
 /// One row per setting, sorted by name.
 #[rustfmt::skip]
 pub(crate) const NO_EFFECT: &[Setting] = &[
-    ignored(boolean("errors.deadletterqueue.auto.create.topics.enable", "false"), GROUPS),
-    ignored(string("errors.deadletterqueue.topic.name.prefix", "dlq."), GROUPS),
     ignored(boolean("follower.fetch.last.tiered.offset.enable", "false"), "Has no effect. A new replica always starts after the last tiered record."),
     ignored(boolean("group.consumer.assignor.offload.enable", "true"), THREADS),
     ignored(int("group.coordinator.cached.buffer.max.bytes", "1048588").at_least(524_288), BUFFER),
-    ignored(int("group.share.assignment.interval.ms", "1000").between(0, 15_000), GROUPS),
-    ignored(boolean("group.share.assignor.offload.enable", "true"), GROUPS),
+    ignored(int("group.share.assignment.interval.ms", "1000").between(0, 15_000), "Has no effect. A share group is assigned without a delay."),
+    ignored(boolean("group.share.assignor.offload.enable", "true"), THREADS),
     ignored(int("group.streams.assignment.interval.ms", "1000").between(0, 15_000), GROUPS),
     ignored(boolean("group.streams.assignor.offload.enable", "true"), GROUPS),
     ignored(list("metric.reporters", "org.apache.kafka.common.metrics.JmxReporter"), "Has no effect. Strandline runs no Java classes. Read its metrics from the HTTP listener."),
@@ -33,5 +31,5 @@ pub(crate) const NO_EFFECT: &[Setting] = &[
     ignored(int("remote.log.manager.expiration.thread.pool.size", "10").at_least(1), THREADS),
     ignored(int("remote.log.manager.follower.thread.pool.size", "2").at_least(1), THREADS),
     ignored(int("remote.log.reader.threads", "10").at_least(1), THREADS),
-    ignored(int("share.coordinator.cached.buffer.max.bytes", "1048588").at_least(524_288), GROUPS),
+    ignored(int("share.coordinator.cached.buffer.max.bytes", "1048588").at_least(524_288), BUFFER),
 ];

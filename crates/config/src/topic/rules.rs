@@ -3,13 +3,13 @@
 //! Rules: D-42, D-43, D-44.
 
 use crate::broker::BrokerConfig;
-use crate::error::{ConfigError, conflict, unsupported};
+use crate::error::{ConfigError, conflict};
 use crate::lake::TableFormat;
 use crate::rules::{LOCAL_ABOVE_TOTAL, exceeds_total};
 use crate::storage_class;
 use crate::table::Given;
 use crate::topic::inheritance::inherited;
-use crate::topic::{Overrides, TOPIC_SETTINGS, TopicConfig, TopicKind, topic_setting};
+use crate::topic::{Overrides, TopicConfig, TopicKind, topic_setting};
 use crate::topic::{cheap, table_columns};
 
 /// Checks a topic's settings against each other. `config` holds the configured values, not the
@@ -21,9 +21,6 @@ pub(crate) fn check_topic(
     kind: TopicKind,
 ) -> Vec<ConfigError> {
     let mut errors = Vec::new();
-    if kind == TopicKind::User {
-        errors.extend(check_supported(overrides));
-    }
     if config.min_compaction_lag_ms > config.max_compaction_lag_ms {
         errors.push(conflict(
             &[
@@ -62,22 +59,6 @@ pub(crate) fn check_topic(
     }
     errors.extend(table_columns::check(config, broker));
     errors
-}
-
-/// Checks that unsupported settings have their default value. This way no value is silently
-/// ignored, and tools can still write back the values they read (D-42).
-fn check_supported(overrides: &Overrides) -> impl Iterator<Item = ConfigError> {
-    TOPIC_SETTINGS
-        .iter()
-        .filter(|setting| !setting.supported)
-        .filter_map(|setting| {
-            let text = overrides.get(setting.name)?;
-            let default = setting.default_text().unwrap_or_default();
-            // Skip an unparsable value: `Reader` has already reported it.
-            let differs = setting.parse(text).ok()? != setting.parse(default).ok()?;
-            let allowed = format!("only its default '{default}' is accepted");
-            differs.then(|| unsupported(setting.name, text, &allowed))
-        })
 }
 
 /// Returns the settings that a compacted topic cannot have while it is tiered.

@@ -1,6 +1,9 @@
-//! Tests of the settings of consumer groups (D-37).
+//! Tests of the settings of groups (D-37).
 
-use strandline_config::{DynamicFor, validate_broker_dynamic};
+use strandline_config::{
+    DynamicFor, OffsetReset, ShareGroupConfig, validate_broker_dynamic, validate_group,
+};
+use strandline_types::{IsolationLevel, TopicName};
 
 use crate::{broker, errors, load, map};
 
@@ -26,12 +29,66 @@ fn an_override_is_validated_and_later_limited_by_the_broker_settings() {
         broker(""),
         broker("group.consumer.max.session.timeout.ms=50000"),
     );
-    assert_eq!(wide.consumer_groups.validate_group(&overrides), Ok(()));
-    assert!(narrow.consumer_groups.validate_group(&overrides).is_err());
+    assert_eq!(
+        validate_group(&overrides, &wide.consumer_groups, &wide.share_groups),
+        Ok(())
+    );
+    assert!(validate_group(&overrides, &narrow.consumer_groups, &narrow.share_groups).is_err());
     assert_eq!(
         narrow.consumer_groups.of_group(Some(&overrides)),
         [50_000, 5_000, 1_000]
     );
     let too_long = map(&[("group.consumer.assignment.interval.ms", "15001")]);
     assert!(validate_broker_dynamic(&too_long, &wide, DynamicFor::Cluster).is_err());
+}
+
+#[test]
+fn invalid_share_settings_only_warn_because_older_releases_ignored_them() {
+    let defaults = broker("").share_groups.of_group(None);
+    for file in [
+        "group.share.delivery.count.limit=11",
+        "group.share.session.timeout.ms=6000",
+        "group.share.assignors=com.example.Assignor",
+        "share.coordinator.state.topic.min.isr=${file:/missing:key}",
+    ] {
+        let loaded = load(file).unwrap();
+        assert_eq!(loaded.warnings.len(), 1, "{file}");
+        assert_eq!(loaded.config.share_groups.of_group(None), defaults);
+    }
+}
+
+#[test]
+fn a_share_group_overrides_the_broker_within_its_limits() {
+    let broker = broker("group.share.partition.max.record.locks=300");
+    let is_valid =
+        |it: &_| validate_group(it, &broker.consumer_groups, &broker.share_groups).is_ok();
+    let rows = [
+        ("share.session.timeout.ms", "50000", "60001"),
+        ("share.heartbeat.interval.ms", "6000", "4999"),
+        ("share.record.lock.duration.ms", "15000", "14999"),
+        ("share.delivery.count.limit", "10", "11"),
+        ("share.auto.offset.reset", "by_duration:PT1M", "none"),
+        ("share.isolation.level", "read_committed", "serial"),
+        ("share.renew.acknowledge.enable", " FALSE", "no"),
+        ("errors.deadletterqueue.topic.name", "dlq.a", "__a"),
+        ("errors.deadletterqueue.copy.record.enable", "true", "1"),
+    ];
+    for (name, _, bad) in rows {
+        assert!(!is_valid(&map(&[(name, bad)])), "{name}");
+    }
+    let overrides = map(&rows.map(|(name, good, _)| (name, good)));
+    assert!(is_valid(&overrides));
+    let expected = ShareGroupConfig {
+        session_timeout_ms: 50_000,
+        heartbeat_interval_ms: 6000,
+        record_lock_duration_ms: 15_000,
+        delivery_count_limit: 10,
+        partition_max_record_locks: 300,
+        auto_offset_reset: OffsetReset::ByDuration(60_000),
+        isolation_level: IsolationLevel::ReadCommitted,
+        renew_acknowledge_enable: false,
+        deadletterqueue_topic_name: TopicName::new("dlq.a").ok(),
+        deadletterqueue_copy_record_enable: true,
+    };
+    assert_eq!(broker.share_groups.of_group(Some(&overrides)), expected);
 }

@@ -146,10 +146,7 @@ fn a_file_with_all_kafka_settings_loads() {
         }
     }
     let loaded = load(&file).unwrap();
-    for setting in settings_of(Scope::Broker)
-        .into_iter()
-        .filter(|setting| setting.supported)
-    {
+    for setting in settings_of(Scope::Broker) {
         set.remove(setting.name);
     }
     for warning in &loaded.warnings {
@@ -176,11 +173,7 @@ fn a_topic_and_the_broker_have_the_same_defaults() {
     for setting in settings_of(Scope::Topic) {
         let supplied = setting.synonyms.iter().find_map(|synonym| {
             let row = broker[synonym.name];
-            assert!(
-                !row.doc.is_empty() && row.supported == setting.supported,
-                "{}",
-                row.name
-            );
+            assert!(!row.doc.is_empty(), "{}", row.name);
             let text = row.default_text()?;
             match synonym.multiplier {
                 1 => Some(text.to_owned()),

@@ -113,21 +113,6 @@ fn unknown_names_and_invalid_values_are_reported_together() {
     }
 }
 
-/// If the broker accepted any other value, that value would silently have no effect.
-#[test]
-fn unsupported_settings_only_accept_their_default() {
-    assert_eq!(
-        rejections("", &[("errors.deadletterqueue.group.enable", "false")]),
-        [""; 0]
-    );
-    assert_eq!(
-        rejections("", &[("errors.deadletterqueue.group.enable", "true")]),
-        [
-            "errors.deadletterqueue.group.enable = 'true' is not supported yet: only its default 'false' is accepted"
-        ]
-    );
-}
-
 // L-40, L-43
 #[test]
 fn a_compacted_topic_of_an_upgraded_cluster_is_not_tiered() {

@@ -80,3 +80,47 @@ fn the_settings_version_never_changes() {
         assert!(update(&image, &[to], false).is_err());
     }
 }
+
+#[test]
+fn the_settings_of_share_groups_need_their_feature() {
+    use crate::record::ConfigResourceType::{Broker, Group, Topic};
+    let raise = Record::FeatureLevel(FeatureLevelRecord {
+        name: SHARE_VERSION.to_owned(),
+        level: 1,
+    });
+    let (old, new) = (brokers(0), apply(&brokers(0), &[raise]));
+    for (kind, name, value, is_old) in [
+        (Group, "share.auto.offset.reset", Some("latest"), false),
+        (Group, "share.auto.offset.reset", None, true),
+        (Group, "errors.deadletterqueue.topic.name", Some(""), false),
+        (
+            Topic,
+            "errors.deadletterqueue.group.enable",
+            Some("TRUE"),
+            false,
+        ),
+        (
+            Topic,
+            "errors.deadletterqueue.group.enable",
+            Some("false"),
+            true,
+        ),
+        (
+            Broker,
+            "errors.deadletterqueue.topic.name.prefix",
+            Some(""),
+            true,
+        ),
+    ] {
+        let record = Record::Config(crate::record::ConfigRecord {
+            resource: crate::record::ConfigResource {
+                kind,
+                name: "1".to_owned(),
+            },
+            name: name.to_owned(),
+            value: value.map(str::to_owned),
+        });
+        let passes = |image| gate(image, Ok((vec![record.clone()], ()))).is_ok();
+        assert_eq!((passes(&old), passes(&new)), (is_old, true), "{name}");
+    }
+}

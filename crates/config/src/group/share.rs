@@ -1,0 +1,217 @@
+//! The settings of share groups: the broker's, and those that a single group can override.
+//!
+//! Rules: D-37.
+
+use std::collections::BTreeMap;
+
+use strandline_types::{IsolationLevel, TopicName};
+
+use crate::def::{Setting, boolean, int, list, one_of, short, string};
+use crate::group::limits::{Limits, from};
+use crate::group::offset_reset::OffsetReset;
+use crate::table::settings;
+
+settings! {
+    /// The broker's settings for share groups. Field names omit the prefixes `group.share.`,
+    /// `share.coordinator.` and `errors.`.
+    pub struct ShareGroupSettings from SHARE_GROUP_SETTINGS;
+
+    "How long a member of a share group may send no heartbeat before it is removed, in ms."
+    session_timeout_ms: i32 = int("group.share.session.timeout.ms", "45000").at_least(1);
+    "Minimum session timeout of a share group, in ms."
+    min_session_timeout_ms: i32 = int("group.share.min.session.timeout.ms", "45000").at_least(1);
+    "Maximum session timeout of a share group, in ms."
+    max_session_timeout_ms: i32 = int("group.share.max.session.timeout.ms", "60000").at_least(1);
+    "Time between the heartbeats of a member of a share group, in ms."
+    heartbeat_interval_ms: i32 = int("group.share.heartbeat.interval.ms", "5000").at_least(1);
+    "Minimum heartbeat interval of a share group, in ms."
+    min_heartbeat_interval_ms: i32 = int("group.share.min.heartbeat.interval.ms", "5000").at_least(1);
+    "Maximum heartbeat interval of a share group, in ms."
+    max_heartbeat_interval_ms: i32 = int("group.share.max.heartbeat.interval.ms", "15000").at_least(1);
+    "Maximum number of members in a share group."
+    max_size: i32 = int("group.share.max.size", "200").between(1, 1000);
+    "The assignor of share groups."
+    assignors: Vec<String> = list("group.share.assignors", "simple").check("simple", is_simple_assignor);
+    "How long a member of a share group holds a record before it is delivered again, in ms."
+    record_lock_duration_ms: i32 = int("group.share.record.lock.duration.ms", "30000").between(1000, 3_600_000);
+    "Minimum lock duration of a share group, in ms."
+    min_record_lock_duration_ms: i32 = int("group.share.min.record.lock.duration.ms", "15000").between(1000, 30_000);
+    "Maximum lock duration of a share group, in ms."
+    max_record_lock_duration_ms: i32 = int("group.share.max.record.lock.duration.ms", "60000").between(30_000, 3_600_000);
+    "Maximum number of deliveries of a record to a share group."
+    delivery_count_limit: i32 = int("group.share.delivery.count.limit", "5").between(2, 10);
+    "Lowest delivery limit that a share group can set."
+    min_delivery_count_limit: i32 = int("group.share.min.delivery.count.limit", "2").between(2, 5);
+    "Highest delivery limit that a share group can set."
+    max_delivery_count_limit: i32 = int("group.share.max.delivery.count.limit", "10").between(5, 25);
+    "Maximum number of records of one partition that a share group has in flight."
+    partition_max_record_locks: i32 = int("group.share.partition.max.record.locks", "2000").between(100, 10_000);
+    "Lowest limit of records in flight that a share group can set."
+    min_partition_max_record_locks: i32 = int("group.share.min.partition.max.record.locks", "100").between(100, 2000);
+    "Highest limit of records in flight that a share group can set."
+    max_partition_max_record_locks: i32 = int("group.share.max.partition.max.record.locks", "4000").between(2000, 10_000);
+    "Maximum number of share sessions on one broker. A member has one on each broker that it fetches from."
+    max_share_sessions: i32 = int("group.share.max.share.sessions", "2000").at_least(1);
+    "Number of partitions of `__share_group_state`. Do not change it after the topic is created."
+    state_topic_num_partitions: i32 = int("share.coordinator.state.topic.num.partitions", "50").at_least(1);
+    "Replication factor of `__share_group_state`. Works like `offsets.topic.replication.factor`."
+    state_topic_replication_factor: i16 = short("share.coordinator.state.topic.replication.factor", "3").at_least(1);
+    "Minimum number of in-sync replicas for writes to `__share_group_state`, capped at its replication factor."
+    state_topic_min_isr: i16 = short("share.coordinator.state.topic.min.isr", "2").at_least(1);
+    "Maximum segment size of `__share_group_state`, in bytes. Works like `offsets.topic.segment.bytes`."
+    state_topic_segment_bytes: i32 = int("share.coordinator.state.topic.segment.bytes", "104857600").at_least(1_048_576);
+    "Whether the broker creates a share group's dead-letter topic if it is missing."
+    deadletterqueue_auto_create_topics_enable: bool = boolean("errors.deadletterqueue.auto.create.topics.enable", "false").dynamic();
+    "The prefix that the name of a dead-letter topic must have. If it is empty, any name is allowed."
+    deadletterqueue_topic_name_prefix: String = string("errors.deadletterqueue.topic.name.prefix", "dlq.").dynamic();
+}
+
+/// The effective settings of one share group.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ShareGroupConfig {
+    /// `share.session.timeout.ms`.
+    pub session_timeout_ms: i32,
+    /// `share.heartbeat.interval.ms`.
+    pub heartbeat_interval_ms: i32,
+    /// `share.record.lock.duration.ms`.
+    pub record_lock_duration_ms: i32,
+    /// `share.delivery.count.limit`.
+    pub delivery_count_limit: i16,
+    /// `share.partition.max.record.locks`.
+    pub partition_max_record_locks: i32,
+    /// `share.auto.offset.reset`.
+    pub auto_offset_reset: OffsetReset,
+    /// `share.isolation.level`.
+    pub isolation_level: IsolationLevel,
+    /// `share.renew.acknowledge.enable`.
+    pub renew_acknowledge_enable: bool,
+    /// `errors.deadletterqueue.topic.name`, or `None` if it is empty.
+    pub deadletterqueue_topic_name: Option<TopicName>,
+    /// `errors.deadletterqueue.copy.record.enable`.
+    pub deadletterqueue_copy_record_enable: bool,
+}
+
+const OFFSET_RESET: &str = "share.auto.offset.reset";
+const ISOLATION: &str = "share.isolation.level";
+const RENEW: &str = "share.renew.acknowledge.enable";
+const DEAD_LETTER_TOPIC: &str = "errors.deadletterqueue.topic.name";
+const DEAD_LETTER_COPY: &str = "errors.deadletterqueue.copy.record.enable";
+
+/// The settings of one group. The first ones have the order of [`ShareGroupSettings::limits`].
+pub(super) const SHARE_OVERRIDES: &[Setting] = &[
+    int("share.session.timeout.ms", "45000")
+        .at_least(1)
+        .inherits(&from("group.share.session.timeout.ms"))
+        .doc("Session timeout of a share group's members, in ms."),
+    int("share.heartbeat.interval.ms", "5000")
+        .at_least(1)
+        .inherits(&from("group.share.heartbeat.interval.ms"))
+        .doc("Heartbeat interval of a share group's members, in ms."),
+    int("share.record.lock.duration.ms", "30000")
+        .at_least(1000)
+        .inherits(&from("group.share.record.lock.duration.ms"))
+        .doc("How long a member holds a record before it is delivered again, in ms."),
+    int("share.delivery.count.limit", "5")
+        .at_least(2)
+        .inherits(&from("group.share.delivery.count.limit"))
+        .doc("Maximum number of deliveries of a record."),
+    int("share.partition.max.record.locks", "2000")
+        .at_least(100)
+        .inherits(&from("group.share.partition.max.record.locks"))
+        .doc("Maximum number of records of one partition in flight."),
+    string(OFFSET_RESET, "latest")
+        .check("earliest, latest or by_duration:PnDTnHnMn.nS", |text| {
+            OffsetReset::parse(text).is_some()
+        })
+        .doc("Where the group starts in a new subscription. `by_duration:PT1H` is an hour ago."),
+    one_of(
+        ISOLATION,
+        "read_uncommitted",
+        &["read_committed", "read_uncommitted"],
+    )
+    .doc("With `read_committed`, members get no records of open or aborted transactions."),
+    boolean(RENEW, "true").doc("Whether members may renew the lock of a record."),
+    int("share.assignment.interval.ms", "1000")
+        .between(0, 15_000)
+        .inherits(&from("group.share.assignment.interval.ms"))
+        .doc("Has no effect. A share group is assigned without a delay."),
+    boolean("share.assignor.offload.enable", "true")
+        .inherits(&from("group.share.assignor.offload.enable"))
+        .doc("Has no effect. Strandline does not have this thread pool."),
+    string(DEAD_LETTER_TOPIC, "")
+        .check(
+            "empty, or a topic name that does not start with __",
+            is_dead_letter_topic,
+        )
+        .doc("The topic for records that were rejected or reached the delivery limit."),
+    boolean(DEAD_LETTER_COPY, "false")
+        .doc("Whether a dead letter has the record's key and value, besides its position."),
+];
+
+impl ShareGroupSettings {
+    /// Returns the effective settings of a group. A number outside this broker's limits counts as
+    /// the nearest limit.
+    pub fn of_group(&self, overrides: Option<&BTreeMap<String, String>>) -> ShareGroupConfig {
+        let [session_ms, heartbeat_ms, lock_ms, deliveries, locks] =
+            self.limits().values(overrides);
+        let text = |name| {
+            overrides
+                .and_then(|it| it.get(name))
+                .map_or("", |it| it.trim())
+        };
+        let is = |name, value| text(name).eq_ignore_ascii_case(value);
+        ShareGroupConfig {
+            session_timeout_ms: session_ms,
+            heartbeat_interval_ms: match heartbeat_ms < session_ms {
+                true => heartbeat_ms,
+                false => (session_ms / 3).max(1),
+            },
+            record_lock_duration_ms: lock_ms,
+            delivery_count_limit: i16::try_from(deliveries).unwrap_or(i16::MAX),
+            partition_max_record_locks: locks,
+            auto_offset_reset: OffsetReset::parse(text(OFFSET_RESET)).unwrap_or_default(),
+            isolation_level: match is(ISOLATION, "read_committed") {
+                true => IsolationLevel::ReadCommitted,
+                false => IsolationLevel::ReadUncommitted,
+            },
+            renew_acknowledge_enable: !is(RENEW, "false"),
+            deadletterqueue_topic_name: TopicName::new(text(DEAD_LETTER_TOPIC)).ok(),
+            deadletterqueue_copy_record_enable: is(DEAD_LETTER_COPY, "true"),
+        }
+    }
+
+    pub(crate) fn limits(&self) -> Limits<5> {
+        let session = self.min_session_timeout_ms..=self.max_session_timeout_ms;
+        let heartbeat = self.min_heartbeat_interval_ms..=self.max_heartbeat_interval_ms;
+        let lock = self.min_record_lock_duration_ms..=self.max_record_lock_duration_ms;
+        let deliveries = self.min_delivery_count_limit..=self.max_delivery_count_limit;
+        let locks = self.min_partition_max_record_locks..=self.max_partition_max_record_locks;
+        Limits {
+            settings: SHARE_OVERRIDES,
+            bounded: [
+                (self.session_timeout_ms, session),
+                (self.heartbeat_interval_ms, heartbeat),
+                (self.record_lock_duration_ms, lock),
+                (self.delivery_count_limit, deliveries),
+                (self.partition_max_record_locks, locks),
+            ],
+        }
+    }
+}
+
+/// Returns `true` if release 0.3.3 started with any value of this broker setting. An invalid value
+/// must therefore not stop a node.
+pub(crate) fn was_ignored(name: &str) -> bool {
+    SHARE_GROUP_SETTINGS.iter().any(|it| it.name == name)
+}
+
+fn is_simple_assignor(text: &str) -> bool {
+    matches!(
+        text,
+        "simple" | "org.apache.kafka.coordinator.group.assignor.SimpleAssignor"
+    )
+}
+
+fn is_dead_letter_topic(text: &str) -> bool {
+    text.is_empty() || (!text.starts_with("__") && TopicName::new(text).is_ok())
+}
