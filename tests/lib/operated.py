@@ -75,6 +75,11 @@ def numbered(prefix: str, count: int = 20) -> list[Record]:
     return [(f"{prefix}-{number}".encode(), f"value of {prefix}-{number}".encode()) for number in range(count)]
 
 
+def batch_of(records: Sequence[Record], age_ms: int = 0) -> bytes:
+    encoded = b"".join(wire.record(delta, *record) for delta, record in enumerate(records))
+    return bytes(wire.batch(encoded, count=len(records), base_timestamp=int(time.time() * 1000) - age_ms))
+
+
 def decode(data: bytes) -> Iterator[tuple[int, Record]]:
     """Yields the records of whole, uncompressed batches."""
     reader = wire.Reader(data)
@@ -271,8 +276,7 @@ class Operated:
 
     def write(self, topic: str, records: Sequence[Record], age_ms: int = 0) -> Records:
         """Produces one batch with acks=all. A retry may store it twice, and the result then has the second copy."""
-        encoded = b"".join(wire.record(delta, *record) for delta, record in enumerate(records))
-        batch = wire.batch(encoded, count=len(records), base_timestamp=int(time.time() * 1000) - age_ms)
+        batch = batch_of(records, age_ms)
 
         def attempt() -> Records:
             with wire.Connection(self.leader(topic).bootstrap, timeout=15) as connection:

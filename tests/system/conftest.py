@@ -4,16 +4,20 @@ import contextlib
 import os
 import shutil
 import tempfile
+import uuid
 from collections.abc import Callable, Iterator
 
 import pytest
 
+import brokers
 from azurite import Azurite
 from cluster import EXPECTED_AFTER_FAULTS, Cluster
 from gcs import Gcs
 from minio import MinIO
 from operated import Operated, Settings
 from seaweed import SeaweedFS
+from share_group import Brokers
+from share_queue import SHORT_SHARE_WAITS, Queue
 from strandline import Strandline, binary
 
 # `broker.free_ports` has this many separate port ranges.
@@ -136,3 +140,23 @@ def operate(expected_lines: list[str]) -> Iterator[Callable[..., Operated]]:
         lines = [line for site in sites for line in site.cluster.complaints((*EXPECTED_AFTER_FAULTS, *expected_lines))]
         if lines:
             pytest.fail("\n".join(["unexpected log lines:", *lines[:20]]))
+
+
+@pytest.fixture(scope="module")
+def share_brokers(request: pytest.FixtureRequest) -> Iterator[Brokers]:
+    """Running brokers of the kind that --broker names. The module can set `SETTINGS`, `EXPECTED_LINES` and `NEEDS_CLUSTER`."""
+    kind = request.config.option.broker
+    if kind == "strandline" and getattr(request.module, "NEEDS_CLUSTER", False):
+        kind = "cluster"
+    settings = SHORT_SHARE_WAITS | getattr(request.module, "SETTINGS", {})
+    with brokers.make(settings, kind=kind) as running:
+        yield running
+        assert running.complaints(getattr(request.module, "EXPECTED_LINES", ())) == []
+
+
+@pytest.fixture
+def queue(share_brokers: Brokers) -> Iterator[Queue]:
+    """A queue with a new name. Its topic and its group do not exist yet."""
+    named = Queue(share_brokers, f"queue-{uuid.uuid4().hex[:8]}")
+    yield named
+    named.disconnect()
