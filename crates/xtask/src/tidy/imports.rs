@@ -11,7 +11,7 @@ use crate::run::Failure;
 use crate::tidy::finding::Finding;
 
 /// The workspace crates, lowest layer first, each with the workspace crates that it may import.
-const ALLOWED_IMPORTS: [(&str, &[&str]); 33] = [
+const ALLOWED_IMPORTS: [(&str, &[&str]); 34] = [
     ("types", &[]),
     ("env", &[]),
     ("records", &["types"]),
@@ -25,6 +25,7 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 33] = [
     ("schemas", &["types", "env", "records"]),
     ("coordinator", &["types"]),
     ("group-coordinator", &["types", "coordinator"]),
+    ("share", &["types", "coordinator"]),
     ("transaction-coordinator", &["types", "coordinator"]),
     (
         "tiering",
@@ -173,6 +174,7 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 33] = [
             "log",
             "coordinator",
             "group-coordinator",
+            "share",
             "transaction-coordinator",
             "tiering",
             "lake",
@@ -201,6 +203,7 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 33] = [
             "types",
             "coordinator",
             "group-coordinator",
+            "share",
             "config",
             "telemetry",
             "records",
@@ -235,7 +238,8 @@ const RESTRICTED: [(&str, &[&str]); 13] = [
     ("jsonwebtoken", &["security"]),
 ];
 /// Crates with only synchronous logic. They must not depend on tokio.
-const PURE: [&str; 10] = [
+const PURE: [&str; 11] = [
+    "share",
     "partition",
     "balancer",
     "replication",
