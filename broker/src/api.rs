@@ -194,6 +194,8 @@ async fn start(
             let request = decode_fetch(&context.header, body)?;
             Slot::pending(async move { fetch::handle(&context, request).await })
         }
+        Api::ShareFetch => unsupported(&context, body)?,
+        Api::ShareAcknowledge => unsupported(&context, body)?,
         Api::ApiVersions => Slot::Ready(api_versions::handle(&context, body)?),
         Api::Metadata => serve!(metadata::handle),
         Api::ListOffsets => serve!(list_offsets::handle),
@@ -254,10 +256,24 @@ async fn start(
         Api::ListGroups => serve!(list_groups::handle),
         Api::DescribeGroups => serve!(describe_groups::handle),
         Api::DeleteGroups => serve!(delete_groups::handle, audited),
+        Api::ShareGroupHeartbeat => unsupported(&context, body)?,
+        Api::ShareGroupDescribe => unsupported(&context, body)?,
+        Api::DescribeShareGroupOffsets => unsupported(&context, body)?,
+        Api::AlterShareGroupOffsets => unsupported(&context, body)?,
+        Api::DeleteShareGroupOffsets => unsupported(&context, body)?,
         Api::UpdateFeatures => serve!(update_features::handle, audited),
         Api::SaslHandshake => serve!(sasl::handle_handshake),
         Api::SaslAuthenticate => serve!(sasl::handle_authenticate),
         Api::DescribeUserScramCredentials => serve!(describe_user_scram_credentials::handle),
         Api::AlterUserScramCredentials => serve!(alter_user_scram_credentials::handle, audited),
     })
+}
+
+fn unsupported(context: &RequestContext, body: Bytes) -> Result<Slot, WireError> {
+    let (code, why) = (
+        ErrorCode::UnsupportedVersion,
+        "share groups are not enabled",
+    );
+    let frame = refusals::frame(&context.header, body, code, why)?;
+    Ok(Slot::Ready(Outcome::frame(frame)))
 }

@@ -72,7 +72,7 @@ fn take_version(bytes: &[u8]) -> Option<(&'static ServedApi, i16, &[u8])> {
         return None;
     };
     let api = &served_apis()[usize::from(*api) % served_apis().len()];
-    let version = api.min + i16::from(*version) % (api.codec_max - api.min + 1);
+    let version = api.min + i16::from(*version) % (api.max - api.min + 1);
     Some((api, version, rest))
 }
 

@@ -10,7 +10,7 @@ use strandline_metadata::{BrokerImage, TopicDecisions};
 use strandline_net::{ClientConnection, Outcome};
 use strandline_telemetry::Throttle;
 use strandline_wire::{
-    ErrorCode, RequestHeader, ResponseErrors, StrBytes, ThrottleTime, WireError, encode_response,
+    ErrorCode, RequestHeader, ResponseErrors, StrBytes, ThrottleTime, encode_response,
 };
 
 use crate::broker::Broker;
@@ -131,22 +131,13 @@ pub(super) struct UnknownSender;
 /// Encodes a response in the version of its request, with its throttle time (W-9).
 pub(super) fn respond(
     context: &RequestContext,
-    response: impl ThrottleTime + ResponseErrors,
-) -> Outcome {
-    respond_with(context, response, |_, frame| Ok(frame))
-}
-
-/// Like [`respond`]. `complete` adds the fields that the codec lacks to the encoded frame.
-pub(super) fn respond_with<R: ThrottleTime + ResponseErrors>(
-    context: &RequestContext,
-    mut response: R,
-    complete: impl FnOnce(&R, Bytes) -> Result<Bytes, WireError>,
+    mut response: impl ThrottleTime + ResponseErrors,
 ) -> Outcome {
     response.visit_errors(&mut |code| context.count_error(code));
     if let Some(meter) = &context.meter {
         response.set_throttle_time(meter.throttle_time_ms());
     }
-    match encode_response(&context.header, &response).and_then(|it| complete(&response, it)) {
+    match encode_response(&context.header, &response) {
         Ok(bytes) => Outcome::frame(bytes),
         Err(e) => {
             tracing::error!(error = %e, "cannot encode a response: closing the connection");

@@ -19,9 +19,11 @@ use crate::api::refusals;
 
 const WHY: &str =
     "this is a read-only replay broker: send writes and changes to the source cluster";
+const WHY_NO_SHARE_GROUPS: &str =
+    "a replay broker has no share groups: use a consumer group, or the source cluster";
 const KEY_TYPE_TRANSACTION: i8 = 1;
 
-/// Returns the refusal, unless the request only reads or concerns a group. No client retries these errors.
+/// Returns the refusal, unless the request only reads or concerns a consumer group. No client retries these errors.
 pub(super) fn refusal(
     context: &RequestContext,
     body: &Bytes,
@@ -32,9 +34,10 @@ pub(super) fn refusal(
     };
     let header = &context.header;
     context.count_error(code.code());
+    let why = reason(header.api.api);
     // Some responses have no room for a message.
     if let Some(suppressed) = LINES.pass(context.broker.clock.monotonic_ms()) {
-        tracing::info!(api = header.api.name, client_id = context.client_id(), peer = %context.client.peer, suppressed, "refused a request, because {WHY}");
+        tracing::info!(api = header.api.name, client_id = context.client_id(), peer = %context.client.peer, suppressed, "refused a request, because {why}");
     }
     Ok(Some(match header.api.api {
         Api::Produce if decode_request::<ProduceRequest>(header, body.clone())?.acks == 0 => {
@@ -54,8 +57,21 @@ pub(super) fn refusal(
                     .with_unknown_tagged_field(HISTORY_TAG, field.into()),
             )
         }
-        _ => Outcome::frame(refusals::frame(header, body.clone(), code, WHY)?),
+        _ => Outcome::frame(refusals::frame(header, body.clone(), code, why)?),
     }))
+}
+
+fn reason(api: Api) -> &'static str {
+    match api {
+        Api::ShareGroupHeartbeat
+        | Api::ShareGroupDescribe
+        | Api::ShareFetch
+        | Api::ShareAcknowledge
+        | Api::DescribeShareGroupOffsets
+        | Api::AlterShareGroupOffsets
+        | Api::DeleteShareGroupOffsets => WHY_NO_SHARE_GROUPS,
+        _ => WHY,
+    }
 }
 
 fn error_for(context: &RequestContext, body: Bytes) -> Result<Option<ErrorCode>, WireError> {

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use strandline_types::{NO_PRODUCER_EPOCH, NO_PRODUCER_ID};
 use strandline_wire::messages as m;
 use strandline_wire::{
-    Api, ErrorCode, Request, RequestHeader, WireError, decode_request, encode_response,
+    Api, ErrorCode, Request, RequestHeader, StrBytes, WireError, decode_request, encode_response,
 };
 
 use crate::api::admin::alter_partition_reassignments;
@@ -52,10 +52,14 @@ fn no_time(error: ErrorCode) -> i64 {
     }
 }
 
-/// Each row has an API, its request type, and its response. `$same` is another API with these
-/// messages. `$number` is the code on the wire.
+/// Returns the error message for the APIs in which Kafka sends none with a denial on a group.
+fn unless_denied(error: ErrorCode, why: &str) -> Option<StrBytes> {
+    some_text(why).filter(|_| error != ErrorCode::GroupAuthorizationFailed)
+}
+
+/// Each row has an API, its request type, and its response. `$number` is the code on the wire.
 macro_rules! refusals {
-    (|$request:ident, $version:ident, $code:ident, $number:ident, $why:ident| $($api:ident $type:ident $(| $same:ident)? => $response:expr;)*) => {
+    (|$request:ident, $version:ident, $code:ident, $number:ident, $why:ident| $($api:ident $type:ident => $response:expr;)*) => {
         $(#[allow(unused_variables, reason = "not every row needs every input")]
         impl Refusal for m::$type {
             fn refusal(&self, $version: i16, $code: ErrorCode, $why: &str) -> Self::Response {
@@ -67,7 +71,7 @@ macro_rules! refusals {
         /// Decodes a request, and encodes its refusal.
         pub(super) fn frame(header: &RequestHeader, body: Bytes, code: ErrorCode, why: &str) -> Result<Bytes, WireError> {
             match header.api.api {
-                $(Api::$api $(| Api::$same)? => {
+                $(Api::$api => {
                     let request: m::$type = decode_request(header, body)?;
                     encode_response(header, &request.refusal(header.version, code, why))
                 })*
@@ -201,6 +205,27 @@ refusals! {
         part!(delete_groups_response::DeletableGroupResult, group_id: id.clone(), error_code: code)
     }));
 
+    ShareGroupHeartbeat ShareGroupHeartbeatRequest
+        => part!(ShareGroupHeartbeatResponse, error_code: code, error_message: unless_denied(error, why));
+    ShareGroupDescribe ShareGroupDescribeRequest
+        => part!(ShareGroupDescribeResponse, groups: each(&request.group_ids, |id| {
+            part!(share_group_describe_response::DescribedGroup,
+                group_id: id.clone(), error_code: code, error_message: unless_denied(error, why))
+        }));
+    ShareFetch ShareFetchRequest
+        => part!(ShareFetchResponse, error_code: code, error_message: unless_denied(error, why));
+    ShareAcknowledge ShareAcknowledgeRequest
+        => part!(ShareAcknowledgeResponse, error_code: code, error_message: unless_denied(error, why));
+    DescribeShareGroupOffsets DescribeShareGroupOffsetsRequest
+        => part!(DescribeShareGroupOffsetsResponse, groups: each(&request.groups, |group| {
+            part!(describe_share_group_offsets_response::DescribeShareGroupOffsetsResponseGroup,
+                group_id: group.group_id.clone(), error_code: code, error_message: some_text(why))
+        }));
+    AlterShareGroupOffsets AlterShareGroupOffsetsRequest
+        => part!(AlterShareGroupOffsetsResponse, error_code: code, error_message: some_text(why));
+    DeleteShareGroupOffsets DeleteShareGroupOffsetsRequest
+        => part!(DeleteShareGroupOffsetsResponse, error_code: code, error_message: some_text(why));
+
     InitProducerId InitProducerIdRequest => part!(InitProducerIdResponse,
         error_code: code, producer_id: NO_PRODUCER_ID.into(), producer_epoch: NO_PRODUCER_EPOCH);
     AddPartitionsToTxn AddPartitionsToTxnRequest => add_partitions_to_txn::failed(version, request, error);
@@ -252,8 +277,10 @@ refusals! {
         => part!(UpdateFeaturesResponse, error_code: code, error_message: some_text(why));
     DescribeQuorum DescribeQuorumRequest
         => part!(DescribeQuorumResponse, error_code: code, error_message: some_text(why));
-    UnregisterBroker UnregisterBrokerRequest | UnregisterController
+    UnregisterBroker UnregisterBrokerRequest
         => part!(UnregisterBrokerResponse, error_code: code, error_message: some_text(why));
+    UnregisterController UnregisterControllerRequest
+        => part!(UnregisterControllerResponse, error_code: code, error_message: some_text(why));
     AlterReplicaLogDirs AlterReplicaLogDirsRequest => alter_replica_log_dirs::response(request, |_, _, _| error);
     CreateDelegationToken CreateDelegationTokenRequest => {
         let time = if error == ErrorCode::DelegationTokenAuthDisabled { 0 } else { -1 };

@@ -39,7 +39,7 @@ use strandline_wire::served_apis;
 
 fn versions(name: &str) -> std::ops::RangeInclusive<i16> {
     let api = served_apis().iter().find(|a| a.name == name).unwrap();
-    api.min..=api.codec_max
+    api.min..=api.max
 }
 
 const CODECS: [Compression; 5] = [

@@ -311,7 +311,7 @@ fn offsets_in_a_transaction() {
                 .with_producer_epoch(pid.1)
                 .with_topics(vec![topic]);
             if version >= 3 {
-                request.generation_id = generation;
+                request.generation_id_or_member_epoch = generation;
             }
             let response: m::TxnOffsetCommitResponse = broker.call(version, &request);
             let partitions = response.topics[0].partitions.iter();

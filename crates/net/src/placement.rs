@@ -25,9 +25,12 @@ impl Placement {
     /// `is_idle`, because a fetch may wait for a long time.
     pub(crate) fn moves_for(&mut self, api: Option<Api>, is_idle: bool) -> bool {
         self.in_a_row = match api {
-            Some(Api::OffsetCommit | Api::Heartbeat | Api::ConsumerGroupHeartbeat) => {
-                self.in_a_row.saturating_add(1)
-            }
+            Some(
+                Api::OffsetCommit
+                | Api::Heartbeat
+                | Api::ConsumerGroupHeartbeat
+                | Api::ShareGroupHeartbeat,
+            ) => self.in_a_row.saturating_add(1),
             _ => 0,
         };
         let moves = match self.is_on_member_threads {

@@ -43,7 +43,7 @@ pub(crate) enum LongPoll {
 impl LongPoll {
     pub(crate) fn of(api: Api) -> Option<Self> {
         match api {
-            Api::Fetch => Some(Self::Fetch),
+            Api::Fetch | Api::ShareFetch => Some(Self::Fetch),
             Api::JoinGroup | Api::SyncGroup => Some(Self::Rebalance),
             _ => None,
         }

@@ -1,10 +1,7 @@
 //! The table of supported APIs and versions (rules ).
 
-use kafka_protocol::messages as m;
-use kafka_protocol::protocol::Message;
-
 macro_rules! apis {
-    ($($name:ident = $key:literal, $request:ident, min $min:literal, flexible $flexible:literal $(, max $max:literal)?;)*) => {
+    ($($name:ident = $key:literal, min $min:literal, max $max:literal, flexible $flexible:literal;)*) => {
         /// An API that the broker fully supports.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
         #[expect(missing_docs, reason = "the variants use Kafka's names")]
@@ -15,79 +12,84 @@ macro_rules! apis {
             name: stringify!($name),
             key: $key,
             min: $min,
-            max: [$($max,)? <m::$request as Message>::VERSIONS.max][0],
-            codec_max: <m::$request as Message>::VERSIONS.max,
+            max: $max,
             first_flexible: $flexible,
         },)*];
     };
 }
 
-// `min` is the oldest version that current clients need. The maximum is the newest version that
-// `kafka-protocol` supports, unless `newer.rs` adds one.
+// `min` is the oldest version that current clients need. `max` does not follow `kafka-protocol`,
+// because a new version also needs changes to its schema and its handler.
 apis! {
-    Produce = 0, ProduceRequest, min 3, flexible 9;
-    Fetch = 1, FetchRequest, min 4, flexible 12;
-    ListOffsets = 2, ListOffsetsRequest, min 1, flexible 6, max 11;
-    Metadata = 3, MetadataRequest, min 0, flexible 9;
-    OffsetCommit = 8, OffsetCommitRequest, min 2, flexible 8;
-    OffsetFetch = 9, OffsetFetchRequest, min 1, flexible 6;
-    FindCoordinator = 10, FindCoordinatorRequest, min 0, flexible 3;
-    JoinGroup = 11, JoinGroupRequest, min 0, flexible 6;
-    Heartbeat = 12, HeartbeatRequest, min 0, flexible 4;
-    LeaveGroup = 13, LeaveGroupRequest, min 0, flexible 4;
-    SyncGroup = 14, SyncGroupRequest, min 0, flexible 4;
-    DescribeGroups = 15, DescribeGroupsRequest, min 0, flexible 5;
-    ListGroups = 16, ListGroupsRequest, min 0, flexible 3;
-    SaslHandshake = 17, SaslHandshakeRequest, min 0, flexible 32767;
-    ApiVersions = 18, ApiVersionsRequest, min 0, flexible 3, max 5;
-    CreateTopics = 19, CreateTopicsRequest, min 2, flexible 5;
-    DeleteTopics = 20, DeleteTopicsRequest, min 1, flexible 4;
-    DeleteRecords = 21, DeleteRecordsRequest, min 0, flexible 2;
-    InitProducerId = 22, InitProducerIdRequest, min 0, flexible 2;
-    OffsetForLeaderEpoch = 23, OffsetForLeaderEpochRequest, min 2, flexible 4;
-    AddPartitionsToTxn = 24, AddPartitionsToTxnRequest, min 0, flexible 3;
-    AddOffsetsToTxn = 25, AddOffsetsToTxnRequest, min 0, flexible 3;
-    EndTxn = 26, EndTxnRequest, min 0, flexible 3;
-    WriteTxnMarkers = 27, WriteTxnMarkersRequest, min 1, flexible 1;
-    TxnOffsetCommit = 28, TxnOffsetCommitRequest, min 0, flexible 3;
-    DescribeAcls = 29, DescribeAclsRequest, min 1, flexible 2;
-    CreateAcls = 30, CreateAclsRequest, min 1, flexible 2;
-    DeleteAcls = 31, DeleteAclsRequest, min 1, flexible 2;
-    DescribeConfigs = 32, DescribeConfigsRequest, min 1, flexible 4;
-    AlterConfigs = 33, AlterConfigsRequest, min 0, flexible 2;
-    AlterReplicaLogDirs = 34, AlterReplicaLogDirsRequest, min 1, flexible 2;
-    DescribeLogDirs = 35, DescribeLogDirsRequest, min 1, flexible 2, max 5;
-    SaslAuthenticate = 36, SaslAuthenticateRequest, min 0, flexible 2;
-    CreatePartitions = 37, CreatePartitionsRequest, min 0, flexible 2;
-    CreateDelegationToken = 38, CreateDelegationTokenRequest, min 1, flexible 2;
-    RenewDelegationToken = 39, RenewDelegationTokenRequest, min 1, flexible 2;
-    ExpireDelegationToken = 40, ExpireDelegationTokenRequest, min 1, flexible 2;
-    DescribeDelegationToken = 41, DescribeDelegationTokenRequest, min 1, flexible 2;
-    DeleteGroups = 42, DeleteGroupsRequest, min 0, flexible 2;
-    ElectLeaders = 43, ElectLeadersRequest, min 0, flexible 2;
-    IncrementalAlterConfigs = 44, IncrementalAlterConfigsRequest, min 0, flexible 1;
-    AlterPartitionReassignments = 45, AlterPartitionReassignmentsRequest, min 0, flexible 0;
-    ListPartitionReassignments = 46, ListPartitionReassignmentsRequest, min 0, flexible 0;
-    OffsetDelete = 47, OffsetDeleteRequest, min 0, flexible 32767;
-    DescribeClientQuotas = 48, DescribeClientQuotasRequest, min 0, flexible 1;
-    AlterClientQuotas = 49, AlterClientQuotasRequest, min 0, flexible 1;
-    DescribeUserScramCredentials = 50, DescribeUserScramCredentialsRequest, min 0, flexible 0;
-    AlterUserScramCredentials = 51, AlterUserScramCredentialsRequest, min 0, flexible 0;
-    DescribeQuorum = 55, DescribeQuorumRequest, min 0, flexible 0;
-    UpdateFeatures = 57, UpdateFeaturesRequest, min 0, flexible 0;
-    DescribeCluster = 60, DescribeClusterRequest, min 0, flexible 0;
-    DescribeProducers = 61, DescribeProducersRequest, min 0, flexible 0;
-    UnregisterBroker = 64, UnregisterBrokerRequest, min 0, flexible 0;
-    DescribeTransactions = 65, DescribeTransactionsRequest, min 0, flexible 0;
-    ListTransactions = 66, ListTransactionsRequest, min 0, flexible 0;
-    ConsumerGroupHeartbeat = 68, ConsumerGroupHeartbeatRequest, min 0, flexible 0;
-    ConsumerGroupDescribe = 69, ConsumerGroupDescribeRequest, min 0, flexible 0;
-    ListConfigResources = 74, ListConfigResourcesRequest, min 0, flexible 0;
-    DescribeTopicPartitions = 75, DescribeTopicPartitionsRequest, min 0, flexible 0;
-    AddRaftVoter = 80, AddRaftVoterRequest, min 0, flexible 0;
-    RemoveRaftVoter = 81, RemoveRaftVoterRequest, min 0, flexible 0;
-    // The codec lacks this API. Its request and response have the bytes of UnregisterBroker's.
-    UnregisterController = 94, UnregisterBrokerRequest, min 0, flexible 0, max 0;
+    Produce = 0, min 3, max 13, flexible 9;
+    Fetch = 1, min 4, max 18, flexible 12;
+    ListOffsets = 2, min 1, max 11, flexible 6;
+    Metadata = 3, min 0, max 13, flexible 9;
+    OffsetCommit = 8, min 2, max 9, flexible 8;
+    OffsetFetch = 9, min 1, max 9, flexible 6;
+    FindCoordinator = 10, min 0, max 6, flexible 3;
+    JoinGroup = 11, min 0, max 9, flexible 6;
+    Heartbeat = 12, min 0, max 4, flexible 4;
+    LeaveGroup = 13, min 0, max 5, flexible 4;
+    SyncGroup = 14, min 0, max 5, flexible 4;
+    DescribeGroups = 15, min 0, max 6, flexible 5;
+    ListGroups = 16, min 0, max 5, flexible 3;
+    SaslHandshake = 17, min 0, max 1, flexible 32767;
+    ApiVersions = 18, min 0, max 5, flexible 3;
+    CreateTopics = 19, min 2, max 7, flexible 5;
+    DeleteTopics = 20, min 1, max 6, flexible 4;
+    DeleteRecords = 21, min 0, max 2, flexible 2;
+    InitProducerId = 22, min 0, max 5, flexible 2;
+    OffsetForLeaderEpoch = 23, min 2, max 4, flexible 4;
+    AddPartitionsToTxn = 24, min 0, max 5, flexible 3;
+    AddOffsetsToTxn = 25, min 0, max 4, flexible 3;
+    EndTxn = 26, min 0, max 5, flexible 3;
+    WriteTxnMarkers = 27, min 1, max 1, flexible 1;
+    TxnOffsetCommit = 28, min 0, max 5, flexible 3;
+    DescribeAcls = 29, min 1, max 3, flexible 2;
+    CreateAcls = 30, min 1, max 3, flexible 2;
+    DeleteAcls = 31, min 1, max 3, flexible 2;
+    DescribeConfigs = 32, min 1, max 4, flexible 4;
+    AlterConfigs = 33, min 0, max 2, flexible 2;
+    AlterReplicaLogDirs = 34, min 1, max 2, flexible 2;
+    DescribeLogDirs = 35, min 1, max 5, flexible 2;
+    SaslAuthenticate = 36, min 0, max 2, flexible 2;
+    CreatePartitions = 37, min 0, max 3, flexible 2;
+    CreateDelegationToken = 38, min 1, max 3, flexible 2;
+    RenewDelegationToken = 39, min 1, max 2, flexible 2;
+    ExpireDelegationToken = 40, min 1, max 2, flexible 2;
+    DescribeDelegationToken = 41, min 1, max 3, flexible 2;
+    DeleteGroups = 42, min 0, max 2, flexible 2;
+    ElectLeaders = 43, min 0, max 2, flexible 2;
+    IncrementalAlterConfigs = 44, min 0, max 1, flexible 1;
+    AlterPartitionReassignments = 45, min 0, max 1, flexible 0;
+    ListPartitionReassignments = 46, min 0, max 0, flexible 0;
+    OffsetDelete = 47, min 0, max 0, flexible 32767;
+    DescribeClientQuotas = 48, min 0, max 1, flexible 1;
+    AlterClientQuotas = 49, min 0, max 1, flexible 1;
+    DescribeUserScramCredentials = 50, min 0, max 0, flexible 0;
+    AlterUserScramCredentials = 51, min 0, max 0, flexible 0;
+    DescribeQuorum = 55, min 0, max 2, flexible 0;
+    UpdateFeatures = 57, min 0, max 2, flexible 0;
+    DescribeCluster = 60, min 0, max 2, flexible 0;
+    DescribeProducers = 61, min 0, max 0, flexible 0;
+    UnregisterBroker = 64, min 0, max 0, flexible 0;
+    DescribeTransactions = 65, min 0, max 0, flexible 0;
+    ListTransactions = 66, min 0, max 2, flexible 0;
+    ConsumerGroupHeartbeat = 68, min 0, max 1, flexible 0;
+    ConsumerGroupDescribe = 69, min 0, max 1, flexible 0;
+    ListConfigResources = 74, min 0, max 1, flexible 0;
+    DescribeTopicPartitions = 75, min 0, max 0, flexible 0;
+    ShareGroupHeartbeat = 76, min 1, max 1, flexible 0;
+    ShareGroupDescribe = 77, min 1, max 1, flexible 0;
+    ShareFetch = 78, min 1, max 2, flexible 0;
+    ShareAcknowledge = 79, min 1, max 2, flexible 0;
+    AddRaftVoter = 80, min 0, max 0, flexible 0;
+    RemoveRaftVoter = 81, min 0, max 0, flexible 0;
+    DescribeShareGroupOffsets = 90, min 0, max 1, flexible 0;
+    AlterShareGroupOffsets = 91, min 0, max 0, flexible 0;
+    DeleteShareGroupOffsets = 92, min 0, max 0, flexible 0;
+    UnregisterController = 94, min 0, max 0, flexible 0;
 }
 
 /// A supported API and its version range.
@@ -103,8 +105,6 @@ pub struct ServedApi {
     pub min: i16,
     /// Newest supported version (inclusive).
     pub max: i16,
-    /// Newest version that `kafka-protocol` encodes and decodes (inclusive).
-    pub codec_max: i16,
     /// First version with the flexible encoding (W-4).
     pub first_flexible: i16,
 }
@@ -157,11 +157,9 @@ mod tests {
     #[test]
     fn the_table_is_sorted_and_agrees_with_the_codec() {
         assert!(SERVED.windows(2).all(|w| w[0].key < w[1].key));
-        for row in SERVED
-            .iter()
-            .filter(|row| row.api != Api::UnregisterController)
-        {
+        for row in SERVED {
             let key = ApiKey::try_from(row.key).unwrap();
+            assert_eq!(format!("{key:?}"), row.name);
             for version in row.min..=row.max {
                 assert_eq!(
                     key.request_header_version(version),

@@ -19,7 +19,6 @@ mod walker;
 
 use crate::api::ServedApi;
 use crate::error::WireError;
-use crate::newer::has_intended_node;
 use walker::{Limits, Walker};
 
 /// Base memory allowance for decoding a request, in bytes.
@@ -39,10 +38,7 @@ const RESPONSE_BASE_BYTES: usize = 8 << 20;
 /// Fails if the body is malformed, the version is unsupported, or the request or its response would
 /// need too much memory.
 pub fn check_body(api: &ServedApi, version: i16, body: &[u8]) -> Result<usize, WireError> {
-    let memory = check(api, version, body, messages::request(api.api))?;
-    // This request is copied before it is decoded, and a shared buffer has some overhead.
-    let copied = has_intended_node(api, version).then(|| body.len().saturating_add(256));
-    Ok(memory.saturating_add(copied.unwrap_or(0)))
+    check(api, version, body, messages::request(api.api))
 }
 
 /// Like [`check_body`], but for a response from another broker. Also fails if the API has no

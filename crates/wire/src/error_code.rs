@@ -137,9 +137,14 @@ codes! {
     MismatchedEndpointType = 114;
     UnsupportedEndpointType = 115;
     TransactionAbortable = 120;
+    InvalidRecordState = 121;
+    ShareSessionNotFound = 122, r;
+    InvalidShareSessionEpoch = 123, r;
+    FencedStateEpoch = 124;
     VoterNotFound = 127;
     InvalidRegularExpression = 128;
     RebootstrapRequired = 129;
+    ShareSessionLimitReached = 133, r;
     ControllerIdNotRegistered = 136;
 }
 
@@ -151,9 +156,6 @@ mod tests {
     #[test]
     fn codes_and_retriability_agree_with_the_protocol_crate() {
         for &code in ErrorCode::ALL {
-            if code == ErrorCode::ControllerIdNotRegistered {
-                continue; // newer than the codec
-            }
             let Some(theirs) = ResponseError::try_from_code(code.code()) else {
                 assert_eq!(code, ErrorCode::None);
                 continue;

@@ -3,12 +3,12 @@
 //! The encoded frame has one gap per partition. The caller sends each partition's records in its
 //! gap, from memory or from a file.
 
-use bytes::{BufMut, Bytes, BytesMut};
-use strandline_types::varint;
+use bytes::BufMut;
 use uuid::Uuid;
 
 use crate::error::WireError;
 use crate::header::RequestHeader;
+use crate::spliced_frame::{SplicedFrame, Writer};
 
 /// An aborted transaction that overlaps the returned data (F-31).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -108,136 +108,12 @@ pub struct FetchResponseHead {
     pub node_endpoints: Vec<NodeEndpoint>,
 }
 
-/// An encoded frame with gaps for the records of each partition.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct SplicedFrame {
-    /// Length prefix, header and all fields but the records.
-    pub bytes: Bytes,
-    /// The position in `bytes` at which to insert each partition's records, in partition order.
-    pub gaps: Vec<usize>,
-}
-
 /// Tag of [`FetchPartitionHead::tiered_end`]. It is far above the tags that Kafka assigns.
 pub const TIERED_END_TAG: i32 = 21_334;
 /// Tag of [`FetchPartitionHead::removed_end`].
 pub const REMOVED_END_TAG: i32 = 21_337;
 /// Tag of [`FetchPartitionHead::segment_start`].
 pub const SEGMENT_START_TAG: i32 = 21_338;
-
-struct Writer {
-    out: BytesMut,
-    is_flexible: bool,
-}
-
-impl Writer {
-    fn varint(&mut self, value: u32) {
-        varint::write(value, |byte| self.out.put_u8(byte));
-    }
-
-    /// Writes the length of an array. `None` means a null array.
-    fn array(&mut self, length: Option<usize>) {
-        match (self.is_flexible, length) {
-            (true, Some(n)) => self.varint(n as u32 + 1),
-            (true, None) => self.varint(0),
-            (false, Some(n)) => self.out.put_i32(n as i32),
-            (false, None) => self.out.put_i32(-1),
-        }
-    }
-
-    fn string(&mut self, text: &str) {
-        if self.is_flexible {
-            self.varint(text.len() as u32 + 1);
-        } else {
-            self.out.put_i16(text.len() as i16);
-        }
-        self.out.put_slice(text.as_bytes());
-    }
-
-    fn tagged(&mut self, tag: u32, bytes: &[u8]) {
-        self.varint(tag);
-        self.varint(bytes.len() as u32);
-        self.out.put_slice(bytes);
-    }
-
-    fn partition(&mut self, version: i16, p: &FetchPartitionHead) {
-        self.out.put_i32(p.partition);
-        self.out.put_i16(p.error_code);
-        self.out.put_i64(p.high_watermark);
-        self.out.put_i64(p.last_stable_offset);
-        if version >= 5 {
-            self.out.put_i64(p.log_start_offset);
-        }
-        self.array(p.aborted_transactions.as_ref().map(Vec::len));
-        for aborted in p.aborted_transactions.iter().flatten() {
-            self.out.put_i64(aborted.producer_id);
-            self.out.put_i64(aborted.first_offset);
-            if self.is_flexible {
-                self.varint(0);
-            }
-        }
-        if version >= 11 {
-            self.out.put_i32(p.preferred_read_replica);
-        }
-        // The records' length; never null (F-11).
-        if self.is_flexible {
-            self.varint(p.records_bytes as u32 + 1);
-        } else {
-            self.out.put_i32(p.records_bytes as i32);
-        }
-    }
-
-    fn partition_tags(&mut self, p: &FetchPartitionHead) {
-        if !self.is_flexible {
-            return;
-        }
-        let count = u32::from(p.diverging_epoch.is_some())
-            + u32::from(p.current_leader.is_some())
-            + u32::from(p.tiered_end.is_some())
-            + u32::from(p.removed_end.is_some())
-            + u32::from(p.segment_start.is_some());
-        self.varint(count);
-        if let Some(diverging) = p.diverging_epoch {
-            let mut bytes = [0; 13];
-            bytes[..4].copy_from_slice(&diverging.epoch.to_be_bytes());
-            bytes[4..12].copy_from_slice(&diverging.end_offset.to_be_bytes());
-            self.tagged(0, &bytes);
-        }
-        if let Some(leader) = p.current_leader {
-            let mut bytes = [0; 9];
-            bytes[..4].copy_from_slice(&leader.leader_id.to_be_bytes());
-            bytes[4..8].copy_from_slice(&leader.leader_epoch.to_be_bytes());
-            self.tagged(1, &bytes);
-        }
-        if let Some(end) = p.tiered_end {
-            self.tagged(TIERED_END_TAG.cast_unsigned(), &end.to_be_bytes());
-        }
-        if let Some(end) = p.removed_end {
-            self.tagged(REMOVED_END_TAG.cast_unsigned(), &end.to_be_bytes());
-        }
-        if let Some(start) = p.segment_start {
-            self.tagged(SEGMENT_START_TAG.cast_unsigned(), &start.to_be_bytes());
-        }
-    }
-
-    fn endpoints(&mut self, endpoints: &[NodeEndpoint]) {
-        let mut inner = Self {
-            out: BytesMut::new(),
-            is_flexible: true,
-        };
-        inner.array(Some(endpoints.len()));
-        for endpoint in endpoints {
-            inner.out.put_i32(endpoint.node_id);
-            inner.string(&endpoint.host);
-            inner.out.put_i32(endpoint.port);
-            match &endpoint.rack {
-                Some(rack) => inner.string(rack),
-                None => inner.varint(0),
-            }
-            inner.varint(0);
-        }
-        self.tagged(0, &inner.out);
-    }
-}
 
 /// Encodes a Fetch response frame without its records. Fails if the frame would exceed 2 GiB.
 pub fn encode_fetch_response(
@@ -248,23 +124,13 @@ pub fn encode_fetch_response(
     let is_flexible = header.api.is_flexible(version);
     let partitions: usize = head.topics.iter().map(|t| t.partitions.len()).sum();
     let capacity = 64 + head.topics.len() * 40 + partitions * 64;
-    let mut w = Writer {
-        out: BytesMut::with_capacity(capacity),
-        is_flexible,
-    };
-    let mut gaps = Vec::with_capacity(partitions);
-    w.out.put_i32(0); // the frame's length, set at the end
-    w.out.put_i32(header.correlation_id);
-    if is_flexible {
-        w.varint(0);
-    }
+    let mut w = Writer::for_frame(header, capacity, partitions);
     w.out.put_i32(head.throttle_time_ms);
     if version >= 7 {
         w.out.put_i16(head.error_code);
         w.out.put_i32(head.session_id);
     }
     w.array(Some(head.topics.len()));
-    let mut records_bytes = 0;
     for topic in &head.topics {
         if version >= 13 {
             w.out.put_slice(topic.topic_id.as_bytes());
@@ -273,10 +139,9 @@ pub fn encode_fetch_response(
         }
         w.array(Some(topic.partitions.len()));
         for partition in &topic.partitions {
-            w.partition(version, partition);
-            gaps.push(w.out.len());
-            records_bytes += partition.records_bytes;
-            w.partition_tags(partition);
+            write_partition(&mut w, version, partition);
+            w.gap(partition.records_bytes);
+            write_partition_tags(&mut w, partition);
         }
         if is_flexible {
             w.varint(0);
@@ -286,25 +151,84 @@ pub fn encode_fetch_response(
         let named = version >= 16 && !head.node_endpoints.is_empty();
         w.varint(u32::from(named));
         if named {
-            w.endpoints(&head.node_endpoints);
+            write_endpoints(&mut w, &head.node_endpoints);
         }
     }
-    let length = i32::try_from(w.out.len() - 4 + records_bytes).map_err(|e| WireError::Encode {
-        api: header.api.name,
-        version,
-        reason: e.to_string(),
-    })?;
-    w.out[..4].copy_from_slice(&length.to_be_bytes());
-    Ok(SplicedFrame {
-        bytes: w.out.freeze(),
-        gaps,
-    })
+    w.finish(header)
+}
+
+fn write_partition(w: &mut Writer, version: i16, p: &FetchPartitionHead) {
+    w.out.put_i32(p.partition);
+    w.out.put_i16(p.error_code);
+    w.out.put_i64(p.high_watermark);
+    w.out.put_i64(p.last_stable_offset);
+    if version >= 5 {
+        w.out.put_i64(p.log_start_offset);
+    }
+    w.array(p.aborted_transactions.as_ref().map(Vec::len));
+    for aborted in p.aborted_transactions.iter().flatten() {
+        w.out.put_i64(aborted.producer_id);
+        w.out.put_i64(aborted.first_offset);
+        if w.is_flexible {
+            w.varint(0);
+        }
+    }
+    if version >= 11 {
+        w.out.put_i32(p.preferred_read_replica);
+    }
+}
+
+fn write_partition_tags(w: &mut Writer, p: &FetchPartitionHead) {
+    if !w.is_flexible {
+        return;
+    }
+    let count = u32::from(p.diverging_epoch.is_some())
+        + u32::from(p.current_leader.is_some())
+        + u32::from(p.tiered_end.is_some())
+        + u32::from(p.removed_end.is_some())
+        + u32::from(p.segment_start.is_some());
+    w.varint(count);
+    if let Some(diverging) = p.diverging_epoch {
+        let mut bytes = [0; 13];
+        bytes[..4].copy_from_slice(&diverging.epoch.to_be_bytes());
+        bytes[4..12].copy_from_slice(&diverging.end_offset.to_be_bytes());
+        w.tagged(0, &bytes);
+    }
+    if let Some(leader) = p.current_leader {
+        let mut bytes = [0; 9];
+        bytes[..4].copy_from_slice(&leader.leader_id.to_be_bytes());
+        bytes[4..8].copy_from_slice(&leader.leader_epoch.to_be_bytes());
+        w.tagged(1, &bytes);
+    }
+    if let Some(end) = p.tiered_end {
+        w.tagged(TIERED_END_TAG.cast_unsigned(), &end.to_be_bytes());
+    }
+    if let Some(end) = p.removed_end {
+        w.tagged(REMOVED_END_TAG.cast_unsigned(), &end.to_be_bytes());
+    }
+    if let Some(start) = p.segment_start {
+        w.tagged(SEGMENT_START_TAG.cast_unsigned(), &start.to_be_bytes());
+    }
+}
+
+fn write_endpoints(w: &mut Writer, endpoints: &[NodeEndpoint]) {
+    let mut inner = Writer::for_tag();
+    inner.array(Some(endpoints.len()));
+    for endpoint in endpoints {
+        inner.out.put_i32(endpoint.node_id);
+        inner.string(&endpoint.host);
+        inner.out.put_i32(endpoint.port);
+        inner.nullable_string(endpoint.rack.as_deref());
+        inner.varint(0);
+    }
+    w.tagged(0, &inner.out);
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::api::served;
+    use bytes::{Bytes, BytesMut};
     use kafka_protocol::messages::fetch_response as kp;
     use kafka_protocol::messages::{FetchResponse, TopicName};
     use kafka_protocol::protocol::{Encodable, StrBytes};

@@ -97,7 +97,7 @@ pub(crate) fn skip_tagged_fields(frame: &mut Bytes) -> Result<(), WireError> {
     Ok(())
 }
 
-pub(crate) fn take_varint(frame: &mut Bytes) -> Result<u32, WireError> {
+fn take_varint(frame: &mut Bytes) -> Result<u32, WireError> {
     let truncated = |_| WireError::Header("a variable-length number is truncated");
     varint::read_u32(
         || frame.try_get_u8().map_err(truncated),

@@ -12,10 +12,11 @@ mod error_code;
 mod fetch_response;
 mod frame;
 mod header;
-mod newer;
 mod node_check;
 mod response;
 mod response_errors;
+mod share_fetch_response;
+mod spliced_frame;
 mod throttle_time;
 
 pub use api::{Api, ServedApi, served, served_apis};
@@ -25,17 +26,18 @@ pub use error::{BodyFault, WireError};
 pub use error_code::ErrorCode;
 pub use fetch_response::{
     AbortedTransaction, EpochEndOffset, FetchPartitionHead, FetchResponseHead, FetchTopicHead,
-    LeaderIdAndEpoch, NodeEndpoint, REMOVED_END_TAG, SEGMENT_START_TAG, SplicedFrame,
-    TIERED_END_TAG, encode_fetch_response,
+    LeaderIdAndEpoch, NodeEndpoint, REMOVED_END_TAG, SEGMENT_START_TAG, TIERED_END_TAG,
+    encode_fetch_response,
 };
 pub use frame::{FrameLimit, frame_length};
 pub use header::{RequestHeader, parse_header};
 pub use kafka_protocol::messages;
 pub use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Request, StrBytes};
-pub use newer::{IntendedNode, add_cordoned, intended_node};
 pub use node_check::{encode_node_check, is_other_node};
 pub use response::{
     decode_fetch, decode_produce, decode_request, encode_response, encode_response_with_header,
 };
 pub use response_errors::ResponseErrors;
+pub use share_fetch_response::encode_share_fetch_response;
+pub use spliced_frame::SplicedFrame;
 pub use throttle_time::ThrottleTime;

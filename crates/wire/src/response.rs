@@ -8,7 +8,6 @@ use crate::api::ServedApi;
 use crate::bounds::check_body;
 use crate::error::WireError;
 use crate::header::RequestHeader;
-use crate::newer::{has_intended_node, without_intended_node};
 
 /// Validates a request body with [`check_body`] and decodes it. Memory use is proportional to the
 /// body size. Fails if the body is invalid.
@@ -22,10 +21,7 @@ pub fn decode_request<T: Decodable>(
         version: header.version,
         reason,
     };
-    if has_intended_node(header.api, header.version) {
-        body = without_intended_node(&body);
-    }
-    T::decode(&mut body, header.version.min(header.api.codec_max)).map_err(|e| fault(e.to_string()))
+    T::decode(&mut body, header.version).map_err(|e| fault(e.to_string()))
 }
 
 /// Like [`decode_request`]. It is not generic, so it gets this crate's full optimisation.
@@ -60,7 +56,7 @@ pub fn encode_response_with_header<T: Encodable>(
         reason: e,
     };
     let size = response
-        .compute_size(version.min(api.codec_max))
+        .compute_size(version)
         .map_err(|e| fault(e.to_string()))?;
     let mut out = BytesMut::with_capacity(size + 9);
     let header_size = 4 + usize::from(api.response_header_version(version) == 1);
@@ -71,7 +67,7 @@ pub fn encode_response_with_header<T: Encodable>(
         out.put_u8(0);
     }
     response
-        .encode(&mut out, version.min(api.codec_max))
+        .encode(&mut out, version)
         .map_err(|e| fault(e.to_string()))?;
     if out.len() != size + header_size + 4 {
         return Err(fault(format!(

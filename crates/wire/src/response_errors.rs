@@ -44,6 +44,14 @@ responses! {
     DescribeGroupsResponse: groups.error_code;
     ConsumerGroupHeartbeatResponse: error_code;
     ConsumerGroupDescribeResponse: groups.error_code;
+    ShareGroupHeartbeatResponse: error_code;
+    ShareGroupDescribeResponse: groups.error_code;
+    ShareFetchResponse: error_code, responses.partitions.error_code,
+        responses.partitions.acknowledge_error_code;
+    ShareAcknowledgeResponse: error_code, responses.partitions.error_code;
+    DescribeShareGroupOffsetsResponse: groups.error_code, groups.topics.partitions.error_code;
+    AlterShareGroupOffsetsResponse: error_code, responses.partitions.error_code;
+    DeleteShareGroupOffsetsResponse: error_code, responses.error_code;
     ListConfigResourcesResponse: error_code;
     ListGroupsResponse: error_code;
     ApiVersionsResponse: error_code;
@@ -79,6 +87,7 @@ responses! {
     DescribeClusterResponse: error_code;
     DescribeProducersResponse: topics.partitions.error_code;
     UnregisterBrokerResponse: error_code;
+    UnregisterControllerResponse: error_code;
     DescribeTransactionsResponse: transaction_states.error_code;
     ListTransactionsResponse: error_code;
     DescribeTopicPartitionsResponse: topics.error_code, topics.partitions.error_code;

@@ -38,6 +38,13 @@ responses! {
         DescribeGroupsResponse
         ConsumerGroupHeartbeatResponse
         ConsumerGroupDescribeResponse
+        ShareGroupHeartbeatResponse
+        ShareGroupDescribeResponse
+        ShareFetchResponse
+        ShareAcknowledgeResponse
+        DescribeShareGroupOffsetsResponse
+        AlterShareGroupOffsetsResponse
+        DeleteShareGroupOffsetsResponse
         ListConfigResourcesResponse
         ListGroupsResponse
         ApiVersionsResponse
@@ -71,6 +78,7 @@ responses! {
         DescribeClusterResponse
         DescribeProducersResponse
         UnregisterBrokerResponse
+        UnregisterControllerResponse
         DescribeTransactionsResponse
         ListTransactionsResponse
         DescribeTopicPartitionsResponse

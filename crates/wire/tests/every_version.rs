@@ -148,10 +148,7 @@ fn every_response_encodes() {
         let mut frame = each::default_response(&header(api, version)).unwrap();
         let length = i32::from_be_bytes(*frame.split_to(4).first_chunk().unwrap());
         assert_eq!(length as usize, frame.len(), "{place}");
-        let key = match api.api {
-            Api::UnregisterController => m::ApiKey::UnregisterBroker,
-            _ => m::ApiKey::try_from(api.key).unwrap(),
-        };
+        let key = m::ApiKey::try_from(api.key).unwrap();
         let kafkas = key.response_header_version(version);
         let ours = i16::from(api.is_flexible(version) && api.api != Api::ApiVersions);
         assert_eq!(kafkas, ours, "{place}");

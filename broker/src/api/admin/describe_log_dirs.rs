@@ -14,9 +14,9 @@ use strandline_wire::messages::DescribeLogDirsRequest;
 use strandline_wire::messages::describe_log_dirs_response::{
     DescribeLogDirsPartition, DescribeLogDirsResponse, DescribeLogDirsResult, DescribeLogDirsTopic,
 };
-use strandline_wire::{ErrorCode, WireError, add_cordoned, decode_request};
+use strandline_wire::{ErrorCode, WireError, decode_request};
 
-use crate::api::context::{RequestContext, respond_with, text};
+use crate::api::context::{RequestContext, respond, text};
 use crate::api::delegated::{self, Execute};
 use crate::api::security::gates::Gate;
 use crate::cluster::envelope::ENVELOPE_TAG;
@@ -42,15 +42,7 @@ pub(crate) fn start(
             }
             None => handle(&context, request).await,
         };
-        let broker = &context.broker;
-        let is_cordoned = broker.metadata.image().is_cordoned(broker.node_id);
-        let config = broker.config.get();
-        respond_with(&context, response, |response, frame| {
-            add_cordoned(&context.header, response, frame, |dir| {
-                is_cordoned && dir != REMOTE_DIR
-                    || config.cordoned_dirs().any(|it| it.as_os_str() == dir)
-            })
-        })
+        respond(&context, response)
     }))
 }
 
@@ -138,6 +130,7 @@ async fn handle(
             .with_log_dir(text(path.display().to_string()))
             .with_error_code(ErrorCode::KafkaStorageError.code())
     }));
+    mark_cordoned(context, &mut results);
     // Only the leader lists the tiered bytes, so that a sum over all brokers counts them once.
     let led = context.broker.replicas.led();
     // A client that names partitions takes their directory for a disk, as kafka-reassign-partitions does.
@@ -151,6 +144,16 @@ async fn handle(
         results.push(remote.with_topics(tiered));
     }
     DescribeLogDirsResponse::default().with_results(results)
+}
+
+fn mark_cordoned(context: &RequestContext, results: &mut [DescribeLogDirsResult]) {
+    let broker = &context.broker;
+    let is_cordoned = broker.metadata.image().is_cordoned(broker.node_id);
+    let config = broker.config.get();
+    for result in results {
+        let dir = result.log_dir.as_str();
+        result.is_cordoned = is_cordoned || config.cordoned_dirs().any(|it| it.as_os_str() == dir);
+    }
 }
 
 fn entry(id: &TopicPartition, bytes: u64) -> DescribeLogDirsPartition {

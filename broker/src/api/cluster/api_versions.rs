@@ -8,7 +8,7 @@ use strandline_wire::messages::api_versions_response::{
     ApiVersion, ApiVersionsResponse, FinalizedFeatureKey, SupportedFeatureKey,
 };
 use strandline_wire::{
-    ErrorCode, WireError, decode_request, encode_response_with_header, intended_node, served_apis,
+    ErrorCode, WireError, decode_request, encode_response_with_header, served_apis,
 };
 
 use crate::api::context::{RequestContext, respond, text};
@@ -24,8 +24,8 @@ pub(crate) fn handle(context: &RequestContext, body: Bytes) -> Result<Outcome, W
         let bytes = encode_response_with_header(header.api, 0, header.correlation_id, &response)?;
         return Ok(Outcome::frame(bytes));
     }
-    let request: ApiVersionsRequest = decode_request(header, body.clone())?;
-    if let Some(code) = fault(context, &request, body) {
+    let request: ApiVersionsRequest = decode_request(header, body)?;
+    if let Some(code) = fault(context, &request) {
         // W-11: the connection stays open.
         let response = ApiVersionsResponse::default().with_error_code(code.code());
         return Ok(respond(context, response));
@@ -37,12 +37,13 @@ pub(crate) fn handle(context: &RequestContext, body: Bytes) -> Result<Outcome, W
     Ok(respond(context, response))
 }
 
-fn fault(context: &RequestContext, request: &ApiVersionsRequest, body: Bytes) -> Option<ErrorCode> {
+fn fault(context: &RequestContext, request: &ApiVersionsRequest) -> Option<ErrorCode> {
     if context.version() >= 3 && !has_valid_software(request) {
         return Some(ErrorCode::InvalidRequest);
     }
-    let (broker, intended) = (&context.broker, intended_node(&context.header, body));
-    match (intended.cluster_id, intended.node_id) {
+    let broker = &context.broker;
+    let node_id = Some(request.node_id).filter(|id| *id != -1);
+    match (request.cluster_id.as_deref(), node_id) {
         (None, None) => None,
         (Some(cluster), Some(id)) if cluster == broker.cluster_id && id == broker.node_id.0 => None,
         // KIP-1242: the address now belongs to another node, so the client's metadata is stale.

@@ -1,11 +1,11 @@
-//! UnregisterController (94), which uses the messages of UnregisterBroker.
+//! UnregisterController (94).
 //!
 //! A controller has no registration apart from its place in the quorum. So the request removes a
 //! member that does not vote yet, and leaves voters to RemoveRaftVoter.
 
 use strandline_types::BrokerId;
 use strandline_wire::ErrorCode;
-use strandline_wire::messages::{UnregisterBrokerRequest, UnregisterBrokerResponse};
+use strandline_wire::messages::{UnregisterControllerRequest, UnregisterControllerResponse};
 
 use crate::api::context::RequestContext;
 use crate::api::refusals::Refusal;
@@ -13,9 +13,9 @@ use crate::error_codes;
 
 pub(crate) async fn handle(
     context: &RequestContext,
-    request: UnregisterBrokerRequest,
-) -> UnregisterBrokerResponse {
-    let (broker, id) = (&context.broker, BrokerId(request.broker_id.0));
+    request: UnregisterControllerRequest,
+) -> UnregisterControllerResponse {
+    let (broker, id) = (&context.broker, BrokerId(request.controller_id));
     let refuse = |code, why: String| request.refusal(context.version(), code, &why);
     let mut members = broker.metadata.describe_quorum().await.voters;
     members.retain(|member| member.node_id.unwrap_or(broker.node_id) == id);
@@ -29,7 +29,7 @@ pub(crate) async fn handle(
             format!("controller {id} is a voter: use kafka-metadata-quorum remove-controller"),
         ),
         Some(learner) => match broker.metadata.remove_voter(id, learner.raft_id).await {
-            Ok(()) => UnregisterBrokerResponse::default(),
+            Ok(()) => UnregisterControllerResponse::default(),
             Err(error) => refuse(error_codes::for_metadata(&error), error.to_string()),
         },
     }

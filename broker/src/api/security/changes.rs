@@ -139,6 +139,25 @@ changes! {
             }
         }
     }
+    AlterShareGroupOffsetsRequest {
+        let codes = codes(response.map(|r| &r.responses), |t| {
+            t.partitions.iter().map(|p| ((short_name(&t.topic_name), p.partition_index), p.error_code))
+        });
+        for t in &request.topics {
+            for p in &t.partitions {
+                let (topic, index) = (short_name(&t.topic_name), p.partition_index);
+                let code = codes.get(&(topic, index)).copied().or(response.map(|r| r.error_code));
+                line(json!({"group": short_name(&request.group_id), "topic": topic, "partition": index, "offset": p.start_offset}), code);
+            }
+        }
+    }
+    DeleteShareGroupOffsetsRequest {
+        let codes = codes(response.map(|r| &r.responses), |t| [(t.topic_name.as_str(), t.error_code)]);
+        for t in &request.topics {
+            let code = codes.get(t.topic_name.as_str()).copied().or(response.map(|r| r.error_code));
+            line(json!({"group": short_name(&request.group_id), "topic": t.topic_name.as_str()}), code);
+        }
+    }
     WriteTxnMarkersRequest {
         // Coordinators send this tag. Their markers are ordinary traffic.
         let is_from_tool = !request.unknown_tagged_fields.contains_key(&SENDER_TAG);
@@ -190,6 +209,9 @@ changes! {
     }
     UnregisterBrokerRequest {
         line(json!({"node": request.broker_id.0}), response.map(|r| r.error_code));
+    }
+    UnregisterControllerRequest {
+        line(json!({"node": request.controller_id}), response.map(|r| r.error_code));
     }
     AlterReplicaLogDirsRequest {
         let codes = codes(response.map(|r| &r.results), |t| {

@@ -49,6 +49,7 @@ impl Gate for m::DeleteTopicsRequest {}
 impl Gate for m::DescribeConfigsRequest {}
 impl Gate for m::DescribeGroupsRequest {}
 impl Gate for m::DescribeProducersRequest {}
+impl Gate for m::DescribeShareGroupOffsetsRequest {}
 impl Gate for m::DescribeTopicPartitionsRequest {}
 impl Gate for m::DescribeTransactionsRequest {}
 impl Gate for m::FindCoordinatorRequest {}
@@ -59,6 +60,7 @@ impl Gate for m::ListTransactionsRequest {}
 impl Gate for m::MetadataRequest {}
 impl Gate for m::OffsetFetchRequest {}
 impl Gate for m::OffsetForLeaderEpochRequest {}
+impl Gate for m::ShareGroupDescribeRequest {}
 
 /// Each row has a request type and its check.
 macro_rules! gates {
@@ -84,6 +86,12 @@ gates! {
     OffsetCommitRequest: context.require(Read, Resource::group(&request.group_id));
     OffsetDeleteRequest: context.require(Delete, Resource::group(&request.group_id));
 
+    ShareGroupHeartbeatRequest: context.require(Read, Resource::group(&request.group_id));
+    ShareFetchRequest: share_session(context, request.group_id.as_ref());
+    ShareAcknowledgeRequest: share_session(context, request.group_id.as_ref());
+    AlterShareGroupOffsetsRequest: context.require(Read, Resource::group(&request.group_id));
+    DeleteShareGroupOffsetsRequest: context.require(Delete, Resource::group(&request.group_id));
+
     InitProducerIdRequest: init_producer_id(context, request);
     AddPartitionsToTxnRequest: add_partitions(context, request);
     AddOffsetsToTxnRequest: add_offsets(context, &request.transactional_id, &request.group_id);
@@ -107,9 +115,15 @@ gates! {
     UpdateFeaturesRequest: context.require(Alter, CLUSTER);
     DescribeQuorumRequest: context.require(Describe, CLUSTER);
     UnregisterBrokerRequest: context.require(Alter, CLUSTER);
+    UnregisterControllerRequest: context.require(Alter, CLUSTER);
     AlterReplicaLogDirsRequest: context.require(Alter, CLUSTER);
     AddRaftVoterRequest: context.require(Alter, CLUSTER);
     RemoveRaftVoterRequest: context.require(Alter, CLUSTER);
+}
+
+/// The handler rejects a request without a group as invalid.
+fn share_session(context: &RequestContext, group: Option<&m::GroupId>) -> Result<(), ErrorCode> {
+    group.map_or(Ok(()), |id| context.require(Read, Resource::group(id)))
 }
 
 fn init_producer_id(

@@ -98,7 +98,7 @@ async fn commit(
     let (generation_id, member_id, instance_id) = if version >= 3 {
         let member = request.member_id.as_str();
         (
-            request.generation_id,
+            request.generation_id_or_member_epoch,
             member,
             request.group_instance_id.as_ref(),
         )

@@ -148,17 +148,17 @@ async fn invalid_response_closes_the_connection() {
 //
 #[tokio::test]
 async fn only_the_intended_broker_gets_a_request() {
-    use strandline_wire::messages::ApiVersionsResponse;
-    use strandline_wire::{ErrorCode, intended_node};
+    use strandline_wire::ErrorCode;
+    use strandline_wire::messages::{ApiVersionsRequest, ApiVersionsResponse};
 
     let ((listener, client), cluster_id) = (peer().await, "c".repeat(200));
     let client = client.for_node(&cluster_id, 7);
     let greet = async |code: ErrorCode| {
         let mut socket = accept(&listener).await;
         let (header, body) = parse_header(read_frame(&mut socket).await).unwrap();
-        let node = intended_node(&header, body);
-        assert_eq!(node.cluster_id.unwrap(), cluster_id);
-        assert_eq!(node.node_id, Some(7));
+        let node: ApiVersionsRequest = decode_request(&header, body).unwrap();
+        assert_eq!(node.cluster_id.unwrap().as_str(), cluster_id);
+        assert_eq!(node.node_id, 7);
         let response = ApiVersionsResponse::default().with_error_code(code.code());
         let frame = encode_response(&header, &response).unwrap();
         socket.write_all(&frame).await.unwrap();

@@ -16,6 +16,8 @@ mod reassignments;
 mod record_responses;
 mod records;
 mod security;
+mod share;
+mod share_responses;
 mod tokens;
 mod transactions;
 
@@ -23,6 +25,7 @@ use super::schema::Struct;
 use crate::api::Api;
 
 /// Returns the schema of an API's request.
+#[expect(clippy::too_many_lines, reason = "one line per API")]
 pub(super) fn request(api: Api) -> &'static Struct {
     match api {
         Api::Produce => &records::PRODUCE,
@@ -52,6 +55,13 @@ pub(super) fn request(api: Api) -> &'static Struct {
         Api::ConsumerGroupDescribe => &groups::CONSUMER_GROUP_DESCRIBE,
         Api::ListGroups => &groups::LIST_GROUPS,
         Api::DeleteGroups => &groups::DELETE_GROUPS,
+        Api::ShareGroupHeartbeat => &share::HEARTBEAT,
+        Api::ShareGroupDescribe => &share::DESCRIBE,
+        Api::ShareFetch => &share::FETCH,
+        Api::ShareAcknowledge => &share::ACKNOWLEDGE,
+        Api::DescribeShareGroupOffsets => &share::DESCRIBE_OFFSETS,
+        Api::AlterShareGroupOffsets => &share::ALTER_OFFSETS,
+        Api::DeleteShareGroupOffsets => &share::DELETE_OFFSETS,
         Api::DescribeAcls => &acls::DESCRIBE,
         Api::CreateAcls => &acls::CREATE,
         Api::DeleteAcls => &acls::DELETE,
@@ -72,7 +82,8 @@ pub(super) fn request(api: Api) -> &'static Struct {
         Api::ElectLeaders => &quorum::ELECT_LEADERS,
         Api::AlterPartitionReassignments => &reassignments::ALTER,
         Api::ListPartitionReassignments => &reassignments::LIST,
-        Api::UnregisterBroker | Api::UnregisterController => &quorum::UNREGISTER_BROKER,
+        Api::UnregisterBroker => &quorum::UNREGISTER_BROKER,
+        Api::UnregisterController => &quorum::UNREGISTER_CONTROLLER,
         Api::AddRaftVoter => &quorum::ADD_RAFT_VOTER,
         Api::AlterReplicaLogDirs => &log_dirs::ALTER,
         Api::CreateDelegationToken => &tokens::CREATE,
@@ -114,6 +125,10 @@ pub(super) fn response(api: Api) -> Option<&'static Struct> {
         Api::ListGroups => Some(&group_responses::LIST_GROUPS),
         Api::DeleteGroups => Some(&group_responses::DELETE_GROUPS),
         Api::ConsumerGroupDescribe => Some(&group_responses::CONSUMER_GROUP_DESCRIBE),
+        Api::ShareGroupDescribe => Some(&share_responses::DESCRIBE),
+        Api::DescribeShareGroupOffsets => Some(&share_responses::DESCRIBE_OFFSETS),
+        Api::AlterShareGroupOffsets => Some(&share_responses::ALTER_OFFSETS),
+        Api::DeleteShareGroupOffsets => Some(&share_responses::DELETE_OFFSETS),
         Api::DeleteTopics => Some(&admin_responses::DELETE_TOPICS),
         Api::CreatePartitions => Some(&admin_responses::CREATE_PARTITIONS),
         Api::DescribeConfigs => Some(&admin_responses::DESCRIBE_CONFIGS),

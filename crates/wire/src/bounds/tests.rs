@@ -140,7 +140,7 @@ impl Writer {
 fn every_version() -> impl Iterator<Item = (&'static ServedApi, i16)> {
     served_apis()
         .iter()
-        .flat_map(|api| (api.min..=api.codec_max).map(move |version| (api, version)))
+        .flat_map(|api| (api.min..=api.max).map(move |version| (api, version)))
 }
 
 fn fault(api: &ServedApi, version: i16, body: &[u8]) -> Option<BodyFault> {
@@ -365,7 +365,7 @@ fn an_error_names_the_field_and_position() {
 /// Checks that the codec reads exactly the bytes that the response's schema describes.
 fn check_response_schema<R: crate::Request>() {
     let api = served(R::KEY).unwrap();
-    for version in api.min..=api.codec_max {
+    for version in api.min..=api.max {
         let mut writer = Writer {
             version,
             is_flexible: api.is_flexible(version),
@@ -387,12 +387,17 @@ fn the_responses_that_commands_read_match_the_codec() {
     check_response_schema::<m::ProduceRequest>();
     check_response_schema::<m::InitProducerIdRequest>();
     check_response_schema::<m::DescribeQuorumRequest>();
+    check_response_schema::<m::DescribeLogDirsRequest>();
     check_response_schema::<m::OffsetCommitRequest>();
     check_response_schema::<m::OffsetFetchRequest>();
     check_response_schema::<m::FindCoordinatorRequest>();
     check_response_schema::<m::ListGroupsRequest>();
     check_response_schema::<m::DeleteGroupsRequest>();
     check_response_schema::<m::ConsumerGroupDescribeRequest>();
+    check_response_schema::<m::ShareGroupDescribeRequest>();
+    check_response_schema::<m::DescribeShareGroupOffsetsRequest>();
+    check_response_schema::<m::AlterShareGroupOffsetsRequest>();
+    check_response_schema::<m::DeleteShareGroupOffsetsRequest>();
     check_response_schema::<m::DeleteTopicsRequest>();
     check_response_schema::<m::CreatePartitionsRequest>();
     check_response_schema::<m::DescribeConfigsRequest>();

@@ -111,7 +111,7 @@ requests! {
     DescribeCluster: DescribeClusterRequest, DescribeClusterResponse, describe_cluster;
     DescribeQuorum: DescribeQuorumRequest, DescribeQuorumResponse, describe_quorum;
     UnregisterBroker: UnregisterBrokerRequest, UnregisterBrokerResponse, unregister_broker;
-    UnregisterController: UnregisterBrokerRequest, UnregisterBrokerResponse, unregister_broker;
+    UnregisterController: UnregisterControllerRequest, UnregisterControllerResponse, unregister_controller;
     AddRaftVoter: AddRaftVoterRequest, AddRaftVoterResponse, add_raft_voter;
     AlterReplicaLogDirs: AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse, alter_log_dirs;
     CreateDelegationToken: CreateDelegationTokenRequest, CreateDelegationTokenResponse, create_token;
@@ -122,6 +122,13 @@ requests! {
     DescribeTopicPartitions: DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse, describe_topic_partitions;
     ConsumerGroupHeartbeat: ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, consumer_heartbeat;
     ConsumerGroupDescribe: ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, consumer_describe;
+    ShareGroupHeartbeat: ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse, share_heartbeat;
+    ShareGroupDescribe: ShareGroupDescribeRequest, ShareGroupDescribeResponse, share_describe;
+    ShareFetch: ShareFetchRequest, ShareFetchResponse, share_fetch;
+    ShareAcknowledge: ShareAcknowledgeRequest, ShareAcknowledgeResponse, share_acknowledge;
+    DescribeShareGroupOffsets: DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsResponse, share_describe_offsets;
+    AlterShareGroupOffsets: AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsResponse, share_alter_offsets;
+    DeleteShareGroupOffsets: DeleteShareGroupOffsetsRequest, DeleteShareGroupOffsetsResponse, share_delete_offsets;
     ListConfigResources: ListConfigResourcesRequest, ListConfigResourcesResponse, list_config_resources;
     UpdateFeatures: UpdateFeaturesRequest, UpdateFeaturesResponse, update_features;
     SaslHandshake: SaslHandshakeRequest, SaslHandshakeResponse, sasl_handshake;
@@ -140,11 +147,11 @@ fn encode(message: &impl Encodable, version: i16) -> Bytes {
     out.freeze()
 }
 
-/// Returns every pair of API and version that the codec can encode.
+/// Returns every supported pair of API and version.
 pub(crate) fn every_version() -> impl Iterator<Item = (&'static ServedApi, i16)> {
     served_apis()
         .iter()
-        .flat_map(|api| (api.min..=api.codec_max).map(move |version| (api, version)))
+        .flat_map(|api| (api.min..=api.max).map(move |version| (api, version)))
 }
 
 /// Returns a request header without a client id.

@@ -35,18 +35,23 @@ mod consumer_groups;
 mod quorum;
 mod quotas;
 mod security;
+mod share;
 mod tokens;
 mod transactions;
 
 pub(crate) use consumer_groups::{consumer_describe, consumer_heartbeat, list_config_resources};
 pub(crate) use quorum::{
     add_raft_voter, alter_log_dirs, describe_quorum, elect_leaders, list_reassignments, reassign,
-    remove_raft_voter, unregister_broker, update_features,
+    remove_raft_voter, unregister_broker, unregister_controller, update_features,
 };
 pub(crate) use quotas::{alter_quotas, describe_quotas};
 pub(crate) use security::{
     alter_scram, create_acls, delete_acls, describe_acls, describe_scram, sasl_authenticate,
     sasl_handshake,
+};
+pub(crate) use share::{
+    share_acknowledge, share_alter_offsets, share_delete_offsets, share_describe,
+    share_describe_offsets, share_fetch, share_heartbeat,
 };
 pub(crate) use tokens::{create_token, describe_token, expire_token, renew_token};
 pub(crate) use transactions::{
@@ -352,6 +357,8 @@ pub(crate) fn api_versions(f: &mut Filler<'_>) -> api_versions::ApiVersionsReque
     fill!(api_versions::ApiVersionsRequest {
         client_software_name if v >= 3 => f.text(),
         client_software_version if v >= 3 => f.text(),
+        cluster_id if v >= 5 => f.some_text(),
+        node_id if v >= 5 => f.int32(),
         unknown_tagged_fields => f.tags(),
     })
 }

@@ -1,11 +1,11 @@
 //! Builds test requests for the metadata quorum, brokers, elections and reassignments.
 
 use strandline_wire::messages::{
-    add_raft_voter_request as add, alter_partition_reassignments_request as reassign,
-    alter_replica_log_dirs_request as dirs, describe_quorum_request as describe,
-    elect_leaders_request as elect, list_partition_reassignments_request as list,
-    remove_raft_voter_request as remove, unregister_broker_request as unregister,
-    update_features_request as features,
+    UnregisterControllerRequest, add_raft_voter_request as add,
+    alter_partition_reassignments_request as reassign, alter_replica_log_dirs_request as dirs,
+    describe_quorum_request as describe, elect_leaders_request as elect,
+    list_partition_reassignments_request as list, remove_raft_voter_request as remove,
+    unregister_broker_request as unregister, update_features_request as features,
 };
 
 use crate::filler::Filler;
@@ -33,6 +33,13 @@ pub(crate) fn describe_quorum(f: &mut Filler<'_>) -> describe::DescribeQuorumReq
 pub(crate) fn unregister_broker(f: &mut Filler<'_>) -> unregister::UnregisterBrokerRequest {
     fill!(unregister::UnregisterBrokerRequest {
         broker_id => f.int32().into(),
+        unknown_tagged_fields => f.tags(),
+    })
+}
+
+pub(crate) fn unregister_controller(f: &mut Filler<'_>) -> UnregisterControllerRequest {
+    fill!(UnregisterControllerRequest {
+        controller_id => f.int32(),
         unknown_tagged_fields => f.tags(),
     })
 }

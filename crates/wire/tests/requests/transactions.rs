@@ -108,7 +108,7 @@ pub(crate) fn txn_offset_commit(f: &mut Filler<'_>) -> commit::TxnOffsetCommitRe
         group_id => f.text().into(),
         producer_id => f.int64().into(),
         producer_epoch => f.int16(),
-        generation_id if v >= 3 => f.int32(),
+        generation_id_or_member_epoch if v >= 3 => f.int32(),
         member_id if v >= 3 => f.text(),
         group_instance_id if v >= 3 => f.some_text(),
         topics => f.list(topic),

@@ -18,8 +18,8 @@ pub(super) fn choose(key: i16, offered: &[ApiVersion]) -> Result<i16, AdminError
         Api::FindCoordinator => (0, 3),
         Api::DescribeGroups | Api::DeleteTopics => (api.min, 5),
         Api::CreateTopics => (5, 7),
-        Api::InitProducerId => (0, 4),
-        _ => (api.min, api.codec_max),
+        Api::ApiVersions | Api::DescribeLogDirs | Api::InitProducerId => (api.min, 4),
+        _ => (api.min, api.max),
     };
     let offer = offered.iter().find(|it| it.api_key == key);
     let shared = offer.filter(|it| it.min_version <= max && it.max_version >= min);

@@ -35,6 +35,7 @@ static DIRECTORY: Struct = Struct::of::<DescribeLogDirsResult>(&[
     field("topics", array(&TOPIC)),
     field("total_bytes", INT64).since(4),
     field("usable_bytes", INT64).since(4),
+    field("is_cordoned", BOOL).since(5),
 ]);
 
 static TOPIC: Struct = Struct::of::<DescribeLogDirsTopic>(&[

@@ -9,6 +9,7 @@ use kafka_protocol::messages::elect_leaders_request::{ElectLeadersRequest, Topic
 use kafka_protocol::messages::elect_leaders_response::PartitionResult;
 use kafka_protocol::messages::remove_raft_voter_request::RemoveRaftVoterRequest;
 use kafka_protocol::messages::unregister_broker_request::UnregisterBrokerRequest;
+use kafka_protocol::messages::unregister_controller_request::UnregisterControllerRequest;
 use kafka_protocol::messages::update_features_request::{FeatureUpdateKey, UpdateFeaturesRequest};
 use kafka_protocol::messages::update_features_response::UpdatableFeatureResult;
 
@@ -29,6 +30,9 @@ static PARTITION: Struct = Struct::of::<PartitionData>(&[field("partition_index"
 
 pub(super) static UNREGISTER_BROKER: Struct =
     Struct::of::<UnregisterBrokerRequest>(&[field("broker_id", INT32)]);
+
+pub(super) static UNREGISTER_CONTROLLER: Struct =
+    Struct::of::<UnregisterControllerRequest>(&[field("controller_id", INT32)]);
 
 pub(super) static ADD_RAFT_VOTER: Struct = Struct::of::<AddRaftVoterRequest>(&[
     field("cluster_id", NULLABLE_STRING),

@@ -92,7 +92,7 @@ pub(super) static TXN_OFFSET_COMMIT: Struct = Struct::of::<TxnOffsetCommitReques
     field("group_id", STRING),
     field("producer_id", INT64),
     field("producer_epoch", INT16),
-    field("generation_id", INT32).since(3),
+    field("generation_id_or_member_epoch", INT32).since(3),
     field("member_id", STRING).since(3),
     field("group_instance_id", NULLABLE_STRING).since(3),
     field("topics", array(&TXN_OFFSET_COMMIT_TOPIC)),
