@@ -31,6 +31,7 @@ SIMULATORS = {
     "compaction": Simulator("tiering/tests/cold_tier/main.rs", "random_histories_keep_the_newest_value", 100),
     "tables": Simulator("crates/lake/tests/histories/main.rs", "t14_t15_random_histories", 12),
     "groups": Simulator("crates/group-coordinator/tests/rules/main.rs", "random_histories_keep_the_promises", 200),
+    "queues": Simulator("crates/share/tests/rules/main.rs", "no_record_is_lost_held_twice", 2000),
     "broker": Simulator("broker/src/lib.rs", "every_reader_agrees_with_the_model_in_other_histories", 48),
 }
 

@@ -32,7 +32,7 @@ impl<T: Clone + Default + PartialEq> Spans<T> {
         self.start..self.end()
     }
 
-    /// Returns the parts of the runs that lie in `range`.
+    /// Returns the parts of the runs that are in `range`.
     pub(crate) fn within(&self, range: Range<Offset>) -> impl Iterator<Item = (Range<Offset>, &T)> {
         let runs = (self.index_of(range.start)..self.runs.len()).map(move |index| {
             let (end, value) = &self.runs[index];
