@@ -37,7 +37,10 @@ use crate::api::groups::{
     join_group, leave_group, list_groups, offset_commit, offset_delete, offset_fetch, sync_group,
 };
 use crate::api::records::produce::ProduceSession;
-use crate::api::records::{delete_records, fetch, list_offsets, offset_for_leader_epoch, produce};
+use crate::api::records::{
+    delete_records, fetch, list_offsets, offset_for_leader_epoch, produce, share_acknowledge,
+    share_fetch,
+};
 use crate::api::security::audit::Audited;
 use crate::api::security::gates::Gate;
 use crate::api::security::{
@@ -194,8 +197,11 @@ async fn start(
             let request = decode_fetch(&context.header, body)?;
             Slot::pending(async move { fetch::handle(&context, request).await })
         }
-        Api::ShareFetch => unsupported(&context, body)?,
-        Api::ShareAcknowledge => unsupported(&context, body)?,
+        Api::ShareFetch => {
+            let request = decode_request(&context.header, body)?;
+            Slot::pending(async move { share_fetch::handle(&context, request).await })
+        }
+        Api::ShareAcknowledge => serve!(share_acknowledge::handle),
         Api::ApiVersions => Slot::Ready(api_versions::handle(&context, body)?),
         Api::Metadata => serve!(metadata::handle),
         Api::ListOffsets => serve!(list_offsets::handle),

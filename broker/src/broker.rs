@@ -30,6 +30,8 @@ use crate::observability::metrics::BrokerMetrics;
 use crate::replication::followed::Followed;
 use crate::security::authorization::Authorization;
 use crate::security::quotas::{ConsoleQuotas, Quotas};
+use crate::share::queues::Queues;
+use crate::share::states::ShareStates;
 
 /// Timeout for topic creation that the broker itself starts. The client retries after a timeout.
 const INTERNAL_TIMEOUT: Duration = Duration::from_secs(10);
@@ -59,6 +61,9 @@ pub(crate) struct Broker {
     pub(crate) replicas: Arc<ReplicaManager>,
     pub(crate) groups: Arc<GroupCoordinators>,
     pub(crate) transactions: Arc<TransactionCoordinators>,
+    pub(crate) share_states: Arc<ShareStates>,
+    pub(crate) queues: Arc<Queues>,
+    pub(crate) dead_letter_peers: OnceLock<Peers>,
     pub(crate) markers: Arc<MarkerWriter>,
     pub(crate) producer_ids: Arc<ProducerIds>,
     pub(crate) balancer: Arc<Balancer>,

@@ -1,14 +1,16 @@
-//! Runs the state machines of the group and transaction coordinators on their partitions.
+//! Runs the state machines of the group, share and transaction coordinators on their partitions.
 
 mod batches;
 mod groups;
 mod runtime;
 pub(crate) mod settings;
 mod shards;
+mod shares;
 mod transactions;
 
 pub(crate) use groups::GroupCoordinators;
 pub(crate) use runtime::RuntimeContext;
+pub(crate) use shares::ShareCoordinators;
 pub(crate) use transactions::{
     LEADER_EPOCH_TAG, MarkerError, MarkerWriter, RAISES_EPOCH_TAG, RemoteAdmission, RemoteMarkers,
     RetryPolicy, TransactionCoordinators,

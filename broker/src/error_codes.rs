@@ -8,6 +8,7 @@ use strandline_hosting::{CommitError, PartitionError};
 use strandline_log::AppendError;
 use strandline_metadata::RequestError;
 use strandline_records::RejectKind;
+use strandline_share::{AcknowledgeError, SessionError as ShareSessionError, StateError};
 use strandline_transaction_coordinator::TransactionError;
 use strandline_wire::ErrorCode;
 
@@ -15,6 +16,7 @@ use crate::api::transactions::admission::Generation;
 use crate::cluster::auto_create::AutoCreation;
 use crate::coordinators::MarkerError;
 use crate::fetch_session::SessionError;
+use crate::share::queue::Closed;
 
 /// The error code and the message for one item of a request.
 pub(crate) type Failure = (ErrorCode, String);
@@ -22,6 +24,51 @@ pub(crate) type Failure = (ErrorCode, String);
 /// Returns the code and the message for a failed metadata request.
 pub(crate) fn failure(error: &RequestError) -> Failure {
     (for_metadata(error), error.to_string())
+}
+
+/// Returns the code for a failed request to a share coordinator.
+pub(crate) fn for_share_state(error: StateError) -> ErrorCode {
+    match error {
+        StateError::Unavailable => ErrorCode::CoordinatorNotAvailable,
+        StateError::Unknown => ErrorCode::UnknownTopicOrPartition,
+        StateError::StaleLeader | StateError::Fenced => ErrorCode::NotLeaderOrFollower,
+        StateError::Invalid => ErrorCode::UnknownServerError,
+    }
+}
+
+/// Returns the code and the message for a share partition that has ended.
+pub(crate) fn for_closed_queue(error: Closed) -> Failure {
+    let code = match error {
+        Closed::Partition(error) => for_partition(error),
+        Closed::State(error) => for_share_state(error),
+        Closed::Idle => ErrorCode::NotLeaderOrFollower,
+    };
+    (code, error.to_string())
+}
+
+/// Returns the code and the message for rejected acknowledgements.
+pub(crate) fn for_acknowledgement(error: AcknowledgeError) -> Failure {
+    let code = match error {
+        AcknowledgeError::Malformed(_) | AcknowledgeError::NotDelivered(_) => {
+            ErrorCode::InvalidRequest
+        }
+        AcknowledgeError::NotHeld(_) | AcknowledgeError::RenewalDisabled => {
+            ErrorCode::InvalidRecordState
+        }
+    };
+    (code, error.to_string())
+}
+
+/// Returns the code and the message for a request that cannot use its share session.
+pub(crate) fn for_share_session(error: ShareSessionError) -> Failure {
+    let code = match error {
+        ShareSessionError::NotFound => ErrorCode::ShareSessionNotFound,
+        ShareSessionError::WrongEpoch(_) => ErrorCode::InvalidShareSessionEpoch,
+        ShareSessionError::TooMany(_) | ShareSessionError::TooLarge => {
+            ErrorCode::ShareSessionLimitReached
+        }
+    };
+    (code, error.to_string())
 }
 
 /// Returns the code for a batch that failed validation.

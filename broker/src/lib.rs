@@ -19,5 +19,6 @@ mod observability;
 mod replication;
 mod security;
 mod server;
+mod share;
 #[cfg(test)]
 mod tests;

@@ -1,8 +1,8 @@
 //! The request context and helpers shared by all API handlers.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -16,6 +16,7 @@ use strandline_wire::{
 use crate::broker::Broker;
 use crate::cluster::peers::{SENDER_TAG, Sender};
 use crate::security::quotas::Meter;
+use crate::share::queues::SessionOwner;
 
 /// The broker, connection and header of a request.
 #[derive(Debug)]
@@ -35,6 +36,7 @@ pub(super) struct ConnectionState {
     pub(super) decisions: Mutex<TopicDecisions>,
     /// Whether a produce request has met a stranded partition.
     pub(super) was_turned_away: AtomicBool,
+    pub(super) share_sessions: OnceLock<SessionOwner>,
 }
 
 impl RequestContext {

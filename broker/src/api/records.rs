@@ -6,3 +6,7 @@ mod leader_hints;
 pub(crate) mod list_offsets;
 pub(crate) mod offset_for_leader_epoch;
 pub(crate) mod produce;
+pub(crate) mod share_acknowledge;
+pub(crate) mod share_fetch;
+mod share_member;
+mod splice;

@@ -2,9 +2,12 @@
 
 use std::time::Duration;
 
+use strandline_config::BrokerConfig;
 use strandline_metadata::{NewTopic, RequestError};
 use strandline_telemetry::Throttle;
-use strandline_types::{CONSUMER_OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC, TopicName};
+use strandline_types::{
+    CONSUMER_OFFSETS_TOPIC, SHARE_GROUP_STATE_TOPIC, TRANSACTION_STATE_TOPIC, TopicName,
+};
 
 use crate::broker::Broker;
 use crate::history::lines;
@@ -44,7 +47,7 @@ pub(crate) async fn topics(
         } else if is_coordinator_topic(name) {
             create_internal(broker, name).await
         } else if name.is_internal() {
-            // Share coordinators are not supported yet, so their topic is not created.
+            // The first share group creates its coordinators' topic.
             out.push(AutoCreation::NotCreated);
             continue;
         } else {
@@ -109,80 +112,82 @@ pub(crate) async fn create_consumer_offsets(broker: &Broker) -> Result<(), Reque
     create_internal(broker, CONSUMER_OFFSETS_TOPIC).await
 }
 
-/// Creates `__consumer_offsets` or `__transaction_state` with its own settings, unless it exists.
+/// Creates an internal topic with its own settings, unless it exists.
 pub(crate) async fn create_internal(broker: &Broker, name: &str) -> Result<(), RequestError> {
     let image = broker.metadata.image();
     if image.topics().by_name(name).is_some() {
         return Ok(());
     }
-    let config = broker.config.get();
-    let settings = &config.settings;
     let max_replicas = i16::try_from(brokers_to_wait_for(broker)).unwrap_or(i16::MAX);
-    let topic = if name == TRANSACTION_STATE_TOPIC {
-        let replicas = settings
-            .transaction_state_log_replication_factor
-            .min(max_replicas);
-        // Writes must be durable, but the minimum ISR cannot exceed the number of replicas.
-        let min_isr = settings
-            .transaction_state_log_min_isr
-            .min(i32::from(replicas));
-        let configs = [
-            ("cleanup.policy", "compact".to_owned()),
-            ("compression.type", "uncompressed".to_owned()),
-            ("min.insync.replicas", min_isr.to_string()),
-            ("unclean.leader.election.enable", "false".to_owned()),
-            (
-                "segment.bytes",
-                settings.transaction_state_log_segment_bytes.to_string(),
-            ),
-        ];
-        let partitions = settings.transaction_state_log_num_partitions;
-        internal(name, partitions, replicas, &configs)
-    } else {
-        let replicas = settings.offsets_topic_replication_factor.min(max_replicas);
-        let configs = [
-            ("cleanup.policy", "compact".to_owned()),
-            ("compression.type", "producer".to_owned()),
-            (
-                "segment.bytes",
-                settings.offsets_topic_segment_bytes.to_string(),
-            ),
-        ];
-        let partitions = settings.offsets_topic_num_partitions;
-        internal(name, partitions, replicas, &configs)
-    };
+    let topic = internal(name, &broker.config.get(), max_replicas);
     let created = create(broker, topic, ("a coordinator needs it", "the broker")).await;
     if let Err(error @ RequestError::InvalidReplicationFactor(_)) = &created
         && WAITING_LOG.pass(broker.clock.monotonic_ms()).is_some()
     {
         tracing::info!(
             topic = name, %error,
-            "too few brokers to create a coordinator topic: start more brokers, or lower offsets.topic.replication.factor and \
-             transaction.state.log.replication.factor"
+            "too few brokers to create a coordinator topic: start more brokers, or lower offsets.topic.replication.factor, \
+             transaction.state.log.replication.factor and share.coordinator.state.topic.replication.factor"
         );
     }
     created
 }
 
-fn internal(
-    name: &str,
-    num_partitions: i32,
-    replication_factor: i16,
-    configs: &[(&str, String)],
-) -> NewTopic {
-    let configs = configs.iter();
+fn internal(name: &str, config: &BrokerConfig, max_replicas: i16) -> NewTopic {
+    let (settings, shares) = (&config.settings, &config.share_groups);
+    let (num_partitions, replicas, segment_bytes, min_isr) = match name {
+        TRANSACTION_STATE_TOPIC => (
+            settings.transaction_state_log_num_partitions,
+            settings.transaction_state_log_replication_factor,
+            settings.transaction_state_log_segment_bytes,
+            Some(settings.transaction_state_log_min_isr),
+        ),
+        SHARE_GROUP_STATE_TOPIC => (
+            shares.state_topic_num_partitions,
+            shares.state_topic_replication_factor,
+            shares.state_topic_segment_bytes,
+            Some(shares.state_topic_min_isr.into()),
+        ),
+        _ => (
+            settings.offsets_topic_num_partitions,
+            settings.offsets_topic_replication_factor,
+            settings.offsets_topic_segment_bytes,
+            None,
+        ),
+    };
+    let replication_factor = replicas.min(max_replicas);
+    let compression = if name == TRANSACTION_STATE_TOPIC {
+        "uncompressed"
+    } else {
+        "producer"
+    };
+    let mut configs = vec![
+        ("cleanup.policy", "compact".to_owned()),
+        ("compression.type", compression.to_owned()),
+        ("segment.bytes", segment_bytes.to_string()),
+    ];
+    if let Some(min_isr) = min_isr {
+        // Writes must be durable, but the minimum ISR cannot exceed the number of replicas.
+        configs.push((
+            "min.insync.replicas",
+            min_isr.min(replication_factor.into()).to_string(),
+        ));
+        configs.push(("unclean.leader.election.enable", "false".to_owned()));
+    }
     NewTopic {
         name: name.to_owned(),
         num_partitions,
         replication_factor,
         configs: configs
-            .map(|(name, value)| ((*name).to_owned(), Some(value.clone())))
+            .into_iter()
+            .map(|(name, value)| (name.to_owned(), Some(value)))
             .collect(),
         ..NewTopic::default()
     }
 }
 
-async fn create(
+/// Creates a topic unless it exists, and logs the reason.
+pub(crate) async fn create(
     broker: &Broker,
     topic: NewTopic,
     (reason, principal): (&str, &str),

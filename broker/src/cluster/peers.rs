@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
+use serde::de::DeserializeOwned;
 use strandline_config::{BrokerConfig, LiveConfig};
 use strandline_env::Clock;
 use strandline_hosting::Controller;
@@ -18,9 +19,12 @@ use strandline_net::{BrokerClient, CallError};
 use strandline_security::{NodeLogin, TlsContext, TlsContexts};
 use strandline_types::{BrokerId, SecurityProtocol};
 use strandline_wire::Request;
+use strandline_wire::messages::DescribeLogDirsRequest;
 
 pub(crate) use bundle::Bundles;
 pub(crate) use sender::{RequestOrder, SENDER_TAG, Sender};
+
+const DESCRIBE_LOG_DIRS_VERSION: i16 = 4;
 
 /// One connection to each other broker.
 ///
@@ -109,6 +113,30 @@ impl Peers {
                 Err(CallError::MaybeDone(format!("broker {broker} has left the cluster")))
             }
         }
+    }
+
+    /// Sends a tagged field of DescribeLogDirs, and decodes the JSON result in the response's field.
+    pub(crate) async fn call_tagged<T: DeserializeOwned>(
+        &self,
+        broker: BrokerId,
+        tag: i32,
+        field: Bytes,
+        limit: Duration,
+    ) -> Result<T, String> {
+        let request = DescribeLogDirsRequest::default()
+            .with_topics(Some(Vec::new()))
+            .with_unknown_tagged_field(SENDER_TAG, self.stamp())
+            .with_unknown_tagged_field(tag, field);
+        let response = self
+            .call(broker, DESCRIBE_LOG_DIRS_VERSION, &request, limit)
+            .await;
+        let fields = response
+            .map_err(|error| error.to_string())?
+            .unknown_tagged_fields;
+        let field = fields
+            .get(&tag)
+            .ok_or("the other broker denies ClusterAction")?;
+        serde_json::from_slice(field).map_err(|error| error.to_string())?
     }
 
     fn client(&self, id: BrokerId) -> Result<Arc<BrokerClient>, CallError> {

@@ -18,7 +18,7 @@ use strandline_hosting::{Appender, CommitError, Partition};
 use strandline_log::{AppendError as LogAppendError, Appended, LogError, VerificationGuard};
 use strandline_records::{Batch, BatchBuilder, Compression};
 use strandline_types::{
-    NO_SEQUENCE, Offset, TRANSACTION_STATE_TOPIC, TimestampType, millis_or_zero, size_or_zero,
+    CONSUMER_OFFSETS_TOPIC, NO_SEQUENCE, Offset, TimestampType, millis_or_zero, size_or_zero,
 };
 use tokio::runtime::Handle;
 use tokio::sync::{Notify, oneshot, watch};
@@ -181,14 +181,14 @@ impl<M: Machine> Runtime<M> {
         self.tick().await;
     }
 
-    /// Waits until the loaded transaction state is committed, because other partitions act on that
+    /// Waits until the loaded state is committed, because other partitions act on that
     /// state. The wait continues even while too few replicas are in sync.
     ///
     /// Group coordinators need not wait. An offset commit that could still be lost was never
     /// acknowledged.
     async fn await_commit(&self, end: Offset) {
         let is_late = || {
-            self.partition.id.topic.as_str() == TRANSACTION_STATE_TOPIC
+            self.partition.id.topic.as_str() != CONSUMER_OFFSETS_TOPIC
                 && self.partition.log.high_watermark() < end
                 && !self.is_unloaded.load(Ordering::Acquire)
         };

@@ -14,7 +14,10 @@ use strandline_hosting::{Captured, CommitHold, ExportSource, Host, LedPartition,
 use strandline_node::history_messages::{Refusal, TakenCut};
 use strandline_recovery::{Catalogue, KeptCuts, Packer, RecoveryError, Resume};
 use strandline_telemetry::MetricsRegistry;
-use strandline_types::{CONSUMER_OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC, TopicId};
+use strandline_types::{
+    CONSUMER_OFFSETS_TOPIC, SHARE_GROUP_STATE_TOPIC, TRANSACTION_STATE_TOPIC, TopicId,
+    is_internal_topic,
+};
 use tokio::sync::{Notify, oneshot};
 
 use crate::export::messages::{self, Reply, Request, Response, Step};
@@ -126,11 +129,10 @@ impl Participant {
         match step {
             Step::Begin => self.begin(id),
             Step::Hold => self.hold(id)?,
-            Step::Offsets => self.capture(id, |topic| topic == CONSUMER_OFFSETS_TOPIC)?,
-            Step::Records => {
-                let earlier = [CONSUMER_OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC];
-                self.capture(id, |topic| !earlier.contains(&topic))?;
-            }
+            Step::Offsets => self.capture(id, |topic| {
+                matches!(topic, CONSUMER_OFFSETS_TOPIC | SHARE_GROUP_STATE_TOPIC)
+            })?,
+            Step::Records => self.capture(id, |topic| !is_internal_topic(topic))?,
             Step::Release => return self.release(id),
             Step::Write { cut, logs } => {
                 return tokio::select! {

@@ -7,7 +7,9 @@ use strandline_env::{PoolError, Shutdown, TaskPanic, freed_memory, huge_pages};
 use strandline_hosting::Applied;
 use strandline_hosting::tiering::{local_retention, scheduler};
 use strandline_metadata::Image;
-use strandline_types::{CONSUMER_OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC, TopicName};
+use strandline_types::{
+    CONSUMER_OFFSETS_TOPIC, SHARE_GROUP_STATE_TOPIC, TRANSACTION_STATE_TOPIC, TopicName,
+};
 use tokio::sync::watch;
 
 use crate::broker::Broker;
@@ -154,9 +156,14 @@ fn move_coordinators(broker: &Broker, image: &Image, change: &Applied) {
     if is_gone(TRANSACTION_STATE_TOPIC) {
         broker.transactions.on_deleted();
     }
+    let shares = &broker.share_states.local;
+    if is_gone(SHARE_GROUP_STATE_TOPIC) {
+        shares.on_deleted();
+    }
     for partition in &change.resigned {
         match partition.id.topic.as_str() {
             CONSUMER_OFFSETS_TOPIC => broker.groups.on_resigned(partition),
+            SHARE_GROUP_STATE_TOPIC => shares.on_resigned(partition),
             TRANSACTION_STATE_TOPIC => broker.transactions.on_resigned(partition),
             _ => {}
         }
@@ -178,6 +185,9 @@ fn move_coordinators(broker: &Broker, image: &Image, change: &Applied) {
     for partition in &change.started {
         match partition.id.topic.as_str() {
             CONSUMER_OFFSETS_TOPIC => broker.groups.on_elected(partition, offsets_count),
+            SHARE_GROUP_STATE_TOPIC => {
+                shares.on_elected(partition, count_of(SHARE_GROUP_STATE_TOPIC))
+            }
             TRANSACTION_STATE_TOPIC => {
                 broker
                     .transactions
@@ -235,6 +245,17 @@ pub(crate) fn start(broker: &Arc<Broker>, shutdown: &Shutdown) {
         |broker| {
             broker.log_dirs.checkpoint();
             huge_pages::disable_if_idle();
+        },
+    );
+    every(
+        broker,
+        shutdown,
+        ms(settings.offsets_retention_check_interval_ms),
+        |broker| {
+            broker
+                .share_states
+                .local
+                .drop_deleted_topics(&broker.metadata.image());
         },
     );
     every(broker, shutdown, SPACE_CHECK_INTERVAL, free_full_disks);

@@ -27,7 +27,7 @@ use crate::cluster::served::Served;
 use crate::coordinators::settings;
 use crate::coordinators::{
     GroupCoordinators, MarkerWriter, RemoteAdmission, RemoteMarkers, RuntimeContext,
-    TransactionCoordinators,
+    ShareCoordinators, TransactionCoordinators,
 };
 use crate::export::Participant;
 use crate::fetch_session::FetchSessions;
@@ -46,6 +46,8 @@ use crate::server::registration::{Run, begin_run};
 use crate::server::sasl::scram_users;
 use crate::server::security::{NodeSecurity, open_security};
 use crate::server::tier::open_tier;
+use crate::share::queues::Queues;
+use crate::share::states::ShareStates;
 
 /// A write of transaction state times out if it is not committed within this time.
 const TRANSACTION_COMMIT_TIMEOUT: Duration = Duration::from_secs(30);
@@ -120,6 +122,9 @@ pub(crate) async fn open(
     let ids = Arc::new(ProducerIds::new(node_id, &host));
     let (groups, markers, transactions) = coordinators(&host, &served, &ids, &security, shutdown);
     let broker = Arc::new(Broker {
+        share_states: share_states(&host, &metadata, &security, shutdown),
+        queues: Queues::new(registry, config.pool_sizes().share_buffer_bytes, shutdown),
+        dead_letter_peers: Default::default(),
         tables: Default::default(),
         contacts: contacts(&host),
         started: host.clock.instant(),
@@ -271,6 +276,31 @@ fn network(
     ))
 }
 
+fn runtime_context(host: &Host, shutdown: &Shutdown) -> RuntimeContext {
+    RuntimeContext {
+        clock: host.clock.clone(),
+        io: host.io.clone(),
+        shutdown: shutdown.clone(),
+        tasks: host.tasks.clone(),
+        commit_timeout: host.config.offsets_commit_timeout(),
+    }
+}
+
+fn share_states(
+    host: &Host,
+    metadata: &Metadata,
+    security: &NodeSecurity,
+    shutdown: &Shutdown,
+) -> Arc<ShareStates> {
+    Arc::new(ShareStates::new(
+        ShareCoordinators::new(runtime_context(host, shutdown)),
+        BrokerId(host.config.get().settings.node_id),
+        metadata.clone(),
+        host.clock.clone(),
+        peers(host, metadata, &security.tls),
+    ))
+}
+
 type Coordinators = (
     Arc<GroupCoordinators>,
     Arc<MarkerWriter>,
@@ -284,13 +314,7 @@ fn coordinators(
     NodeSecurity { tls, .. }: &NodeSecurity,
     shutdown: &Shutdown,
 ) -> Coordinators {
-    let context = RuntimeContext {
-        clock: host.clock.clone(),
-        io: host.io.clone(),
-        shutdown: shutdown.clone(),
-        tasks: host.tasks.clone(),
-        commit_timeout: host.config.offsets_commit_timeout(),
-    };
+    let context = runtime_context(host, shutdown);
     let (config, metadata) = (host.config.get(), &served.own);
     let node_id = BrokerId(config.settings.node_id);
     let groups = Arc::new(GroupCoordinators::new(

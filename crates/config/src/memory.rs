@@ -20,6 +20,8 @@ pub struct PoolSizes {
     pub idle_buffer_bytes: u64,
     /// Fetch sessions.
     pub fetch_session_bytes: u64,
+    /// The next batches of share partitions.
+    pub share_buffer_bytes: u64,
 }
 
 impl PoolSizes {
@@ -32,6 +34,7 @@ impl PoolSizes {
             index_cache_bytes: part(32, 4, 32).max(read_ahead_bytes / 8),
             cache_write_bytes: part(64, 4, 384),
             idle_buffer_bytes: part(64, 4, 64),
+            share_buffer_bytes: part(32, 8, 256),
             fetch_session_bytes: part(16, 16, 256),
         }
     }

@@ -47,7 +47,7 @@ pub use export::source::ExportSource;
 pub use host::Host;
 pub use led_partition::{CommitHold, LedPartition};
 pub use partition::chain::Chain;
-pub use partition::watch::Watch;
+pub use partition::watch::{Watch, Watchers};
 pub use partition::{CommitError, Partition, PartitionError};
 pub use producer_ids::ProducerIds;
 pub use reads::aborted::{Aborted, LocalAborts};

@@ -220,7 +220,7 @@ impl Partition {
     }
 
     /// Returns `true` if this broker has been leader without interruption since `epoch`.
-    pub(crate) fn has_led_since(&self, epoch: LeaderEpoch) -> bool {
+    pub fn has_led_since(&self, epoch: LeaderEpoch) -> bool {
         self.replica().term_since(epoch).is_some()
     }
 

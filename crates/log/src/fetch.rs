@@ -10,7 +10,11 @@ use strandline_records::{Batch, BatchError, BatchHeader};
 use strandline_types::Offset;
 
 use crate::error::LogError;
+use crate::scan::{BatchWalk, WalkError};
 use crate::tail::TailRead;
+
+/// One read has several small batches, and little of a large one.
+const HEADER_WINDOW_BYTES: usize = 1024;
 
 /// A range of whole batches in a segment file. The handle keeps it readable even if retention
 /// deletes the segment.
@@ -30,6 +34,19 @@ impl FileSlice {
         let mut bytes = BytesMut::zeroed(self.len);
         self.file.read_exact_at(&mut bytes, self.position)?;
         Ok(bytes.freeze())
+    }
+
+    /// Returns the header of each batch. Blocks on the page cache or the device.
+    pub fn headers(&self) -> Result<Vec<BatchHeader>, LogError> {
+        let end = self.position + self.len as u64;
+        let mut walk = BatchWalk::new(&self.file, self.position, end, HEADER_WINDOW_BYTES);
+        let batches = std::iter::from_fn(|| walk.next().transpose());
+        let headers = batches.map(|batch| match batch {
+            Ok(batch) => Ok(batch.header),
+            Err(WalkError::Io(error)) => Err(LogError::io("read", "segment", error)),
+            Err(damage) => Err(LogError::corrupt("segment", damage.to_string())),
+        });
+        headers.collect()
     }
 }
 

@@ -24,6 +24,8 @@ use crate::cluster::siblings::HEALTH_TAG;
 use crate::export::messages::EXPORT_TAG;
 use crate::history::calls::{self, CALL_TAG};
 use crate::observability::gauges::signed;
+use crate::share::dead_letters::topic::{self as dead_letter_topic, DEAD_LETTER_TAG};
+use crate::share::states::SHARE_STATE_TAG;
 
 /// The name under which the tiered bytes are listed.
 const REMOTE_DIR: &str = "remote://bucket";
@@ -46,16 +48,21 @@ pub(crate) fn start(
     }))
 }
 
-/// Executes a step of a cut, a call about history or a question about health, if the request carries one.
+/// Executes another broker's message, if the request carries one.
 async fn serve_broker(
     context: &RequestContext,
     request: &DescribeLogDirsRequest,
 ) -> Option<DescribeLogDirsResponse> {
     let fields = &request.unknown_tagged_fields;
-    let (tag, field) = fields
-        .get_key_value(&EXPORT_TAG)
-        .or_else(|| fields.get_key_value(&CALL_TAG))
-        .or_else(|| fields.get_key_value(&HEALTH_TAG))?;
+    let (tag, field) = [
+        EXPORT_TAG,
+        CALL_TAG,
+        HEALTH_TAG,
+        SHARE_STATE_TAG,
+        DEAD_LETTER_TAG,
+    ]
+    .iter()
+    .find_map(|tag| fields.get_key_value(tag))?;
     let is_broker = matches!(context.sender(fields), Ok(Some(_)));
     let field = is_broker
         .then_some(field)
@@ -64,6 +71,14 @@ async fn serve_broker(
         EXPORT_TAG => serde_json::to_vec(&match decode(field) {
             Ok(step) => context.broker.export.handle(step).await,
             Err(why) => Err(why),
+        }),
+        SHARE_STATE_TAG => serde_json::to_vec(&match decode(field) {
+            Ok(requests) => Ok(context.broker.share_states.serve(requests).await),
+            Err(why) => Err(why),
+        }),
+        DEAD_LETTER_TAG => serde_json::to_vec(&match field {
+            Ok(field) => dead_letter_topic::append(&context.broker, field.clone()).await,
+            Err(why) => Err(why.to_owned()),
         }),
         HEALTH_TAG => serde_json::to_vec(&match decode(field) {
             Ok(question) => Ok(health::answer(&context.broker.host(), question).await),

@@ -14,6 +14,7 @@ mod remote;
 mod replayed;
 mod reply;
 mod resolve;
+pub(super) mod single;
 
 use std::sync::Arc;
 

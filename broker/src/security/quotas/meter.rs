@@ -185,6 +185,11 @@ impl Meter {
             .get_or_init(|| self.accounts.groups(address, partitions));
     }
 
+    /// Sets the group of a share fetch, which names it.
+    pub(crate) fn set_group(&self, group_id: &str) {
+        self.groups.get_or_init(|| vec![group_id.to_owned()]);
+    }
+
     /// Returns how long the client must not read from the bucket (F-63).
     pub(crate) fn remote_wait(&self) -> Option<Duration> {
         let wait = |unit| (self.accounts.charge_remote(self.groups(), unit, 0.0), unit);

@@ -33,11 +33,11 @@ impl Watch {
 
 /// The fetches that wait for a partition to change, each with its token.
 #[derive(Debug, Default)]
-pub(crate) struct Watchers(Mutex<Vec<(Weak<Watch>, u64)>>);
+pub struct Watchers(Mutex<Vec<(Weak<Watch>, u64)>>);
 
 impl Watchers {
     /// Wakes `watch` once with `token`, at the next change.
-    pub(super) fn add(&self, watch: &Arc<Watch>, token: u64) {
+    pub fn add(&self, watch: &Arc<Watch>, token: u64) {
         let fetches = &mut *self.0.lock();
         if fetches.len() >= 16 && fetches.len().is_power_of_two() {
             fetches.retain(|(known, _)| known.strong_count() > 0);
@@ -52,7 +52,7 @@ impl Watchers {
     }
 
     /// Wakes all waiting fetches.
-    pub(crate) fn wake(&self) {
+    pub fn wake(&self) {
         let fetches = std::mem::take(&mut *self.0.lock());
         for (watch, token) in fetches {
             if let Some(watch) = watch.upgrade() {

@@ -1,6 +1,6 @@
 //! Controller logic for CreatePartitions.
 
-use strandline_types::{CONSUMER_OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC};
+use strandline_types::{CONSUMER_OFFSETS_TOPIC, SHARE_GROUP_STATE_TOPIC, TRANSACTION_STATE_TOPIC};
 
 use crate::controller::topics::assignment::{
     auto_replicas, check_assignments, check_record_limit, new_partitions,
@@ -58,7 +58,7 @@ pub(crate) fn added_partitions(
     let topic = find(image, &TopicRef::Name(new.name.clone()))?;
     if matches!(
         topic.name().as_str(),
-        CONSUMER_OFFSETS_TOPIC | TRANSACTION_STATE_TOPIC
+        CONSUMER_OFFSETS_TOPIC | SHARE_GROUP_STATE_TOPIC | TRANSACTION_STATE_TOPIC
     ) {
         return Err(RequestError::InvalidPartitions(format!(
             "topic '{}' cannot get more partitions: the partition count maps groups and transactions to their coordinators",

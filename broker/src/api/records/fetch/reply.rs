@@ -15,6 +15,7 @@ use crate::api::records::fetch::limits::Limits;
 use crate::api::records::fetch::partition_read::PartitionRead;
 use crate::api::records::fetch::pass::Pass;
 use crate::api::records::leader_hints::LeaderHints;
+use crate::api::records::splice::splice;
 use crate::fetch_session::{FetchContext, PartitionFetch};
 
 pub(super) fn build(
@@ -79,7 +80,11 @@ pub(super) fn build(
         head.node_endpoints = hints.endpoints(context);
     }
     let records = by_topic.into_iter().flatten().collect();
-    splice(context, &head, records, memory)
+    splice(
+        encode_fetch_response(&context.header, &head),
+        records,
+        memory,
+    )
 }
 
 fn partition_head(
@@ -134,31 +139,4 @@ fn aborted(aborted: &Aborted) -> AbortedTransaction {
         producer_id: aborted.producer_id,
         first_offset: aborted.first_offset,
     }
-}
-
-fn splice(
-    context: &RequestContext,
-    head: &FetchResponseHead,
-    records: Vec<Vec<Part>>,
-    memory: Vec<Share>,
-) -> Outcome {
-    let frame = match encode_fetch_response(&context.header, head) {
-        Ok(frame) => frame,
-        Err(e) => {
-            tracing::error!(error = %e, "cannot encode a fetch response: closing the connection");
-            return Outcome::Close("a fetch response could not be encoded");
-        }
-    };
-    let mut parts = Vec::with_capacity(records.iter().map(|r| r.len() + 1).sum::<usize>() + 1);
-    let mut from = 0;
-    for (gap, records) in frame.gaps.iter().zip(records) {
-        if records.is_empty() {
-            continue;
-        }
-        parts.push(Part::Bytes(frame.bytes.slice(from..*gap)));
-        parts.extend(records);
-        from = *gap;
-    }
-    parts.push(Part::Bytes(frame.bytes.slice(from..)));
-    Outcome::Response(parts, memory)
 }

@@ -1,0 +1,102 @@
+//! Reads one partition for a share fetch, with the tiers, quotas and timeouts of an ordinary fetch.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use strandline_hosting::Partition;
+use strandline_net::Part;
+use strandline_types::{IsolationLevel, Offset};
+use strandline_wire::ErrorCode;
+use strandline_wire::messages::FetchRequest;
+
+use crate::api::context::RequestContext;
+use crate::api::records::fetch::limits::Limits;
+use crate::api::records::fetch::partition_read::RequestedPartition;
+use crate::api::records::fetch::pass;
+use crate::api::records::fetch::plan::{Plan, plan};
+use crate::error_codes;
+use crate::fetch_session::{PartitionFetch, PartitionKey};
+use crate::share::run::Run;
+
+/// A read that has not started.
+#[derive(Debug)]
+pub(crate) struct SingleRead {
+    wanted: [RequestedPartition; 1],
+    limits: Limits,
+}
+
+impl SingleRead {
+    pub(crate) fn new(
+        context: &RequestContext,
+        partition: &Arc<Partition>,
+        offset: Offset,
+        isolation: IsolationLevel,
+    ) -> Self {
+        let fetch = PartitionFetch {
+            key: PartitionKey {
+                topic: String::new(),
+                topic_id: partition.identity().0.0,
+                partition: partition.id.partition,
+            },
+            fetch_offset: offset,
+            max_bytes: i32::MAX,
+            current_leader_epoch: -1,
+            last_fetched_epoch: -1,
+            log_start_offset: -1,
+        };
+        Self {
+            wanted: [RequestedPartition {
+                partition: Ok(Arc::clone(partition)),
+                fetch,
+                is_throttled: false,
+                read_replica: None,
+            }],
+            limits: Limits {
+                max_bytes: context.broker.queues.read_bytes(),
+                isolation,
+                ..Limits::new(context, &FetchRequest::default(), false)
+            },
+        }
+    }
+
+    pub(crate) fn is_remote(&self) -> bool {
+        matches!(plan(&self.wanted[0], &self.limits), Plan::Remote(_))
+    }
+
+    /// Applies the quotas of the cold tier. Returns how long they forbid the read.
+    pub(crate) fn apply_quotas(&mut self, context: &RequestContext) -> Option<Duration> {
+        let meter = context
+            .meter
+            .as_ref()
+            .filter(|it| it.limits_remote() && self.is_remote())?;
+        self.limits.max_bytes = self.limits.max_bytes.min(meter.max_fetch_bytes(true));
+        meter.remote_wait()
+    }
+
+    /// Returns `None` if the caller must try again later.
+    pub(crate) async fn run(self, context: &RequestContext) -> Result<Option<Run>, ErrorCode> {
+        let mut pass = pass::read(context, &self.wanted, &self.limits).await;
+        let Some(read) = pass.entries.pop().map(|entry| entry.result) else {
+            return Ok(None);
+        };
+        match read.code {
+            ErrorCode::None if read.bytes > 0 => {}
+            // The next attempt starts at the new log start offset.
+            ErrorCode::None | ErrorCode::OffsetOutOfRange => return Ok(None),
+            code => return Err(code),
+        }
+        let has_files = read.parts.iter().any(|part| matches!(part, Part::File(_)));
+        let (offset, isolation) = (self.wanted[0].fetch.fetch_offset, self.limits.isolation);
+        let divide = move || Run::new(offset, isolation, read.parts, &read.aborted);
+        let run = match has_files {
+            true => context
+                .broker
+                .io
+                .run(divide)
+                .await
+                .map_err(|_| ErrorCode::NotLeaderOrFollower)?,
+            false => divide(),
+        };
+        run.map(Some).map_err(error_codes::for_partition)
+    }
+}

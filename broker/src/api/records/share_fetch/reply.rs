@@ -1,0 +1,140 @@
+//! Builds the response of a share fetch, and starts the locks of its records.
+
+use std::collections::BTreeMap;
+
+use strandline_net::{Outcome, Part};
+use strandline_share::PartitionId;
+use strandline_wire::messages::ShareFetchResponse;
+use strandline_wire::messages::share_fetch_response::{
+    AcquiredRecords, NodeEndpoint, PartitionData, ShareFetchableTopicResponse,
+};
+use strandline_wire::{ErrorCode, ResponseErrors, encode_share_fetch_response};
+
+use crate::api::context::text;
+use crate::api::records::leader_hints::LeaderHints;
+use crate::api::records::share_fetch::haul::Reserved;
+use crate::api::records::share_member::ShareMember;
+use crate::api::records::splice::splice;
+use crate::error_codes::Failure;
+
+#[derive(Debug, Default)]
+struct Entry {
+    data: PartitionData,
+    /// The error that may need a leader hint.
+    code: Option<ErrorCode>,
+    parts: Vec<Part>,
+    bytes: usize,
+}
+
+/// The partitions that are new in the session, or have records, errors or acknowledgements.
+#[derive(Debug)]
+pub(super) struct Reply(BTreeMap<PartitionId, Entry>);
+
+impl Reply {
+    pub(super) fn new(added: &[PartitionId]) -> Self {
+        Self(added.iter().map(|id| (*id, Entry::default())).collect())
+    }
+
+    pub(super) fn fail(&mut self, id: PartitionId, (code, why): Failure) {
+        let entry = self.0.entry(id).or_default();
+        (entry.code, entry.data.error_code) = (Some(code), code.code());
+        entry.data.error_message = (!why.is_empty()).then(|| text(why));
+    }
+
+    pub(super) fn acknowledged(&mut self, id: PartitionId, result: Result<(), Failure>) {
+        let entry = self.0.entry(id).or_default();
+        if let Err((code, why)) = result {
+            entry.code.get_or_insert(code);
+            entry.data.acknowledge_error_code = code.code();
+            entry.data.acknowledge_error_message = (!why.is_empty()).then(|| text(why));
+        }
+    }
+
+    /// Delivers the `saved` records.
+    pub(super) fn finish(
+        mut self,
+        member: &ShareMember<'_>,
+        saved: Vec<Reserved>,
+        throttle_time_ms: i32,
+    ) -> Outcome {
+        let (context, mut memory) = (member.context, Vec::new());
+        for mut reserved in saved {
+            memory.extend(reserved.memory.take());
+            self.deliver(member, reserved);
+        }
+        let mut response = ShareFetchResponse::default()
+            .with_throttle_time_ms(throttle_time_ms)
+            .with_acquisition_lock_timeout_ms(member.settings.record_lock_duration_ms);
+        let (mut hints, mut sizes, mut records) = (LeaderHints::default(), Vec::new(), Vec::new());
+        for ((topic_id, index), entry) in self.0 {
+            let mut data = entry.data.with_partition_index(index);
+            if let Some(code) = entry.code {
+                let leader = hints.leader(context, code, ("", topic_id.0, index));
+                (
+                    data.current_leader.leader_id,
+                    data.current_leader.leader_epoch,
+                ) = leader.map_or((-1, -1), |it| (it.leader_id, it.leader_epoch));
+            }
+            match response.responses.last_mut() {
+                Some(topic) if topic.topic_id == topic_id.0 => topic.partitions.push(data),
+                _ => response.responses.push(
+                    ShareFetchableTopicResponse::default()
+                        .with_topic_id(topic_id.0)
+                        .with_partitions(vec![data]),
+                ),
+            }
+            sizes.push(entry.bytes);
+            records.push(entry.parts);
+        }
+        for it in hints.endpoints(context) {
+            let endpoint = NodeEndpoint::default()
+                .with_node_id(it.node_id.into())
+                .with_rack(it.rack.map(text));
+            response
+                .node_endpoints
+                .push(endpoint.with_host(text(it.host)).with_port(it.port));
+        }
+        response.visit_errors(&mut |code| context.count_error(code));
+        splice(
+            encode_share_fetch_response(&context.header, &response, &sizes),
+            records,
+            memory,
+        )
+    }
+
+    fn deliver(&mut self, member: &ShareMember<'_>, mut reserved: Reserved) {
+        let Reserved {
+            queue,
+            acquisition,
+            parts,
+            bytes,
+            ..
+        } = &mut reserved;
+        let (broker, id) = (&member.context.broker, &member.id.member_id);
+        if queue.saved().is_err()
+            || queue
+                .with(|it| it.deliver(acquisition, id, broker.clock.monotonic_ms()))
+                .is_none()
+        {
+            return;
+        }
+        broker
+            .metrics
+            .topics
+            .consumed(&queue.partition.id.topic, *bytes);
+        let entry = self.0.entry(queue.partition.identity()).or_default();
+        // A client ignores records that come with an error. Its next fetch meets the error again.
+        (entry.data.error_code, entry.data.error_message) = (0, None);
+        entry.parts.append(parts);
+        entry.bytes += *bytes;
+        entry
+            .data
+            .acquired_records
+            .extend(acquisition.ranges.drain(..).map(|it| {
+                AcquiredRecords::default()
+                    .with_first_offset(it.offsets.start)
+                    .with_last_offset(it.offsets.end - 1)
+                    .with_delivery_count(it.delivery_count)
+            }));
+    }
+}

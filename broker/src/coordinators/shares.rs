@@ -1,0 +1,110 @@
+//! Starts and stops this broker's share coordinators, and passes requests to them.
+
+use std::sync::Arc;
+
+use futures::FutureExt;
+use strandline_coordinator::{Effects, MAX_DECOMPRESSED_BYTES};
+use strandline_hosting::Partition;
+use strandline_metadata::Image;
+use strandline_records::records;
+use strandline_share::{ShareKey, StateError, StateLoader, StateReply, StateRequest, StateShard};
+
+use crate::coordinators::batches::{self, LoadError};
+use crate::coordinators::runtime::{Runtime, RuntimeContext};
+use crate::coordinators::shards::Shards;
+
+type Shard = Runtime<StateShard>;
+
+/// One coordinator for each partition of `__share_group_state` that this broker leads.
+#[derive(Debug)]
+pub(crate) struct ShareCoordinators {
+    context: RuntimeContext,
+    shards: Shards<StateShard>,
+}
+
+impl ShareCoordinators {
+    pub(crate) fn new(context: RuntimeContext) -> Self {
+        Self {
+            context,
+            shards: Shards::default(),
+        }
+    }
+
+    /// Starts loading a partition in the background.
+    pub(crate) fn on_elected(&self, partition: &Arc<Partition>, partition_count: i32) {
+        let start = |shard: &Arc<Shard>, loader| {
+            shard.call(|machine, _| {
+                machine.start(loader);
+                Effects::default()
+            });
+        };
+        self.shards
+            .elected(partition.id.partition, partition_count, || {
+                let (partition, context) = (Arc::clone(partition), self.context.clone());
+                Shard::start(
+                    partition,
+                    StateShard::default(),
+                    context,
+                    Box::new(|_, never| match never {}),
+                    load,
+                    start,
+                )
+            });
+    }
+
+    pub(crate) fn on_resigned(&self, partition: &Partition) {
+        self.shards.resigned(partition.id.partition);
+    }
+
+    /// Unloads all coordinators after their topic was deleted.
+    pub(crate) fn on_deleted(&self) {
+        self.shards.on_deleted();
+    }
+
+    /// Executes a request in the coordinator of partition `index`.
+    pub(crate) async fn submit(
+        &self,
+        index: i32,
+        key: ShareKey,
+        request: StateRequest,
+    ) -> StateReply {
+        let shard = self.shards.at(index).ok_or(StateError::Unavailable)?;
+        let reply = shard.submit(None, |machine, id, now| {
+            machine.handle(id, key, request, now)
+        });
+        reply.await.ok_or(StateError::Unavailable)?
+    }
+
+    /// Deletes the state of topics whose deletion is final.
+    pub(crate) fn drop_deleted_topics(&self, image: &Image) {
+        let topics = image.topics();
+        let is_gone = |id| {
+            topics.by_id(id).is_none() && topics.was_removed(id) && image.undo().topic(id).is_none()
+        };
+        for shard in self.shards.all() {
+            for key in shard.read(|machine| machine.keys_of(is_gone)) {
+                // The first poll appends. If that fails, the next coordinator finds the key again.
+                self.submit(shard.partition.id.partition, key, StateRequest::Delete)
+                    .now_or_never();
+            }
+        }
+    }
+}
+
+/// Reads the whole partition; blocks on the disk.
+fn load(partition: &Partition) -> Result<StateLoader, LoadError> {
+    let mut loader = StateLoader::default();
+    batches::for_each(partition, |batch| {
+        for record in records(batch, MAX_DECOMPRESSED_BYTES)? {
+            let record = record?;
+            if let Err(error) =
+                loader.feed(&record.key.unwrap_or_default(), record.value.as_deref())
+            {
+                let (partition, offset) = (&partition.id, record.offset);
+                tracing::warn!(%partition, offset, %error, "found an unreadable record while loading the share coordinator");
+            }
+        }
+        Ok(())
+    })?;
+    Ok(loader)
+}

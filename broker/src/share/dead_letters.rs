@@ -1,0 +1,118 @@
+//! Writes a dead letter for each record that a share group has given up (KIP-1191).
+//!
+//! **Crash safety**: a record is complete only after its letter is committed, so a letter can be
+//! written twice. **Retries** continue until the topic works or the group stops using it.
+
+mod letters;
+mod originals;
+pub(crate) mod topic;
+
+use std::convert::Infallible;
+use std::time::Duration;
+
+use strandline_hosting::PartitionError;
+use strandline_records::BatchError;
+use strandline_share::DeadLetters;
+use strandline_telemetry::Throttle;
+use strandline_types::Offset;
+
+use self::letters::Letters;
+use self::topic::{Target, TopicError};
+use crate::broker::Broker;
+use crate::share::queue::Queue;
+use crate::share::settings;
+
+const RETRY: Duration = Duration::from_secs(1);
+/// An election or a new topic needs fewer attempts, so they cause no error line.
+const QUIET_ATTEMPTS: u32 = 15;
+
+#[derive(Debug, thiserror::Error)]
+enum Error {
+    #[error(transparent)]
+    Topic(#[from] TopicError),
+    #[error("cannot read the original: {0}")]
+    Read(#[from] PartitionError),
+    #[error(transparent)]
+    Batch(#[from] BatchError),
+}
+
+/// Writes the queue's dead letters as they arise.
+pub(super) async fn forward(broker: &Broker, queue: &Queue) -> Infallible {
+    static ERROR_LOG: Throttle = Throttle::new(10_000);
+    let mut failures = 0_u32;
+    loop {
+        queue.has_dead_letters.notified().await;
+        let due = queue.with(|it| (it.ticket(), it.dead_letters().collect::<Vec<_>>()));
+        let Some((ticket, due)) = due.filter(|it| !it.1.is_empty()) else {
+            continue;
+        };
+        // A replaced leader must not report records that its successor still delivers.
+        if queue.until_saved(ticket).await.is_err() {
+            continue;
+        }
+        match Box::pin(write(broker, queue, &due)).await {
+            Ok(end) => {
+                failures = 0;
+                queue.with(|machine| {
+                    for DeadLetters { offsets, .. } in due {
+                        machine.on_dead_letters_written(offsets.start..offsets.end.min(end));
+                    }
+                });
+            }
+            Err(error) => {
+                failures = failures.saturating_add(1);
+                broker.queues.metrics.dead_letter_errors.inc();
+                let is_lasting = failures > QUIET_ATTEMPTS
+                    || matches!(&error, Error::Topic(it) if it.needs_operator());
+                if is_lasting && ERROR_LOG.pass(broker.clock.monotonic_ms()).is_some() {
+                    tracing::error!(
+                        group = ?queue.key.group_id, partition = %queue.partition.id, %error,
+                        "cannot write dead letters: the share group will stop at these records until the topic works, \
+                         or errors.deadletterqueue.topic.name is removed"
+                    );
+                }
+                broker.clock.sleep(RETRY).await;
+            }
+        }
+    }
+}
+
+/// Writes one batch. Returns the offset before which `due` needs no more letters.
+async fn write(broker: &Broker, queue: &Queue, due: &[DeadLetters]) -> Result<Offset, Error> {
+    let (group_id, source) = (&*queue.key.group_id, &queue.partition);
+    let settings = settings::of_group(&broker.config, &broker.image(), group_id);
+    let (Some(name), Some(first)) = (&settings.deadletterqueue_topic_name, due.first()) else {
+        return Ok(Offset::MAX);
+    };
+    let target = Target::find(broker, name, &source.id).await?;
+    let (originals, mut end) = match settings.deadletterqueue_copy_record_enable {
+        true => originals::read(broker, source, first.offsets.start, due).await?,
+        false => (Vec::new(), Offset::MAX),
+    };
+    let mut letters = Letters::new(
+        group_id,
+        &source.id,
+        target.max_bytes,
+        broker.clock.now_ms(),
+    );
+    let mut originals = originals.iter().peekable();
+    for (offset, cause) in due
+        .iter()
+        .flat_map(|it| it.offsets.clone().map(move |offset| (offset, it)))
+    {
+        if offset >= end
+            || !letters.add(offset, cause, originals.next_if(|it| it.offset == offset))?
+        {
+            end = offset;
+            break;
+        }
+    }
+    let batch = letters.finish()?;
+    target.send(broker, &batch).await?;
+    broker
+        .queues
+        .metrics
+        .dead_letters
+        .inc_by(batch.header().record_count.unsigned_abs().into());
+    Ok(end)
+}

@@ -1,0 +1,94 @@
+//! Reads the records that dead letters copy, from either tier.
+
+use std::sync::Arc;
+
+use strandline_coordinator::MAX_DECOMPRESSED_BYTES;
+use strandline_hosting::{Partition, PartitionError, ReadPlan, ReadRequest, Reader};
+use strandline_log::{FetchPart, LogRead};
+use strandline_records::{Record, records};
+use strandline_share::DeadLetters;
+use strandline_tiering::Cutoff;
+use strandline_types::{IsolationLevel, Offset};
+
+use crate::broker::Broker;
+
+const READ_BYTES: usize = 256 << 10;
+
+/// Returns the records of `due` from `offset` on, and the offset at which the search has stopped.
+/// Records that are compacted away or cannot be decoded are missing.
+pub(super) async fn read(
+    broker: &Broker,
+    partition: &Arc<Partition>,
+    offset: Offset,
+    due: &[DeadLetters],
+) -> Result<(Vec<Record>, Offset), PartitionError> {
+    let request = ReadRequest {
+        offset,
+        current_leader_epoch: -1,
+        last_fetched_epoch: -1,
+        isolation: IsolationLevel::ReadUncommitted,
+        is_follower: false,
+        has_rack: false,
+    };
+    let (visible, plan) = Reader::of(partition).plan_read(&request)?;
+    let mut cold = None;
+    if plan == ReadPlan::Remote {
+        let read = Reader::of(partition)
+            .read_remote(offset, READ_BYTES, visible.upper, true, &Cutoff::default())
+            .await?;
+        let read = read.ok_or(PartitionError::Moved)?.take();
+        let bytes = read.parts.concat();
+        cold = Some(LogRead {
+            size_in_bytes: bytes.len(),
+            parts: vec![FetchPart::Bytes(bytes.into())],
+            end_offset: read.end_offset,
+        });
+    }
+    let (partition, due) = (Arc::clone(partition), due.to_vec());
+    let job = broker.io.run(move || {
+        let read = match cold {
+            Some(read) => read,
+            None => {
+                Reader::of(&partition).read_local(offset, READ_BYTES, visible.upper, true, true)?
+            }
+        };
+        if read.end_offset <= offset {
+            return Err(PartitionError::Moved);
+        }
+        select(&read, &due)
+    });
+    job.await.map_err(|_| PartitionError::Moved)?
+}
+
+fn select(read: &LogRead, due: &[DeadLetters]) -> Result<(Vec<Record>, Offset), PartitionError> {
+    let is_due = |first: Offset, last: Offset| {
+        let next = due.get(due.partition_point(|it| it.offsets.end <= first));
+        next.is_some_and(|it| it.offsets.start <= last)
+    };
+    let (mut found, mut decoded_bytes) = (Vec::new(), 0);
+    for batch in read.batches()? {
+        let header = batch.header();
+        if !is_due(header.base_offset, header.last_offset()) {
+            continue;
+        }
+        // A record keeps its whole decompressed batch in memory.
+        if decoded_bytes > READ_BYTES {
+            return Ok((found, header.base_offset));
+        }
+        for record in records(&batch, MAX_DECOMPRESSED_BYTES)
+            .into_iter()
+            .flatten()
+            .map_while(Result::ok)
+        {
+            let fields = record
+                .headers
+                .iter()
+                .map(|it| &it.1)
+                .chain([&record.key, &record.value]);
+            decoded_bytes +=
+                size_of::<Record>() + fields.flatten().map(|it| it.len()).sum::<usize>();
+            found.extend(is_due(record.offset, record.offset).then_some(record));
+        }
+    }
+    Ok((found, read.end_offset))
+}

@@ -1,0 +1,188 @@
+//! Finds or creates a dead-letter topic, and appends to it on any broker.
+//!
+//! No ACL applies to these writes. The topic permits them with its prefix and with
+//! `errors.deadletterqueue.group.enable`.
+
+use std::time::Duration;
+
+use bytes::{Buf, Bytes};
+use strandline_config::{Overrides, TopicConfig, TopicKind};
+use strandline_hosting::Appender;
+use strandline_metadata::{NewTopic, RequestError};
+use strandline_records::{Batch, validate_produce};
+use strandline_types::{BrokerId, RequiredAcks, TopicId, TopicName, TopicPartition, size_or_zero};
+use uuid::Uuid;
+
+use crate::broker::Broker;
+use crate::cluster::auto_create;
+
+/// The tag of a topic id, a partition index and a batch; see `docs/formats/broker-requests.md`.
+pub(crate) const DEAD_LETTER_TAG: i32 = 21_391;
+const ENABLE: &str = "errors.deadletterqueue.group.enable";
+const COMMIT_TIMEOUT: Duration = Duration::from_secs(10);
+
+#[derive(Debug, thiserror::Error)]
+pub(super) enum TopicError {
+    #[error(
+        "the name of topic {0} does not start with {1:?} (errors.deadletterqueue.topic.name.prefix)"
+    )]
+    Prefix(TopicName, String),
+    #[error(
+        "topic {0} does not exist, and errors.deadletterqueue.auto.create.topics.enable is false"
+    )]
+    Missing(TopicName),
+    #[error("topic {0} needs {ENABLE}=true")]
+    Disabled(TopicName),
+    #[error("topic {0} cannot be its own dead-letter topic")]
+    Circular(TopicName),
+    #[error("topic {0}: {1}")]
+    Failed(TopicName, String),
+}
+
+impl TopicError {
+    pub(super) fn needs_operator(&self) -> bool {
+        !matches!(self, Self::Failed(..))
+    }
+}
+
+/// The partition that gets the letters.
+#[derive(Debug)]
+pub(super) struct Target<'a> {
+    name: &'a TopicName,
+    topic_id: TopicId,
+    index: i32,
+    leader: BrokerId,
+    pub(super) max_bytes: usize,
+}
+
+impl<'a> Target<'a> {
+    pub(super) async fn find(
+        broker: &Broker,
+        name: &'a TopicName,
+        source: &TopicPartition,
+    ) -> Result<Self, TopicError> {
+        let config = broker.config.get();
+        let prefix = &config.share_groups.deadletterqueue_topic_name_prefix;
+        if !name.starts_with(&**prefix) {
+            return Err(TopicError::Prefix(name.clone(), prefix.clone()));
+        }
+        if *name == source.topic {
+            return Err(TopicError::Circular(name.clone()));
+        }
+        let failed = |why: String| TopicError::Failed(name.clone(), why);
+        if config
+            .share_groups
+            .deadletterqueue_auto_create_topics_enable
+            && broker.image().topics().by_name(name).is_none()
+        {
+            create(broker, name)
+                .await
+                .map_err(|error| failed(error.to_string()))?;
+        }
+        let image = broker.image();
+        let topic = image
+            .topics()
+            .by_name(name)
+            .ok_or_else(|| TopicError::Missing(name.clone()))?;
+        let (none, overrides) = (Overrides::new(), image.configs().topic(name));
+        let (settings, _) = TopicConfig::resolve_stored(
+            overrides.map_or(&none, |it| it),
+            &config,
+            TopicKind::of(name),
+        );
+        if !settings.errors_deadletterqueue_group_enable {
+            return Err(TopicError::Disabled(name.clone()));
+        }
+        let index = source.partition % i32::try_from(topic.partitions().len()).unwrap_or(1).max(1);
+        let leader = topic.partition(index).and_then(|it| it.leader);
+        let leader = leader.ok_or_else(|| failed(format!("partition {index} has no leader")))?;
+        Ok(Self {
+            name,
+            topic_id: topic.id(),
+            index,
+            leader,
+            max_bytes: size_or_zero(settings.max_message_bytes),
+        })
+    }
+
+    /// Returns when all in-sync replicas have the batch.
+    pub(super) async fn send(&self, broker: &Broker, batch: &Batch) -> Result<(), TopicError> {
+        let field = [
+            &self.topic_id.0.as_bytes()[..],
+            &self.index.to_be_bytes(),
+            batch.head(),
+            batch.body(),
+        ]
+        .concat()
+        .into();
+        let result = if self.leader == broker.node_id {
+            append(broker, field).await
+        } else {
+            let peers = broker.dead_letter_peers.get_or_init(|| broker.peers());
+            peers
+                .call_tagged(self.leader, DEAD_LETTER_TAG, field, COMMIT_TIMEOUT * 2)
+                .await
+        };
+        result.map_err(|why| TopicError::Failed(self.name.clone(), why))
+    }
+}
+
+/// Appends the content of [`DEAD_LETTER_TAG`] like a produce request with `acks=all`.
+pub(crate) async fn append(broker: &Broker, mut field: Bytes) -> Result<(), String> {
+    let (Ok(topic_id), Ok(index)) = (field.try_get_u128(), field.try_get_i32()) else {
+        return Err("the request is too short".to_owned());
+    };
+    let partition = broker
+        .replicas
+        .by_id(TopicId(Uuid::from_u128(topic_id)), index);
+    let partition = partition.map_err(|error| error.to_string())?;
+    let (appender, now_ms) = (Appender::of(&partition), broker.clock.now_ms());
+    let options = appender.validate_options(true);
+    let batch = broker
+        .cpu
+        .run(move || validate_produce(field, &options, now_ms))
+        .await;
+    let batch = batch
+        .map_err(|error| error.to_string())?
+        .map_err(|rejected| rejected.message)?;
+    let deadline = broker.clock.after(COMMIT_TIMEOUT);
+    if appender.is_refusing()
+        || appender.may_be_throttled()
+            && appender
+                .wait_for_uploads(batch.size_in_bytes(), false, deadline)
+                .await
+                .is_err()
+    {
+        return Err("the disk is too full, and waits for uploads".to_owned());
+    }
+    appender.wait_for_room().await;
+    if !partition.has_enough_in_sync() {
+        return Err("too few replicas are in sync".to_owned());
+    }
+    let appended = appender
+        .append(batch, now_ms)
+        .map_err(|error| error.to_string())?;
+    let committed = appender
+        .acknowledged(&appended, RequiredAcks::All, COMMIT_TIMEOUT)
+        .await;
+    committed.map_err(|error| format!("the batch was not committed ({error:?})"))
+}
+
+async fn create(broker: &Broker, name: &TopicName) -> Result<(), RequestError> {
+    let topic = NewTopic {
+        name: name.to_string(),
+        num_partitions: -1,
+        replication_factor: -1,
+        configs: [(ENABLE.to_owned(), Some("true".to_owned()))].into(),
+        ..NewTopic::default()
+    };
+    auto_create::create(
+        broker,
+        topic,
+        (
+            "errors.deadletterqueue.auto.create.topics.enable",
+            "the broker",
+        ),
+    )
+    .await
+}

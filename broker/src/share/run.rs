@@ -1,0 +1,172 @@
+//! The result of one read, divided into batches that different members can get.
+
+use std::collections::HashSet;
+use std::ops::Range;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use strandline_hosting::{Aborted, PartitionError};
+use strandline_log::FileSlice;
+use strandline_net::{FileRange, Part};
+use strandline_records::BatchHeader;
+use strandline_share::Extent;
+use strandline_types::{IsolationLevel, Offset};
+
+/// Consecutive batches, with an extent for each offset from the start of the read.
+#[derive(Debug)]
+pub(crate) struct Run {
+    pub(crate) extents: Vec<Extent>,
+    pub(super) offsets: Range<Offset>,
+    pub(super) isolation: IsolationLevel,
+    /// For each extent, its part and its position in that part.
+    places: Vec<(usize, usize)>,
+    parts: Vec<Part>,
+}
+
+impl Run {
+    /// Divides a read from `offset`. `aborted` is sorted by first offset. Blocks if a part is a file.
+    pub(crate) fn new(
+        offset: Offset,
+        isolation: IsolationLevel,
+        parts: Vec<Part>,
+        aborted: &[Aborted],
+    ) -> Result<Self, PartitionError> {
+        let mut run = Self {
+            extents: Vec::new(),
+            offsets: offset..offset,
+            isolation,
+            places: Vec::new(),
+            parts: detach(parts),
+        };
+        let (mut aborted, mut aborting) = (aborted.iter().peekable(), HashSet::new());
+        for index in 0..run.parts.len() {
+            let mut position = 0;
+            for header in headers(&run.parts[index])? {
+                while let Some(next) = aborted.next_if(|it| it.first_offset <= header.last_offset())
+                {
+                    aborting.insert(next.producer_id);
+                }
+                let is_marker = header.attributes.is_control();
+                if is_marker {
+                    aborting.remove(&header.producer_id);
+                }
+                let is_aborted =
+                    header.attributes.is_transactional() && aborting.contains(&header.producer_id);
+                let has_records = header.record_count > 0 && !is_marker && !is_aborted;
+                run.extend(header.base_offset, None, (index, position));
+                run.extend(
+                    header.next_offset(),
+                    has_records.then(|| header.size_in_bytes()),
+                    (index, position),
+                );
+                position += header.size_in_bytes();
+            }
+        }
+        Ok(run)
+    }
+
+    /// Returns the batches of these ascending extents. Neighbours in a file need only one `sendfile`.
+    pub(crate) fn batches(&self, extents: &[usize]) -> Vec<Part> {
+        let end = |at: usize| {
+            (
+                self.places[at].0,
+                self.places[at].1 + self.extents[at].bytes.unwrap_or(0),
+            )
+        };
+        let slice = |neighbours: &[usize]| {
+            let ((part, position), len) = (self.places[neighbours[0]], self.size(neighbours));
+            match &self.parts[part] {
+                Part::Bytes(bytes) => Part::Bytes(bytes.slice(position..position + len)),
+                Part::File(range) => Part::File(FileRange {
+                    position: range.position + position as u64,
+                    len,
+                    ..range.clone()
+                }),
+                batch @ Part::Batch(_) => batch.clone(),
+            }
+        };
+        extents
+            .chunk_by(|a, b| end(*a) == self.places[*b])
+            .map(slice)
+            .collect()
+    }
+
+    /// Returns the size of the batches of these extents.
+    pub(crate) fn size(&self, extents: &[usize]) -> usize {
+        extents
+            .iter()
+            .filter_map(|at| self.extents[*at].bytes)
+            .sum()
+    }
+
+    pub(super) fn memory(&self) -> usize {
+        memory_of(&self.parts)
+            + size_of_val(&*self.parts)
+            + size_of_val(&*self.extents)
+            + size_of_val(&*self.places)
+    }
+
+    fn extend(&mut self, end: Offset, bytes: Option<usize>, place: (usize, usize)) {
+        if end <= self.offsets.end {
+            return;
+        }
+        let start = std::mem::replace(&mut self.offsets.end, end);
+        match self.extents.last_mut() {
+            Some(last) if last.bytes.or(bytes).is_none() => last.offsets.end = end,
+            _ => {
+                self.extents.push(Extent {
+                    offsets: start..end,
+                    bytes,
+                });
+                self.places.push(place);
+            }
+        }
+    }
+}
+
+/// Returns the size of the parts that are not in files.
+pub(crate) fn memory_of(parts: &[Part]) -> usize {
+    let size = |part: &Part| match part {
+        Part::Bytes(bytes) => bytes.len(),
+        Part::Batch(batch) => batch.size_in_bytes(),
+        Part::File(_) => 0,
+    };
+    parts.iter().map(size).sum()
+}
+
+/// Copies the slices of cold chunks. They would hold the memory of downloads, and a batch can span two.
+fn detach(parts: Vec<Part>) -> Vec<Part> {
+    let slices = parts.iter().map(|part| match part {
+        Part::Bytes(bytes) => Some(&bytes[..]),
+        Part::Batch(_) | Part::File(_) => None,
+    });
+    match slices.collect::<Option<Vec<_>>>() {
+        Some(slices) => vec![Part::Bytes(Bytes::from(slices.concat()))],
+        None => parts,
+    }
+}
+
+fn headers(part: &Part) -> Result<Vec<BatchHeader>, PartitionError> {
+    match part {
+        Part::Batch(batch) => Ok(vec![batch.header()]),
+        Part::File(range) => {
+            let slice = FileSlice {
+                file: Arc::clone(&range.file),
+                position: range.position,
+                len: range.len,
+            };
+            Ok(slice.headers()?)
+        }
+        Part::Bytes(bytes) => {
+            let (mut rest, mut headers) = (&bytes[..], Vec::new());
+            while !rest.is_empty() {
+                let header = BatchHeader::parse(rest).map_err(|_| PartitionError::Corrupt)?;
+                rest = rest
+                    .get(header.size_in_bytes()..)
+                    .ok_or(PartitionError::Corrupt)?;
+                headers.push(header);
+            }
+            Ok(headers)
+        }
+    }
+}

@@ -1,0 +1,127 @@
+//! Sends requests to the share coordinators of all brokers. They travel as JSON in a tagged field
+//! of DescribeLogDirs; see `docs/formats/broker-requests.md`.
+//!
+//! **Retries**: a request is repeated for a few seconds while its coordinator is unavailable.
+
+use std::time::Duration;
+
+use futures::future::join_all;
+use strandline_env::Clock;
+use strandline_metadata::Metadata;
+use strandline_share::{ShareKey, StateError, StateReply, StateRequest, StateSummary};
+use strandline_types::{BrokerId, SHARE_GROUP_STATE_TOPIC};
+
+use crate::cluster::peers::{Bundles, Peers};
+use crate::coordinators::ShareCoordinators;
+
+/// The field's tag, in requests and in responses.
+pub(crate) const SHARE_STATE_TAG: i32 = 21_390;
+
+const RETRY_FOR: Duration = Duration::from_secs(4);
+const MAX_PAUSE: Duration = Duration::from_millis(200);
+const CALL_TIMEOUT: Duration = Duration::from_secs(12);
+/// One save has at most about 1 MB of JSON.
+const MAX_BUNDLE: usize = 64;
+
+/// A request with the partition of its coordinator.
+pub(crate) type Routed = (i32, ShareKey, StateRequest);
+
+/// The stored state of all share partitions.
+#[derive(Debug)]
+pub(crate) struct ShareStates {
+    pub(crate) local: ShareCoordinators,
+    node_id: BrokerId,
+    metadata: Metadata,
+    clock: Clock,
+    peers: Peers,
+    bundles: Bundles<Routed, StateReply>,
+}
+
+impl ShareStates {
+    pub(crate) fn new(
+        local: ShareCoordinators,
+        node_id: BrokerId,
+        metadata: Metadata,
+        clock: Clock,
+        peers: Peers,
+    ) -> Self {
+        Self {
+            local,
+            node_id,
+            metadata,
+            clock,
+            peers,
+            bundles: Bundles::new(MAX_BUNDLE),
+        }
+    }
+
+    /// Executes the requests concurrently, and returns their replies in order.
+    pub(crate) async fn call(&self, requests: Vec<(ShareKey, StateRequest)>) -> Vec<StateReply> {
+        join_all(
+            requests
+                .iter()
+                .map(|(key, request)| self.call_one(key, request)),
+        )
+        .await
+    }
+
+    pub(crate) async fn call_one(&self, key: &ShareKey, request: &StateRequest) -> StateReply {
+        let (deadline, mut pause) = (self.clock.after(RETRY_FOR), Duration::from_millis(5));
+        loop {
+            let reply = self.attempt(key.clone(), request.clone()).await;
+            if reply != Err(StateError::Unavailable) || self.clock.instant() >= deadline {
+                return reply;
+            }
+            self.clock.sleep(pause).await;
+            pause = MAX_PAUSE.min(pause * 2);
+        }
+    }
+
+    /// Executes another broker's requests.
+    pub(crate) async fn serve(&self, requests: Vec<Routed>) -> Vec<StateReply> {
+        let submit = |(index, key, request)| self.local.submit(index, key, request);
+        join_all(requests.into_iter().map(submit)).await
+    }
+
+    async fn attempt(&self, key: ShareKey, request: StateRequest) -> StateReply {
+        match self.route(&key) {
+            Some((index, Some(leader))) if leader == self.node_id => {
+                self.local.submit(index, key, request).await
+            }
+            Some((index, Some(leader))) => {
+                let send = |requests| self.send(leader, requests);
+                let reply = self
+                    .bundles
+                    .submit(leader, (index, key, request), send)
+                    .await;
+                reply.ok_or(StateError::Unavailable)?
+            }
+            None if matches!(request, StateRequest::Describe | StateRequest::Delete) => {
+                Ok(StateSummary::default())
+            }
+            None | Some((_, None)) => Err(StateError::Unavailable),
+        }
+    }
+
+    /// Returns the coordinator's partition and its leader, if the topic exists.
+    fn route(&self, key: &ShareKey) -> Option<(i32, Option<BrokerId>)> {
+        let image = self.metadata.image();
+        let topic = image.topics().by_name(SHARE_GROUP_STATE_TOPIC)?;
+        let index = key.state_partition(i32::try_from(topic.partitions().len()).ok()?);
+        Some((index, topic.partition(index)?.leader))
+    }
+
+    /// Returns no replies if the call fails.
+    async fn send(&self, broker: BrokerId, requests: Vec<Routed>) -> Vec<StateReply> {
+        // These types always encode.
+        let field = serde_json::to_vec(&requests).unwrap_or_default().into();
+        let replies = self
+            .peers
+            .call_tagged(broker, SHARE_STATE_TAG, field, CALL_TIMEOUT)
+            .await;
+        replies.unwrap_or_else(|error| {
+            tracing::debug!(%broker, error, "cannot reach a share coordinator");
+            Vec::new()
+        })
+    }
+}
