@@ -12,6 +12,7 @@ use strandline_group_coordinator::{
     ConsumerHeartbeatRequest, GroupConfig, GroupShard, JoinRequest, Loader, Request, TopicPattern,
     assigned_partitions,
 };
+use strandline_share::{Acknowledgements, StateLoader};
 
 const NOW: Now = Now {
     wall_ms: 0,
@@ -22,7 +23,7 @@ fuzz_target!(|data: &[u8]| {
     let [mode, rest @ ..] = data else {
         return;
     };
-    match mode % 3 {
+    match mode % 4 {
         0 => {
             if let Ok(pattern) = TopicPattern::new(&String::from_utf8_lossy(rest)) {
                 pattern.matches("orders.eu-1");
@@ -32,9 +33,26 @@ fuzz_target!(|data: &[u8]| {
             assigned_partitions(rest);
             serve(Loader::new(), rest);
         }
-        _ => serve(load(rest), b""),
+        2 => serve(load(rest), b""),
+        _ => share(rest),
     }
 });
+
+/// Reads the bytes as a share partition's stored state, and as acknowledgements.
+fn share(bytes: &[u8]) {
+    let _ = StateLoader::default().feed(&[0; 24], Some(bytes));
+    let types: Vec<_> = bytes.iter().skip(16).map(|it| it.cast_signed()).collect();
+    if let [first, last, ..] = bytes.as_chunks().0 {
+        let _ = Acknowledgements::parse(
+            [(
+                i64::from_be_bytes(*first),
+                i64::from_be_bytes(*last),
+                &*types,
+            )],
+            true,
+        );
+    }
+}
 
 /// Each record is a byte for its key, a byte for its length, and its value without the version.
 fn load(mut bytes: &[u8]) -> Loader {

@@ -3,8 +3,9 @@
 use std::collections::HashMap;
 
 use strandline_metadata::{DeletedTopic, RequestError, TopicRef};
+use strandline_node::features::require_share_groups;
 use strandline_types::AclOperation::{Delete, Describe};
-use strandline_types::{Resource, TopicId, millis_or_zero};
+use strandline_types::{Resource, SHARE_GROUP_STATE_TOPIC, TopicId, millis_or_zero};
 use strandline_wire::ErrorCode;
 use strandline_wire::messages::DeleteTopicsRequest;
 use strandline_wire::messages::delete_topics_response::{
@@ -47,6 +48,7 @@ pub(crate) async fn handle(
         }
     }
     reject_duplicates(context, &mut requested);
+    protect_share_state(context, &mut requested);
     let targets: Vec<TopicRef> = requested
         .iter()
         .filter_map(|a| a.target.clone().ok())
@@ -97,6 +99,21 @@ fn requested(context: &RequestContext, request: &DeleteTopicsRequest) -> Vec<Req
         RequestedTopic { name, id, target }
     };
     request.topics.iter().map(state).collect()
+}
+
+/// Without their state, share groups would start at the end of their topics and skip their backlogs.
+fn protect_share_state(context: &RequestContext, requested: &mut [RequestedTopic]) {
+    let image = context.broker.metadata.image();
+    let state = image.topics().by_name(SHARE_GROUP_STATE_TOPIC);
+    let Some(state) = state.filter(|_| require_share_groups(&image).is_ok()) else {
+        return;
+    };
+    for topic in requested.iter_mut().filter(|it| it.target.is_ok()) {
+        if topic.id == state.id() || topic.name.as_deref() == Some(SHARE_GROUP_STATE_TOPIC) {
+            let why = "the topic has the progress of all share groups: to delete it, first lower the feature share.version to 0";
+            topic.target = Err((ErrorCode::PolicyViolation, why.to_owned()));
+        }
+    }
 }
 
 /// Rejects a topic that the client may not delete. The client learns the topic's name, and whether

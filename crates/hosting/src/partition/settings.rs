@@ -8,7 +8,7 @@ use std::sync::Arc;
 use strandline_config::{CheapDefaults, LiveConfig, Overrides, TopicConfig, TopicKind};
 use strandline_log::LogConfig;
 use strandline_metadata::{RetentionHold, TopicImage};
-use strandline_types::{Offset, Retention, TopicPartition};
+use strandline_types::{Offset, Retention, SHARE_GROUP_STATE_TOPIC, TopicPartition};
 
 use crate::disks::log_settings::log_config;
 
@@ -113,6 +113,10 @@ impl TopicSettings {
         let mut log = log_config(config, self.producer_id_expiration_ms);
         // Keep internal topics small: coordinators read them in full at each start.
         log.rolls_early = id.topic.is_internal();
+        if id.topic.as_str() == SHARE_GROUP_STATE_TOPIC {
+            // Kafka gives this topic the policy `delete`, which would expire the state of idle queues here.
+            (log.compact, log.delete) = (true, false);
+        }
         log.is_importing = self.is_importing;
         if self.cheap.local_retention_ms.is_some() {
             log.min_expired_roll_bytes = MIN_EXPIRED_ROLL_BYTES;
