@@ -10,6 +10,7 @@ mod read_only;
 mod records;
 mod refusals;
 mod security;
+mod share_groups;
 pub(crate) mod transactions;
 
 use std::net::IpAddr;
@@ -46,6 +47,10 @@ use crate::api::security::gates::Gate;
 use crate::api::security::{
     acl_filter, alter_client_quotas, alter_user_scram_credentials, create_acls, delegation_tokens,
     delete_acls, describe_acls, describe_client_quotas, describe_user_scram_credentials, sasl,
+};
+use crate::api::share_groups::{
+    alter_share_group_offsets, delete_share_group_offsets, describe_share_group_offsets,
+    share_group_describe, share_group_heartbeat,
 };
 use crate::api::transactions::{
     add_offsets_to_txn, add_partitions_to_txn, describe_producers, describe_transactions, end_txn,
@@ -262,24 +267,15 @@ async fn start(
         Api::ListGroups => serve!(list_groups::handle),
         Api::DescribeGroups => serve!(describe_groups::handle),
         Api::DeleteGroups => serve!(delete_groups::handle, audited),
-        Api::ShareGroupHeartbeat => unsupported(&context, body)?,
-        Api::ShareGroupDescribe => unsupported(&context, body)?,
-        Api::DescribeShareGroupOffsets => unsupported(&context, body)?,
-        Api::AlterShareGroupOffsets => unsupported(&context, body)?,
-        Api::DeleteShareGroupOffsets => unsupported(&context, body)?,
+        Api::ShareGroupHeartbeat => serve!(share_group_heartbeat::handle),
+        Api::ShareGroupDescribe => serve!(share_group_describe::handle),
+        Api::DescribeShareGroupOffsets => serve!(describe_share_group_offsets::handle),
+        Api::AlterShareGroupOffsets => serve!(alter_share_group_offsets::handle, audited),
+        Api::DeleteShareGroupOffsets => serve!(delete_share_group_offsets::handle, audited),
         Api::UpdateFeatures => serve!(update_features::handle, audited),
         Api::SaslHandshake => serve!(sasl::handle_handshake),
         Api::SaslAuthenticate => serve!(sasl::handle_authenticate),
         Api::DescribeUserScramCredentials => serve!(describe_user_scram_credentials::handle),
         Api::AlterUserScramCredentials => serve!(alter_user_scram_credentials::handle, audited),
     })
-}
-
-fn unsupported(context: &RequestContext, body: Bytes) -> Result<Slot, WireError> {
-    let (code, why) = (
-        ErrorCode::UnsupportedVersion,
-        "share groups are not enabled",
-    );
-    let frame = refusals::frame(&context.header, body, code, why)?;
-    Ok(Slot::Ready(Outcome::frame(frame)))
 }

@@ -2,6 +2,7 @@
 
 mod cluster;
 mod load;
+mod state_orders;
 
 use std::sync::Arc;
 
@@ -12,17 +13,18 @@ use strandline_env::random_uuid;
 use strandline_group_coordinator::{
     Cluster, ConsumerGroupDescription, ConsumerHeartbeatRequest, FetchedTopic, GroupConfig,
     GroupDescription, GroupError, GroupShard, GroupSummary, ListGroupsFilter, ListedGroup, Loader,
-    OffsetFetchQuery, Reply, Request,
+    OffsetFetchQuery, Reply, Request, ShareGroupDescription,
 };
 use strandline_hosting::Partition;
 use strandline_log::VerificationGuard;
 use strandline_metadata::Image;
-use strandline_types::{BrokerId, CONSUMER_OFFSETS_TOPIC, LeaderEpoch, TopicName};
+use strandline_types::{BrokerId, CONSUMER_OFFSETS_TOPIC, LeaderEpoch, TopicId, TopicName};
 
 use crate::cluster::served::Served;
 use crate::coordinators::groups::cluster::ClusterView;
 use crate::coordinators::runtime::{Runtime, RuntimeContext};
 use crate::coordinators::shards::Shards;
+use crate::share::states::ShareStates;
 
 type Shard = Runtime<GroupShard>;
 
@@ -39,6 +41,7 @@ pub(crate) struct GroupCoordinators {
     /// The view of the newest image that a request has needed.
     cluster: ArcSwap<ClusterView>,
     shards: Shards<GroupShard>,
+    share_states: Arc<ShareStates>,
 }
 
 impl GroupCoordinators {
@@ -48,6 +51,7 @@ impl GroupCoordinators {
         live: Arc<LiveConfig>,
         context: RuntimeContext,
         metadata: Served,
+        share_states: Arc<ShareStates>,
     ) -> Self {
         Self {
             node_id,
@@ -57,6 +61,7 @@ impl GroupCoordinators {
             applied: ArcSwap::new(metadata.image()),
             metadata,
             shards: Shards::default(),
+            share_states,
         }
     }
 
@@ -84,12 +89,13 @@ impl GroupCoordinators {
             });
         };
         let index = partition.id.partition;
+        let states = Arc::clone(&self.share_states);
         self.shards.elected(index, partition_count, || {
             Shard::start(
                 Arc::clone(partition),
                 GroupShard::new(self.config.clone(), Box::new(random_uuid)),
                 self.context.clone(),
-                Box::new(|_, never| match never {}),
+                Box::new(move |shard, order| state_orders::start(shard, &states, order)),
                 load::load,
                 start,
             )
@@ -262,7 +268,7 @@ impl GroupCoordinators {
             .read(|machine| machine.describe_group(group_id))
     }
 
-    /// Like `describe`, but also describes a consumer group in the classic form.
+    /// Like `describe`, but describes every type of group in the classic form.
     pub(crate) fn describe_any(&self, group_id: &str) -> Result<GroupDescription, GroupError> {
         self.shard(group_id)?
             .read(|machine| machine.describe_any_group(group_id))
@@ -275,6 +281,24 @@ impl GroupCoordinators {
     ) -> Result<ConsumerGroupDescription, GroupError> {
         self.shard(group_id)?
             .read(|machine| machine.describe_consumer_group(group_id))
+    }
+
+    /// Like `describe`, for a share group.
+    pub(crate) fn describe_share_group(
+        &self,
+        group_id: &str,
+    ) -> Result<ShareGroupDescription, GroupError> {
+        self.shard(group_id)?
+            .read(|machine| machine.describe_share_group(group_id))
+    }
+
+    /// Returns the partitions for which a share group may have state, sorted.
+    pub(crate) fn share_partitions(
+        &self,
+        group_id: &str,
+    ) -> Result<Vec<(TopicId, i32)>, GroupError> {
+        self.shard(group_id)?
+            .read(|machine| machine.share_partitions(group_id))
     }
 
     /// Summarizes the groups that this broker coordinates, except those that it is still loading.

@@ -46,6 +46,7 @@ pub(crate) fn group_config(config: &BrokerConfig) -> GroupConfig {
         may_upgrade: matches!(policy, "bidirectional" | "upgrade"),
         may_downgrade: matches!(policy, "bidirectional" | "downgrade"),
         regex_refresh_interval_ms: i64::from(consumer.regex_refresh_interval_ms),
+        share_max_size: size_or_zero(config.share_groups.max_size),
         ..GroupConfig::default()
     }
 }

@@ -120,9 +120,11 @@ pub(crate) async fn open(
     let node_id = BrokerId(config.settings.node_id);
     let network = network(&host, &served, network_metrics, &security);
     let ids = Arc::new(ProducerIds::new(node_id, &host));
-    let (groups, markers, transactions) = coordinators(&host, &served, &ids, &security, shutdown);
+    let share_states = share_states(&host, &metadata, &security, shutdown);
+    let (groups, markers, transactions) =
+        coordinators(&host, &served, &ids, &share_states, &security, shutdown);
     let broker = Arc::new(Broker {
-        share_states: share_states(&host, &metadata, &security, shutdown),
+        share_states,
         queues: Queues::new(registry, config.pool_sizes().share_buffer_bytes, shutdown),
         dead_letter_peers: Default::default(),
         tables: Default::default(),
@@ -323,6 +325,7 @@ fn coordinators(
         Arc::clone(&host.config),
         context.clone(),
         served.clone(),
+        Arc::clone(share_states),
     ));
     let markers = Arc::new(MarkerWriter {
         replicas: Arc::clone(&host.replicas),

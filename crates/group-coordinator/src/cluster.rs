@@ -18,6 +18,19 @@ pub trait Cluster: fmt::Debug + Send + Sync {
     fn topic_name(&self, id: TopicId) -> Option<&str>;
     /// Returns the timing of a consumer group.
     fn timing(&self, group_id: &str) -> Timing;
+    /// Returns the timing of a share group.
+    fn share_timing(&self, group_id: &str) -> ShareTiming;
+    /// Returns true if the topic does not exist and cannot be undeleted.
+    fn is_purged(&self, id: TopicId) -> bool;
+}
+
+/// The settings of a share group's membership. All are in ms.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ShareTiming {
+    /// `share.session.timeout.ms`.
+    pub session_timeout_ms: i32,
+    /// `share.heartbeat.interval.ms`.
+    pub heartbeat_interval_ms: i32,
 }
 
 /// The settings that each consumer group can override. All are in ms.
@@ -50,6 +63,17 @@ impl Cluster for EmptyCluster {
 
     fn topic_name(&self, _: TopicId) -> Option<&str> {
         None
+    }
+
+    fn is_purged(&self, _: TopicId) -> bool {
+        false
+    }
+
+    fn share_timing(&self, _: &str) -> ShareTiming {
+        ShareTiming {
+            session_timeout_ms: 45_000,
+            heartbeat_interval_ms: 5_000,
+        }
     }
 
     fn timing(&self, _: &str) -> Timing {

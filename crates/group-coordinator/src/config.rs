@@ -33,6 +33,8 @@ pub struct GroupConfig {
     pub may_downgrade: bool,
     /// `group.consumer.regex.refresh.interval.ms`.
     pub regex_refresh_interval_ms: i64,
+    /// `group.share.max.size`.
+    pub share_max_size: usize,
 }
 
 impl Default for GroupConfig {
@@ -51,6 +53,7 @@ impl Default for GroupConfig {
             may_upgrade: true,
             may_downgrade: true,
             regex_refresh_interval_ms: 600_000,
+            share_max_size: 200,
         }
     }
 }

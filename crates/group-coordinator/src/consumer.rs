@@ -21,6 +21,7 @@ mod topic_pattern;
 pub use assignor::Assignor;
 pub(crate) use classic_members::{classic_heartbeat, classic_join, classic_sync, leave};
 pub(crate) use convert::{downgrade, upgrade};
+pub(crate) use describe::with_names;
 pub(crate) use group::ConsumerGroup;
 pub(crate) use heartbeat::{check_request, heartbeat};
 pub(crate) use member::Member;

@@ -11,6 +11,7 @@ use crate::error::GroupError;
 use crate::id_source::IdSource;
 use crate::reply::Effects;
 use crate::reply::{JoinReply, Reply, SyncReply};
+use crate::share::StateOrder;
 use crate::staged::{Change, Staged};
 use crate::timers::{TimerKey, Timers};
 use strandline_coordinator::{AppendToken, CoordinatorRecord, RequestId};
@@ -25,6 +26,7 @@ pub(crate) struct Context<'a> {
     pub(crate) staged: &'a mut Staged,
     pub(crate) ids: &'a mut dyn IdSource,
     pub(crate) effects: &'a mut Effects,
+    pub(crate) orders: &'a mut Vec<StateOrder>,
 }
 
 impl Context<'_> {

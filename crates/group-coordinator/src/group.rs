@@ -9,7 +9,8 @@ use crate::classic::ClassicGroup;
 use crate::consumer::ConsumerGroup;
 use crate::offsets::{GroupOffsets, tombstones};
 use crate::query::GroupState;
-use crate::records::RecordKey;
+use crate::records::{RecordKey, ShareGroupKey};
+use crate::share::ShareGroup;
 use crate::writer::pending::GroupWriter;
 use strandline_coordinator::CoordinatorRecord;
 use strandline_coordinator::RecordError;
@@ -22,7 +23,7 @@ pub(crate) struct Group {
     pub(crate) id: Arc<str>,
     pub(crate) protocol: Protocol,
     pub(crate) offsets: GroupOffsets,
-    /// Stores the consumer group, or deletes its records after a classic group replaced it.
+    /// Stores a consumer group or share group, or deletes the records of a replaced consumer group.
     pub(crate) writer: GroupWriter,
     /// Offsets were removed. As in Kafka, the group then exists until the next scan for expired
     /// offsets, even if it has no record in the log (G-60).
@@ -36,6 +37,8 @@ pub(crate) enum Protocol {
     Classic(ClassicGroup),
     /// The coordinator assigns the partitions.
     Consumer(ConsumerGroup),
+    /// The coordinator assigns each partition to one or more members. The group commits no offsets.
+    Share(ShareGroup),
 }
 
 impl Group {
@@ -54,27 +57,44 @@ impl Group {
         match &self.protocol {
             Protocol::Classic(classic) => classic.state(),
             Protocol::Consumer(consumer) => consumer.state(),
+            Protocol::Share(share) => share.state(),
         }
     }
 
     pub(crate) fn classic(&self) -> Option<&ClassicGroup> {
         match &self.protocol {
             Protocol::Classic(classic) => Some(classic),
-            Protocol::Consumer(_) => None,
+            Protocol::Consumer(_) | Protocol::Share(_) => None,
         }
     }
 
     pub(crate) fn classic_mut(&mut self) -> Option<&mut ClassicGroup> {
         match &mut self.protocol {
             Protocol::Classic(classic) => Some(classic),
-            Protocol::Consumer(_) => None,
+            Protocol::Consumer(_) | Protocol::Share(_) => None,
         }
     }
 
     pub(crate) fn consumer(&self) -> Option<&ConsumerGroup> {
         match &self.protocol {
-            Protocol::Classic(_) => None,
+            Protocol::Classic(_) | Protocol::Share(_) => None,
             Protocol::Consumer(consumer) => Some(consumer),
+        }
+    }
+
+    pub(crate) fn share(&self) -> Option<&ShareGroup> {
+        match &self.protocol {
+            Protocol::Share(share) => Some(share),
+            Protocol::Classic(_) | Protocol::Consumer(_) => None,
+        }
+    }
+
+    /// Returns the type's name in ListGroups.
+    pub(crate) fn type_name(&self) -> &'static str {
+        match &self.protocol {
+            Protocol::Classic(_) => "classic",
+            Protocol::Consumer(_) => "consumer",
+            Protocol::Share(_) => "share",
         }
     }
 
@@ -82,14 +102,16 @@ impl Group {
         match &self.protocol {
             Protocol::Classic(classic) => classic.members.len(),
             Protocol::Consumer(consumer) => consumer.members.len(),
+            Protocol::Share(share) => share.members.by_id.len(),
         }
     }
 
-    /// Returns true if a member may subscribe to the topic (G-59).
+    /// Returns true if a member may commit offsets of the topic (G-59).
     pub(crate) fn is_subscribed_to(&self, topic: &str) -> bool {
         match &self.protocol {
             Protocol::Classic(classic) => classic.is_subscribed_to(topic),
             Protocol::Consumer(consumer) => consumer.is_subscribed_to(topic),
+            Protocol::Share(_) => false,
         }
     }
 
@@ -98,6 +120,7 @@ impl Group {
         match &self.protocol {
             Protocol::Classic(classic) => classic.state() == GroupState::Dead,
             Protocol::Consumer(consumer) => consumer.is_dead,
+            Protocol::Share(share) => share.is_dead,
         }
     }
 
@@ -106,6 +129,7 @@ impl Group {
         match &mut self.protocol {
             Protocol::Classic(classic) => classic.set_dead(is_dead),
             Protocol::Consumer(consumer) => consumer.is_dead = is_dead,
+            Protocol::Share(share) => share.is_dead = is_dead,
         }
     }
 
@@ -124,6 +148,14 @@ impl Group {
     ) -> Result<Vec<CoordinatorRecord>, RecordError> {
         let mut records = tombstones(&self.id, keys)?;
         for key in self.consumer().into_iter().flat_map(ConsumerGroup::keys) {
+            let key = key.encode(&self.id)?;
+            records.push(CoordinatorRecord { key, value: None });
+        }
+        for key in self
+            .share()
+            .into_iter()
+            .flat_map(|_| ShareGroupKey::OF_GROUP)
+        {
             let key = key.encode(&self.id)?;
             records.push(CoordinatorRecord { key, value: None });
         }

@@ -1,6 +1,6 @@
 //! The invariants of the group coordinator, which tests and simulators check between calls.
 //!
-//! Invariants: GC-1…GC-11.
+//! Invariants: GC-1…GC-13.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -10,6 +10,7 @@ use crate::consumer::ConsumerGroup;
 use crate::group::{Group, Protocol};
 use crate::query::GroupState;
 use crate::shard::GroupShard;
+use crate::share::ShareGroup;
 use crate::timers::{TimerKey, Timers};
 
 /// An invariant that does not hold.
@@ -41,6 +42,19 @@ const CONSUMER_RULES: [Rule<ConsumerGroup>; 3] = [
         "GC-11",
         "every member has a session, and a deadline for what it must revoke",
         members_have_timers,
+    ),
+];
+
+const SHARE_RULES: [Rule<ShareGroup>; 2] = [
+    (
+        "GC-12",
+        "a share group has no members during a reset or a deletion",
+        |group, _| !group.is_busy() || group.members.by_id.is_empty(),
+    ),
+    (
+        "GC-13",
+        "every member of a share group has a session, and no epoch above the group's",
+        share_members_are_valid,
     ),
 ];
 
@@ -93,6 +107,7 @@ impl GroupShard {
             let broken = match &group.protocol {
                 Protocol::Classic(classic) => first_broken(&RULES, classic, timers),
                 Protocol::Consumer(consumer) => first_broken(&CONSUMER_RULES, consumer, timers),
+                Protocol::Share(share) => first_broken(&SHARE_RULES, share, timers),
             };
             if let Some((id, claim)) = broken {
                 let group = group.id.to_string();
@@ -106,6 +121,7 @@ impl GroupShard {
                 | TimerKey::Sync(id)
                 | TimerKey::Member(id, _)
                 | TimerKey::Step(id, _)
+                | TimerKey::Order(id)
                 | TimerKey::Rewrite(id) => {
                     let group = groups.get(id);
                     (id, group.is_some_and(|group| needs_timer(group, key)))
@@ -155,6 +171,13 @@ fn members_have_timers(group: &ConsumerGroup, timers: &Timers) -> bool {
     })
 }
 
+fn share_members_are_valid(group: &ShareGroup, timers: &Timers) -> bool {
+    group.members.by_id.iter().all(|(id, member)| {
+        timers.is_set(&TimerKey::Member(Arc::clone(&group.id), Arc::clone(id)))
+            && (member.current.epoch..=group.members.epoch).contains(&group.members.target.epoch)
+    })
+}
+
 fn needs_timer(group: &Group, key: &TimerKey) -> bool {
     match (&group.protocol, key) {
         (_, TimerKey::Rewrite(_)) => group.writer.is_failing() && !group.writer.is_idle(),
@@ -162,7 +185,9 @@ fn needs_timer(group: &Group, key: &TimerKey) -> bool {
         (Protocol::Consumer(consumer), TimerKey::Member(_, id) | TimerKey::Step(_, id)) => {
             consumer.members.contains_key(id)
         }
-        (Protocol::Consumer(_), _) => false,
+        (Protocol::Share(share), TimerKey::Member(_, id)) => share.members.by_id.contains_key(id),
+        (Protocol::Share(share), TimerKey::Order(_)) => !share.orders.is_in_progress(),
+        (Protocol::Consumer(_) | Protocol::Share(_), _) => false,
     }
 }
 
@@ -176,7 +201,9 @@ fn classic_needs_timer(group: &ClassicGroup, key: &TimerKey) -> bool {
             )
         }
         TimerKey::Member(_, id) => group.members.contains_key(id) || group.pending.contains(id),
-        TimerKey::OffsetExpiry | TimerKey::Step(..) | TimerKey::Rewrite(_) => false,
+        TimerKey::OffsetExpiry | TimerKey::Step(..) | TimerKey::Order(_) | TimerKey::Rewrite(_) => {
+            false
+        }
     }
 }
 

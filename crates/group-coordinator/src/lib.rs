@@ -6,7 +6,7 @@
 //! with [`GroupShard::on_append_result`]. That call returns the responses that were waiting for the
 //! append. After a failover, a [`Loader`] rebuilds the state from the partition.
 //!
-//! Rules: G-1…G-82, N-1…N-30, T-20…T-23, T-43.
+//! Rules: G-1…G-82, N-1…N-30, SG-1…SG-12, T-20…T-23, T-43.
 
 mod classic;
 mod cluster;
@@ -25,12 +25,14 @@ mod records;
 mod reply;
 mod request;
 mod shard;
+mod share;
+mod share_requests;
 mod staged;
 mod subscription;
 mod timers;
 mod writer;
 
-pub use cluster::{Cluster, Timing};
+pub use cluster::{Cluster, ShareTiming, Timing};
 pub use config::GroupConfig;
 pub use consumer::{
     Assignor, ConsumerGroupDescription, ConsumerHeartbeatReply, ConsumerHeartbeatRequest,
@@ -45,7 +47,9 @@ pub use query::{
     FetchedOffset, FetchedTopic, GroupDescription, GroupState, GroupSummary, ListGroupsFilter,
     ListedGroup, MemberDescription, OffsetFetchQuery,
 };
-pub use records::{CommittedOffset, ConsumerKey, GroupMetadata, MemberMetadata, RecordKey};
+pub use records::{
+    CommittedOffset, ConsumerKey, GroupMetadata, MemberMetadata, RecordKey, ShareGroupKey,
+};
 pub use reply::{
     Effects, JoinReply, JoinReplyMember, LeaveReply, LeaveReplyMember, OffsetCommitReply,
     OffsetDeleteReply, PartitionErrors, Reply, SyncReply,
@@ -56,4 +60,8 @@ pub use request::{
     SyncRequest, TxnOffsetCommitRequest,
 };
 pub use shard::GroupShard;
+pub use share::{
+    ShareGroupDescription, ShareHeartbeatRequest, ShareMemberDescription, ShareOffsetsChange,
+    ShareOffsetsRequest, StateChange, StateOrder,
+};
 pub use subscription::assigned_partitions;

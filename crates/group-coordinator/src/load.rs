@@ -10,6 +10,7 @@ use crate::consumer::StoredGroup;
 use crate::group::{Group, Groups, Protocol};
 use crate::offsets::GroupOffsets;
 use crate::records::{CommittedOffset, GroupMetadata, RecordKey};
+use crate::share::StoredShareGroup;
 use strandline_coordinator::{AppendToken, RecordError};
 use strandline_types::{ProducerId, TopicId};
 
@@ -17,6 +18,7 @@ use strandline_types::{ProducerId, TopicId};
 struct LoadedGroup {
     metadata: Option<GroupMetadata>,
     consumer: StoredGroup,
+    share: StoredShareGroup,
     offsets: GroupOffsets,
 }
 
@@ -63,6 +65,10 @@ impl Loader {
             RecordKey::Consumer { group_id, key } => {
                 let group = self.groups.entry(group_id).or_default();
                 group.consumer.feed(key, value, self.position)?;
+            }
+            RecordKey::Share { group_id, key } => {
+                let group = self.groups.entry(group_id).or_default();
+                group.share.feed(key, value)?;
             }
             RecordKey::Other { version } => {
                 tracing::debug!(version, "ignored a group record of an unknown version");
@@ -172,6 +178,11 @@ impl Loader {
                     Protocol::Classic(ClassicGroup::from_record(Arc::clone(&id), metadata));
             } else if let Some(consumer) = loaded.consumer.restore(Arc::clone(&id)) {
                 group.protocol = Protocol::Consumer(consumer);
+            } else if let Some(share) = loaded.share.restore(Arc::clone(&id)) {
+                // After a rollback, an older release may have given the id to another type of group.
+                if group.offsets.is_empty() {
+                    group.protocol = Protocol::Share(share);
+                }
             }
             if group.consumer().is_none() {
                 group.writer.write(consumer_keys);

@@ -1,15 +1,14 @@
 //! Implements the runtime's `Machine` trait for the group coordinator.
 
-use std::convert::Infallible;
-
 use strandline_coordinator::{AppendError, AppendToken, Machine, Now};
 
 use crate::reply::{Effects, Reply};
 use crate::shard::GroupShard;
+use crate::share::StateOrder;
 
 impl Machine for GroupShard {
     type Reply = Reply;
-    type Order = Infallible;
+    type Order = StateOrder;
 
     fn is_active(&self) -> bool {
         Self::is_active(self)
@@ -36,7 +35,7 @@ impl Machine for GroupShard {
         Self::on_append_timeout(self, token, now)
     }
 
-    fn take_orders(&mut self) -> Vec<Infallible> {
-        Vec::new()
+    fn take_orders(&mut self) -> Vec<StateOrder> {
+        Self::take_orders(self)
     }
 }

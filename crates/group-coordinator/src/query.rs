@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use strandline_types::{LeaderEpoch, NO_PARTITION_LEADER_EPOCH, Offset, UNKNOWN_OFFSET};
+use strandline_types::{LeaderEpoch, NO_PARTITION_LEADER_EPOCH, Offset, TopicId, UNKNOWN_OFFSET};
 
 use crate::error::GroupError;
 use crate::records::CommittedOffset;
@@ -159,7 +159,7 @@ pub struct ListedGroup {
     pub protocol_type: String,
     /// The group state (v4+).
     pub state: GroupState,
-    /// The group type, `classic` or `consumer` (v5+).
+    /// The group type, `classic`, `consumer` or `share` (v5+).
     pub group_type: &'static str,
 }
 
@@ -170,10 +170,12 @@ pub struct GroupSummary {
     pub id: Arc<str>,
     /// The group state.
     pub state: GroupState,
-    /// True for a consumer group, and false for a classic group.
-    pub is_consumer_group: bool,
+    /// The group type: `classic`, `consumer` or `share`.
+    pub group_type: &'static str,
     /// The number of members.
     pub members: usize,
     /// Topic, partition and committed offset, sorted. Omits negative offsets, which mean "none".
     pub offsets: Vec<(Arc<str>, i32, Offset)>,
+    /// The partitions for which a share group may have state, sorted. Some topics may be deleted.
+    pub share_partitions: Vec<(TopicId, i32)>,
 }

@@ -1,20 +1,25 @@
 //! Keys and values of `__consumer_offsets`, byte for byte as Kafka writes them.
 //!
-//! The loader reads key versions 0 to 3, 5 to 8 and 16, and ignores all others.
+//! The loader reads key versions 0 to 3, 5 to 8 and 10 to 16, and ignores all others.
 
 mod consumer_group;
 mod group_metadata;
 mod offset_commit;
+mod share_group;
+mod value;
 
 use bytes::Bytes;
 
 pub use consumer_group::ConsumerKey;
 pub(crate) use consumer_group::{
     ClassicDetails, Current, Details, Epoch, Held, Matches, MemberState, PartitionId, Subscription,
-    Target, Value, by_topic,
+    Target, by_topic,
 };
 pub use group_metadata::{GroupMetadata, MemberMetadata};
 pub use offset_commit::CommittedOffset;
+pub use share_group::ShareGroupKey;
+pub(crate) use share_group::{ShareCurrent, ShareDetails, ShareEpoch, ShareTopic, ShareTopics};
+pub(crate) use value::{MAX_VALUE_BYTES, Value};
 
 use strandline_coordinator::{Reader, RecordError, Writer};
 
@@ -45,7 +50,14 @@ pub enum RecordKey {
         /// The part.
         key: ConsumerKey,
     },
-    /// Any other version: share groups, streams groups and future record types.
+    /// Versions 10 to 15: a part of a share group.
+    Share {
+        /// Group id.
+        group_id: String,
+        /// The part.
+        key: ShareGroupKey,
+    },
+    /// Any other version: streams groups and future record types.
     Other {
         /// The key version.
         version: i16,
@@ -64,6 +76,10 @@ impl RecordKey {
             }),
             2 => Ok(Self::Group {
                 group_id: reader.string("group")?,
+            }),
+            version @ 10..=15 => Ok(Self::Share {
+                group_id: reader.string("group")?,
+                key: ShareGroupKey::decode(version, &mut reader)?,
             }),
             version => Ok(match ConsumerKey::decode(version, &mut reader)? {
                 Some((group_id, key)) => Self::Consumer { group_id, key },

@@ -2,8 +2,11 @@
 //!
 //! Rules: G-8, G-9, G-31, G-42, G-50, G-59.
 
+use std::collections::BTreeSet;
+
 use bytes::Bytes;
 use strandline_coordinator::AppendError;
+use strandline_types::TopicId;
 
 use crate::consumer::{ConsumerHeartbeatReply, Rejection};
 use crate::error::GroupError;
@@ -24,6 +27,10 @@ pub enum Reply {
     Leave(LeaveReply),
     /// ConsumerGroupHeartbeat.
     ConsumerHeartbeat(Result<ConsumerHeartbeatReply, Rejection>),
+    /// ShareGroupHeartbeat.
+    ShareHeartbeat(Result<ConsumerHeartbeatReply, Rejection>),
+    /// The topics that were skipped, because they lack a partition or have no offsets to delete.
+    ShareOffsets(Result<BTreeSet<TopicId>, Rejection>),
     /// OffsetCommit.
     OffsetCommit(OffsetCommitReply),
     /// TxnOffsetCommit, which has the same response as OffsetCommit.
@@ -37,7 +44,7 @@ pub enum Reply {
 }
 
 impl Reply {
-    /// Replaces the response to a member of a consumer group with an error.
+    /// Replaces the response to a member of a consumer group or share group with an error.
     pub(crate) fn into_failure(self, error: GroupError) -> Self {
         match self {
             Self::Join(reply) => Self::Join(JoinReply::failed(reply.member_id, error)),
@@ -47,6 +54,7 @@ impl Reply {
                 error: Some(error),
                 members: Vec::new(),
             }),
+            Self::ShareHeartbeat(_) => Self::ShareHeartbeat(Err(error.into())),
             _ => Self::ConsumerHeartbeat(Err(error.into())),
         }
     }

@@ -11,6 +11,7 @@ use crate::error::GroupError;
 use crate::reply::{
     JoinReply, LeaveReply, OffsetCommitReply, OffsetDeleteReply, PartitionErrors, Reply, SyncReply,
 };
+use crate::share::{ShareHeartbeatRequest, ShareOffsetsRequest};
 
 /// A request that changes a group. Reads (`fetch_offsets`, `describe_group`, `list_groups`) are
 /// methods of the shard and return immediately.
@@ -26,6 +27,10 @@ pub enum Request {
     Leave(LeaveRequest),
     /// ConsumerGroupHeartbeat.
     ConsumerHeartbeat(ConsumerHeartbeatRequest),
+    /// ShareGroupHeartbeat.
+    ShareHeartbeat(ShareHeartbeatRequest),
+    /// AlterShareGroupOffsets or DeleteShareGroupOffsets.
+    ShareOffsets(ShareOffsetsRequest),
     /// OffsetCommit.
     OffsetCommit(OffsetCommitRequest),
     /// TxnOffsetCommit.
@@ -45,6 +50,8 @@ impl Request {
             Self::Heartbeat(r) => &r.group_id,
             Self::Leave(r) => &r.group_id,
             Self::ConsumerHeartbeat(r) => &r.group_id,
+            Self::ShareHeartbeat(r) => &r.group_id,
+            Self::ShareOffsets(r) => &r.group_id,
             Self::OffsetCommit(r) => &r.group_id,
             Self::TxnOffsetCommit(r) => &r.group_id,
             Self::OffsetDelete(r) => &r.group_id,
@@ -64,6 +71,8 @@ impl Request {
                 members: Vec::new(),
             }),
             Self::ConsumerHeartbeat(_) => Reply::ConsumerHeartbeat(Err(error.into())),
+            Self::ShareHeartbeat(_) => Reply::ShareHeartbeat(Err(error.into())),
+            Self::ShareOffsets(_) => Reply::ShareOffsets(Err(error.into())),
             Self::OffsetCommit(request) => Reply::OffsetCommit(refusal(&request.topics, error)),
             Self::TxnOffsetCommit(request) => {
                 Reply::TxnOffsetCommit(refusal(&request.topics, error))

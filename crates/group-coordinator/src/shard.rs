@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 
-use strandline_types::ProducerId;
+use strandline_types::{ProducerId, TopicId};
 
 use crate::classic::{
     ClassicGroup, on_join_timer, on_member_timer, on_sync_timer, prepare_if_too_large,
@@ -24,13 +24,15 @@ use crate::config::GroupConfig;
 use crate::consumer;
 use crate::context::Context;
 use crate::error::GroupError;
-use crate::group::{Group, Groups, Protocol};
+use crate::group::{Group, Groups, Protocol, get_or_insert};
 use crate::id_source::IdSource;
 use crate::load::Loader;
 use crate::query::GroupState;
 use crate::reply::Effects;
 use crate::reply::Reply;
 use crate::request::Request;
+use crate::share::{self, StateOrder};
+use crate::share_requests;
 use crate::staged::Staged;
 use crate::timers::{TimerKey, Timers};
 use strandline_coordinator::{AppendError, AppendToken, MAX_TEXT_BYTES, Now, RequestId};
@@ -54,6 +56,7 @@ pub struct GroupShard {
     groups: Groups,
     timers: Timers,
     staged: Staged,
+    orders: Vec<StateOrder>,
     ids: Box<dyn IdSource>,
     /// For each producer, the groups to which its open transaction has written offsets.
     open_transactions: BTreeMap<ProducerId, BTreeSet<Arc<str>>>,
@@ -84,6 +87,7 @@ impl GroupShard {
             groups: Groups::new(),
             timers: Timers::default(),
             staged: Staged::default(),
+            orders: Vec::new(),
             ids,
             open_transactions: BTreeMap::new(),
             deleted_while_loading: BTreeSet::new(),
@@ -115,6 +119,7 @@ impl GroupShard {
                     prepare_if_too_large(classic, &mut context);
                 }
                 Protocol::Consumer(consumer) => consumer.start(&mut context),
+                Protocol::Share(share) => share.start(&mut context),
             }
             group.flush(&mut context);
         }
@@ -136,12 +141,16 @@ impl GroupShard {
         for group in groups.values_mut() {
             let error = GroupError::NotCoordinator;
             group.writer.fail_replies(error, &mut context);
+            if let Protocol::Share(share) = &mut group.protocol {
+                share.orders.fail_request(error, context.effects);
+            }
             let classic = group.classic_mut().into_iter();
             for member in classic.flat_map(|classic| classic.members.values_mut()) {
                 context.fail_parked(member, error);
             }
         }
         self.timers.clear();
+        self.orders.clear();
         self.open_transactions.clear();
         self.deleted_while_loading.clear();
         self.phase = Phase::NotCoordinator;
@@ -192,6 +201,29 @@ impl GroupShard {
         self.finish(effects)
     }
 
+    /// Takes the orders of share groups. The caller does this after each call that returns effects.
+    pub fn take_orders(&mut self) -> Vec<StateOrder> {
+        std::mem::take(&mut self.orders)
+    }
+
+    /// Handles the result of an order, which the caller reports once. A change in `failed` may have
+    /// taken effect.
+    pub fn on_state_result(
+        &mut self,
+        order: &StateOrder,
+        failed: &BTreeSet<(TopicId, i32)>,
+        now: Now,
+    ) -> Effects {
+        let now_ms = self.begin(now);
+        let mut effects = Effects::default();
+        self.with_group(&order.group_id, now_ms, &mut effects, |group, context| {
+            if let Protocol::Share(share) = &mut group.protocol {
+                share.on_state_result(order, failed, context);
+            }
+        });
+        self.finish(effects)
+    }
+
     /// Handles all timers that are due.
     pub fn on_tick(&mut self, now: Now) -> Effects {
         let now_ms = self.begin(now);
@@ -212,11 +244,18 @@ impl GroupShard {
                                 tracing::info!(group = %id, member = %member_id, "removed a member that missed its session timeout or rebalance timeout");
                                 consumer.remove(&[member_id], context);
                             }
+                            Protocol::Share(share) => {
+                                tracing::info!(group = %id, member = %member_id, "removed a member that missed its session timeout");
+                                share.remove(&member_id, context);
+                            }
                         }
                     });
                 }
                 TimerKey::Rewrite(id) => {
                     self.with_group(&id, now_ms, &mut effects, Group::start_round);
+                }
+                TimerKey::Order(id) => {
+                    self.with_group(&id, now_ms, &mut effects, |_, _| ());
                 }
                 TimerKey::OffsetExpiry => self.expire_offsets(now_ms, &mut effects),
             }
@@ -250,6 +289,11 @@ impl GroupShard {
         {
             return Some(Reply::ConsumerHeartbeat(Err(rejection)));
         }
+        if let Request::ShareHeartbeat(request) = request
+            && let Err(rejection) = share::check_request(request)
+        {
+            return Some(Reply::ShareHeartbeat(Err(rejection)));
+        }
         let group_id = request.group_id();
         // Old simple consumers commit offsets with an empty group id. DeleteGroups accepts the
         // empty id too, so that their group can be deleted.
@@ -274,7 +318,12 @@ impl GroupShard {
         if self.is_for_consumer_group(&request) {
             return self.serve_classic_member(id, &request, now_ms, effects);
         }
+        let share = self.groups.get(request.group_id()).and_then(Group::share);
         match request {
+            _ if share.is_some() => self.serve_share(id, request, now_ms, effects),
+            Request::ShareHeartbeat(_) | Request::ShareOffsets(_) => {
+                self.serve_share(id, request, now_ms, effects)
+            }
             Request::ConsumerHeartbeat(request) => {
                 self.consumer_heartbeat(id, request, now_ms, effects);
             }
@@ -289,6 +338,13 @@ impl GroupShard {
             Request::OffsetDelete(request) => self.delete_offsets(id, request, now_ms, effects),
             Request::DeleteGroup(request) => self.delete_group(id, &request, now_ms, effects),
         }
+    }
+
+    fn serve_share(&mut self, id: RequestId, request: Request, now_ms: i64, effects: &mut Effects) {
+        let group_id = Arc::clone(&get_or_insert(&mut self.groups, request.group_id()).id);
+        self.with_group(&group_id, now_ms, effects, |group, context| {
+            share_requests::serve(group, context, id, request);
+        });
     }
 
     /// Advances the timers at the start of a call. Returns the wall-clock time.
@@ -309,12 +365,13 @@ impl GroupShard {
             timers: &mut self.timers,
             staged: &mut self.staged,
             ids: &mut *self.ids,
+            orders: &mut self.orders,
             effects,
         };
         (&mut self.groups, context)
     }
 
-    /// Calls `run` on the group if it exists. Afterwards, stores the changes of a consumer group,
+    /// Calls `run` on the group if it exists. Afterwards, stores its changes, starts its next order,
     /// and removes a group that holds no state.
     fn with_group<T>(
         &mut self,
@@ -327,6 +384,7 @@ impl GroupShard {
         let group = groups.get_mut(group_id)?;
         let outcome = run(group, &mut context);
         group.flush(&mut context);
+        share_requests::advance(group, &mut context);
         if group.is_vacant() {
             groups.remove(group_id);
         }
@@ -351,6 +409,7 @@ impl GroupShard {
         let Some(group) = self.groups.remove(group_id) else {
             return;
         };
+        self.timers.cancel(&TimerKey::Order(Arc::clone(group_id)));
         for member_id in group.classic().into_iter().flat_map(|it| &it.pending) {
             self.timers.cancel(&TimerKey::Member(
                 Arc::clone(group_id),

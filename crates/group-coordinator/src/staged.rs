@@ -32,7 +32,7 @@ pub(crate) enum Change {
     /// A generation without members (G-6). No request waits for it.
     EmptyGeneration { group: Arc<str> },
     /// A batch of the group's writer, which holds the waiting responses.
-    ConsumerGroup { group: Arc<str> },
+    Round { group: Arc<str> },
     /// An offset commit (G-53).
     Commit {
         group: Arc<str>,
@@ -139,7 +139,7 @@ impl Change {
             Self::RemoveOffsets { .. }
             | Self::Assignment { .. }
             | Self::StaticRejoin { .. }
-            | Self::ConsumerGroup { .. }
+            | Self::Round { .. }
             | Self::EmptyGeneration { .. } => None,
         }
     }

@@ -18,8 +18,10 @@ pub(crate) enum TimerKey {
     Member(Arc<str>, Arc<str>),
     /// Deadline for a member of a consumer group to revoke partitions, join or sync (N-25).
     Step(Arc<str>, Arc<str>),
-    /// The next attempt to store a consumer group.
+    /// The next attempt to store a consumer group or a share group.
     Rewrite(Arc<str>),
+    /// End of the pause after a failed order of a share group.
+    Order(Arc<str>),
     /// Next scan for expired offsets.
     OffsetExpiry,
 }

@@ -1,11 +1,11 @@
-//! Stores the changes of a consumer group, and holds responses until the log has those changes.
+//! Stores the changes of a consumer group or share group, and holds responses until the log has them.
 //!
 //! The writer works in rounds. A round encodes the current value of every changed key, and appends
 //! the batches one after the other. Changes during a round share the next one.
 //!
 //! **Consistency**: a client learns only states that the log has completely. **Retries**: after a
 //! failed append, the keys of the round count as changed again, and a timer starts the next round.
-//! Until that succeeds, members get a retriable error. **Crash safety**: `consumer/restore.rs`
+//! Until that succeeds, members get a retriable error. **Crash safety**: each type's `restore.rs`
 //! repairs a log that ends within a round.
 //!
 //! Rules: G-70, N-24, N-30.
@@ -15,14 +15,14 @@ pub(crate) mod pending;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use strandline_coordinator::{AppendError, CoordinatorRecord, RecordError};
+use strandline_coordinator::{AppendError, CoordinatorRecord, RecordError, RequestId};
 
 use crate::consumer::downgrade;
 use crate::context::Context;
 use crate::error::GroupError;
 use crate::group::{Group, Protocol};
 use crate::query::GroupState;
-use crate::records::{ConsumerKey, RecordKey};
+use crate::records::{ConsumerKey, RecordKey, ShareGroupKey};
 use crate::staged::Change;
 use crate::timers::TimerKey;
 use crate::writer::pending::Work;
@@ -36,8 +36,10 @@ impl Group {
     /// Starts a round if one is needed and possible. The shard calls this after each event.
     pub(crate) fn flush(&mut self, context: &mut Context<'_>) {
         let writer = &mut self.writer;
-        if let Protocol::Consumer(consumer) = &mut self.protocol {
-            writer.write(std::mem::take(&mut consumer.changed));
+        match &mut self.protocol {
+            Protocol::Consumer(consumer) => writer.write(std::mem::take(&mut consumer.changed)),
+            Protocol::Share(share) => writer.next.share_keys.extend(share.take_changed()),
+            Protocol::Classic(_) => {}
         }
         if writer.is_failing {
             writer.fail_replies(GroupError::CoordinatorNotAvailable, context);
@@ -69,7 +71,7 @@ impl Group {
         let max_bytes = MAX_BATCH_BYTES * usize::from(!self.writer.is_splitting);
         self.writer.current = Some((work, into_batches(records, max_bytes)));
         let result = encoded.map_err(|error| {
-            tracing::error!(group = %self.id, %error, "cannot encode a record of a consumer group");
+            tracing::error!(group = %self.id, %error, "cannot encode a record of a group");
             AppendError::Unknown
         });
         self.continue_round(result, context);
@@ -95,6 +97,12 @@ impl Group {
             records.push(CoordinatorRecord {
                 key: key.encode(&self.id)?,
                 value: consumer.map_or(Ok(None), |consumer| consumer.value(key))?,
+            });
+        }
+        for key in &work.share_keys {
+            records.push(CoordinatorRecord {
+                key: key.encode(&self.id)?,
+                value: self.share().map_or(Ok(None), |share| share.value(key))?,
             });
         }
         if work.must_delete_classic && consumer.is_some() {
@@ -124,13 +132,14 @@ impl Group {
         };
         if result.is_err() {
             writer.write(work.keys);
+            writer.next.share_keys.extend(work.share_keys);
             writer.next.must_delete_classic |= work.must_delete_classic;
             let generation = &mut writer.next.downgraded_generation;
             *generation = generation.or(work.downgraded_generation);
             context.set_timer(TimerKey::Rewrite(Arc::clone(&self.id)), RETRY_DELAY_MS);
         } else if let Some(batch) = batches.pop_front() {
             let group = Arc::clone(&self.id);
-            context.stage(batch, Change::ConsumerGroup { group });
+            context.stage(batch, Change::Round { group });
             writer.current = Some((work, batches));
         } else {
             (writer.is_failing, writer.is_splitting) = (false, false);
@@ -141,28 +150,65 @@ impl Group {
     /// Removes the members that cause the round's largest record, which the log has refused. Otherwise
     /// they would block the group forever.
     fn remove_largest_member(&mut self, context: &mut Context<'_>) {
-        let (Protocol::Consumer(consumer), Some((work, _))) =
-            (&mut self.protocol, &self.writer.current)
-        else {
+        let Some((work, _)) = &self.writer.current else {
             return;
         };
-        let size = |key: &&ConsumerKey| consumer.value(key).ok().flatten().map(|it| it.len());
-        let ids = work
-            .keys
-            .iter()
-            .max_by_key(size)
-            .map(|key| consumer.members_of(key));
-        let ids = ids.unwrap_or_default();
+        let ids = match &mut self.protocol {
+            Protocol::Classic(_) => return,
+            Protocol::Consumer(consumer) => {
+                let size =
+                    |key: &&ConsumerKey| consumer.value(key).ok().flatten().map(|it| it.len());
+                let largest = work.keys.iter().max_by_key(size);
+                let ids = largest.map_or_else(Vec::new, |key| consumer.members_of(key));
+                consumer.remove(&ids, context);
+                ids
+            }
+            Protocol::Share(share) => {
+                let size =
+                    |key: &&ShareGroupKey| share.value(key).ok().flatten().map(|it| it.len());
+                let largest = work.share_keys.iter().max_by_key(size);
+                let ids = Vec::from_iter(largest.and_then(ShareGroupKey::member_id).cloned());
+                ids.iter().for_each(|id| share.remove(id, context));
+                ids
+            }
+        };
         if !ids.is_empty() {
             tracing::warn!(group = %self.id, members = ?ids, "removed members whose subscription or assignment is too large to store: raise max.message.bytes of __consumer_offsets");
-            consumer.remove(&ids, context);
         }
+    }
+
+    /// Queues the tombstones of an Empty group and of its `last` offsets. The group is Dead until the
+    /// append completes. Returns false if there is nothing to write.
+    pub(crate) fn stage_removal(
+        &mut self,
+        last: &[(Arc<str>, i32)],
+        request: Option<RequestId>,
+        context: &mut Context<'_>,
+    ) -> bool {
+        let records = match self.tombstones(last) {
+            Ok(records) => records,
+            Err(error) => {
+                tracing::error!(group = %self.id, %error, "cannot encode tombstones; the records stay in the log");
+                return false;
+            }
+        };
+        if records.is_empty() {
+            return false;
+        }
+        self.set_dead(true);
+        let change = Change::RemoveGroup {
+            group: Arc::clone(&self.id),
+            keys: last.to_vec(),
+            request,
+        };
+        context.stage(records, change);
+        true
     }
 
     /// Fails the waiting requests after an append failed or timed out.
     pub(crate) fn fail_round(&mut self, error: AppendError, context: &mut Context<'_>) {
         if !self.writer.is_failing {
-            tracing::info!(group = %self.id, %error, "cannot store a consumer group: its members keep their partitions and retry");
+            tracing::info!(group = %self.id, %error, "cannot store a group: its members keep their partitions and retry");
         }
         self.writer.is_failing = true;
         self.writer.fail_replies(error.into(), context);

@@ -1,9 +1,9 @@
-//! The view of the metadata and the settings that consumer groups use.
+//! The view of the metadata and the settings that consumer groups and share groups use.
 
 use std::sync::Arc;
 
 use strandline_config::LiveConfig;
-use strandline_group_coordinator::{Cluster, Timing};
+use strandline_group_coordinator::{Cluster, ShareTiming, Timing};
 use strandline_metadata::{ConfigResource, Image, ImageChanges};
 use strandline_types::{ResourceType, TopicId};
 
@@ -69,6 +69,20 @@ impl Cluster for ClusterView {
 
     fn topic_name(&self, id: TopicId) -> Option<&str> {
         Some(self.image.topics().by_id(id)?.name())
+    }
+
+    fn is_purged(&self, id: TopicId) -> bool {
+        self.image.topics().by_id(id).is_none() && self.image.undo().topic(id).is_none()
+    }
+
+    fn share_timing(&self, group_id: &str) -> ShareTiming {
+        let overrides = self.image.configs().get(&ConfigResource::group(group_id));
+        let settings = &self.config.get().share_groups;
+        let group = settings.of_group(overrides.map(AsRef::as_ref));
+        ShareTiming {
+            session_timeout_ms: group.session_timeout_ms,
+            heartbeat_interval_ms: group.heartbeat_interval_ms,
+        }
     }
 
     fn timing(&self, group_id: &str) -> Timing {

@@ -22,6 +22,7 @@ use strandline_types::{BrokerId, Offset, TopicId};
 use crate::broker::Broker;
 use crate::cluster::peers::Peers;
 use crate::observability::scrape::detail::Detail;
+pub(crate) use crate::observability::scrape::lag::leader::high_watermarks;
 use crate::observability::scrape::lag::leader::{Leader, Question};
 
 /// How long a timestamp is reused. Retention or compaction may remove its record in the meantime.
@@ -143,7 +144,7 @@ impl LagReader {
             Group {
                 id: group.id,
                 state: group.state,
-                is_consumer_group: group.is_consumer_group,
+                is_consumer_group: group.group_type == "consumer",
                 members: group.members,
                 omitted: 0,
                 positions: offsets.filter_map(|at| self.position(&image, at)).collect(),

@@ -9,9 +9,9 @@ use strandline_group_coordinator::{CommittedOffset, GroupMetadata, RecordKey};
 use strandline_records::{Batch, BatchError, EndTransactionMarker, records};
 use strandline_types::{NO_PARTITION_LEADER_EPOCH, Offset, ProducerId};
 
-/// The key versions of a member of a consumer group (KIP-848): its subscription, its target and its
-/// assignment.
-const MEMBER_KEYS: [[u8; 2]; 3] = [[0, 5], [0, 7], [0, 8]];
+/// The key versions of a member of a consumer group and of a share group: its subscription, its
+/// target and its assignment.
+const MEMBER_KEYS: [[u8; 2]; 6] = [[0, 5], [0, 7], [0, 8], [0, 10], [0, 13], [0, 14]];
 
 /// A group, a topic and a partition index.
 pub(super) type OffsetKey = (String, String, i32);
@@ -151,12 +151,13 @@ mod tests {
 
     #[test]
     fn only_the_current_members_are_removed_and_other_records_stay() {
-        let records: [(&[u8], Option<&[u8]>); 5] = [
+        let records: [(&[u8], Option<&[u8]>); 10] = [
             (b"\0\x05\0\x01g\0\x01a", Some(b"subscription")),
             (b"\0\x08\0\x01g\0\x01a", Some(b"assignment")),
             (b"\0\x05\0\x01g\0\x01b", Some(b"subscription")),
             (b"\0\x05\0\x01g\0\x01b", None),
             (b"\0\x63unknown", Some(b"value")),
+(b"\0\x0a\0\x01s\0\x01a", Some(b"subscription")),(b"\0\x0d\0\x01s\0\x01a", Some(b"target")),(b"\0\x0e\0\x01s\0\x01a", Some(b"assignment")),(b"\0\x0b\0\x01s", Some(b"epoch")),(b"\0\x0f\0\x01s", Some(b"topics")),
         ];
         let mut builder = BatchBuilder::new(Compression::None, TimestampType::CreateTime, 0);
         for (key, value) in records {
@@ -164,7 +165,7 @@ mod tests {
         }
         let mut groups = Groups::default();
         groups.replay(&builder.build().unwrap()).unwrap();
-        let tombstones = [1, 0].map(|at| (Bytes::from_static(records[at].0), None));
+        let tombstones = [7, 6, 5, 1, 0].map(|at| (Bytes::from_static(records[at].0), None));
         assert_eq!(groups.without_members(0).unwrap(), tombstones);
     }
 }

@@ -8,14 +8,16 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::group::{ConsumerGroup, MAX_VALUE_BYTES};
+use super::group::ConsumerGroup;
 use super::heartbeat::admit;
 use super::member::Member;
 use super::messages::TopicPartitions;
 use crate::cluster::Cluster;
 use crate::context::Context;
 use crate::error::GroupError;
-use crate::records::{ClassicDetails, Details, MemberState, Subscription, Value, by_topic};
+use crate::records::{
+    ClassicDetails, Details, MAX_VALUE_BYTES, MemberState, Subscription, Value, by_topic,
+};
 use crate::reply::{JoinReply, LeaveReply, LeaveReplyMember, SyncReply};
 use crate::request::{HeartbeatRequest, JoinRequest, LeaveRequest, LeavingMember, SyncRequest};
 use crate::subscription::{CONSUMER_PROTOCOL_TYPE, ConsumerSubscription, encode_assignment};

@@ -68,7 +68,7 @@ impl ConsumerGroup {
 }
 
 /// Omits deleted topics.
-fn with_names<'a>(
+pub(crate) fn with_names<'a>(
     partitions: impl Iterator<Item = &'a PartitionId>,
     cluster: &dyn Cluster,
 ) -> Vec<TopicAssignment> {

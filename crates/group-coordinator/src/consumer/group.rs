@@ -14,7 +14,8 @@ use crate::context::Context;
 use crate::error::GroupError;
 use crate::query::GroupState;
 use crate::records::{
-    ConsumerKey, Current, Details, Epoch, Matches, PartitionId, Subscription, Value,
+    ConsumerKey, Current, Details, Epoch, MAX_VALUE_BYTES, Matches, PartitionId, Subscription,
+    Value,
 };
 
 /// The results of one expression, by viewer. Never empty.
@@ -22,9 +23,6 @@ pub(super) type MatchesByViewer = BTreeMap<String, Matches>;
 
 /// The epoch of a new group, as in Kafka. Members join with 0.
 pub(super) const FIRST_EPOCH: i32 = 1;
-
-/// Maximum size of a value that a client determines. It fits the default `max.message.bytes`.
-pub(super) const MAX_VALUE_BYTES: usize = 700_000;
 
 #[derive(Debug)]
 pub(crate) struct ConsumerGroup {

@@ -7,13 +7,13 @@ use std::sync::Arc;
 use strandline_coordinator::MAX_TEXT_BYTES;
 
 use super::assignor::Assignor;
-use super::group::{ConsumerGroup, MAX_VALUE_BYTES};
+use super::group::ConsumerGroup;
 use super::member::{AWAY_EPOCH, Member};
 use super::messages::{ConsumerHeartbeatReply, ConsumerHeartbeatRequest, Rejection};
 use crate::config::GroupConfig;
 use crate::context::Context;
 use crate::error::GroupError;
-use crate::records::{Current, Details, Held, Subscription, by_topic};
+use crate::records::{Current, Details, Held, MAX_VALUE_BYTES, Subscription, by_topic};
 
 /// Validates what does not depend on the group (N-1, N-2).
 pub(crate) fn check_request(

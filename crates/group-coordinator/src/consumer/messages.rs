@@ -58,7 +58,7 @@ pub struct MatchedTopics {
     pub names_version: i64,
 }
 
-/// A successful ConsumerGroupHeartbeat response.
+/// A successful ConsumerGroupHeartbeat or ShareGroupHeartbeat response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConsumerHeartbeatReply {
     /// The member id.
@@ -71,7 +71,7 @@ pub struct ConsumerHeartbeatReply {
     pub assignment: Option<TopicPartitions>,
 }
 
-/// A failed ConsumerGroupHeartbeat response.
+/// An error response that can have a message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Rejection {
     /// The error.

@@ -45,6 +45,7 @@ pub(crate) fn validate(
         return Err(GroupError::UnknownMemberId);
     }
     let group = match &group.protocol {
+        Protocol::Share(_) => return Err(GroupError::GroupIdNotFound),
         Protocol::Classic(classic) => classic,
         Protocol::Consumer(consumer) => {
             let member = member_of(consumer, &request.member_id)?;
@@ -90,6 +91,7 @@ pub(crate) fn validate_transactional(
         return Ok(());
     }
     let is_current = match &group.protocol {
+        Protocol::Share(_) => return Err(GroupError::GroupIdNotFound),
         Protocol::Classic(classic) => {
             classic.validate_member(&request.member_id, request.group_instance_id.as_deref())?;
             classic.is_current(&request.member_id, request.generation_id)

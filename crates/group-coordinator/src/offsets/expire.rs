@@ -26,6 +26,7 @@ pub(crate) fn expired(group: &Group, retention_ms: i64, now_ms: i64) -> Vec<(Arc
                 has_known_topics,
             )
         }
+        Protocol::Share(_) => return Vec::new(),
         Protocol::Consumer(group) if group.is_dead => return Vec::new(),
         Protocol::Consumer(group) => (
             group.empty_since_ms.filter(|_| group.members.is_empty()),

@@ -10,6 +10,8 @@ use strandline_coordinator::{Reader, RecordError, Writer};
 use strandline_types::TopicId;
 use uuid::Uuid;
 
+use super::value::{Value, encode_key, flexible, list, tagged, write_names, write_numbers};
+
 /// A topic id and a partition index.
 pub(crate) type PartitionId = (TopicId, i32);
 
@@ -49,13 +51,7 @@ impl ConsumerKey {
             Self::Current(id) => (8, Some(id)),
             Self::Regex(regex) => (16, Some(regex)),
         };
-        let mut writer = Writer::default();
-        writer.i16(version);
-        writer.string("group", group_id)?;
-        if let Some(name) = name {
-            writer.string("member or expression", name)?;
-        }
-        Ok(writer.finish())
+        encode_key(version, group_id, name)
     }
 
     /// Reads the group id and the key. Returns `None` for the versions of other records.
@@ -75,28 +71,6 @@ impl ConsumerKey {
         let group_id = reader.string("group")?;
         let name = reader.string("member or expression")?;
         Ok(Some((group_id, named(name.into()))))
-    }
-}
-
-/// The value of a record.
-pub(crate) trait Value: Sized {
-    fn write(&self, writer: &mut Writer) -> Result<(), RecordError>;
-    fn read(reader: &mut Reader<'_>) -> Result<Self, RecordError>;
-
-    fn encode(&self) -> Result<Bytes, RecordError> {
-        let mut writer = flexible();
-        writer.i16(0);
-        self.write(&mut writer)?;
-        Ok(writer.finish())
-    }
-
-    fn decode(bytes: &[u8]) -> Result<Self, RecordError> {
-        let mut reader = Reader::new(bytes);
-        reader.set_flexible(true);
-        match reader.i16("value version")? {
-            0 => Self::read(&mut reader),
-            version => Err(RecordError::ValueVersion(version)),
-        }
     }
 }
 
@@ -121,7 +95,7 @@ impl Value for Epoch {
     fn read(reader: &mut Reader<'_>) -> Result<Self, RecordError> {
         Ok(Self {
             epoch: reader.i32("epoch")?,
-            stamp: tagged(reader, |field| field.i64("hash or time"))?.unwrap_or(0),
+            stamp: tagged(reader, TAG, |field| field.i64("hash or time"))?.unwrap_or(0),
         })
     }
 }
@@ -228,7 +202,7 @@ impl Value for Details {
             }),
             rebalance_timeout_ms: reader.i32("rebalance timeout")?,
             assignor: reader.nullable_string("assignor")?,
-            classic: tagged(reader, read_classic)?.flatten(),
+            classic: tagged(reader, TAG, read_classic)?.flatten(),
         })
     }
 }
@@ -361,7 +335,7 @@ fn read_held(reader: &mut Reader<'_>, default_epoch: i32) -> Result<Held, Record
     for _ in 0..reader.array_len("topics")? {
         let topic = TopicId(Uuid::from_bytes(reader.array("topic id")?));
         let indexes: Vec<i32> = list(reader, |reader| reader.i32("partition"))?;
-        let epochs: Option<Vec<i32>> = tagged(reader, |field| {
+        let epochs: Option<Vec<i32>> = tagged(reader, TAG, |field| {
             let count = field.nullable_array_len("epochs")?.unwrap_or(0);
             (0..count).map(|_| field.i32("epoch")).collect()
         })?;
@@ -373,47 +347,5 @@ fn read_held(reader: &mut Reader<'_>, default_epoch: i32) -> Result<Held, Record
     Ok(held)
 }
 
-fn flexible() -> Writer {
-    let mut writer = Writer::default();
-    writer.set_flexible(true);
-    writer
-}
-
-fn write_names(writer: &mut Writer, names: &BTreeSet<String>) -> Result<(), RecordError> {
-    writer.array_len("topics", names.len())?;
-    names
-        .iter()
-        .try_for_each(|name| writer.string("topic", name))
-}
-
-fn write_numbers(writer: &mut Writer, numbers: &[i32]) -> Result<(), RecordError> {
-    writer.array_len("numbers", numbers.len())?;
-    numbers.iter().for_each(|number| writer.i32(*number));
-    Ok(())
-}
-
-fn list<'a, T, C: FromIterator<T>>(
-    reader: &mut Reader<'a>,
-    item: impl Fn(&mut Reader<'a>) -> Result<T, RecordError>,
-) -> Result<C, RecordError> {
-    let count = reader.array_len("list")?;
-    (0..count).map(|_| item(reader)).collect()
-}
-
-/// Reads the tagged fields of a struct, and returns the one with [`TAG`].
-fn tagged<'a, T>(
-    reader: &mut Reader<'a>,
-    read: impl Fn(&mut Reader<'a>) -> Result<T, RecordError>,
-) -> Result<Option<T>, RecordError> {
-    let mut value = None;
-    reader.each_tag(|tag, field| {
-        if tag == TAG {
-            value = Some(read(field)?);
-        }
-        Ok(())
-    })?;
-    Ok(value)
-}
-
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;

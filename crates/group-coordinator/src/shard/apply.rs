@@ -43,7 +43,7 @@ impl GroupShard {
                     tracing::warn!(group = %group, %error, "could not store an empty group");
                 }
             }
-            Change::ConsumerGroup { group } => {
+            Change::Round { group } => {
                 self.with_group(&group, now_ms, effects, |group, context| {
                     group.continue_round(result, context);
                 });

@@ -51,7 +51,7 @@ impl GroupShard {
                     fail_static_rejoin(group, context, rejoin, error);
                 });
             }
-            Change::ConsumerGroup { group } => {
+            Change::Round { group } => {
                 self.with_group(group, now_ms, effects, |group, context| {
                     group.fail_round(error, context);
                 });

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use super::{GroupShard, Phase};
 use crate::context::Context;
 use crate::error::GroupError;
-use crate::group::{Group, get_or_insert};
+use crate::group::{Group, Protocol, get_or_insert};
 use crate::offsets::{self, CommitPlan, tombstones};
 use crate::query::GroupState;
 use crate::reply::Effects;
@@ -198,6 +198,12 @@ impl GroupShard {
         let (groups, mut context) = self.split(now_ms, effects);
         for group in groups.values_mut() {
             group.awaits_expiry = false;
+            if let Protocol::Share(share) = &mut group.protocol {
+                share.partitions.drop_purged(context.cluster);
+                if !share.is_stateless() {
+                    continue;
+                }
+            }
             let keys = offsets::expired(group, retention_ms, now_ms);
             let is_last = keys.len() == group.offsets.keys().count();
             let is_unused = group.state() == GroupState::Empty
@@ -277,22 +283,5 @@ fn stage_group_deletion(
     let keys = group.offsets.keys();
     let keys: Vec<_> = keys.map(|(topic, p)| (Arc::clone(topic), p)).collect();
     let (_, last) = stage_earlier_batches(group, context, &keys);
-    let records = match group.tombstones(last) {
-        Ok(records) => records,
-        Err(error) => {
-            tracing::error!(group = %group.id, %error, "cannot encode tombstones; the records stay in the log");
-            return false;
-        }
-    };
-    if records.is_empty() {
-        return false;
-    }
-    group.set_dead(true);
-    let change = Change::RemoveGroup {
-        group: Arc::clone(&group.id),
-        keys: last.to_vec(),
-        request,
-    };
-    context.stage(records, change);
-    true
+    group.stage_removal(last, request, context)
 }

@@ -4,6 +4,8 @@
 
 use std::sync::Arc;
 
+use strandline_types::TopicId;
+
 use super::{GroupShard, Phase};
 use crate::error::GroupError;
 use crate::group::{Group, Protocol};
@@ -12,6 +14,7 @@ use crate::query::{
     FetchedTopic, GroupDescription, GroupSummary, ListGroupsFilter, ListedGroup, OffsetFetchQuery,
 };
 use crate::records::PartitionId;
+use crate::share::{self, ShareGroupDescription};
 use crate::subscription::CONSUMER_PROTOCOL_TYPE;
 
 impl GroupShard {
@@ -63,16 +66,48 @@ impl GroupShard {
         Ok(group.describe())
     }
 
-    /// Like [`Self::describe_group`], but also describes a consumer group in the classic form.
-    /// Quotas need the members and their partitions of both kinds.
+    /// Like [`Self::describe_group`], but describes every type of group in the classic form.
+    /// Quotas need the members and their partitions.
     ///
     /// # Errors
     /// Fails if the shard is not active or the group is unknown.
     pub fn describe_any_group(&self, group_id: &str) -> Result<GroupDescription, GroupError> {
-        match self.groups.get(group_id).and_then(Group::consumer) {
-            Some(group) => Ok(group.describe_as_classic(&*self.cluster)),
-            None => self.describe_group(group_id),
+        match self.groups.get(group_id).map(|group| &group.protocol) {
+            Some(Protocol::Consumer(group)) => Ok(group.describe_as_classic(&*self.cluster)),
+            Some(Protocol::Share(group)) => Ok(share::describe_as_classic(group, &*self.cluster)),
+            _ => self.describe_group(group_id),
         }
+    }
+
+    /// Describes one group for ShareGroupDescribe.
+    ///
+    /// # Errors
+    /// Fails if the shard is not active, or has no share group with this id.
+    pub fn describe_share_group(
+        &self,
+        group_id: &str,
+    ) -> Result<ShareGroupDescription, GroupError> {
+        if group_id.is_empty() {
+            return Err(GroupError::InvalidGroupId);
+        }
+        self.check_active()?;
+        let group = self.groups.get(group_id).and_then(Group::share);
+        Ok(share::describe(
+            group.ok_or(GroupError::GroupIdNotFound)?,
+            &*self.cluster,
+        ))
+    }
+
+    /// Returns [`GroupSummary::share_partitions`] of one group. An unknown group has none.
+    ///
+    /// # Errors
+    /// Fails if the shard is not active.
+    pub fn share_partitions(&self, group_id: &str) -> Result<Vec<(TopicId, i32)>, GroupError> {
+        self.check_active()?;
+        Ok(self
+            .groups
+            .get(group_id)
+            .map_or_else(Vec::new, share_partitions))
     }
 
     /// Returns the groups that match the filter, sorted by id (G-81).
@@ -83,15 +118,16 @@ impl GroupShard {
     pub fn list_groups(&self, filter: &ListGroupsFilter) -> Result<Vec<ListedGroup>, GroupError> {
         self.check_active()?;
         let groups = self.groups.iter().map(|(group_id, group)| {
-            let (group_type, protocol_type) = match &group.protocol {
-                Protocol::Classic(classic) => ("classic", classic.protocol_type.as_deref()),
-                Protocol::Consumer(_) => ("consumer", Some(CONSUMER_PROTOCOL_TYPE)),
+            let protocol_type = match &group.protocol {
+                Protocol::Classic(classic) => classic.protocol_type.as_deref(),
+                Protocol::Consumer(_) => Some(CONSUMER_PROTOCOL_TYPE),
+                Protocol::Share(_) => Some(group.type_name()),
             };
             ListedGroup {
                 group_id: group_id.to_string(),
                 protocol_type: protocol_type.unwrap_or_default().to_owned(),
                 state: group.state(),
-                group_type,
+                group_type: group.type_name(),
             }
         });
         Ok(groups
@@ -114,7 +150,8 @@ impl GroupShard {
             GroupSummary {
                 id: Arc::clone(id),
                 state: group.state(),
-                is_consumer_group: group.consumer().is_some(),
+                group_type: group.type_name(),
+                share_partitions: share_partitions(group),
                 members: group.member_count(),
                 offsets: offsets.collect(),
             }
@@ -129,6 +166,11 @@ impl GroupShard {
             Phase::NotCoordinator => Err(GroupError::NotCoordinator),
         }
     }
+}
+
+fn share_partitions(group: &Group) -> Vec<PartitionId> {
+    let share = group.share().into_iter();
+    share.flat_map(|it| it.partitions.recorded()).collect()
 }
 
 fn fetch_all(offsets: &GroupOffsets, require_stable: bool) -> Vec<FetchedTopic> {

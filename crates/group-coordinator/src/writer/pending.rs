@@ -1,4 +1,4 @@
-//! The changes and responses of a consumer group that wait for the log.
+//! The changes and responses of a consumer group or share group that wait for the log.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -6,7 +6,7 @@ use strandline_coordinator::{CoordinatorRecord, RequestId};
 
 use crate::context::Context;
 use crate::error::GroupError;
-use crate::records::ConsumerKey;
+use crate::records::{ConsumerKey, ShareGroupKey};
 use crate::reply::Reply;
 
 #[derive(Debug, Default)]
@@ -24,6 +24,7 @@ pub(crate) struct GroupWriter {
 #[derive(Debug, Default)]
 pub(super) struct Work {
     pub(super) keys: BTreeSet<ConsumerKey>,
+    pub(super) share_keys: BTreeSet<ShareGroupKey>,
     /// Whether the log may have a record of the classic group that the consumer group replaced.
     pub(super) must_delete_classic: bool,
     /// Set until the log has the classic group that replaced the consumer group. No member has
@@ -34,7 +35,7 @@ pub(super) struct Work {
 
 impl Work {
     pub(super) fn has_records(&self) -> bool {
-        !self.keys.is_empty() || self.must_delete_classic
+        !self.keys.is_empty() || !self.share_keys.is_empty() || self.must_delete_classic
     }
 }
 
@@ -42,6 +43,14 @@ impl GroupWriter {
     /// Returns true if the log has every change.
     pub(crate) fn is_idle(&self) -> bool {
         self.current.is_none() && !self.next.has_records()
+    }
+
+    /// Returns true until the round with the key's last change is complete.
+    pub(crate) fn is_writing(&self, key: &ShareGroupKey) -> bool {
+        let current = self.current.iter().map(|(work, _)| work);
+        current
+            .chain([&self.next])
+            .any(|work| work.share_keys.contains(key))
     }
 
     pub(crate) fn is_failing(&self) -> bool {

@@ -7,8 +7,8 @@ use bytes::{BufMut, Bytes};
 use strandline_coordinator::RequestId;
 use strandline_group_coordinator::{
     Cluster, ConsumerGroupDescription, ConsumerHeartbeatReply, ConsumerHeartbeatRequest,
-    GroupError, MatchedTopics, OffsetCommitRequest, Reply, Request, Timing, TopicPartitions,
-    TopicPattern,
+    GroupError, MatchedTopics, OffsetCommitRequest, Reply, Request, ShareTiming, Timing,
+    TopicPartitions, TopicPattern,
 };
 use strandline_types::TopicId;
 use uuid::Uuid;
@@ -21,7 +21,9 @@ pub(crate) const T: TopicId = TopicId(Uuid::from_u128(1));
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct TestCluster {
-    version: i64,
+    pub(crate) version: i64,
+    /// The deleted topics that can be undeleted.
+    pub(crate) kept: BTreeMap<TopicId, i32>,
     pub(crate) topics: BTreeMap<String, (TopicId, i32)>,
     pub(crate) assignment_interval_ms: i32,
 }
@@ -42,6 +44,17 @@ impl Cluster for TestCluster {
     fn topic_name(&self, id: TopicId) -> Option<&str> {
         let mut topics = self.topics.iter();
         topics.find_map(|(name, topic)| (topic.0 == id).then_some(name.as_str()))
+    }
+
+    fn is_purged(&self, id: TopicId) -> bool {
+        self.topic_name(id).is_none() && !self.kept.contains_key(&id)
+    }
+
+    fn share_timing(&self, _: &str) -> ShareTiming {
+        ShareTiming {
+            session_timeout_ms: SESSION_MS as i32,
+            heartbeat_interval_ms: HEARTBEAT_MS,
+        }
     }
 
     fn timing(&self, _: &str) -> Timing {

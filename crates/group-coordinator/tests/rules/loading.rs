@@ -193,7 +193,7 @@ fn last_record_of_a_key_wins() {
     loader.feed(&first.key, None).unwrap();
     feed(&mut loader, &first);
     feed(&mut loader, &last);
-    for version in [4_u8, 9, 15, 17, 99] {
+    for version in [4_u8, 9, 17, 23, 99] {
         loader
             .feed(&[0, version, 1, 2, 3], Some(b"whatever"))
             .unwrap();

@@ -1,12 +1,13 @@
 //! Asks the leader of some partitions for high watermarks and timestamps. It may be this broker.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::join_all;
 use strandline_hosting::{FirstUnread, Partition};
 use strandline_metadata::TopicImage;
-use strandline_types::{BrokerId, Offset};
+use strandline_types::{BrokerId, Offset, TopicId};
 use strandline_wire::messages::TopicName;
 use strandline_wire::messages::list_offsets_request::{
     ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
@@ -23,6 +24,37 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 const LIST_OFFSETS_VERSION: i16 = 8;
 /// The timestamp that requests the high watermark.
 const LATEST: i64 = -1;
+
+/// Returns the high watermarks of sorted partitions, except those whose leader does not respond.
+pub(crate) async fn high_watermarks(
+    broker: &Broker,
+    peers: &Peers,
+    partitions: &[(TopicId, i32)],
+) -> HashMap<(TopicId, i32), Offset> {
+    let image = broker.image();
+    let mut by_leader: BTreeMap<BrokerId, Vec<Question>> = BTreeMap::new();
+    for &(id, partition) in partitions {
+        if let Some(topic) = image.topics().by_id(id)
+            && let Some(leader) = topic.partition(partition).and_then(|it| it.leader)
+        {
+            by_leader.entry(leader).or_default().push(Question {
+                topic: Arc::clone(topic),
+                partition,
+                offsets: Vec::new(),
+            });
+        }
+    }
+    let calls = by_leader.into_iter().map(|(id, questions)| async move {
+        let ends = Leader { broker, peers, id }
+            .high_watermarks(&questions)
+            .await;
+        questions.into_iter().zip(ends)
+    });
+    let answers = join_all(calls).await.into_iter().flatten();
+    answers
+        .filter_map(|(it, end)| Some(((it.topic.id(), it.partition), end?)))
+        .collect()
+}
 
 /// The committed offsets of all groups in one partition.
 #[derive(Debug)]

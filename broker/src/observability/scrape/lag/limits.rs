@@ -51,7 +51,8 @@ mod tests {
 
     fn group(id: &str, offsets: i32) -> GroupSummary {
         GroupSummary {
-            is_consumer_group: false,
+            group_type: "classic",
+            share_partitions: Vec::new(),
             id: id.into(),
             state: GroupState::Empty,
             members: 0,

@@ -5,9 +5,9 @@ use std::fmt::Debug;
 use super::*;
 use crate::records::RecordKey;
 
-const TOPIC: TopicId = TopicId(Uuid::from_u128(7));
+pub(crate) const TOPIC: TopicId = TopicId(Uuid::from_u128(7));
 
-fn check<T: Value + PartialEq + Debug>(value: &T, hex: &str) {
+pub(crate) fn check<T: Value + PartialEq + Debug>(value: &T, hex: &str) {
     let byte = |at| u8::from_str_radix(&hex[at..at + 2], 16).unwrap();
     let golden: Vec<u8> = (0..hex.len()).step_by(2).map(byte).collect();
     assert_eq!(value.encode().unwrap(), golden);
