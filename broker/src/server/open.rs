@@ -313,6 +313,7 @@ fn coordinators(
     host: &Host,
     served: &Served,
     producer_ids: &Arc<ProducerIds>,
+    share_states: &Arc<ShareStates>,
     NodeSecurity { tls, .. }: &NodeSecurity,
     shutdown: &Shutdown,
 ) -> Coordinators {
