@@ -25,6 +25,7 @@ mod quotas;
 mod reassignments;
 mod request_memory;
 mod sasl;
+mod share_groups;
 mod tokens;
 mod topic_pages;
 mod transaction_ends;
