@@ -101,7 +101,7 @@ impl Partitions {
         self.ready.len() < ready
     }
 
-    /// Repeats `Ensure` for all subscribed partitions. They stay assigned meanwhile.
+    /// Repeats `Ensure` for all subscribed partitions. They stay assigned in the meantime.
     pub(super) fn verify_again(&mut self) {
         self.unverified.extend(&self.ready);
     }

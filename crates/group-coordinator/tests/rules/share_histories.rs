@@ -178,7 +178,7 @@ fn run(steps: &[(u8, usize)]) -> String {
 
 proptest! {
     #[test]
-    fn a_share_group_recovers_and_leaves_nothing_behind(
+    fn a_share_group_recovers_and_can_be_deleted_completely(
         steps in prop::collection::vec((0..28_u8, 0..12_usize), 0..120),
     ) {
         prop_assert_eq!(run(&steps), run(&steps));
