@@ -146,6 +146,7 @@ install_spark() {
 install_go() {
   mkdir -p "$tools/bin"
   (cd "$tests/clients/go" && go build -o "$tools/bin/franz-go-client" . && go build -o "$tools/bin/sarama-client" ./sarama)
+  (cd "$tests/clients/go" && go build -o "$tools/bin/bench-queue" ./queue)
 }
 
 install_bench() {
@@ -245,7 +246,7 @@ provide_console
 step prometheus /etc/debian_version
 step bench "$tests"/bench/load/*
 step clock "$tests/stories/histories/clock.c"
-step go "$tests"/clients/go/*.go "$tests"/clients/go/sarama/*.go "$tests/clients/go/go.sum"
+step go "$tests"/clients/go/*.go "$tests"/clients/go/{queue,sarama}/*.go "$tests/clients/go/go.sum"
 provide_minio
 # Only the audit needs cargo-deny. Compiling it would take several minutes.
 if command -v micromamba >/dev/null && [ ! -x "$tools/deny/bin/cargo-deny" ]; then

@@ -4,5 +4,5 @@
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 tools=${STRANDLINE_TOOLS:-$here/../../.tools}
-if [ ! -x "$tools/bin/bench-load" ] || [ ! -x "$tools/venv/bin/python" ]; then bash "$here/../install.sh"; fi
+if [ ! -x "$tools/bin/bench-load" ] || [ ! -x "$tools/bin/bench-queue" ] || [ ! -x "$tools/venv/bin/python" ]; then bash "$here/../install.sh"; fi
 exec env PYTHONUNBUFFERED=1 "$tools/venv/bin/python" "$here/bench.py" "$@"

@@ -64,6 +64,8 @@ GOALS = (
     Goal("transactions-100x1k", "overhead", "≤", 0.03),
     Goal("compaction", "clean_mb_per_cpu_s", "≥", 150),
     Goal("groups", "cpu_us_per_commit", "≤", 25),
+    Goal("queue", "records_per_s", "≥", 1.5, "kafka"),
+    Goal("queue", "cpu_s_per_mrec", "≤", 0.5, "kafka"),
     Goal("restarts", "after_stop_s", "≤", 1),
     Goal("restarts", "after_kill_s", "≤", 3),
     *_hot("replicated", 0.40, 1.5),

@@ -2,6 +2,7 @@
 
 # name → (label, number format), in table order
 METRICS = {
+    "records_per_s": ("records/s", "{:.0f}"),
     "mb_per_s": ("MB/s", "{:.0f}"),
     "cpu_s_per_gb": ("broker CPU s/GB", "{:.3f}"),
     "cpu_s_per_mrec": ("broker CPU s/million records", "{:.3f}"),
