@@ -157,7 +157,11 @@ mod tests {
             (b"\0\x05\0\x01g\0\x01b", Some(b"subscription")),
             (b"\0\x05\0\x01g\0\x01b", None),
             (b"\0\x63unknown", Some(b"value")),
-(b"\0\x0a\0\x01s\0\x01a", Some(b"subscription")),(b"\0\x0d\0\x01s\0\x01a", Some(b"target")),(b"\0\x0e\0\x01s\0\x01a", Some(b"assignment")),(b"\0\x0b\0\x01s", Some(b"epoch")),(b"\0\x0f\0\x01s", Some(b"topics")),
+            (b"\0\x0a\0\x01s\0\x01a", Some(b"subscription")),
+            (b"\0\x0d\0\x01s\0\x01a", Some(b"target")),
+            (b"\0\x0e\0\x01s\0\x01a", Some(b"assignment")),
+            (b"\0\x0b\0\x01s", Some(b"epoch")),
+            (b"\0\x0f\0\x01s", Some(b"topics")),
         ];
         let mut builder = BatchBuilder::new(Compression::None, TimestampType::CreateTime, 0);
         for (key, value) in records {
