@@ -15,6 +15,7 @@ Case = namedtuple("Case", "row title has_acls denial")
 # Retention would delete older records during a test.
 STARTED_MS = int(1000 * time.time())
 EVERYTHING = ("All Topic *", "All Group *", "All TransactionalId *", "All Cluster")
+SHARE_JOIN = {"GroupId": "workers", "MemberId": "one", "SubscribedTopicNames": ["orders"]}
 
 
 class Row:
@@ -50,6 +51,10 @@ def fetch(topic, topic_id=messages.NO_ID):
     return {"Topics": [{"Topic": topic, "TopicId": topic_id, "Partitions": [{"Partition": 0, "PartitionMaxBytes": 1000}]}]}
 
 
+def share_reset(offset):
+    return {"GroupId": "idle", "Topics": [{"TopicName": "orders", "Partitions": [{"StartOffset": offset}]}]}
+
+
 def rows(ids):
     """Returns the table. `ids` has the ids of the topics that `prepare` creates."""
     orders, by_id = ids["orders"], {"Name": None, "TopicId": ids["doomed"]}
@@ -61,6 +66,13 @@ def rows(ids):
 
     def offsets_of(topics):
         return {"GroupId": "readers", "Topics": topics, "Groups": [{"GroupId": "readers", "Topics": topics}]}
+
+    def shared(epoch, *batches):
+        topics = [{"TopicId": orders, "Partitions": [{"AcknowledgementBatches": list(batches)}]}]
+        return {"GroupId": "workers", "MemberId": "one", "ShareSessionEpoch": epoch, "Topics": topics}
+
+    def share_offsets_of(topics):
+        return {"Groups": [{"GroupId": "idle", "Topics": topics}]}
 
     def settings(kind, name, setting, **more):
         return {"Resources": [{"ResourceType": kind, "ResourceName": name, "Configs": [{"Name": setting, "Value": "50000" if kind == 32 else "86400001", **more}]}]}
@@ -120,6 +132,16 @@ def rows(ids):
         Row("OffsetDelete", {"GroupId": "readers", "Topics": [{"Name": "orders", "Partitions": [{}]}]}, "Delete Group readers", "Read Topic orders"),
         Row("DeleteGroups", {"GroupsNames": ["readers"]}, "Delete Group readers"),
 
+        Row("ShareGroupHeartbeat", SHARE_JOIN, "Read Group workers", "Describe Topic orders"),
+        Row("ShareGroupDescribe", {"GroupIds": ["workers"], "IncludeAuthorizedOperations": True}, "Describe Group workers", "Describe Topic orders"),
+        Row("ShareFetch", {**shared(0), "MaxRecords": 1, "BatchSize": 1}, "Read Group workers", "Read Topic orders"),
+        # Only a request with a session reaches the check of its topics. test_share_access.py tests that.
+        Row("ShareAcknowledge", {**shared(1, {"AcknowledgeTypes": [1]}), "MemberId": "none"}, "Read Group workers"),
+        Row("DescribeShareGroupOffsets", share_offsets_of([{"TopicName": "orders", "Partitions": [0]}]), "Describe Group idle", "Describe Topic orders"),
+        Row("DescribeShareGroupOffsets", share_offsets_of(None), "Describe Group idle", ("Describe Topic orders", "orders")),
+        Row("AlterShareGroupOffsets", share_reset(1), "Read Group idle", "Read Topic orders"),
+        Row("DeleteShareGroupOffsets", {"GroupId": "idle", "Topics": [{"TopicName": "orders"}]}, "Delete Group idle", "Read Topic orders"),
+
         Row("InitProducerId", {"TransactionalId": None}, "IdempotentWrite Cluster|Write Topic *"),
         Row("InitProducerId", {"TransactionalId": "fresh", "TransactionTimeoutMs": 1000}, "Write TransactionalId fresh"),
         Row("AddPartitionsToTxn", {"V3AndBelowTransactionalId": "other", "V3AndBelowTopics": partitions},
@@ -159,11 +181,11 @@ def rows(ids):
 
 
 # The users of the cases. Cases with the same ACLs share a user.
-USERS = [f"user{number}" for number in range(150)]
+USERS = [f"user{number}" for number in range(170)]
 
 
 def prepare(address):
-    """Creates the topics, a committed offset, a consumer group and an open transaction as a super user. Returns the ids of the topics."""
+    """Creates the topics, a committed offset, a consumer group, two share groups and an open transaction as a super user. Returns the ids of the topics."""
     with wire.Connection(address, timeout=60) as admin:
         def succeed(api, version, request):
             return wait_until(lambda: not messages.errors(response := messages.call(admin, api, version, request)) and response, api, 60)
@@ -178,6 +200,8 @@ def prepare(address):
         succeed("IncrementalAlterConfigs", 1, {"Resources": [{"ResourceType": 32, "ResourceName": "members",
                                                               "Configs": [{"Name": "consumer.session.timeout.ms", "Value": "60000"}]}]})
         succeed("ConsumerGroupHeartbeat", 1, raw_group.joining("members", "one", SubscribedTopicNames=["orders"]))
+        succeed("AlterShareGroupOffsets", 0, share_reset(0))
+        wait_until(lambda: succeed("ShareGroupHeartbeat", 1, SHARE_JOIN)["Assignment"]["TopicPartitions"], "an assignment in the share group", 60)
         producer = succeed("InitProducerId", 1, {"TransactionalId": "open", "TransactionTimeoutMs": 900_000})
         succeed("AddPartitionsToTxn", 3, {"V3AndBelowTransactionalId": "open", "V3AndBelowProducerId": producer["ProducerId"],
                                           "V3AndBelowProducerEpoch": producer["ProducerEpoch"], "V3AndBelowTopics": [{"Name": "ledger", "Partitions": [0]}]})

@@ -70,7 +70,7 @@ def every_api(check, broker, address):
         """Describes everything that a request of the table can change."""
         asks = [("Metadata", 12, {"Topics": None}), ("ListTransactions", 0, {}), ("DescribeAcls", 3, access.ANY_ACL),
                 ("DescribeUserScramCredentials", 0, {}), ("DescribeClientQuotas", 1, {}), ("OffsetFetch", 7, {"GroupId": "readers", "Topics": None}),
-                ("Fetch", 12, access_table.fetch("orders")),
+                ("Fetch", 12, access_table.fetch("orders")), ("DescribeShareGroupOffsets", 1, {"Groups": [{"GroupId": "idle", "Topics": None}]}),
                 ("DescribeConfigs", 4, {"Resources": [{"ResourceType": 2, "ResourceName": "orders"}]})]
         with wire.Connection(broker.bootstrap, timeout=60) as admin:
             return [messages.call(admin, *each) for each in asks]

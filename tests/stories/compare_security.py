@@ -127,7 +127,7 @@ def responses(kind, versions=None):
     broker = kind({**access.authorizer("ANONYMOUS"), "sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-256", "num.partitions": "1",
                    "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,USERS:SASL_PLAINTEXT",
                    "listener.name.users.plain.sasl.jaas.config": access.jaas(access_table.USERS), "offsets.topic.num.partitions": "1",
-                   "transaction.state.log.num.partitions": "1",
+                   "transaction.state.log.num.partitions": "1", "share.coordinator.state.topic.num.partitions": "1",
                    "listener.name.users.scram-sha-256.sasl.jaas.config": "org.apache.kafka.common.security.scram.ScramLoginModule required;"})
     broker.port, broker.second_port, port = free_ports(3)
     address = f"127.0.0.1:{port}"
