@@ -61,16 +61,21 @@ impl ShareCoordinators {
         self.shards.on_deleted();
     }
 
-    /// Executes a request in the coordinator of partition `index`.
+    /// Executes a request in the coordinator of partition `index`, if `is_current` holds under its lock.
     pub(crate) async fn submit(
         &self,
         index: i32,
         key: ShareKey,
         request: StateRequest,
+        is_current: impl FnOnce(&ShareKey) -> bool,
     ) -> StateReply {
         let shard = self.shards.at(index).ok_or(StateError::Unavailable)?;
-        let reply = shard.submit(None, |machine, id, now| {
-            machine.handle(id, key, request, now)
+        let reply = shard.submit(None, |machine, id, now| match is_current(&key) {
+            true => machine.handle(id, key, request, now),
+            false => Effects {
+                replies: vec![(id, Err(StateError::Unavailable))],
+                ..Effects::default()
+            },
         });
         reply.await.ok_or(StateError::Unavailable)?
     }
@@ -84,8 +89,13 @@ impl ShareCoordinators {
         for shard in self.shards.all() {
             for key in shard.read(|machine| machine.keys_of(is_gone)) {
                 // The first poll appends. If that fails, the next coordinator finds the key again.
-                self.submit(shard.partition.id.partition, key, StateRequest::Delete)
-                    .now_or_never();
+                self.submit(
+                    shard.partition.id.partition,
+                    key,
+                    StateRequest::Delete,
+                    |_| true,
+                )
+                .now_or_never();
             }
         }
     }

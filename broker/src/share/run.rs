@@ -1,4 +1,4 @@
-//! The result of one read, divided into batches that different members can get.
+//! The result of one read, divided into batches that different members can get. Rules: SG-23.
 
 use std::collections::HashSet;
 use std::ops::Range;

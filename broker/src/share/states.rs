@@ -6,12 +6,13 @@
 use std::time::Duration;
 
 use futures::future::join_all;
+use strandline_coordinator::partition_for_key;
 use strandline_env::Clock;
 use strandline_metadata::Metadata;
 use strandline_share::{ShareKey, StateError, StateReply, StateRequest, StateSummary};
-use strandline_types::{BrokerId, SHARE_GROUP_STATE_TOPIC};
+use strandline_types::{BrokerId, CONSUMER_OFFSETS_TOPIC, SHARE_GROUP_STATE_TOPIC};
 
-use crate::cluster::peers::{Bundles, Peers};
+use crate::cluster::peers::{Bundles, Peers, RequestOrder, Sender};
 use crate::coordinators::ShareCoordinators;
 
 /// The field's tag, in requests and in responses.
@@ -34,6 +35,7 @@ pub(crate) struct ShareStates {
     metadata: Metadata,
     clock: Clock,
     peers: Peers,
+    order: RequestOrder,
     bundles: Bundles<Routed, StateReply>,
 }
 
@@ -51,6 +53,7 @@ impl ShareStates {
             metadata,
             clock,
             peers,
+            order: RequestOrder::default(),
             bundles: Bundles::new(MAX_BUNDLE),
         }
     }
@@ -78,15 +81,42 @@ impl ShareStates {
     }
 
     /// Executes another broker's requests.
-    pub(crate) async fn serve(&self, requests: Vec<Routed>) -> Vec<StateReply> {
-        let submit = |(index, key, request)| self.local.submit(index, key, request);
-        join_all(requests.into_iter().map(submit)).await
+    pub(crate) async fn serve(&self, sender: &Sender, requests: Vec<Routed>) -> Vec<StateReply> {
+        join_all(
+            requests
+                .into_iter()
+                .map(|it| self.execute(Some(sender), it)),
+        )
+        .await
+    }
+
+    /// Executes a request of another broker, or of this one.
+    ///
+    /// A late deletion or reset would destroy newer state. So the sender must still coordinate the
+    /// group, and none of its later requests may have run (SG-24).
+    async fn execute(&self, sender: Option<&Sender>, (index, key, request): Routed) -> StateReply {
+        let is_order = matches!(
+            request,
+            StateRequest::Ensure { .. } | StateRequest::Reset { .. } | StateRequest::Delete
+        );
+        let is_current = |key: &ShareKey| {
+            let coordinator = || {
+                self.route(CONSUMER_OFFSETS_TOPIC, |count| {
+                    partition_for_key(&key.group_id, count)
+                })?
+                .1
+            };
+            sender.is_none_or(|it| self.order.run(it, || ()).is_some())
+                && (!is_order
+                    || coordinator() == Some(sender.map_or(self.node_id, |it| it.broker_id)))
+        };
+        self.local.submit(index, key, request, is_current).await
     }
 
     async fn attempt(&self, key: ShareKey, request: StateRequest) -> StateReply {
-        match self.route(&key) {
+        match self.route(SHARE_GROUP_STATE_TOPIC, |count| key.state_partition(count)) {
             Some((index, Some(leader))) if leader == self.node_id => {
-                self.local.submit(index, key, request).await
+                self.execute(None, (index, key, request)).await
             }
             Some((index, Some(leader))) => {
                 let send = |requests| self.send(leader, requests);
@@ -104,10 +134,10 @@ impl ShareStates {
     }
 
     /// Returns the coordinator's partition and its leader, if the topic exists.
-    fn route(&self, key: &ShareKey) -> Option<(i32, Option<BrokerId>)> {
+    fn route(&self, topic: &str, choose: impl Fn(i32) -> i32) -> Option<(i32, Option<BrokerId>)> {
         let image = self.metadata.image();
-        let topic = image.topics().by_name(SHARE_GROUP_STATE_TOPIC)?;
-        let index = key.state_partition(i32::try_from(topic.partitions().len()).ok()?);
+        let topic = image.topics().by_name(topic)?;
+        let index = choose(i32::try_from(topic.partitions().len()).ok()?);
         Some((index, topic.partition(index)?.leader))
     }
 

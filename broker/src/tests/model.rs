@@ -33,6 +33,7 @@ mod producer_ids;
 mod producing;
 mod requested_markers;
 mod restored_backups;
+mod share_state;
 mod shutdown;
 mod situations;
 mod tiering_faults;

@@ -1,4 +1,4 @@
-//! The records of one partition that are in flight for one share group.
+//! The records of one partition that are in flight for one share group. Rules: SG-21, SG-22.
 //!
 //! **Consistency**: a change applies at once, and returns a [`Ticket`]. The caller may tell a client
 //! of the change only when a [`Save`] with that ticket or a later one has succeeded. This includes

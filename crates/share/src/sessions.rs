@@ -1,5 +1,5 @@
 //! The share sessions of a broker. A session has the partitions that a member fetches, and ends with
-//! the connection that opened it.
+//! the connection that opened it. Rules: SG-20.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

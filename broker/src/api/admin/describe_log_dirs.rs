@@ -63,19 +63,24 @@ async fn serve_broker(
     ]
     .iter()
     .find_map(|tag| fields.get_key_value(tag))?;
-    let is_broker = matches!(context.sender(fields), Ok(Some(_)));
-    let field = is_broker
-        .then_some(field)
+    let sender = context.sender(fields).ok().flatten();
+    let sender = sender
+        .as_ref()
         .ok_or("the sender is not a registered broker");
+    let field = sender.map(|_| field);
     let encoded = match *tag {
         EXPORT_TAG => serde_json::to_vec(&match decode(field) {
             Ok(step) => context.broker.export.handle(step).await,
             Err(why) => Err(why),
         }),
-        SHARE_STATE_TAG => serde_json::to_vec(&match decode(field) {
-            Ok(requests) => Ok(context.broker.share_states.serve(requests).await),
-            Err(why) => Err(why),
-        }),
+        SHARE_STATE_TAG => {
+            serde_json::to_vec(&match decode(field).and_then(|it| Ok((sender?, it))) {
+                Ok((sender, requests)) => {
+                    Ok(context.broker.share_states.serve(sender, requests).await)
+                }
+                Err(why) => Err(why),
+            })
+        }
         DEAD_LETTER_TAG => serde_json::to_vec(&match field {
             Ok(field) => dead_letter_topic::append(&context.broker, field.clone()).await,
             Err(why) => Err(why.to_owned()),
