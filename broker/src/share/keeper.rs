@@ -1,6 +1,6 @@
 //! The task of a share partition. It loads the state, saves the changes, and expires the locks.
 //!
-//! One save is in progress at a time, and the next one includes all changes made meanwhile.
+//! One save is in progress at a time, and the next one includes all changes made since.
 //!
 //! **Crash safety**: unsaved changes were never reported to a client. Locks end with the task.
 

@@ -9,7 +9,7 @@ use crate::tests::model::client::Deadline;
 use crate::tests::model::world::World;
 
 // SG-24
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test]
 async fn a_late_deletion_or_reset_leaves_newer_state_alone() {
     let world = World::coordinating("g").await;
     let broker = world.broker();
@@ -34,7 +34,7 @@ async fn a_late_deletion_or_reset_leaves_newer_state_alone() {
             .await;
         replies.remove(0).map(|it| it.start_offset)
     };
-    let deadline = Deadline::new();
+    let deadline = Deadline::begin();
     while send(me.broker_id, 5, StateRequest::Reset { start_offset: 7 })
         .await
         .is_err()

@@ -16,7 +16,7 @@ use crate::share::keeper;
 use crate::share::queue::{Closed, Queue};
 
 /// Even a fetch that does not wait for records waits this long for state and memory.
-const PATIENCE: Duration = Duration::from_secs(1);
+const STEP_TIMEOUT: Duration = Duration::from_secs(1);
 /// The pause after a read without a result.
 const READ_RETRY: Duration = Duration::from_millis(20);
 
@@ -35,7 +35,7 @@ pub(super) async fn gather(
         is_loading: false,
         retry_at: None,
         is_bucket_slow: false,
-        patience: clock.after(PATIENCE),
+        load_deadline: clock.after(STEP_TIMEOUT),
     };
     let (last, first) = session
         .partitions
@@ -67,7 +67,7 @@ pub(super) async fn gather(
             deadline = deadline.min(clock.after(millis_or_zero(member.limits.lock_ms)));
         }
         let end = if gather.is_loading {
-            deadline.max(gather.patience)
+            deadline.max(gather.load_deadline)
         } else {
             deadline
         };
@@ -97,7 +97,7 @@ struct Gather<'a> {
     member: &'a ShareMember<'a>,
     haul: &'a mut Haul,
     failures: Vec<(PartitionId, Failure)>,
-    patience: Instant,
+    load_deadline: Instant,
     /// Whether a queue of this round was not ready.
     is_loading: bool,
     /// Whether a cold read of this round had no result.
@@ -158,7 +158,7 @@ impl Gather<'_> {
         let (context, isolation) = (self.member.context, self.member.settings.isolation_level);
         let (clock, mut turn) = (&context.broker.clock, None);
         // A long stretch of aborted records must not hold the response.
-        let until = clock.after(PATIENCE);
+        let until = clock.after(STEP_TIMEOUT);
         while let Some(offset) = self.next_offset(queue) {
             let buffered = queue.buffer.lock().find(offset, isolation);
             let run = if let Some(run) = buffered {

@@ -1,4 +1,4 @@
-//! A coordinator with its replicated log, behind an unreliable network.
+//! A coordinator with its replicated log, and an unreliable network.
 
 use std::collections::VecDeque;
 
