@@ -15,6 +15,8 @@ from client_commands import Commands, json_lines
 from kafka_peer import Kafka
 from operated import DAY_MS, eventually
 from s3_server import S3Server
+from share_queue import Queue
+from share_session import Ack
 from strandline import Strandline
 
 SCRAM = "org.apache.kafka.common.security.scram.ScramLoginModule required"
@@ -100,6 +102,10 @@ def settings_change_one_at_a_time(site):
     site.run("configs set --topic tuned retention.bytes=2GiB")
     site.run("configs unset --topic tuned retention.ms")
     await_values("--topic tuned", "topic", {"segment.ms": "3600000", "retention.bytes": str(2 << 30), "retention.ms": None})
+    site.run("configs set --group tuned share.auto.offset.reset=earliest share.record.lock.duration.ms=45s")
+    site.run("configs unset --group tuned share.auto.offset.reset")
+    await_values("--group tuned", "group", {"share.record.lock.duration.ms": "45000", "share.auto.offset.reset": None})
+    assert "has no setting" in site.error("configs unset --group tuned share.offset.reset")
     (site.folder / "value").write_text("2000000\n")
     for target, source in (("--cluster", "cluster"), (f"--broker {site.result('cluster')['brokers'][0]['broker']}", "broker")):
         site.run(f"configs set {target} --from-file", f"message.max.bytes={site.folder}/value")
@@ -219,6 +225,34 @@ def groups_show_their_lag_and_are_reset_when_idle(site):
         assert "does not exist" in site.error("groups describe", group)
 
 
+def share_groups_show_their_lag_and_are_reset_when_idle(site):
+    queue = Queue(site, "jobs").create()
+    queue.write(10)
+    site.run("groups reset plain --topic jobs --to end")
+    assert "not a share group" in site.error("groups reset plain --share --to start")
+    site.run("groups reset jobs --share --topic jobs --to 2")
+    assert {it["group"]: it["type"].lower() for it in site.result("groups list")}["jobs"] == "share"
+    for member in "ab":
+        queue.group.join(member, "jobs")
+    session = queue.session()
+    assert min(session.take(8)) == 2
+    assert session.close(Ack(2, 3), Ack(7, 9)) == 0
+    queue.await_progress(4, 3)
+    found = site.result("groups describe jobs")
+    assert (found["type"], found["lag"], sorted(it["member"] for it in found["members"])) == ("share", 3, ["a", "b"])
+    assert [(it["offset"], it["end"], it["member"], it["members"]) for it in found["partitions"]] == [(4, 10, None, 2)]
+    assert site.result("groups reset jobs --to start --dry-run")["partitions"][0]["change"] == -4
+    for command in ("groups reset jobs --to start", "groups delete jobs"):
+        assert "active members" in site.error(command)
+    for member in "ab":
+        queue.group.leave(member)
+    site.run("groups reset jobs --to 1")
+    queue.await_progress(1, 9)
+    assert b"share group jobs: Empty, 0 members, lag 9" in site.run("groups delete jobs")
+    assert "does not exist" in site.error("groups describe jobs")
+    queue.disconnect()
+
+
 def a_terminal_gets_text_and_a_pipe_gets_bytes(site):
     site.run("topics create hostile")
     line = f"{HOSTILE}:{HOSTILE}\n".encode()
@@ -317,6 +351,7 @@ def test_commands(kind, tmp_path, subtests):
             only_committed_records_are_printed,
             compaction_leaves_gaps,
             groups_show_their_lag_and_are_reset_when_idle,
+            share_groups_show_their_lag_and_are_reset_when_idle,
             a_terminal_gets_text_and_a_pipe_gets_bytes,
             a_closed_pipe_is_a_normal_end,
             mistakes_that_the_protocol_accepts_are_named,

@@ -23,6 +23,7 @@ from faulty_store import DENY, FaultyStore
 from kafka_tools import tool
 from operated import COLD, COMPACTED, DAY_MS, QUICKLY_COMPACTED, eventually, numbered, succeeded
 from replay_broker import COMMITTED, OUT_OF_RANGE, UNCOMMITTED, ReplayBroker, await_same, fetch, read, state
+from share_group import ShareGroup
 from strandline import Strandline
 from upgrade import build_release
 
@@ -150,6 +151,9 @@ def test_two_brokers_with_their_own_offsets_after_the_cluster_is_gone(operate, r
     assert wire.delete_topic(first.bootstrap, "orders") == POLICY_VIOLATION
     assert wire.set_topic_config(first.bootstrap, "orders", "retention.ms", "1") == POLICY_VIOLATION
     assert "read-only replay broker" in AdminCommands(first).run("cut").stderr
+    refusal = ShareGroup(first, "workers").heartbeat("one", 0, ["orders"])
+    assert (refusal["ErrorCode"], "has no share groups" in refusal["ErrorMessage"]) == (POLICY_VIOLATION, True)
+    assert "does not exist" in AdminCommands(first).run("groups", "describe", "workers").stderr
     for words in ("topics describe orders", "groups describe readers"):
         assert "orders" in succeeded(AdminCommands(first).run(*words.split()))
     assert first.terminate() == 0

@@ -16,9 +16,9 @@ use crate::settings::ServerArgs;
 pub enum Command {
     /// Lists, describes, creates, deletes and uploads topics.
     Topics(TopicsOptions),
-    /// Shows consumer groups and their lag, resets their offsets, and deletes them.
+    /// Shows consumer and share groups with their lag, resets their offsets, and deletes them.
     Groups(GroupsOptions),
-    /// Shows and changes the settings of a topic, a broker or the running cluster.
+    /// Shows and changes the settings of a topic, a group, a broker or the running cluster.
     Configs(ConfigsOptions),
     /// Lists, adds and deletes ACLs.
     Acls(AclsOptions),

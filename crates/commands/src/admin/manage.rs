@@ -3,6 +3,7 @@
 pub(super) mod acls;
 pub(super) mod cluster;
 pub(super) mod configs;
+mod group_offsets;
 mod group_state;
 pub(super) mod groups;
 mod listing;

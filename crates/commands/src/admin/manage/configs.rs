@@ -22,6 +22,7 @@ use crate::progress::count;
 pub(super) const COLUMNS: &[&str] = &["name", "value", "with_unit", "source"];
 const TOPIC: i8 = 2;
 const BROKER: i8 = 4;
+const GROUP: i8 = 32;
 const SET: i8 = 0;
 const DELETE: i8 = 1;
 
@@ -30,6 +31,7 @@ const DELETE: i8 = 1;
 #[command(after_help = "Examples:
   strandline configs get --topic orders --all
   strandline configs set --topic orders retention.ms=90d retention.bytes=2TB
+  strandline configs set --group workers share.auto.offset.reset=earliest
   strandline configs unset --cluster log.retention.ms --dry-run")]
 pub struct ConfigsOptions {
     #[command(subcommand)]
@@ -84,6 +86,9 @@ struct Target {
     /// The settings of this topic.
     #[arg(long)]
     topic: Option<String>,
+    /// The settings of this consumer group or share group. It need not exist yet.
+    #[arg(long)]
+    group: Option<String>,
     /// The settings of the broker with this node.id.
     #[arg(long, value_name = "ID")]
     broker: Option<i32>,
@@ -188,6 +193,14 @@ impl Resource {
             // ALTER_CONFIGS does not imply DESCRIBE, so only the request itself can check the topic.
             return Ok(Self::topic(topic));
         }
+        if let Some(group) = &target.group {
+            return Ok(Self {
+                kind: GROUP,
+                name: group.clone(),
+                title: format!("group {group}"),
+                to: To::Controller,
+            });
+        }
         let brokers = router.metadata(Some(&[])).await?.brokers;
         let (name, title, to) = match target.broker {
             None => (String::new(), "the cluster".to_owned(), To::Controller),
@@ -227,6 +240,7 @@ impl Resource {
                 3 => "cluster",
                 4 => "static",
                 5 => "default",
+                8 => "group",
                 _ => "other",
             };
             let value = it.value.as_deref();
@@ -238,7 +252,7 @@ impl Resource {
         Ok(sorted(rows.collect(), &["name"]))
     }
 
-    /// The cluster removes unknown settings without an error. Only a topic lists all its valid names.
+    /// The cluster removes unknown settings without an error. Only topics and groups list all their valid names.
     async fn check_names(&self, router: &Router, names: &[String]) -> Result<(), AdminError> {
         let rows = self.describe(router).await?;
         for name in names
@@ -246,7 +260,7 @@ impl Resource {
             .filter(|&name| rows.iter().all(|it| it["name"] != *name))
         {
             let why = format!("{} has no setting {name}", self.title);
-            if self.kind == TOPIC {
+            if self.kind != BROKER {
                 return Err(AdminError::Refused(why));
             }
             print_error(&why);

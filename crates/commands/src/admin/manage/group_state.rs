@@ -1,24 +1,35 @@
-//! Reads a group's members and committed offsets, for both group protocols.
+//! Reads a group's members and offsets, for all types of groups.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 use strandline_group_coordinator::assigned_partitions;
-use strandline_wire::ErrorCode;
 use strandline_wire::messages::{
-    ConsumerGroupDescribeRequest, DescribeGroupsRequest, OffsetFetchRequest,
+    ConsumerGroupDescribeRequest, DescribeGroupsRequest, ShareGroupDescribeRequest,
 };
+use strandline_wire::{ErrorCode, StrBytes};
 
 use crate::admin::client::AdminError;
 use crate::admin::kafka::codes::{check, only};
-use crate::admin::kafka::offsets::Offsets;
 use crate::admin::kafka::router::{Router, To, string};
+use crate::admin::manage::group_offsets::{self, ByTopic, Progress};
+
+const DEAD: &str = "Dead";
+
+#[derive(Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum GroupType {
+    Classic,
+    Consumer,
+    Share,
+}
 
 pub(super) struct Group {
+    pub(super) kind: GroupType,
     /// `Dead` if the group does not exist.
     pub(super) state: String,
     pub(super) members: Vec<Member>,
-    pub(super) committed: BTreeMap<String, Offsets>,
+    pub(super) progress: ByTopic,
 }
 
 #[derive(Serialize)]
@@ -32,17 +43,25 @@ pub(super) struct Member {
 impl Group {
     pub(super) async fn read(router: &Router, name: &str) -> Result<Self, AdminError> {
         let step = async || {
-            let (state, members) = match consumer_members(router, name).await? {
-                Some(found) => found,
-                None => classic_members(router, name).await?,
+            let (kind, (state, members)) = members(router, name).await?;
+            let progress = match kind {
+                GroupType::Share => group_offsets::starts(router, name).await?,
+                GroupType::Classic | GroupType::Consumer => {
+                    group_offsets::committed(router, name).await?
+                }
             };
             Ok(Self {
+                kind,
                 state,
                 members,
-                committed: committed(router, name).await?,
+                progress,
             })
         };
         router.retry(step).await
+    }
+
+    pub(super) fn exists(&self) -> bool {
+        self.state != DEAD || !self.progress.is_empty()
     }
 
     pub(super) fn require_idle(&self, name: &str) -> Result<(), AdminError> {
@@ -57,7 +76,7 @@ impl Group {
     /// Returns the partitions that have an offset or an owner.
     pub(super) fn partitions(&self) -> BTreeMap<String, BTreeSet<i32>> {
         let mut all = BTreeMap::<String, BTreeSet<i32>>::new();
-        for (topic, offsets) in &self.committed {
+        for (topic, offsets) in &self.progress {
             all.entry(topic.clone()).or_default().extend(offsets.keys());
         }
         for (topic, indexes) in self.members.iter().flat_map(|it| &it.assignment) {
@@ -66,89 +85,111 @@ impl Group {
         all
     }
 
-    pub(super) fn offset(&self, topic: &str, partition: i32) -> Option<i64> {
-        self.committed.get(topic)?.get(&partition).copied()
+    pub(super) fn progress_in(&self, topic: &str, partition: i32) -> Option<Progress> {
+        self.progress.get(topic)?.get(&partition).copied()
     }
 
-    pub(super) fn owner(&self, topic: &str, partition: i32) -> Option<&str> {
-        let owns = |it: &&Member| {
+    /// Returns the members that read a partition. Only a share group has several.
+    pub(super) fn readers(&self, topic: &str, partition: i32) -> Vec<&str> {
+        let reads = |it: &&Member| {
             it.assignment
                 .get(topic)
                 .is_some_and(|all| all.contains(&partition))
         };
-        self.members.iter().find(owns).map(|it| &*it.member)
+        self.members
+            .iter()
+            .filter(reads)
+            .map(|it| &*it.member)
+            .collect()
+    }
+}
+
+impl Member {
+    fn new(
+        names: [&StrBytes; 3],
+        assignment: impl IntoIterator<Item = (String, impl IntoIterator<Item = i32>)>,
+    ) -> Self {
+        let [member, client, host] = names.map(ToString::to_string);
+        let topics = assignment.into_iter();
+        Self {
+            member,
+            client,
+            host,
+            assignment: topics.map(|it| (it.0, BTreeSet::from_iter(it.1))).collect(),
+        }
+    }
+}
+
+/// A group's state and members.
+type Membership = (String, Vec<Member>);
+
+async fn members(router: &Router, name: &str) -> Result<(GroupType, Membership), AdminError> {
+    if let Some(found) = consumer_members(router, name).await? {
+        return Ok((GroupType::Consumer, found));
+    }
+    let classic = classic_members(router, name).await?;
+    if classic.0 == DEAD
+        && let Some(found) = share_members(router, name).await?
+    {
+        return Ok((GroupType::Share, found));
+    }
+    Ok((GroupType::Classic, classic))
+}
+
+/// Returns `false` if the broker has no such group of the requested type.
+fn is_found(name: &str, code: i16, message: Option<&str>) -> Result<bool, AdminError> {
+    match ErrorCode::from_code(code) {
+        // A replay broker refuses share groups with the last of these.
+        Some(
+            ErrorCode::GroupIdNotFound
+            | ErrorCode::InvalidGroupId
+            | ErrorCode::UnsupportedVersion
+            | ErrorCode::PolicyViolation,
+        ) => Ok(false),
+        _ => check(&format!("group {name}"), code, message).map(|()| true),
     }
 }
 
 /// Returns `None` unless the group uses the protocol of KIP-848.
-async fn consumer_members(
-    router: &Router,
-    name: &str,
-) -> Result<Option<(String, Vec<Member>)>, AdminError> {
+async fn consumer_members(router: &Router, name: &str) -> Result<Option<Membership>, AdminError> {
     let request = ConsumerGroupDescribeRequest::default().with_group_ids(vec![string(name).into()]);
     let group = match router.send(To::Coordinator(name), &request).await {
         Err(AdminError::Unsupported(_)) => return Ok(None),
         response => only(response?.groups)?,
     };
-    if let Some(ErrorCode::GroupIdNotFound | ErrorCode::UnsupportedVersion) =
-        ErrorCode::from_code(group.error_code)
-    {
-        return Ok(None);
-    }
-    check(
-        &format!("group {name}"),
-        group.error_code,
-        group.error_message.as_deref(),
-    )?;
     let members = group.members.into_iter().map(|it| {
         let topics = it.assignment.topic_partitions.into_iter();
-        Member {
-            member: it.member_id.to_string(),
-            client: it.client_id.to_string(),
-            host: it.client_host.to_string(),
-            assignment: topics
-                .map(|it| {
-                    (
-                        it.topic_name.to_string(),
-                        BTreeSet::from_iter(it.partitions),
-                    )
-                })
-                .collect(),
-        }
+        let topics = topics.map(|it| (it.topic_name.to_string(), it.partitions));
+        Member::new([&it.member_id, &it.client_id, &it.client_host], topics)
     });
-    Ok(Some((group.group_state.to_string(), members.collect())))
+    let is_found = is_found(name, group.error_code, group.error_message.as_deref())?;
+    Ok(is_found.then(|| (group.group_state.to_string(), members.collect())))
 }
 
-async fn classic_members(router: &Router, name: &str) -> Result<(String, Vec<Member>), AdminError> {
+async fn share_members(router: &Router, name: &str) -> Result<Option<Membership>, AdminError> {
+    let request = ShareGroupDescribeRequest::default().with_group_ids(vec![string(name).into()]);
+    let group = match router.send(To::Coordinator(name), &request).await {
+        Err(AdminError::Unsupported(_)) => return Ok(None),
+        response => only(response?.groups)?,
+    };
+    let members = group.members.into_iter().map(|it| {
+        let topics = it.assignment.topic_partitions.into_iter();
+        let topics = topics.map(|it| (it.topic_name.to_string(), it.partitions));
+        Member::new([&it.member_id, &it.client_id, &it.client_host], topics)
+    });
+    let is_found = is_found(name, group.error_code, group.error_message.as_deref())?;
+    Ok(is_found.then(|| (group.group_state.to_string(), members.collect())))
+}
+
+async fn classic_members(router: &Router, name: &str) -> Result<Membership, AdminError> {
     let request = DescribeGroupsRequest::default().with_groups(vec![string(name).into()]);
     let group = only(router.send(To::Coordinator(name), &request).await?.groups)?;
     check(&format!("group {name}"), group.error_code, None)?;
-    let members = group.members.iter().map(|it| Member {
-        member: it.member_id.to_string(),
-        client: it.client_id.to_string(),
-        host: it.client_host.to_string(),
-        assignment: assigned_partitions(&it.member_assignment)
+    let members = group.members.iter().map(|it| {
+        let topics = assigned_partitions(&it.member_assignment)
             .filter(|_| &*group.protocol_type == "consumer")
-            .unwrap_or_default(),
+            .unwrap_or_default();
+        Member::new([&it.member_id, &it.client_id, &it.client_host], topics)
     });
     Ok((group.group_state.to_string(), members.collect()))
-}
-
-async fn committed(router: &Router, name: &str) -> Result<BTreeMap<String, Offsets>, AdminError> {
-    let request = OffsetFetchRequest::default()
-        .with_group_id(string(name).into())
-        .with_topics(None);
-    let response = router.send(To::Coordinator(name), &request).await?;
-    let (title, mut all) = (format!("group {name}"), BTreeMap::<_, Offsets>::new());
-    check(&title, response.error_code, None)?;
-    for topic in response.topics {
-        for it in topic.partitions {
-            check(&title, it.error_code, None)?;
-            if it.committed_offset >= 0 {
-                let offsets = all.entry(topic.name.to_string()).or_default();
-                offsets.insert(it.partition_index, it.committed_offset);
-            }
-        }
-    }
-    Ok(all)
 }

@@ -1,19 +1,19 @@
 //! The `strandline groups` command.
 
+use std::collections::BTreeMap;
+
 use clap::{Args, Subcommand};
 use serde_json::json;
 use strandline_node::text::position::Position;
 use strandline_wire::ErrorCode;
-use strandline_wire::messages::offset_commit_request::{
-    OffsetCommitRequestPartition, OffsetCommitRequestTopic,
-};
-use strandline_wire::messages::{DeleteGroupsRequest, ListGroupsRequest, OffsetCommitRequest};
+use strandline_wire::messages::{DeleteGroupsRequest, ListGroupsRequest};
 
 use crate::admin::client::AdminError;
 use crate::admin::kafka::codes::{check, only};
 use crate::admin::kafka::offsets::{EARLIEST, LATEST, Lookup};
 use crate::admin::kafka::router::{Router, To, string, with_router};
-use crate::admin::manage::group_state::Group;
+use crate::admin::manage::group_offsets::{self, Progress};
+use crate::admin::manage::group_state::{Group, GroupType};
 use crate::admin::manage::listing::{Listing, sorted};
 use crate::admin::options::ConnectOptions;
 use crate::exit::Output;
@@ -24,7 +24,8 @@ use crate::progress::count;
 #[command(after_help = "Examples:
   strandline groups describe billing
   strandline groups reset billing --to 2026-01-01 --dry-run
-  strandline groups reset billing --topic orders --partition 0,3 --to -2h")]
+  strandline groups reset billing --topic orders --partition 0,3 --to -2h
+  strandline groups reset workers --share --topic jobs --to start")]
 pub struct GroupsOptions {
     #[command(subcommand)]
     action: Action,
@@ -34,14 +35,18 @@ pub struct GroupsOptions {
 
 #[derive(Debug, Subcommand)]
 enum Action {
-    /// Lists the groups.
+    /// Lists the groups with their types: classic, consumer or share.
     List,
     /// Shows a group's offsets, lag and members.
+    ///
+    /// A share group's offset is its start offset. Its lag omits the later records that are complete.
     Describe {
         /// The group's id.
         group: String,
     },
     /// Moves the offsets of a group that has no active members.
+    ///
+    /// A share group also forgets its acknowledgements and delivery counts in those partitions.
     Reset(Reset),
     /// Deletes a group that has no active members, with its offsets.
     Delete {
@@ -66,6 +71,9 @@ struct Reset {
     /// Partitions of those topics, separated by commas. The default is all.
     #[arg(long, short, value_delimiter = ',', requires = "topic")]
     partition: Vec<i32>,
+    /// Creates a share group, not a consumer group, if the group does not exist.
+    #[arg(long)]
+    share: bool,
     /// Changes nothing. Shows the old and the new offsets.
     #[arg(long)]
     dry_run: bool,
@@ -107,33 +115,42 @@ async fn list(router: &Router) -> Result<Listing, AdminError> {
 }
 
 async fn describe(router: &Router, name: &str, group: &Group) -> Result<Listing, AdminError> {
-    if group.state == "Dead" && group.committed.is_empty() {
+    if !group.exists() {
         return Err(AdminError::Refused(format!("group {name} does not exist")));
     }
+    let is_share = group.kind == GroupType::Share;
     let (mut rows, mut total) = (Vec::new(), Some(0_i64));
     for (topic, indexes) in group.partitions() {
         let indexes = Vec::from_iter(indexes);
         let lookup = Lookup::new(router, &topic, &indexes);
         let (starts, ends) = tokio::join!(lookup.available(EARLIEST), lookup.available(LATEST));
         for index in indexes {
-            let (offset, end) = (group.offset(&topic, index), ends.get(&index));
-            let lag = offset.zip(end).map(|(offset, end)| (end - offset).max(0));
-            total = end.and(total).map(|it| it.saturating_add(lag.unwrap_or(0)));
+            let (progress, end) = (group.progress_in(&topic, index), ends.get(&index).copied());
+            let offset = progress.and_then(Progress::offset);
+            let lag = progress.and_then(|it| it.lag(end));
+            let counted = if progress.is_some() {
+                lag
+            } else {
+                end.and(Some(0))
+            };
+            total = total.zip(counted).map(|(sum, it)| sum.saturating_add(it));
+            let readers = group.readers(&topic, index);
             rows.push(json!({
                 "topic": topic, "partition": index, "offset": offset, "end": end, "lag": lag,
                 "deleted_unread": offset.zip(starts.get(&index)).map(|(offset, start)| (start - offset).max(0)),
-                "member": group.owner(&topic, index),
+                "member": readers.first().filter(|_| !is_share), "members": readers.len(),
             }));
         }
     }
     let title = format!(
-        "group {name}: {}, {}, lag {}",
+        "{}: {}, {}, lag {}",
+        title(name, is_share),
         group.state,
         count(group.members.len() as u64, "member"),
         total.map_or("unknown".to_owned(), |it| it.to_string())
     );
     let listing = Listing::new(json!({
-        "group": name, "state": group.state, "lag": total,
+        "group": name, "type": group.kind, "state": group.state, "lag": total,
         "partitions": rows, "members": group.members,
     }));
     let columns = [
@@ -143,7 +160,7 @@ async fn describe(router: &Router, name: &str, group: &Group) -> Result<Listing,
         "end",
         "lag",
         "deleted_unread",
-        "member",
+        if is_share { "members" } else { "member" },
     ];
     Ok(listing
         .line(&title)
@@ -151,15 +168,25 @@ async fn describe(router: &Router, name: &str, group: &Group) -> Result<Listing,
         .table("members", &["member", "client", "host"]))
 }
 
+fn title(name: &str, is_share: bool) -> String {
+    format!("{}group {name}", if is_share { "share " } else { "" })
+}
+
 async fn reset(router: &Router, options: &Reset) -> Result<Listing, AdminError> {
     let name = &options.group;
     let group = Group::read(router, name).await?;
+    let is_share = group.kind == GroupType::Share || options.share && !group.exists();
+    if options.share && !is_share {
+        return Err(AdminError::Refused(format!(
+            "group {name} exists, and is not a share group"
+        )));
+    }
     // A preview is useful before the consumers stop.
     if !options.dry_run {
         group.require_idle(name)?;
     }
     let topics = match options.topic.is_empty() {
-        true => group.committed.keys().cloned().collect(),
+        true => group.progress.keys().cloned().collect(),
         false => options.topic.clone(),
     };
     if topics.is_empty() {
@@ -167,41 +194,32 @@ async fn reset(router: &Router, options: &Reset) -> Result<Listing, AdminError> 
             "group {name} has no offsets: name its topics with --topic"
         )));
     }
-    let mut request = OffsetCommitRequest::default().with_group_id(string(name).into());
-    let mut rows = Vec::new();
+    let (mut moves, mut rows) = (BTreeMap::new(), Vec::new());
     for topic in &topics {
         let indexes = router.partitions(topic, &options.partition).await?;
-        let mut commit = OffsetCommitRequestTopic::default().with_name(string(topic).into());
-        for (index, new) in Lookup::new(router, topic, &indexes)
+        let offsets = Lookup::new(router, topic, &indexes)
             .resolve(options.to)
-            .await?
-        {
-            let old = group.offset(topic, index);
+            .await?;
+        for (&index, new) in &offsets {
+            let old = group.progress_in(topic, index).and_then(Progress::offset);
             rows.push(json!({
                 "topic": topic, "partition": index, "old_offset": old, "new_offset": new,
                 "change": old.map(|old| new.saturating_sub(old)),
             }));
-            let partition = OffsetCommitRequestPartition::default().with_partition_index(index);
-            commit.partitions.push(partition.with_committed_offset(new));
         }
-        request.topics.push(commit);
+        moves.insert(topic.as_str(), offsets);
     }
-    let step = async || {
-        for topic in router.send(To::Coordinator(name), &request).await?.topics {
-            let title = format!("group {name} on topic {}", topic.name.as_str());
-            topic
-                .partitions
-                .iter()
-                .try_for_each(|it| check(&title, it.error_code, None))?;
-        }
-        Ok(())
+    let step = async || match is_share {
+        true => group_offsets::set_starts(router, name, &moves).await,
+        false => group_offsets::commit(router, name, &moves).await,
     };
     if !options.dry_run {
         router.retry(step).await?;
     }
     let mut done = format!(
-        "reset {} of group {name}",
-        count(rows.len() as u64, "offset")
+        "reset {} of {}",
+        count(rows.len() as u64, "offset"),
+        title(name, is_share)
     );
     if !group.members.is_empty() {
         done.push_str(", but its active members must stop first");
