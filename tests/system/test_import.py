@@ -42,6 +42,7 @@ from import_steps import (
     write_properties,
 )
 from operated import COLD, DAY_MS, LIMIT_S, eventually, numbered, succeeded
+from share_group import ShareGroup
 
 MONTHS = 90 * DAY_MS
 HIGH_OFFSET = (1 << 32) + 1000
@@ -640,6 +641,17 @@ def test_a_promotion_waits_for_consumers_that_have_not_committed(kafka, moving):
         refusal = moving.refusal("promote", "--timeout", 1)
         assert [f"group {it} has members" in refusal for it in ("old-kind", "new-kind")] == [True, True]
         moving.promote("--topics", "unread.idle")
+
+
+def test_each_step_says_that_share_groups_are_left_out(kafka, site, moving):
+    fill(kafka, "queued")
+    group = ShareGroup(kafka, "workers")
+    assert group.heartbeat("one", 0, ["absent"])["ErrorCode"] == 0
+    group.leave("one")
+    reports = [moving.report("plan", "--topics", "queued"), moving.start("queued"), moving.wait(), moving.promote()]
+    assert group.delete() == set()
+    assert [" ".join(it["notes"]).count("leaves out share groups (workers)") for it in reports] == [1] * 4
+    assert Commands(site.bootstrap).result("groups list") == []
 
 
 def test_a_promotion_refuses_a_copy_that_was_trimmed_here(kafka, site, moving):

@@ -1,6 +1,6 @@
 //! Sends the source's group offsets to their coordinators here. Rules: I-5.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use strandline_coordinator::partition_for_key;
 use strandline_node::import_messages::Report;
@@ -10,6 +10,21 @@ use crate::backend::{Call, Committed, GroupOffsets, Node};
 use crate::manage::progress::Partitions;
 
 const GROUPS_PER_CALL: usize = 500;
+const MAX_NAMED_GROUPS: usize = 10;
+
+/// Says that the import leaves out these share groups, if there are any.
+pub(super) fn share_note(ids: &BTreeSet<String>) -> Option<String> {
+    if ids.is_empty() {
+        return None;
+    }
+    let mut names = Vec::from_iter(ids.iter().take(MAX_NAMED_GROUPS).cloned()).join(", ");
+    if ids.len() > MAX_NAMED_GROUPS {
+        names = format!("{names} and {} more", ids.len() - MAX_NAMED_GROUPS);
+    }
+    Some(format!(
+        "the import leaves out share groups ({names}): before their members move, set their start offsets here with 'strandline groups reset --share'"
+    ))
+}
 
 /// Returns the problems.
 pub(super) async fn commit(

@@ -35,6 +35,8 @@ pub(super) struct Round {
     pub(super) partitions: Partitions,
     /// The groups with members at the source.
     pub(super) active_groups: Vec<String>,
+    /// The note about the share groups at the source.
+    share_note: Option<String>,
 }
 
 impl Round {
@@ -116,9 +118,11 @@ impl Round {
         if self.survey.coordinators.iter().any(|it| it.broker < 0) {
             problems.push("some groups have no coordinator at the source".to_owned());
         }
-        for group in
-            source::groups::read(source, &BTreeSet::from_iter(self.survey.names()), is_final).await
-        {
+        let topics = BTreeSet::from_iter(self.survey.names());
+        let found = source::groups::read(source, &topics, is_final).await;
+        self.share_note = groups::share_note(&found.share);
+        self.report.notes.extend(self.share_note.clone());
+        for group in found.copied {
             match group {
                 Ok(it) => {
                     self.active_groups
@@ -170,6 +174,7 @@ impl Round {
                 settings: copy.settings.clone(),
             });
         }
+        notes.extend(self.share_note.clone());
         self.report.remaining = total(&topics);
         (
             self.report.topics,

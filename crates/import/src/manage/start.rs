@@ -62,6 +62,7 @@ impl Plan {
             "started an import"
         );
         let mut report = Round::run(node, memory, &self.scope, false).await.report;
+        report.notes.retain(|it| !planned.notes.contains(it));
         // The import is running, and retries these.
         report
             .notes

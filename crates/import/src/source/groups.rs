@@ -22,33 +22,51 @@ pub(crate) struct SourceGroup {
     pub(crate) has_members: bool,
 }
 
+#[derive(Default)]
+pub(crate) struct SourceGroups {
+    pub(crate) copied: Vec<Result<SourceGroup>>,
+    /// The ids of all share groups. No client can read which of their records are acknowledged.
+    pub(crate) share: BTreeSet<String>,
+}
+
 /// Returns the groups with offsets in these topics. With `is_final`, an undecided offset is an error,
 /// and a group also counts if its members read these topics.
 pub(crate) async fn read(
     source: &Source,
     topics: &BTreeSet<String>,
     is_final: bool,
-) -> Vec<Result<SourceGroup>> {
-    let calls = source.brokers().into_iter().map(|broker| async move {
-        let found = of_broker(&broker, topics, is_final).await;
-        found.unwrap_or_else(|why| vec![Err(format!("cannot list the groups: {why}"))])
-    });
-    let all = join_all(calls).await.into_iter().flatten();
-    all.filter(|it| {
+) -> SourceGroups {
+    let (brokers, mut all) = (source.brokers(), SourceGroups::default());
+    for found in join_all(brokers.iter().map(|it| of_broker(it, topics, is_final))).await {
+        match found {
+            Ok(found) => {
+                all.copied.extend(found.copied);
+                all.share.extend(found.share);
+            }
+            Err(why) => all
+                .copied
+                .push(Err(format!("cannot list the groups: {why}"))),
+        }
+    }
+    all.copied.retain(|it| {
         !it.as_ref()
             .is_ok_and(|it| it.offsets.1.is_empty() && !it.has_members)
-    })
-    .collect()
+    });
+    all
 }
 
 async fn of_broker(
     broker: &Connection,
     topics: &BTreeSet<String>,
     is_final: bool,
-) -> Result<Vec<Result<SourceGroup>>> {
+) -> Result<SourceGroups> {
     let mut listed = broker.call(|_| ListGroupsRequest::default()).await?;
     check(listed.error_code, "DESCRIBE on the cluster")?;
-    listed.groups.retain(|it| &*it.protocol_type != "share");
+    let share = listed
+        .groups
+        .extract_if(.., |it| &*it.protocol_type == "share")
+        .map(|it| it.group_id.to_string())
+        .collect();
     let mut groups = Vec::new();
     for some in listed.groups.chunks(PIPELINED_REQUESTS) {
         for (group, result) in some
@@ -58,7 +76,10 @@ async fn of_broker(
             groups.push(result?.map_err(|why| format!("group {}: {why}", group.group_id.as_str())));
         }
     }
-    Ok(groups)
+    Ok(SourceGroups {
+        copied: groups,
+        share,
+    })
 }
 
 /// The outer error is the broker's, and the inner one the group's.
