@@ -127,9 +127,7 @@ impl Backend for BrokerBackend {
     fn groups(&self) -> BoxFuture<'_, Vec<GroupLag>> {
         Box::pin(async {
             let mut reader = self.lag.lock().await;
-            let groups = reader
-                .add_lag(&self.broker, self.broker.groups.summaries())
-                .await;
+            let groups = reader.read_all(&self.broker).await;
             let now_ms = self.broker.clock.now_ms();
             let each = groups.iter().map(|group| {
                 let topics = group
@@ -146,6 +144,7 @@ impl Backend for BrokerBackend {
                     });
                 GroupLag {
                     name: group.id.to_string(),
+                    is_share: group.is_share(),
                     state: group.state.as_str().to_owned(),
                     members: group.members,
                     topics: topics.collect(),

@@ -158,7 +158,7 @@ def groups():
     both, each = "{{group}} {{topic}}", "group, topic, partition"
     return dashboard("groups", {"group": "strandline_group_members", "topic": "strandline_group_committed_offset" + IN_GROUP}, {
         "Overview": [
-            stat("Groups", "Selected groups, with or without members.", f"count(strandline_group_members{IN_GROUP})"),
+            stat("Groups", "Selected consumer groups and share groups, with or without members.", f"count(strandline_group_members{IN_GROUP})"),
             stat("Members", "Consumers in the selected groups.", f"sum(strandline_group_members{IN_GROUP})"),
             stat("Rebalancing", "Groups of the cluster that are rebalancing now.", 'sum(strandline_groups{state=~".*Rebalance|Assigning|Reconciling"})', colors=ORANGE_ABOVE_0),
             stat("Longest lag", "Age of the oldest unread record.", f"max(strandline_group_lag_seconds{IN_BOTH})", "s", ("green", 600, "orange")),
@@ -166,13 +166,19 @@ def groups():
             stat("Unknown lags", "Committed offsets whose partition leader did not report the lag in time.", "sum(strandline_group_unknown_lags)", colors=ORANGE_ABOVE_0),
         ],
         "The 20 highest": [
-            graph("Lag in time", "Age of the oldest record after a committed offset.", "s", {both: top("max", "strandline_group_lag_seconds", "group, topic", IN_BOTH)}),
-            graph("Lag in records", "High watermark minus committed offset.", "short", {both: top("sum", "strandline_group_lag_records", "group, topic", IN_BOTH)}),
+            graph("Lag in time", "Age of the oldest record after a committed offset, or at the start offset of a share group.", "s", {both: top("max", "strandline_group_lag_seconds", "group, topic", IN_BOTH)}),
+            graph("Lag in records", "High watermark minus committed offset. For a share group, the records that it has not completed.", "short", {both: top("sum", "strandline_group_lag_records", "group, topic", IN_BOTH)}),
             graph("Progress", "Committed offsets per second.", "short",
                   {both: f"topk(20, sum by (group, topic) (clamp_min(deriv(strandline_group_committed_offset{IN_BOTH}[$__rate_interval]), 0)))"}),
             table("Lag by partition", "One partition with a high lag shows a stuck consumer or a hot key.", "s", "lag", top("max", "strandline_group_lag_seconds", each, IN_BOTH)),
             graph("Members by group", "Frequent changes cause rebalances.", "short", {GROUP: top("max", "strandline_group_members", "group", IN_GROUP)}),
             graph("Groups by state", "All groups of the cluster.", "short", {"{{state}}": "sum by (state) (strandline_groups)"}),
+        ],
+        "All share groups": [
+            graph("Records", "Records per second, by what happened to them. Many timeouts mean that the locks are too short.", "short",
+                  {"{{event}}": rate("strandline_share_records_total", "event")}),
+            graph("Dead letters", "Written letters and failed attempts per second.", "short",
+                  {"written": rate("strandline_share_dead_letters_total"), "failed": rate("strandline_share_dead_letter_errors_total")}),
         ]})
 
 

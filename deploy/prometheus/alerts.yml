@@ -202,6 +202,13 @@ groups:
         annotations:
           summary: "Group {{ $labels.group }} lags by {{ $value | humanizeDuration }} in {{ $labels.topic }}"
           runbook_url: docs/operations/alerts.md#strandlineconsumerlag
+      - alert: StrandlineDeadLettersFailing
+        expr: sum by (job, namespace, instance) (rate(strandline_share_dead_letter_errors_total{job="strandline"}[3m])) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot write the dead letters of a share group"
+          runbook_url: docs/operations/alerts.md#strandlinedeadlettersfailing
       - alert: StrandlineHangingTransaction
         expr: sum by (job, namespace) (strandline_partitions_with_late_transactions{job="strandline"}) > 0
         for: 5m

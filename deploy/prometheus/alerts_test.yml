@@ -300,6 +300,20 @@ tests:
             exp_annotations:
               summary: A rebuild from the bucket would lose the last 10m 0s
               runbook_url: docs/operations/alerts.md#strandlinerecoverypointstale
+  - name: "DeadLettersFailing: lasting failures count, but a single one does not"
+    interval: 1m
+    input_series:
+      - {series: 'strandline_share_dead_letter_errors_total{job="strandline",instance="a"}', values: 0+10x10}
+      - {series: 'strandline_share_dead_letter_errors_total{job="strandline",instance="b"}', values: 0 1x9}
+    alert_rule_test:
+      - {alertname: StrandlineDeadLettersFailing, eval_time: 5m}
+      - alertname: StrandlineDeadLettersFailing
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {job: strandline, severity: warning, instance: a}
+            exp_annotations:
+              summary: a cannot write the dead letters of a share group
+              runbook_url: docs/operations/alerts.md#strandlinedeadlettersfailing
   - name: "HangingTransaction: a transaction stays open"
     interval: 1m
     input_series:

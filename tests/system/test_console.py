@@ -15,6 +15,8 @@ from cluster import EXPECTED_AFTER_FAULTS, Cluster
 from console_data import Samples, order, order_ms
 from operated import eventually
 from s3_server import S3Server
+from share_queue import Queue
+from share_session import Ack
 from strandline import Strandline
 
 MARKUP = "<img src=x onerror=alert(1)>"
@@ -278,6 +280,28 @@ def test_a_group_replays_from_a_date_after_its_consumers_stop(tab, data):
     tab.button("Move offsets").click()
     expect(tab.figure("Lag in records")).to_have_text("105")
     assert data.committed("dispatch", "shipments") == [50, 95, 50]
+
+
+def test_a_share_group_shows_its_unfinished_records_and_replays(tab, shared):
+    queue = Queue(shared, "jobs").create().subscribe()
+    queue.write(10)
+    session = queue.session()
+    session.take(10)
+    assert session.close(Ack(0, 3), Ack(7, 8)) == 0
+    queue.disconnect()
+    tab.go("topics/jobs/consumers")
+    expect(tab.column("Groups", 6)).to_have_text(["4"])
+    tab.rows("Groups", "Share").get_by_role("link").first.click()
+    expect(tab.card("Offsets")).to_contain_text("Start offset")
+    expect(tab.figure("Lag in records")).to_have_text("4")
+    tab.button("Replay from…").click()
+    tab.button("Preview").click()
+    expect(tab.dialog).to_contain_text("forgets its acknowledgements")
+    tab.audit("share-replay")
+    tab.field("Replace the start offsets").check()
+    tab.button("Move offsets").click()
+    expect(tab.figure("Lag in records")).to_have_text("10")
+    tab.audit("share-group")
 
 
 def test_hostile_names_and_records_stay_text(tab, data):

@@ -108,6 +108,9 @@ pub enum CallFailure {
 pub struct GroupLag {
     /// The group id.
     pub name: String,
+    /// Whether it is a share group. Brokers before 0.4 omit the field.
+    #[serde(default)]
+    pub is_share: bool,
     /// Kafka's name of its state.
     pub state: String,
     /// The number of members.

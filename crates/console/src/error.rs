@@ -90,7 +90,10 @@ pub(crate) fn check(subject: &str, code: i16, message: Option<&str>) -> Result<(
             (ErrorKind::NotFound, Some("it does not exist"))
         }
         Code::TopicAlreadyExists => (ErrorKind::Conflict, Some("it already exists")),
-        Code::UnknownMemberId | Code::RebalanceInProgress | Code::IllegalGeneration => (
+        Code::NonEmptyGroup
+        | Code::UnknownMemberId
+        | Code::RebalanceInProgress
+        | Code::IllegalGeneration => (
             ErrorKind::Conflict,
             Some("it has active members: stop them first"),
         ),

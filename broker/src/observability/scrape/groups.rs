@@ -19,18 +19,25 @@ const STATES: [GroupState; 5] = [
 const CONSUMER_STATES: [GroupState; 2] = [GroupState::Assigning, GroupState::Reconciling];
 
 pub(super) fn write(page: &mut Page, groups: &[Group], detail: Detail, now_ms: i64) {
+    let all = Vec::from_iter(groups);
+    // The names of Kafka's exporters cover no share groups.
+    let consumers = Vec::from_iter(groups.iter().filter(|it| !it.is_share()));
     write_states(page, groups);
-    let ours = labelled(groups, "group", detail);
-    let ages = ours
-        .iter()
-        .filter_map(|(labels, at)| Some((labels, at.lag_ms(now_ms)? as f64 / 1000.0)));
-    page.gauges(
-        &[
-            "strandline_group_lag_seconds",
-            "kafka_consumergroup_group_lag_seconds",
-        ],
-        "Age of the first record after the committed offset",
-        detail.fold(ages, f64::max),
+    write_members(page, "strandline_group_members", "group", &all);
+    write_members(
+        page,
+        "kafka_consumergroup_members",
+        "consumergroup",
+        &consumers,
+    );
+    let ours = labelled(&all, "group", detail);
+    write_ages(page, "strandline_group_lag_seconds", &ours, detail, now_ms);
+    write_ages(
+        page,
+        "kafka_consumergroup_group_lag_seconds",
+        &labelled(&consumers, "group", detail),
+        detail,
+        now_ms,
     );
     page.gauge(
         &["strandline_group_unknown_lags"],
@@ -51,10 +58,10 @@ pub(super) fn write(page: &mut Page, groups: &[Group], detail: Detail, now_ms: i
     write_offsets(
         page,
         names,
-        &labelled(groups, "consumergroup", detail),
+        &labelled(&consumers, "consumergroup", detail),
         detail,
     );
-    write_sums(page, groups);
+    write_sums(page, &consumers);
     page.gauge(
         &["strandline_group_omitted_offsets"],
         "Committed offsets that have no series, because the page would be too large",
@@ -62,7 +69,7 @@ pub(super) fn write(page: &mut Page, groups: &[Group], detail: Detail, now_ms: i
     );
 }
 
-fn labelled<'g>(groups: &'g [Group], label: &str, detail: Detail) -> Vec<(Labels, &'g Position)> {
+fn labelled<'g>(groups: &[&'g Group], label: &str, detail: Detail) -> Vec<(Labels, &'g Position)> {
     let mut positions = Vec::new();
     for group in groups {
         let labels = Labels::of(label, &group.id);
@@ -74,24 +81,39 @@ fn labelled<'g>(groups: &'g [Group], label: &str, detail: Detail) -> Vec<(Labels
     positions
 }
 
+fn write_ages(
+    page: &mut Page,
+    name: &str,
+    positions: &[(Labels, &Position)],
+    detail: Detail,
+    now_ms: i64,
+) {
+    let ages = positions
+        .iter()
+        .filter_map(|(labels, at)| Some((labels, at.lag_ms(now_ms)? as f64 / 1000.0)));
+    let help = "Age of the first record after the committed offset";
+    page.gauges(&[name], help, detail.fold(ages, f64::max));
+}
+
 fn write_offsets(
     page: &mut Page,
     [offset, lag]: [&str; 2],
     positions: &[(Labels, &Position)],
     detail: Detail,
 ) {
-    let offsets = positions.iter().map(|(labels, at)| (labels, at.committed));
-    let offsets = detail.fold(offsets, i64::saturating_add);
-    page.gauges(&[offset], "The offset that the group committed", offsets);
-    // A partial sum would look like progress.
-    let lags = detail.fold(positions.iter().map(|(l, at)| (l, at.lag())), |a, b| {
-        a?.checked_add(b?)
-    });
-    let lags = lags.into_iter().filter_map(|(l, lag)| Some((l, lag?)));
-    page.gauges(&[lag], "High watermark minus committed offset", lags);
+    // A partial sum would look like progress, or like a reset.
+    let sums = |of: fn(&Position) -> Option<i64>| {
+        let values = positions.iter().map(|(labels, at)| (labels, of(at)));
+        let sums = detail.fold(values, |a, b| Some(a?.saturating_add(b?)));
+        sums.into_iter().filter_map(|(l, sum)| Some((l, sum?)))
+    };
+    let help = "The offset that the group committed, or a share group's start offset";
+    page.gauges(&[offset], help, sums(|at| at.offset));
+    let help = "Offsets below the high watermark that the group has not completed";
+    page.gauges(&[lag], help, sums(Position::lag));
 }
 
-fn write_sums(page: &mut Page, groups: &[Group]) {
+fn write_sums(page: &mut Page, groups: &[&Group]) {
     let mut sums = Vec::new();
     for group in groups {
         for topic in group.positions.chunk_by(|a, b| a.topic == b.topic) {
@@ -113,26 +135,24 @@ fn write_states(page: &mut Page, groups: &[Group]) {
     let states = STATES.into_iter().chain(CONSUMER_STATES);
     let counts = states.map(|state| (Labels::of("state", state.as_str()), count(state)));
     page.gauges(&["strandline_groups"], help, counts);
-    let (consumer, classic): (Vec<_>, Vec<_>) = groups.iter().partition(|it| it.is_consumer_group);
-    let kinds = [("classic", classic.len()), ("consumer", consumer.len())];
-    let kinds = kinds.map(|(kind, count)| (Labels::of("protocol", kind), count));
+    let of_type = |kind: &'static str| groups.iter().filter(move |it| it.group_type == kind);
+    let kinds = ["classic", "consumer", "share"]
+        .map(|kind| (Labels::of("protocol", kind), of_type(kind).count()));
     page.gauges(&["strandline_groups_by_protocol"], help, kinds);
     // As in Kafka, these count only classic groups.
     let all = "kafka_coordinator_group_groupmetadatamanager_numgroups";
-    page.gauge(&[all], help, classic.len());
+    page.gauge(&[all], help, of_type("classic").count());
     for state in STATES {
         let name = format!("{all}{}", state.as_str().to_ascii_lowercase());
-        let count = classic.iter().filter(|it| it.state == state).count();
+        let count = of_type("classic").filter(|it| it.state == state).count();
         page.gauge(&[&name], "Groups in this state", count);
     }
     let state = |g: &Group| (Labels::of("group", &g.id).and("state", g.state.as_str()), 1);
     let help = "1 for the state that the group is in";
     page.gauges(&["strandline_group_state"], help, groups.iter().map(state));
-    for (name, label) in [
-        ("strandline_group_members", "group"),
-        ("kafka_consumergroup_members", "consumergroup"),
-    ] {
-        let members = groups.iter().map(|g| (Labels::of(label, &g.id), g.members));
-        page.gauges(&[name], "Members of the group", members);
-    }
+}
+
+fn write_members(page: &mut Page, name: &str, label: &str, groups: &[&Group]) {
+    let members = groups.iter().map(|g| (Labels::of(label, &g.id), g.members));
+    page.gauges(&[name], "Members of the group", members);
 }

@@ -8,13 +8,13 @@
 
 mod leader;
 mod limits;
+mod positions;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
-use strandline_group_coordinator::{GroupState, GroupSummary};
 use strandline_hosting::FirstUnread;
 use strandline_metadata::Image;
 use strandline_types::{BrokerId, Offset, TopicId};
@@ -24,47 +24,10 @@ use crate::cluster::peers::Peers;
 use crate::observability::scrape::detail::Detail;
 pub(crate) use crate::observability::scrape::lag::leader::high_watermarks;
 use crate::observability::scrape::lag::leader::{Leader, Question};
+pub(crate) use crate::observability::scrape::lag::positions::{Group, Position};
 
 /// How long a timestamp is reused. Retention or compaction may remove its record in the meantime.
 const MAX_AGE: Duration = Duration::from_secs(600);
-
-/// A group that this broker coordinates.
-#[derive(Debug)]
-pub(crate) struct Group {
-    pub(crate) id: Arc<str>,
-    pub(crate) state: GroupState,
-    pub(crate) is_consumer_group: bool,
-    pub(crate) members: usize,
-    /// Sorted by topic.
-    pub(crate) positions: Vec<Position>,
-    /// The number of committed offsets that did not fit into the page.
-    pub(crate) omitted: usize,
-}
-
-/// The progress of a group in one partition.
-#[derive(Debug)]
-pub(crate) struct Position {
-    pub(crate) topic: Arc<str>,
-    pub(crate) partition: i32,
-    pub(crate) committed: Offset,
-    high_watermark: Option<Offset>,
-    first_unread: FirstUnread,
-}
-
-impl Position {
-    /// Returns the lag in offsets, as Kafka's tools compute it.
-    pub(crate) fn lag(&self) -> Option<i64> {
-        Some((self.high_watermark? - self.committed).max(0))
-    }
-
-    pub(crate) fn lag_ms(&self, now_ms: i64) -> Option<i64> {
-        match self.first_unread {
-            FirstUnread::At(timestamp) => Some(now_ms.saturating_sub(timestamp).max(0)),
-            FirstUnread::Nothing => Some(0),
-            FirstUnread::Unknown => None,
-        }
-    }
-}
 
 /// A topic, a partition index and an offset.
 type Place = (TopicId, i32, Offset);
@@ -113,60 +76,37 @@ impl LagReader {
 
     pub(super) async fn read(&mut self, broker: &Broker, detail: Detail) -> Vec<Group> {
         // Read the offsets before the high watermarks, so that no offset is ahead.
-        let mut groups = broker.groups.summaries();
+        let mut groups = positions::collect(broker).await;
         let max_bytes = match detail {
             Detail::Partition => limits::max_bytes(broker.config.get().strandline.memory_bytes),
             // The offsets get no series of their own.
             Detail::Topic => limits::MAX_BYTES,
         };
-        let omitted = limits::apply(&mut groups, max_bytes);
-        let mut groups = self.add_lag(broker, groups).await;
-        groups
-            .iter_mut()
-            .zip(omitted)
-            .for_each(|(group, count)| group.omitted = count);
-        groups
+        limits::apply(&mut groups, max_bytes);
+        self.add_lag(broker, groups).await
     }
 
-    pub(crate) async fn add_lag(
-        &mut self,
-        broker: &Broker,
-        groups: Vec<GroupSummary>,
-    ) -> Vec<Group> {
+    /// Returns all groups with their whole ids and all their offsets.
+    pub(crate) async fn read_all(&mut self, broker: &Broker) -> Vec<Group> {
+        self.add_lag(broker, positions::collect(broker).await).await
+    }
+
+    async fn add_lag(&mut self, broker: &Broker, mut groups: Vec<Group>) -> Vec<Group> {
         let image = broker.image();
         let calls = questions(&image, &groups).into_iter().map(|(id, wanted)| {
             let peers = &self.peers;
             self.ask(Leader { broker, peers, id }, wanted)
         });
         self.reports = join_all(calls).await.into_iter().flatten().collect();
-        let group = |group: GroupSummary| {
-            let offsets = group.offsets.into_iter();
-            Group {
-                id: group.id,
-                state: group.state,
-                is_consumer_group: group.group_type == "consumer",
-                members: group.members,
-                omitted: 0,
-                positions: offsets.filter_map(|at| self.position(&image, at)).collect(),
+        for at in groups.iter_mut().flat_map(|group| &mut group.positions) {
+            if let Some(offset) = at.offset
+                && let Some(report) = self.reports.get(&(at.topic_id, at.partition, offset))
+            {
+                at.high_watermark = Some(report.high_watermark);
+                at.first_unread = report.first_unread;
             }
-        };
-        groups.into_iter().map(group).collect()
-    }
-
-    fn position(
-        &self,
-        image: &Image,
-        (topic, partition, committed): (Arc<str>, i32, Offset),
-    ) -> Option<Position> {
-        let topic_id = image.topics().by_name(&topic)?.id();
-        let report = self.reports.get(&(topic_id, partition, committed));
-        Some(Position {
-            topic,
-            partition,
-            committed,
-            high_watermark: report.map(|report| report.high_watermark),
-            first_unread: report.map_or(FirstUnread::Unknown, |report| report.first_unread),
-        })
+        }
+        groups
     }
 
     async fn ask(&self, leader: Leader<'_>, wanted: Vec<Question>) -> HashMap<Place, Report> {
@@ -217,14 +157,14 @@ impl LagReader {
     }
 }
 
-/// Returns the distinct committed offsets of each partition, by running leader.
-fn questions(image: &Image, groups: &[GroupSummary]) -> BTreeMap<BrokerId, Vec<Question>> {
+/// Returns the distinct offsets of each partition, by running leader.
+fn questions(image: &Image, groups: &[Group]) -> BTreeMap<BrokerId, Vec<Question>> {
     let mut offsets: BTreeMap<(&str, i32), BTreeSet<Offset>> = BTreeMap::new();
-    for (topic, partition, offset) in groups.iter().flat_map(|group| &group.offsets) {
+    for at in groups.iter().flat_map(|group| &group.positions) {
         offsets
-            .entry((topic, *partition))
+            .entry((&at.topic, at.partition))
             .or_default()
-            .insert(*offset);
+            .extend(at.offset);
     }
     let mut by_leader: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for ((name, partition), offsets) in offsets {

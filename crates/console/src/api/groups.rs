@@ -1,4 +1,4 @@
-//! Lists and describes consumer groups. Their lag covers only the topics that the caller may describe.
+//! Lists and describes groups. Their lag covers only the topics that the caller may describe.
 
 use std::collections::BTreeMap;
 
@@ -69,7 +69,7 @@ pub(super) async fn list_groups(call: Call) -> Result<Response> {
         .map(|it| {
             let topics = it.topics.iter().filter(is_shown).map(|it| &*it.topic);
             row(
-                (&it.name, &it.state, it.members),
+                (&it.name, it.is_share, &it.state, it.members),
                 topics.collect(),
                 total(it),
             )
@@ -98,11 +98,11 @@ pub(super) async fn get_group(call: Call) -> Result<Response> {
             .into_values()
             .filter(|it| call.may_see(&it.topic)),
     );
-    add_lag(&call, &mut positions).await;
-    let committed = positions.iter().filter(|it| it.offset.is_some());
+    add_lag(&call, &mut positions, state.is_share).await;
+    let committed = positions.iter().filter(|it| it.is_started);
     let total = TopicLag::total(committed.clone().map(|it| (it.lag, it.lag_ms)));
     let group = row(
-        (name, &state.state, state.members.len()),
+        (name, state.is_share, &state.state, state.members.len()),
         committed.map(|it| &*it.topic).collect(),
         total,
     );
@@ -134,7 +134,7 @@ pub(super) async fn get_group(call: Call) -> Result<Response> {
 }
 
 fn row(
-    (name, state, members): (&str, &str, usize),
+    (name, is_share, state, members): (&str, bool, &str, usize),
     mut topics: Vec<&str>,
     (lag, lag_ms): (Option<i64>, Option<i64>),
 ) -> Group {
@@ -148,13 +148,14 @@ fn row(
             .take(MAX_NAMED_TOPICS)
             .map(str::to_owned)
             .collect(),
+        is_share,
         members,
         lag,
         lag_ms,
     }
 }
 
-async fn add_lag(call: &Call, positions: &mut [Position]) {
+async fn add_lag(call: &Call, positions: &mut [Position], is_share: bool) {
     let mut by_leader = BTreeMap::<_, (Vec<_>, Vec<_>)>::new();
     for it in positions {
         if let Some(topic) = call.image.topics().by_name(&it.topic)
@@ -174,9 +175,11 @@ async fn add_lag(call: &Call, positions: &mut [Position]) {
                 .ask::<Vec<(Option<Offset>, Option<i64>)>>(leader, &Question::Unread(places))
                 .await;
             for (row, (end, age_ms)) in rows.into_iter().zip(answer.unwrap_or_default()) {
-                row.lag = end
-                    .zip(row.offset)
-                    .map(|(end, offset)| (end - offset).max(0));
+                if !is_share {
+                    row.lag = end
+                        .zip(row.offset)
+                        .map(|(end, offset)| (end - offset).max(0));
+                }
                 (row.end, row.lag_ms) = (end, row.offset.and(age_ms));
             }
         });

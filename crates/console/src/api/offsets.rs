@@ -8,10 +8,13 @@ use serde_json::json;
 use strandline_security::AuditEvent;
 use strandline_types::AclOperation::{self, Describe, Read};
 use strandline_types::Resource;
-use strandline_wire::messages::OffsetCommitRequest;
+use strandline_wire::messages::alter_share_group_offsets_request::{
+    AlterShareGroupOffsetsRequestPartition, AlterShareGroupOffsetsRequestTopic,
+};
 use strandline_wire::messages::offset_commit_request::{
     OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
+use strandline_wire::messages::{AlterShareGroupOffsetsRequest, OffsetCommitRequest};
 
 use crate::api::call::{Call, done};
 use crate::error::{ErrorKind, Result, check, json};
@@ -22,6 +25,8 @@ use crate::model::groups::{Move, NewOffsets, ReplayPreview, ReplayQuery};
 use crate::scan::range;
 
 const MAX_PARTITIONS: usize = 5000;
+
+type ByTopic = BTreeMap<String, BTreeMap<i32, i64>>;
 
 /// Shows the offsets from which a group would replay.
 #[cfg_attr(test, utoipa::path(
@@ -42,7 +47,7 @@ pub(super) async fn preview_replay(call: Call) -> Result<Response> {
         None => group
             .positions
             .values()
-            .filter(|it| it.offset.is_some())
+            .filter(|it| it.is_started)
             .map(|it| &it.topic)
             .collect(),
     };
@@ -88,7 +93,7 @@ pub(super) async fn preview_replay(call: Call) -> Result<Response> {
     Ok(json(&preview))
 }
 
-/// Sets the offsets of a group that has no active members.
+/// Sets the offsets of a group that has no active members. A share group also forgets its acknowledgements in those partitions.
 #[cfg_attr(test, utoipa::path(
     put, path = "/api/v1/group/offsets", tag = "offsets",
     request_body = NewOffsets,
@@ -97,11 +102,54 @@ pub(super) async fn preview_replay(call: Call) -> Result<Response> {
 pub(super) async fn set_offsets(call: Call) -> Result<Response> {
     let new: NewOffsets = call.json()?;
     call.require(Read, Resource::group(&new.name))?;
-    let request = checked_request(&call, &new).await?;
-    let (group, title) = (
-        GroupState::read(&call.client, &new.name).await?,
-        format!("group {}", new.name),
-    );
+    let offsets = checked(&call, &new).await?;
+    let group = GroupState::read(&call.client, &new.name).await?;
+    match group.is_share {
+        true => set_starts(&call, &group, &new.name, offsets).await?,
+        false => commit(&call, &group, &new, offsets).await?,
+    }
+    Ok(done())
+}
+
+async fn set_starts(call: &Call, group: &GroupState, name: &str, offsets: ByTopic) -> Result<()> {
+    let mut request = AlterShareGroupOffsetsRequest::default().with_group_id(string(name).into());
+    for (name, offsets) in offsets {
+        let partitions = offsets.into_iter().map(|(index, offset)| {
+            AlterShareGroupOffsetsRequestPartition::default()
+                .with_partition_index(index)
+                .with_start_offset(offset)
+        });
+        let topic =
+            AlterShareGroupOffsetsRequestTopic::default().with_topic_name(string(&name).into());
+        request
+            .topics
+            .push(topic.with_partitions(partitions.collect()));
+    }
+    let response = call.client.send(group.coordinator, 0, &request).await?;
+    let title = format!("group {name}");
+    check(
+        &title,
+        response.error_code,
+        response.error_message.as_deref(),
+    )?;
+    let mut results = response.responses.iter().flat_map(|it| &it.partitions);
+    results.try_for_each(|it| check(&title, it.error_code, it.error_message.as_deref()))
+}
+
+async fn commit(call: &Call, group: &GroupState, new: &NewOffsets, offsets: ByTopic) -> Result<()> {
+    let mut request = OffsetCommitRequest::default().with_group_id(string(&new.name).into());
+    for (name, offsets) in offsets {
+        let partitions = offsets.into_iter().map(|(index, offset)| {
+            OffsetCommitRequestPartition::default()
+                .with_partition_index(index)
+                .with_committed_offset(offset)
+        });
+        let topic = OffsetCommitRequestTopic::default().with_name(string(&name).into());
+        request
+            .topics
+            .push(topic.with_partitions(partitions.collect()));
+    }
+    let title = format!("group {}", new.name);
     let response = call.client.send(group.coordinator, 8, &request).await;
     let mut results = BTreeMap::new();
     for topic in response.iter().flat_map(|it| &it.topics) {
@@ -128,13 +176,13 @@ pub(super) async fn set_offsets(call: Call) -> Result<Response> {
         });
     }
     results.into_values().collect::<Result<()>>()?;
-    response.map(|_| done())
+    response.map(drop)
 }
 
 /// Checks all partitions first, so that a mistake in one changes none.
-async fn checked_request(call: &Call, new: &NewOffsets) -> Result<OffsetCommitRequest> {
+async fn checked(call: &Call, new: &NewOffsets) -> Result<ByTopic> {
     check_count(new.offsets.len())?;
-    let mut by_topic = BTreeMap::<String, BTreeMap<i32, i64>>::new();
+    let mut by_topic = ByTopic::new();
     for it in &new.offsets {
         let is_known = call
             .topic(&it.topic, Read)?
@@ -153,21 +201,19 @@ async fn checked_request(call: &Call, new: &NewOffsets) -> Result<OffsetCommitRe
             )));
         }
     }
-    let mut request = OffsetCommitRequest::default().with_group_id(string(&new.name).into());
-    for (name, offsets) in by_topic {
+    for (name, offsets) in &by_topic {
         let (partitions, indexes) = (
-            partitions(call, &name, Read)?,
+            partitions(call, name, Read)?,
             Vec::from_iter(offsets.keys().copied()),
         );
-        let mut topic = OffsetCommitRequestTopic::default().with_name(string(&name).into());
         for (it, offset) in partitions
             .bounds(&indexes)
             .await?
             .into_iter()
-            .zip(offsets.into_values())
+            .zip(offsets.values())
         {
             // A consumer would fall back to its auto.offset.reset, and probably skip everything.
-            if !(it.start..=it.end).contains(&offset) {
+            if !(it.start..=it.end).contains(offset) {
                 return Err(ErrorKind::Conflict.with(format!(
                     "offset {offset} is outside {}, which now has {} to {}",
                     partitions.title(it.index),
@@ -175,15 +221,9 @@ async fn checked_request(call: &Call, new: &NewOffsets) -> Result<OffsetCommitRe
                     it.end
                 )));
             }
-            topic.partitions.push(
-                OffsetCommitRequestPartition::default()
-                    .with_partition_index(it.index)
-                    .with_committed_offset(offset),
-            );
         }
-        request.topics.push(topic);
     }
-    Ok(request)
+    Ok(by_topic)
 }
 
 fn partitions(call: &Call, topic: &str, operation: AclOperation) -> Result<Partitions> {

@@ -1,4 +1,4 @@
-//! The types of consumer groups.
+//! The types of consumer groups and share groups.
 
 use serde::{Deserialize, Serialize};
 
@@ -16,6 +16,8 @@ pub(crate) struct GroupList {
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct Group {
     pub(crate) name: String,
+    /// Whether it is a share group, whose members acknowledge single records.
+    pub(crate) is_share: bool,
     /// Kafka's name of the state, such as `Stable` or `Empty`.
     pub(crate) state: String,
     pub(crate) members: usize,
@@ -69,13 +71,18 @@ pub(crate) struct Member {
 pub(crate) struct Position {
     pub(crate) topic: String,
     pub(crate) partition: i32,
-    /// Null if the partition is assigned, but has no committed offset.
+    /// The committed offset, or a share group's start offset. Null if the group has none yet.
     pub(crate) offset: Option<i64>,
     pub(crate) end: Option<i64>,
     pub(crate) lag: Option<i64>,
     pub(crate) lag_ms: Option<i64>,
-    /// The client id of its owner.
+    /// The client id of its owner. Null in a share group.
     pub(crate) client_id: Option<String>,
+    /// The number of members that read it.
+    pub(crate) members: usize,
+    /// Whether it counts in the group's lag: it has an offset, or its offset is unavailable.
+    #[serde(skip)]
+    pub(crate) is_started: bool,
 }
 
 #[derive(Serialize, Clone, Copy)]
@@ -105,7 +112,7 @@ pub(crate) struct ReplayQuery {
 pub(crate) struct ReplayPreview {
     /// At most 5,000.
     pub(crate) partitions: Vec<Move>,
-    /// The number of offsets that the group would read again.
+    /// The number of offsets that the group would read again. A share group also repeats the complete records after its start offsets.
     pub(crate) repeated: i64,
     /// The number of unread offsets that it would never read.
     pub(crate) skipped: i64,

@@ -91,6 +91,7 @@ mod tests {
             lag_ms: None,
         }];
         GroupLag {
+            is_share: false,
             name: name.to_string(),
             state: String::new(),
             members: 0,

@@ -3,7 +3,7 @@
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-use strandline_group_coordinator::GroupSummary;
+use crate::observability::scrape::lag::positions::Group;
 
 /// The size of the series of all committed offsets. It suffices for about 200,000 offsets.
 pub(super) const MAX_BYTES: usize = 128 << 20;
@@ -18,8 +18,8 @@ pub(super) fn max_bytes(memory_bytes: u64) -> usize {
 }
 
 /// Shortens long ids, and removes the offsets of the largest groups until the rest fits into
-/// `max_bytes`. Reorders the groups, and returns the number of offsets that each one has lost.
-pub(super) fn apply(groups: &mut [GroupSummary], mut max_bytes: usize) -> Vec<usize> {
+/// `max_bytes`. Reorders the groups.
+pub(super) fn apply(groups: &mut [Group], mut max_bytes: usize) {
     for group in groups.iter_mut().filter(|g| g.id.len() > MAX_ID_BYTES) {
         let mut hasher = DefaultHasher::new();
         group.id.hash(&mut hasher);
@@ -27,18 +27,16 @@ pub(super) fn apply(groups: &mut [GroupSummary], mut max_bytes: usize) -> Vec<us
         group.id = format!("{start}…{:016x}", hasher.finish()).into();
     }
     groups.sort_by_cached_key(bytes);
-    let fit = |group: &mut GroupSummary| match max_bytes.checked_sub(bytes(group)) {
-        Some(left) => {
-            max_bytes = left;
-            0
+    for group in groups {
+        match max_bytes.checked_sub(bytes(group)) {
+            Some(left) => max_bytes = left,
+            None => group.omitted = std::mem::take(&mut group.positions).len(),
         }
-        None => std::mem::take(&mut group.offsets).len(),
-    };
-    groups.iter_mut().map(fit).collect()
+    }
 }
 
-fn bytes(group: &GroupSummary) -> usize {
-    let topics = group.offsets.iter().map(|(topic, _, _)| topic.len());
+fn bytes(group: &Group) -> usize {
+    let topics = group.positions.iter().map(|at| at.topic.len());
     let lines = topics.map(|topic| topic + group.id.len() + LINE_BYTES);
     lines.sum::<usize>() * SERIES_PER_OFFSET
 }
@@ -46,25 +44,30 @@ fn bytes(group: &GroupSummary) -> usize {
 #[cfg(test)]
 mod tests {
     use strandline_group_coordinator::GroupState;
+    use strandline_types::TopicId;
 
     use super::*;
+    use crate::observability::scrape::lag::positions::Position;
 
-    fn group(id: &str, offsets: i32) -> GroupSummary {
-        GroupSummary {
+    fn group(id: &str, offsets: i32) -> Group {
+        Group {
             group_type: "classic",
-            share_partitions: Vec::new(),
+            omitted: 0,
             id: id.into(),
             state: GroupState::Empty,
             members: 0,
-            offsets: (0..offsets).map(|index| ("t".into(), index, 0)).collect(),
+            positions: (0..offsets)
+                .map(|index| Position::new("t".into(), TopicId::ZERO, index, Some(0)))
+                .collect(),
         }
     }
 
     #[test]
     fn a_huge_group_does_not_displace_the_others() {
         let mut groups = [group("huge", 20), group("small", 2)];
-        assert_eq!(apply(&mut groups, 10_500), [0, 20]);
-        assert_eq!((&*groups[0].id, groups[0].offsets.len()), ("small", 2));
+        apply(&mut groups, 10_500);
+        assert_eq!([groups[0].omitted, groups[1].omitted], [0, 20]);
+        assert_eq!((&*groups[0].id, groups[0].positions.len()), ("small", 2));
     }
 
     #[test]

@@ -1,24 +1,24 @@
 // One group: its lag, its offsets and its members.
 import { useState } from "preact/hooks";
-import type { GroupDetail, Member, Position } from "../api/schema";
+import type { Group, GroupDetail, Member, Position } from "../api/schema";
 import { useResource } from "../api/useResource";
 import { count, plural } from "../format/numbers";
 import { duration } from "../format/time";
 import { topicLink, useRoute, withQuery } from "../state/route";
 import { ChangeButton } from "../ui/controls";
 import { Loaded } from "../ui/Loaded";
-import { Card, Page, Stat } from "../ui/panels";
+import { Badge, Card, Page, Stat } from "../ui/panels";
 import { type Column, Pager, Table } from "../ui/Table";
 import { Text } from "../ui/Text";
-import { GroupState } from "./GroupsPage";
+import { GroupState, offsetTitle } from "./GroupsPage";
 import { LagPlots } from "./LagPlots";
 import { ReplayDialog } from "./ReplayDialog";
 
-const POSITIONS: Column<Position>[] = [
+const positionColumns = (group: Group): Column<Position>[] => [
   { title: "Topic", kind: "name", cell: ({ topic }) => <a href={topicLink(topic)}>{topic}</a> },
   { title: "Partition", kind: "number", cell: ({ partition }) => partition },
   {
-    title: "Committed",
+    title: offsetTitle(group),
     kind: "number",
     cell: ({ topic, partition, offset }) =>
       offset == null ? (
@@ -35,7 +35,13 @@ const POSITIONS: Column<Position>[] = [
   { title: "End", kind: "number", cell: ({ end }) => count(end) },
   { title: "Lag in records", kind: "number", cell: ({ lag }) => count(lag) },
   { title: "Lag in time", kind: "number", cell: ({ lag_ms }) => duration(lag_ms) },
-  { title: "Client", kind: "name", cell: ({ client_id }) => (client_id == null ? "–" : <Text value={client_id} />) },
+  group.is_share
+    ? { title: "Members", kind: "number", cell: ({ members }) => count(members) }
+    : {
+        title: "Client",
+        kind: "name",
+        cell: ({ client_id }) => (client_id == null ? "–" : <Text value={client_id} />),
+      },
 ];
 const MEMBERS: Column<Member>[] = [
   { title: "Client", kind: "name", cell: ({ client_id }) => <Text value={client_id} /> },
@@ -65,6 +71,7 @@ export function GroupPage({ name }: { name: string }) {
         data && (
           <>
             {plural(data.group.topic_count, "topic")}
+            {data.group.is_share && <Badge tone="info">Share group</Badge>}
             <GroupState state={data.group.state} />
           </>
         )
@@ -91,7 +98,7 @@ export function GroupPage({ name }: { name: string }) {
                 In all partitions
               </Stat>
               <Stat label="Lag in time" value={duration(group.lag_ms)}>
-                Age of the oldest unread record
+                Age of the oldest {group.is_share ? "incomplete" : "unread"} record
               </Stat>
               <Stat
                 label="Caught up"
@@ -108,13 +115,16 @@ export function GroupPage({ name }: { name: string }) {
               </Stat>
             </dl>
             <LagPlots samples={history} />
-            <Card title="Offsets">
+            <Card
+              title="Offsets"
+              about={group.is_share && "The lag omits the records after the start offset that the group has completed."}
+            >
               {paging.total === 0 ? (
                 <p class="empty">The group has no offsets to show.</p>
               ) : (
                 <Table
                   label="Offsets"
-                  columns={POSITIONS}
+                  columns={positionColumns(group)}
                   rows={partitions}
                   rowKey={(each) => `${each.topic}/${each.partition}`}
                 />

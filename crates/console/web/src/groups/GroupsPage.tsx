@@ -1,4 +1,4 @@
-// The list of consumer groups, for the cluster or for one topic.
+// The list of groups, for the cluster or for one topic.
 import type { Group, GroupList } from "../api/schema";
 import { useResource } from "../api/useResource";
 import { count } from "../format/numbers";
@@ -21,6 +21,7 @@ const COLUMNS: Column<Group>[] = [
       </a>
     ),
   },
+  { title: "Type", cell: ({ is_share }) => (is_share ? "Share" : "Consumer") },
   { title: "State", cell: ({ state }) => <GroupState state={state} /> },
   {
     title: "Topics",
@@ -43,7 +44,7 @@ const COLUMNS: Column<Group>[] = [
 
 export function GroupsPage() {
   return (
-    <Page title="Groups" about="Consumer groups and their lag. Open one to replay it from a date.">
+    <Page title="Groups" about="Consumer groups, share groups and their lag. Open one to replay it from a date.">
       <GroupTable />
     </Page>
   );
@@ -57,7 +58,7 @@ export function GroupTable({ topic }: { topic?: string }) {
   ) : (
     <Empty icon="groups" title="No groups to show">
       <p>
-        A group appears when a consumer with a <code>group.id</code> commits an offset.
+        A group appears when a consumer with a <code>group.id</code> joins it or commits an offset.
       </p>
     </Empty>
   );
@@ -88,3 +89,5 @@ export function GroupTable({ topic }: { topic?: string }) {
 export function GroupState({ state }: { state: string }) {
   return <Badge tone={state === "Stable" ? "ok" : state === "Empty" ? undefined : "warning"}>{state}</Badge>;
 }
+
+export const offsetTitle = ({ is_share }: Group) => (is_share ? "Start offset" : "Committed");

@@ -9,13 +9,18 @@ import { FormDialog } from "../ui/Dialog";
 import { Badge, Note, Stat } from "../ui/panels";
 import { POSITION_HINT, PositionField } from "../ui/PositionField";
 import { type Column, Pager, Table } from "../ui/Table";
+import { offsetTitle } from "./GroupsPage";
 
 const PAGE_SIZE = 5;
 const PRESETS = { start: "Start", "-7d": "A week ago", "-1d": "A day ago", "-1h": "An hour ago", end: "End" };
-const COLUMNS: Column<Move>[] = [
+const columns = (group: Group): Column<Move>[] => [
   { title: "Topic", kind: "name", cell: ({ topic }) => topic },
   { title: "Partition", kind: "number", cell: ({ partition }) => partition },
-  { title: "Committed", kind: "number", cell: ({ old_offset }) => (old_offset == null ? "–" : count(old_offset)) },
+  {
+    title: offsetTitle(group),
+    kind: "number",
+    cell: ({ old_offset }) => (old_offset == null ? "–" : count(old_offset)),
+  },
   { title: "New offset", kind: "number", cell: ({ new_offset }) => <strong>{count(new_offset)}</strong> },
   { title: "Effect", kind: "number", cell: (move) => <Effect {...move} /> },
 ];
@@ -78,14 +83,20 @@ export function ReplayDialog({ group, onClose }: { group: Group; onClose: () => 
         ))}
       </datalist>
       <div class="stack" aria-live="polite">
-        {preview ? <Preview preview={preview} /> : <p class="muted">The preview changes nothing.</p>}
+        {preview ? <Preview group={group} preview={preview} /> : <p class="muted">The preview changes nothing.</p>}
       </div>
-      {isReady && <Check label="Replace the committed offsets" value={isAccepted} onValue={setAccepted} />}
+      {isReady && (
+        <Check
+          label={`Replace the ${group.is_share ? "start" : "committed"} offsets`}
+          value={isAccepted}
+          onValue={setAccepted}
+        />
+      )}
     </FormDialog>
   );
 }
 
-function Preview({ preview }: { preview: ReplayPreview }) {
+function Preview({ group, preview }: { group: Group; preview: ReplayPreview }) {
   const [page, setPage] = useState(1);
   const { partitions, active_members } = preview;
   return (
@@ -95,6 +106,12 @@ function Preview({ preview }: { preview: ReplayPreview }) {
           The group has {plural(active_members, "active member")}. Stop its consumers, and then preview again.
         </Note>
       )}
+      {group.is_share && (
+        <p class="muted">
+          The figures compare start offsets. The group also forgets its acknowledgements, so it receives every record
+          from the new offsets on.
+        </p>
+      )}
       <dl class="stats brief">
         <Stat label="Read again" value={count(preview.repeated)} />
         <Stat label="Skipped" value={count(preview.skipped)} />
@@ -103,7 +120,7 @@ function Preview({ preview }: { preview: ReplayPreview }) {
       <div class="card">
         <Table
           label="New offsets"
-          columns={COLUMNS}
+          columns={columns(group)}
           rows={partitions.slice((page - 1) * PAGE_SIZE, page * PAGE_SIZE)}
           rowKey={(each) => `${each.topic}/${each.partition}`}
         />
