@@ -108,13 +108,7 @@ pub(crate) async fn open(
     let own_tier = || open_tier(&config, &cluster_id, registry, &clock);
     let tier = if replay.is_some() { None } else { own_tier()? };
     let served = Served::new(&metadata, replay);
-    let storage = Storage {
-        live,
-        metadata: &metadata,
-        tier,
-        gate: &gate,
-        expects_store,
-    };
+    let storage = Storage::new(live, &metadata, tier, &gate, expects_store);
     let (host, tail, run, applied_sender) =
         storage.open(sockets.clients, health, clock, tasks).await?;
     let node_id = BrokerId(config.settings.node_id);
@@ -181,7 +175,23 @@ struct Storage<'a> {
     expects_store: bool,
 }
 
-impl Storage<'_> {
+impl<'a> Storage<'a> {
+    fn new(
+        live: Arc<LiveConfig>,
+        metadata: &'a Metadata,
+        tier: Option<Arc<RemoteTier>>,
+        gate: &'a Gate,
+        expects_store: bool,
+    ) -> Self {
+        Self {
+            live,
+            metadata,
+            tier,
+            gate,
+            expects_store,
+        }
+    }
+
     /// Recovers the logs, checks the bucket, and registers the broker.
     async fn open(
         self,

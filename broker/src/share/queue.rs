@@ -109,7 +109,8 @@ impl Queue {
         let mut saved = self.saved.subscribe();
         let is_decided = |saved: &Result<Ticket, _>| !saved.is_ok_and(|it| it < ticket);
         let decided = saved.wait_for(is_decided).await;
-        decided.expect("the queue owns the sender").map(drop)
+        // The wait cannot fail, because `self` owns the sender.
+        decided.map_or(Err(Closed::Idle), |it| it.map(drop))
     }
 
     /// Wakes `watch` once, when a fetch may have more to do.
