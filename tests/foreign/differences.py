@@ -15,9 +15,7 @@ class Explained(NamedTuple):
 EITHER = "passed|failed"
 
 EXPLAINED = {
-    "franz-go": [
-        Explained(r"\w*Share\w*(/.*)?", "skipped|absent", "passed", "Strandline has no share groups"),
-    ],
+    "franz-go": [],
     "kafka-go": [
         Explained(r"TestClient(/retrieve_committed.*)?|TestRebalanceTooManyConsumers|TestConsumerGroupWith(Topic|GroupTopics\w+)", "passed", EITHER,
                   "the group's leader creates the topic with a Metadata request. After Kafka's UNKNOWN_TOPIC_OR_PARTITION, it assigns nothing"),

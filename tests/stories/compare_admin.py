@@ -91,14 +91,14 @@ def responses(broker):
     return {step: without_generated_ids(response) for step, response in steps}
 
 
-def disable_other_groups(kafka):
-    updates = [{"Feature": name, "UpgradeType": 2} for name in ("share.version", "streams.version")]
+def disable_streams_groups(kafka):
+    updates = [{"Feature": "streams.version", "UpgradeType": 2}]
     with wire.Connection(kafka.bootstrap, timeout=60) as connection:
         def is_enabled():
-            return "share.version" in repr(messages.call(connection, "ApiVersions", 3, {"ClientSoftwareName": "tests", "ClientSoftwareVersion": "1"})["FinalizedFeatures"])
+            return "streams.version" in repr(messages.call(connection, "ApiVersions", 3, {"ClientSoftwareName": "tests", "ClientSoftwareVersion": "1"})["FinalizedFeatures"])
 
         equal(messages.errors(messages.call(connection, "UpdateFeatures", 2, {"FeatureUpdates": updates})), set(), "errors of UpdateFeatures")
-        wait_until(lambda: not is_enabled(), "Kafka to disable share groups")
+        wait_until(lambda: not is_enabled(), "Kafka to disable streams groups")
 
 
 def java_outcomes(broker):
@@ -120,12 +120,12 @@ def main():
         with suite.check("the responses equal Kafka's, except for the known differences"):
             require(comparison.compare(*pool.map(responses, (ours, kafka)), KNOWN), "see the lines above")
         with suite.check("every method of Java's Admin works or fails as documented", needed=True):
-            disable_other_groups(kafka)
+            disable_streams_groups(kafka)
             own, kafkas = pool.map(java_outcomes, (ours, kafka))
             failures = {method: outcome for method, outcome in own.items() if outcome[0] != "ok"}
             print(*(f"{method}: {': '.join(outcome)}" for method, outcome in failures.items()), f"{len(own)} methods", sep="\n")
             equal({method: outcome[0] for method, outcome in failures.items()}, documented_errors(), "exceptions")
-        with suite.check("Java's Admin sees the same from a Kafka without share groups and streams groups"):
+        with suite.check("Java's Admin sees the same from a Kafka without streams groups"):
             equal({method: kafkas[method][0] for method in own if kafkas[method][0] != own[method][0]}, KAFKAS_EXCEPTIONS, "Kafka's other outcomes")
     suite.finish()
 

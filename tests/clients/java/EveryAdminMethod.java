@@ -122,9 +122,9 @@ public final class EveryAdminMethod {
     }
 
     private static void otherGroups() {
+        call("alterShareGroupOffsets", () -> admin.alterShareGroupOffsets("share", Map.of(PARTITION, 0L)).all());
         call("describeShareGroups", () -> admin.describeShareGroups(List.of("share")).all());
         call("listShareGroupOffsets", () -> admin.listShareGroupOffsets(Map.of("share", new ListShareGroupOffsetsSpec())).all());
-        call("alterShareGroupOffsets", () -> admin.alterShareGroupOffsets("share", Map.of(PARTITION, 0L)).all());
         call("deleteShareGroupOffsets", () -> admin.deleteShareGroupOffsets("share", Set.of("every")).all());
         call("deleteShareGroups", () -> admin.deleteShareGroups(List.of("share")).all());
         call("describeStreamsGroups", () -> admin.describeStreamsGroups(List.of("streams")).all());
