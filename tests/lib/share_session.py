@@ -15,7 +15,7 @@ GAP, ACCEPT, RELEASE, REJECT, RENEW = range(5)
 OPENING_EPOCH, CLOSING_EPOCH = 0, -1
 INVALID_REQUEST, INVALID_RECORD_STATE = 42, 121
 SESSION_NOT_FOUND, INVALID_SESSION_EPOCH, SESSION_LIMIT_REACHED = 122, 123, 133
-CONTROL_BATCH = 0x20
+CONTROL_BATCH, COMPRESSED = 0x20, 0x07
 
 
 class Ack(NamedTuple):
@@ -39,7 +39,7 @@ def data_records(data: bytes) -> Iterator[tuple[int, bytes | None]]:
     at = 0
     for _ in logfile.batches_in(data):
         _, length, _, _, _, attributes, *_ = logfile.HEADER.unpack_from(data, at)
-        if not attributes & CONTROL_BATCH:
+        if not attributes & (CONTROL_BATCH | COMPRESSED):
             yield from ((offset, value) for offset, (_, value) in decode(data[at : at + 12 + length]))
         at += 12 + length
 
@@ -53,7 +53,7 @@ class Fetched:
     counts: dict[int, int] = field(default_factory=dict)
     """The delivery count of each acquired offset."""
     values: dict[int, bytes | None] = field(default_factory=dict, repr=False)
-    """The acquired offsets that have a record."""
+    """The acquired offsets that have an uncompressed record."""
 
     @classmethod
     def parse(cls, response: Any) -> "Fetched":

@@ -83,7 +83,9 @@ def test_the_broker_can_create_the_topic(queue, letters):
     assert read(letters, 1) == [(None, None, origin(queue, 0, 1))]
 
 
-@pytest.mark.parametrize(("name", "settings"), [("dlq.unsuitable", {}), ("unsuitable", ENABLED)])
+@pytest.mark.parametrize(
+    ("name", "settings"), [("dlq.unsuitable", {}), pytest.param("unsuitable", ENABLED, marks=pytest.mark.long)]
+)
 def test_a_topic_needs_the_prefix_and_the_setting_to_receive_dead_letters(queue, letters, name, settings):
     unsuitable = Queue(queue.brokers, name).create(settings)
     reject_one(queue, unsuitable)
