@@ -48,7 +48,7 @@ def binary():
 class Strandline(Broker):
     kind = "strandline"
     # Another binary than the one under test, such as an older release.
-    program = None
+    program: str | None = None
 
     def command(self):
         settings = {

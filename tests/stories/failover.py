@@ -84,16 +84,16 @@ class Writer(kill_loop.Writer):
 class Source(threading.Thread):
     """Writes numbers to a topic, one after the other, until it is stopped."""
 
-    def __init__(self, cluster, topic, pause=0.05, **settings):
+    def __init__(self, cluster, topic, pause=0.05, encode=str, **settings):
         super().__init__(daemon=True)
         self.producer = load.producer(cluster.bootstrap, delivery_timeout_ms=300_000, request_timeout_ms=3000, socket_timeout_ms=4000, **settings)
         self.topic, self.pause, self.count, self.done = topic, pause, 0, threading.Event()
-        self.failures = []
+        self.encode, self.failures = encode, []
 
     def run(self):
         while not self.done.wait(self.pause):
             for _ in range(5):
-                self.producer.produce(self.topic, str(self.count), partition=0, on_delivery=lambda error, _: error and self.failures.append(error))
+                self.producer.produce(self.topic, self.encode(self.count), partition=0, on_delivery=lambda error, _: error and self.failures.append(error))
                 self.count += 1
             self.producer.poll(0)
 

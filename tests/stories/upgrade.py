@@ -17,13 +17,14 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 import load  # noqa: E402
 import messages  # noqa: E402
 import wire  # noqa: E402
-from broker import ROOT, inherited  # noqa: E402
+from broker import inherited  # noqa: E402
 from bucket_commands import BucketCommands  # noqa: E402
 from checks import Suite, equal, require, wait_until  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from flight_topic import FlightTopic  # noqa: E402
 from histories.workload import Workload  # noqa: E402
 from kafka_tools import tool  # noqa: E402
+from releases import build_release, refusal_of, restart_with  # noqa: E402
 from seaweed import SeaweedFS  # noqa: E402
 from strandline import binary  # noqa: E402
 
@@ -37,16 +38,6 @@ NEW_TOPIC_SETTING = "strandline.tier.outage.policy"
 INVALID_CONFIG = 40
 # The number of small segments that the broker merges.
 MERGED = 24
-
-
-def build_release(version=OLD_RELEASE):
-    commit = re.search(rf"## {version}\s+Commit `(\w+)`", (ROOT / "docs/releases.md").read_text())[1]
-    source = ROOT / "target/releases" / commit
-    if not source.exists():
-        source.mkdir(parents=True)
-        subprocess.run(["tar", "-x", "-C", source], input=subprocess.check_output(["git", "archive", commit], cwd=ROOT), check=True)
-    subprocess.run(["cargo", "build", "--locked", "--release", "--target-dir", "target"], cwd=source, check=True)
-    return source / "target/release/strandline"
 
 
 class Story:
@@ -72,12 +63,9 @@ class Story:
         for number, node in self.cluster.brokers.items():
             if node.program != self.old:
                 wait_until(lambda: node.get("/may-stop")[0] == 200, f"node {number} to allow its stop", 120)
-            equal(node.terminate(120), 0, "exit code")
             self.install(node, program)
-            self.cluster.start(number)
-            self.cluster.await_in_sync()
-            wire.elect_preferred_leaders(node.bootstrap)
-            self.await_progress()
+            restart_with(self.cluster, number, program)
+            self.workload.await_progress()
             self.tier_more()
             # A scrape makes a broker ask the others, which may have another version.
             for each in self.cluster.live():
@@ -85,11 +73,6 @@ class Story:
             if number == 2 and program != self.old:
                 says(self.raise_level(), "Could not upgrade")
                 says(self.raise_level_at(node), "broker 3 supports levels 0 to 0")
-
-    def await_progress(self):
-        clients = self.workload
-        before = len(clients.tail.seen), clients.committed.highest
-        wait_until(lambda: len(clients.tail.seen) > before[0] and clients.committed.highest > before[1], "the clients to make progress", 120)
 
     def tier_more(self):
         """Creates and deletes a topic, and tiers a new one with segments that get seek hints. Then replays all earlier ones."""
@@ -136,16 +119,14 @@ class Story:
         """Returns the error of the old version. The node then returns to this version."""
         node = self.cluster.brokers[number]
         equal(node.terminate(120), 0, "exit code")
-        log = node.log_path.read_text()
         self.install(node, self.old)
         try:
-            return node.refuses(120)[1].strip().splitlines()[-1]
+            return refusal_of(node, self.old)
         finally:
-            node.log_path.write_text(log)
             self.install(node, binary())
             self.cluster.start(number)
             self.cluster.await_in_sync()
-            self.await_progress()
+            self.workload.await_progress()
 
 
 def says(output, text):
@@ -203,7 +184,7 @@ def check(suite, story):
 def main():
     options = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     options.add_argument("--old", type=Path)
-    old = (options.parse_args().old or build_release()).resolve()
+    old = Path(options.parse_args().old or build_release(OLD_RELEASE)).resolve()
     suite = Suite("upgrade")
     with suite.story(), SeaweedFS() as s3:
         cluster = Cluster(settings={**SETTINGS, **s3.settings()}, env=s3.environment())

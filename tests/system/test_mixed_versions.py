@@ -1,6 +1,5 @@
 """A quorum in which some nodes run the last release. STRANDLINE_OLD_BIN names its binary; otherwise the test builds it."""
 
-import os
 import shutil
 
 import pytest
@@ -11,8 +10,8 @@ from checks import wait_until
 from cluster import EXPECTED_AFTER_FAULTS
 from flight_topic import FlightTopic
 from operated import EXPECTED_AFTER_LOST_LOGS, eventually, numbered
+from releases import last_release
 from strandline import binary
-from upgrade import build_release
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(3600)]
 
@@ -22,7 +21,7 @@ SNAPSHOT_ENTRIES = 5200
 
 @pytest.fixture(scope="module")
 def programs():
-    return {"old": os.path.abspath(os.environ.get("STRANDLINE_OLD_BIN") or build_release("0.3.3")), "new": binary()}
+    return {"old": last_release(), "new": binary()}
 
 
 def controller(cluster):

@@ -22,10 +22,10 @@ from cluster import EXPECTED_AFTER_FAULTS
 from faulty_store import DENY, FaultyStore
 from kafka_tools import tool
 from operated import COLD, COMPACTED, DAY_MS, QUICKLY_COMPACTED, eventually, numbered, succeeded
+from releases import last_release
 from replay_broker import COMMITTED, OUT_OF_RANGE, UNCOMMITTED, ReplayBroker, await_same, fetch, read, state
 from share_group import ShareGroup
 from strandline import Strandline
-from upgrade import build_release
 
 DENIED, POLICY_VIOLATION, STORAGE_ERROR = 29, 44, 56
 LOCAL = {"remote.storage.enable": "false"}
@@ -520,7 +520,7 @@ def test_many_partitions_with_more_untiered_records_than_the_cache_holds(operate
 @pytest.mark.timeout(3600)
 def test_the_bucket_of_the_last_release_is_served(operate, replay):
     site = operate(1, TRANSACTIONS)
-    site.nodes[1].program = os.path.abspath(os.environ.get("STRANDLINE_OLD_BIN") or build_release("0.3.3"))
+    site.nodes[1].program = last_release()
     topics = {"cold": COLD, "recent": {}, "keys": COMPACTED}
     site.start()
     for topic, settings in topics.items():

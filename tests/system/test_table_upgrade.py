@@ -1,25 +1,23 @@
 """A table of release 0.3.3 through an upgrade, a rollback and a raised feature level. STRANDLINE_OLD_BIN names its binary."""
 
-import os
-
 import pytest
 
 import spark
 import wire
 from checks import wait_until
 from kafka_tools import tool
+from releases import last_release
 from s3_server import S3Server
 from strandline import Strandline
 from table_services import apache_catalog
 from table_topic import DAY_MS, LIMIT_S, TableTopic, catalog_settings
-from upgrade import build_release
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(3600)]
 
 
 @pytest.mark.parametrize("loses_schema", [False, True])
 def test_table_keeps_its_columns_and_rows(loses_schema):
-    old = os.path.abspath(os.environ.get("STRANDLINE_OLD_BIN") or build_release("0.3.3"))
+    old = last_release()
     with apache_catalog() as url:
         broker = Strandline(catalog_settings(url), S3Server.environment())
         broker.program = old

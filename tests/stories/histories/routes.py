@@ -20,7 +20,7 @@ class Routes(threading.Thread):
 
     def __init__(self, cluster):
         super().__init__(daemon=True)
-        self.cluster, self.corrections = cluster, 0
+        self.cluster, self.corrections, self.done = cluster, 0, threading.Event()
         self.settings = {"statistics.interval.ms": 1000, "stats_cb": self.note_statistics}
         # By (client, topic, partition): the first and the last time that the client used a wrong broker, and that broker if it is its follower.
         self.wrong = {}
@@ -39,7 +39,7 @@ class Routes(threading.Thread):
                     self.wrong[key] = self.wrong.get(key, (now,))[0], now, follower if is_follower else None
 
     def run(self):
-        while True:
+        while not self.done.is_set():
             stalled = [key for key, (first, last, follower) in self.wrong.copy().items()
                        if last > first + STALL_S and (follower is None or self.has_left(follower, *key[1:]))]
             if stalled:

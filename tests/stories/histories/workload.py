@@ -79,7 +79,7 @@ class Tail(threading.Thread):
         return [{name: partitions[str(number)][name] for name in fields} for number in range(PARTITIONS)]
 
     def run(self):
-        while True:
+        while not self.routes.done.is_set():
             for record in self.consumer.consume(1000, 0.5):
                 if not record.error():
                     self.seen.append((record.partition(), record.offset(), int(record.value()[:10])))
@@ -153,6 +153,10 @@ class Workload:
             each.start()
         wait_until(lambda: self.committed.highest > 0 and self.tail.seen, "the clients to work", 60)
 
+    def await_progress(self):
+        before = len(self.tail.seen), self.committed.highest
+        wait_until(lambda: len(self.tail.seen) > before[0] and self.committed.highest > before[1], "the clients to make progress", 120)
+
     def verify(self, all_lost_power_at):
         """Verifies all clients and returns the record count. If all brokers lost power, earlier unflushed records may be missing."""
         cluster, mover = self.cluster, self.mover
@@ -176,6 +180,13 @@ class Workload:
                  and not ("lacks committed records" in line and all_lost_power_at and UNFLUSHED in line)]
         require(not lines, "\n".join(lines[:10]))
         return self.writer.sent + mover.count + len(self.unflushed.acknowledged)
+
+    def stop(self):
+        """Ends the clients' threads, for a process that goes on to other tests."""
+        for event in (self.writer.stopping, *(each.done for each in (self.routes, self.unflushed, self.source, self.mover, self.committed))):
+            event.set()
+        if self.java:
+            self.java.process.kill()
 
     def client_faults(self):
         """Returns the counts of the known faults of librdkafka."""
