@@ -95,8 +95,8 @@ def main():
             with suite.check("each kind of request got each of its faults"):
                 print(f"     {dict(Counter(each.fault or 'no fault' for each in proxy.seen()))}", flush=True)
                 equal(faults.missing(proxy.seen()), [], "faults that did not happen")
-        # On a busy machine, requests can also time out without the proxy.
-        brokers.check_log(suite, cluster, (*EXPECTED_AFTER_FAULTS, *EXPECTED_WITHOUT_THE_STORE))
+        # On a busy machine, requests can also time out without the proxy. If that lasts, the broker hands its partitions over.
+        brokers.check_log(suite, cluster, (*EXPECTED_AFTER_FAULTS, *EXPECTED_WITHOUT_THE_STORE, 'is unhealthy.*reason="no_bucket"'))
     suite.finish()
 
 
