@@ -69,7 +69,7 @@ def read_all(broker, topic, partitions=1, timeout=120, row=row_of, **settings):
     waiting = {p for p in range(partitions) if ends[p] > starts[p]}
     found, deadline = [], time.monotonic() + timeout
     while waiting:
-        for message in consumer.consume(5000, timeout=1.0):
+        for message in consumer.consume(5000, timeout=0.05):
             if message.error():
                 raise KafkaException(message.error())
             found.append(row(message))

@@ -39,7 +39,7 @@ class SeaweedFS(S3Server):
         log = open(self.dir / "weed.log", "ab")
         self.process = subprocess.Popen(
             [*self.launcher, str(TOOLS / "venv/bin/weed"), "server", "-s3", f"-s3.config={self.dir / 's3.json'}", f"-dir={self.dir}", "-ip=127.0.0.1",
-             "-ip.bind=127.0.0.1", "-volume.max=200", "-master.volumeSizeLimitMB=256", "-master.telemetry=false",
+             "-ip.bind=127.0.0.1", "-volume.max=200", "-master.volumeSizeLimitMB=256", "-master.telemetry=false", "-volume.preStopSeconds=0",
              # Disable two unused services, whose fixed ports would conflict between instances.
              "-s3.port.iceberg=0", "-s3.port.lance=0",
              *([f"-s3.cert.file={certificate.chain}", f"-s3.key.file={certificate.key}"] if certificate else []),

@@ -24,6 +24,8 @@ from seaweed import SeaweedFS  # noqa: E402
 
 PARTITIONS = 6
 TOPIC = "flights"
+# A quarter of the year needs the same kinds of requests, and keeps CI short.
+YEAR, QUARTER = 336_776, 84_000
 
 
 def rows():
@@ -102,7 +104,7 @@ def check_tier(bucket, flights, places, state):
     return sum(each["ranges"][0]["bytes"] for each in partitions)
 
 
-def story(suite, broker, bucket, count=336_776):
+def story(suite, broker, bucket, count=YEAR):
     """`bucket` is None if the broker is Kafka."""
     with suite.check(f"produce {count:,} flights", needed=True):
         flights = rows()
@@ -158,7 +160,9 @@ def story(suite, broker, bucket, count=336_776):
 def main():
     options = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     options.add_argument("--store", choices=("file", "s3", "minio", "gcs", "azure"), default="file")
-    store = options.parse_args().store
+    options.add_argument("--quarter", action="store_true", help="with s3, send only a quarter of the year")
+    chosen = options.parse_args()
+    store = chosen.store
     suite = Suite(f"flights-{store}")
     is_strandline = brokers.chosen() in ("strandline", "cluster")
     with suite.story():
@@ -168,13 +172,12 @@ def main():
                     story(suite, broker, BucketCommands.directory(broker.bucket_dir()) if is_strandline else None)
                 brokers.check_log(suite, broker)
         elif store in clouds.EMULATORS:
-            # A quarter of the year needs the same kinds of requests, and keeps CI short.
-            clouds.run(suite, store, lambda *arguments: story(*arguments, count=84_000))
+            clouds.run(suite, store, lambda *arguments: story(*arguments, count=QUARTER))
         else:
             with SeaweedFS(tls=True) as s3, brokers.make(settings=s3.settings(), env=s3.environment()) as broker:
                 with suite.story():
                     read_only = BucketCommands(s3.settings(), s3.environment("reader", "reader-secret"))
-                    story(suite, broker, read_only if is_strandline else None)
+                    story(suite, broker, read_only if is_strandline else None, count=QUARTER if chosen.quarter else YEAR)
                 brokers.check_log(suite, broker, allow=["starting without the object store"])
     suite.finish()
 

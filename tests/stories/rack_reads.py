@@ -16,10 +16,11 @@ from kafka_tools import tool  # noqa: E402
 from reassignment import create  # noqa: E402
 from replica_repairs import large  # noqa: E402
 from replicas import produce  # noqa: E402
+from strandline import EXPORTING  # noqa: E402
 
 # The long replica fetch wait exposes a follower that learns the high watermark only when its fetch times out.
-# The memory cache is off, so that each cold read reaches the bucket.
-SETTINGS = {**RACK_AWARE, "replica.fetch.wait.max.ms": "8000", "strandline.cache.memory.bytes": "0"}
+# The memory cache is off, so that each cold read reaches the bucket. The upload of a transaction waits for the next cut.
+SETTINGS = {**RACK_AWARE, **EXPORTING, "replica.fetch.wait.max.ms": "8000", "strandline.cache.memory.bytes": "0"}
 COLD = {"segment_bytes": "1048576", "local_retention_bytes": "1"}
 FENCED_LEADER_EPOCH = 74
 

@@ -18,12 +18,14 @@ from cluster import STALLED_TRANSACTIONS, Cluster  # noqa: E402
 from confluent_kafka import TopicPartition  # noqa: E402
 from confluent_kafka.admin import AdminClient  # noqa: E402
 from mounts import SmallDisk  # noqa: E402
-from strandline import Strandline  # noqa: E402
+from strandline import EXPORTING, Strandline  # noqa: E402
 from table_readers import FAST_TIERING, LIMIT_S, PROMPT_TABLE, LocalTable  # noqa: E402
 
 DAY_MS = 86_400_000
 RATE = "strandline.table.history.bytes.per.second"
 INVALID_CONFIG, STORAGE_ERROR = 40, 56
+# The upload of a transaction waits for the next cut.
+SETTINGS = {**FAST_TIERING, **EXPORTING, "transaction.state.log.num.partitions": "1"}
 
 
 def create(broker, topic, **configs):
@@ -179,7 +181,7 @@ def full_disk(suite):
 
 
 def leader_changes(suite):
-    with Cluster(settings={**FAST_TIERING, "transaction.state.log.num.partitions": "1"}) as cluster:
+    with Cluster(settings=SETTINGS) as cluster:
         with suite.check("after kills of the leader, the table has what a read_committed consumer reads"):
             load.create(cluster, "moving", **PROMPT_TABLE, local_retention_ms=1)
             table, chance = LocalTable(cluster.bucket, "moving"), random.Random(1)
@@ -206,7 +208,7 @@ def leader_changes(suite):
 
 def main():
     suite = Suite("tables")
-    with suite.story(), Strandline({**FAST_TIERING, "strandline.undo.window.ms": "1000", "transaction.state.log.num.partitions": "1"}) as broker:
+    with suite.story(), Strandline({**SETTINGS, "strandline.undo.window.ms": "1000"}) as broker:
         for story in (columns, hostile_json, transactions, history, retention, tools):
             story(suite, broker)
     full_disk(suite)

@@ -48,7 +48,7 @@ def send(target, topic, values, partition=0):
 def read(broker, topic, count, isolation="read_committed", partition=0, start=0, timeout=10.0):
     """Reads up to `count` values from offset `start`. If `count` is None, reads all visible values."""
     consumer = Consumer({"bootstrap.servers": broker.bootstrap, "group.id": "reader", "isolation.level": isolation, "enable.auto.commit": False,
-                         "enable.partition.eof": True, "log_level": 0})
+                         "enable.partition.eof": True, "fetch.wait.max.ms": 20, "log_level": 0})
     consumer.assign([TopicPartition(topic, partition, start)])
     values, deadline = [], time.monotonic() + timeout
     while time.monotonic() < deadline and (count is None or len(values) < count):

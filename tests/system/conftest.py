@@ -3,6 +3,7 @@
 import contextlib
 import os
 import shutil
+import sys
 import tempfile
 import uuid
 from collections.abc import Callable, Iterator
@@ -35,6 +36,9 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 
 def pytest_configure(config: pytest.Config) -> None:
+    # tests/install.sh leaves the packages uncompiled. Without the cache, every script and client would compile its imports again.
+    os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
+    sys.dont_write_bytecode = False
     if worker := os.environ.get("PYTEST_XDIST_WORKER"):
         os.environ["STRANDLINE_TEST_LANE"] = worker.removeprefix("gw")
     elif not (config.option.collectonly or config.option.help):

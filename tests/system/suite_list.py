@@ -15,6 +15,8 @@ class Suite:
     """Whether the suite runs only with --long."""
     repeats: bool = False
     """Whether --long runs the suite a second time, on three brokers."""
+    brief: str = ""
+    """More arguments, which shorten the suite without --long."""
 
 
 FEW_REPLICAS = "cluster with fewer than three replicas"
@@ -49,10 +51,10 @@ SUITES = [
     Suite("flights-gcs", "stories/flights.py --store gcs", 400, OWN_BROKERS),
     Suite("flights-azure", "stories/flights.py --store azure", 400, OWN_BROKERS),
     Suite("flights-file", "stories/flights.py --store file", 400, COLD_TIER, repeats=True, long=True),
-    Suite("flights-s3", "stories/flights.py --store s3", 400, OURS),
+    Suite("flights-s3", "stories/flights.py --store s3", 400, OURS, brief="--quarter"),
     Suite("cluster-faults", "stories/cluster_faults.py", 300, OWN_BROKERS),
     Suite("cluster-roles", "stories/cluster_roles.py", 300, OWN_BROKERS),
-    Suite("failover", "stories/failover.py", 400, OWN_BROKERS),
+    Suite("failover", "stories/failover.py", 400, OWN_BROKERS, brief="--kills 2 --stops 1"),
     Suite("replicas", "stories/replicas.py", 240, OWN_BROKERS),
     Suite("replica-repairs", "stories/replica_repairs.py", 300, OWN_BROKERS),
     Suite("reassignment", "stories/reassignment.py", 240, OWN_BROKERS),
@@ -62,14 +64,16 @@ SUITES = [
     Suite("health", "stories/health.py", 400, OWN_BROKERS),
     Suite("monitoring", "stories/monitoring.py", 400, OWN_BROKERS),
     Suite("fault-histories", "stories/fault_histories.py --seed 139", 900, OWN_BROKERS),
-    Suite("operator-histories", "stories/fault_histories.py --operators --count 6 --no-shrink", 600, OWN_BROKERS),
+    Suite(
+        "operator-histories", "stories/fault_histories.py --operators --count 6 --no-shrink", 600, OWN_BROKERS, brief="--count 3"
+    ),
     Suite("cluster-flights-seaweedfs", "stories/cluster_flights.py --mib 480 --kills 5", 900, OWN_BROKERS, long=True),
     Suite("cluster-flights-faulty", "stories/cluster_flights.py --faulty --small", 900, OWN_BROKERS),
     Suite("cluster-flights-moto", "stories/cluster_flights.py --store moto --small", 500, OWN_BROKERS, long=True),
     Suite("sweep", "stories/sweep.py", 500, OWN_BROKERS),
     Suite("rebuild-file", "stories/rebuild.py --store file --rounds 3", 600, OWN_BROKERS, long=True),
     Suite("rebuild-s3", "stories/rebuild.py --store s3 --rounds 2", 600, OWN_BROKERS, long=True),
-    Suite("rebuild-cuts", "stories/rebuild.py --cuts 10", 600, OWN_BROKERS),
+    Suite("rebuild-cuts", "stories/rebuild.py --cuts 10", 600, OWN_BROKERS, brief="--cuts 4"),
     Suite("rebuild-edges", "stories/rebuild_edges.py", 600, OWN_BROKERS),
     Suite("cold-reads", "stories/cold_reads.py", 300, OWN_BROKERS),
     Suite("savings", "stories/savings.py", 500, OWN_BROKERS, long=True),

@@ -337,7 +337,7 @@ def users_log_in_and_acls_limit_them(site):
 
 
 # One test runs all steps, so that Kafka starts once and not in each worker.
-@pytest.mark.parametrize("kind", [Strandline, Kafka])
+@pytest.mark.parametrize("kind", [Strandline, pytest.param(Kafka, marks=pytest.mark.long)])
 def test_commands(kind, tmp_path, subtests):
     site = Site(kind, tmp_path)
     with site.broker:

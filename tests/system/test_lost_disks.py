@@ -63,7 +63,7 @@ def test_a_restart_ends_no_wait_and_the_catalogue_stays_complete(operate):
     assert_complete(site, written)
 
 
-@pytest.mark.parametrize("returning", [(1, 2, 3), (2,)], ids=["all", "one"])
+@pytest.mark.parametrize("returning", [pytest.param((1, 2, 3), marks=pytest.mark.long), (2,)], ids=["all", "one"])
 def test_returning_disks_end_the_wait_with_their_unexported_records(operate, returning):
     site = operate().start()
     written = fill(site)

@@ -23,7 +23,7 @@ def hosts():
 
 
 @pytest.mark.expected_lines("most voters cannot connect", "this broker is unhealthy")
-@pytest.mark.parametrize("how", ["both_ways", "incoming_connections", "refusing"])
+@pytest.mark.parametrize("how", ["both_ways", "incoming_connections", pytest.param("refusing", marks=pytest.mark.long)])
 def test_producers_leave_a_controller_that_is_cut_off_and_no_other_broker_is_fenced(hosts, operate, how, request):
     site = operate(4, DEFAULT_SESSION, hosts=hosts, roles=FOUR_BROKERS).start()
     sick = eventually(lambda: wire.controller(site.bootstrap), "a controller")

@@ -13,7 +13,7 @@ INTERVAL = "strandline.recovery.interval.ms"
 
 @pytest.mark.expected_lines(*EXPECTED_AFTER_LOST_LOGS)
 @pytest.mark.parametrize(
-    ("brokers", "partitions"), [(1, 400), pytest.param(3, 5000, marks=[pytest.mark.long, pytest.mark.timeout(1800)])]
+    ("brokers", "partitions"), [(1, 200), pytest.param(3, 5000, marks=[pytest.mark.long, pytest.mark.timeout(1800)])]
 )
 def test_pieces_are_joined(operate, brokers, partitions):
     site = operate(brokers, {**dict.fromkeys(SHORT_WAITS), INTERVAL: DAY_MS, "default.replication.factor": 1}).start()

@@ -65,7 +65,7 @@ def test_three_small_brokers_take_a_long_history_and_a_group_replays_it(start, s
     assert downloaded < 1.2 * produced
 
 
-@pytest.mark.parametrize("partitions", [1, 40])
+@pytest.mark.parametrize("partitions", [pytest.param(1, marks=pytest.mark.long), 40])
 def test_producers_that_outrun_the_bucket_are_throttled(start, store, partitions):
     store.bytes_per_s = 12e6
     site = start(96)
@@ -177,7 +177,7 @@ def test_a_partition_that_cannot_upload_does_not_stop_the_others(start, store):
 
 
 @pytest.mark.expected_lines("disk.* is full", "No space", "this broker is unhealthy", "cannot write its metadata log")
-@pytest.mark.parametrize("sizes", [(128,), (None, None, 128)], ids=["leader", "follower"])
+@pytest.mark.parametrize("sizes", [pytest.param((128,), marks=pytest.mark.long), (None, None, 128)], ids=["leader", "follower"])
 def test_a_disk_that_something_else_has_filled_frees_its_active_segments(start, sizes):
     site = start(*sizes)
     [(number, disk)] = site.disks.items()

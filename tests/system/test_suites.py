@@ -25,7 +25,7 @@ def pytest_generate_tests(metafunc):
 
 def test_suite(suite, kind, pytestconfig):
     options = pytestconfig.option
-    script, *arguments = suite.command.split()
+    script, *arguments = suite.command.split() + ([] if options.long else suite.brief.split())
     env = {
         "STRANDLINE_TEST_BROKER": kind,
         # Three replicas are the brokers' own default.

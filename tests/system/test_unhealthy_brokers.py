@@ -157,7 +157,9 @@ def test_the_exporter_without_a_bucket_hands_over(s3, operate, stack, is_silent)
     site.assign("orders", [1, 2, 3])
 
 
-@pytest.mark.parametrize("settings", [{"segment.bytes": 4 << 20}, WARM], ids=["sealed segments", "one segment"])
+@pytest.mark.parametrize(
+    "settings", [pytest.param({"segment.bytes": 4 << 20}, marks=pytest.mark.long), WARM], ids=["sealed segments", "one segment"]
+)
 def test_a_full_broker_frees_its_disk_when_its_successor_has_uploaded(s3, operate, stack, settings):
     # The watermark would refuse records before the disk is full, and the disk is too small for a cache.
     site = operate(3, {"strandline.disk.watermark.percent": 100, "strandline.cache.disk.bytes": 0})
