@@ -27,6 +27,11 @@ def degraded_error(broker):
     return wire.NOT_LEADER_OR_FOLLOWER if broker.followers else STORAGE_ERROR
 
 
+def full_errors(broker):
+    """Returns the produce errors of a disk that has filled. In a cluster, the broker soon hands its partitions over."""
+    return {STORAGE_ERROR, degraded_error(broker)}
+
+
 def start_degraded(broker):
     broker.start_degraded()
     if not broker.followers:
@@ -61,6 +66,7 @@ def wait_for_space(broker, topic, n, partition=0):
     retried = batch(record(0, None, value(n)), producer=(n, 0, 0))
 
     def is_taken():
+        broker.await_leadership(only=[(topic, partition)])
         with Connection(broker.bootstrap, timeout=60) as connection:
             error, base, _ = produce(connection, topic, partition, retried)
             require(error in (0, STORAGE_ERROR), f"error {error}")
@@ -68,7 +74,7 @@ def wait_for_space(broker, topic, n, partition=0):
                 taken[n] = base
             return not error
 
-    wait_until(is_taken, "the broker to accept records again", 30)
+    wait_until(is_taken, "the broker to accept records again", 90 if broker.followers else 30)
     return taken
 
 
@@ -132,7 +138,7 @@ def pipelined(suite):
                 with Connection(broker.bootstrap, timeout=40) as connection:
                     sent = [connection.send(0, 9, wire.produce_body("rushed", n % 2, data, acks, timeout_ms=30_000)) for n, data in enumerate(records)]
                     codes = [wire.produce_answer(connection.answer(0, 9, number))[0] for number in sent]
-                require(set(codes) <= {0, STORAGE_ERROR} and STORAGE_ERROR in codes, f"codes {sorted(set(codes))}")
+                require(set(codes) <= {0, *full_errors(broker)} and any(codes), f"codes {sorted(set(codes))}")
                 require(acks == -1 or 0 in codes, "no request succeeded before the disk was full")
         brokers.check_log(suite, broker, allow=brokers.ONLY_PANICS)
 
@@ -270,7 +276,8 @@ def one_of_two(suite):
                     error, base, _ = produce(connection, "spread", kept, batch(record(0, None, value(more))))
                     equal(error, 0, "error in the healthy directory")
                     places[kept][more] = base
-                equal(produce(connection, "spread", lost, batch(record(0, None, value(1))))[0], STORAGE_ERROR, "later error in the full directory")
+                error = produce(connection, "spread", lost, batch(record(0, None, value(1))))[0]
+                require(error in full_errors(broker), f"later error {error} in the full directory")
             equal(broker.get("/readyz")[0], 200, "/readyz")
             equal(broker.metric("strandline_full_log_directories"), 1, "full directories")
             load.create(broker, "new", partitions=3, remote_storage_enable="false")
@@ -314,9 +321,10 @@ def late_marker(suite):
         producer = Producer({"bootstrap.servers": broker.bootstrap, "transactional.id": "split", "log_level": 0, "transaction.timeout.ms": 600_000})
         producer.init_transactions(30)  # the transaction state goes to the healthy directory
         roomy, small = restart_with_two(broker, disk)
+        bootstrap = (broker.cluster if broker.followers else broker).bootstrap
 
         def stable(partition):
-            return wire.list_offset(broker.bootstrap, "split", partition, wire.LATEST, isolation=1)
+            return wire.list_offset(bootstrap, "split", partition, wire.LATEST, isolation=1)
 
         with suite.check("a full disk and a transaction: the transaction spans both directories", needed=True):
             load.create(broker, "split", partitions=2, retention_ms=-1, remote_storage_enable="false", segment_bytes=4 << 20)
@@ -325,7 +333,7 @@ def late_marker(suite):
             for partition in (0, 1):
                 producer.produce("split", value(partition), partition=partition)
             equal(producer.flush(30), 0, "records not acknowledged")
-        with suite.check("a full disk and a transaction: the commit succeeds, but one marker is delayed", needed=True):
+        with suite.check("a full disk and a transaction: the commit succeeds, and a marker is delayed unless another replica leads", needed=True):
             with Connection(broker.bootstrap, timeout=60) as connection:
                 sent = 0
                 while produce(connection, "split", lost, batch(record(0, None, value(7))))[0] == 0:
@@ -333,13 +341,16 @@ def late_marker(suite):
             equal((stable(1 - lost), broker.metric("strandline_partitions_without_marker")), (0, 0), "(last stable offset, missing markers) before the commit")
             producer.commit_transaction(30)
             wait_until(lambda: stable(1 - lost) == 2, "the marker of the other partition")
-            wait_until(lambda: broker.metric("strandline_partitions_without_marker") == 1, "a partition without its marker")
-            wait_until(lambda: re.search(rf"WARN .*markers cannot be written.*partition=split-{lost}\b", plain_log(broker)), "a warning about the missing marker", 30)
-            equal(len(re.findall("markers cannot be written", plain_log(broker))), 1, "warnings in the first minute")
+            if broker.followers:
+                wait_until(lambda: stable(lost) >= sent + 2, "the marker on the new leader")
+            else:
+                wait_until(lambda: broker.metric("strandline_partitions_without_marker") == 1, "a partition without its marker")
+                wait_until(lambda: re.search(rf"WARN .*markers cannot be written.*partition=split-{lost}\b", plain_log(broker)), "a warning about the missing marker", 30)
+                equal(len(re.findall("markers cannot be written", plain_log(broker))), 1, "warnings in the first minute")
         with suite.check("a full disk and a transaction: the marker is written when space is available"):
             disk.resize(200)
             wait_until(lambda: stable(lost) >= sent + 2, "the last stable offset of the partition on the full disk", 30)
-            equal(stable(lost), wire.list_offset(broker.bootstrap, "split", lost, wire.LATEST), "the last stable offset, at the end")
+            equal(stable(lost), wire.list_offset(bootstrap, "split", lost, wire.LATEST), "the last stable offset, at the end")
             wait_until(lambda: broker.metric("strandline_partitions_without_marker") == 0, "all markers")
         brokers.check_log(suite, broker, allow=brokers.ONLY_PANICS)
 
