@@ -21,6 +21,7 @@ from flight_topic import FlightTopic
 from histories.workload import PARTITIONS, TOPIC, Workload
 from operated import EXPECTED_AFTER_LOST_LOGS, SHORT_WAITS, eventually
 from releases import last_release, refusal_of, restart_with
+from share_queue import Queue
 from strandline import EXPORTING, binary
 from table_services import apache_catalog
 from table_topic import TableTopic
@@ -34,6 +35,7 @@ SETTINGS = {
     "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,USERS:SASL_PLAINTEXT",
     "sasl.enabled.mechanisms": "SCRAM-SHA-512",
     "offsets.topic.num.partitions": 3,
+    "share.coordinator.state.topic.num.partitions": 3,
     "transaction.state.log.num.partitions": 3,
     "strandline.table.catalog.commit.interval.ms": 3000,
     # Each version sweeps a bucket that has the other's objects.
@@ -42,6 +44,7 @@ SETTINGS = {
 }
 # This feature records how the cluster was created, so it never changes.
 FIXED_FEATURE = "strandline.settings.version"
+UNSUPPORTED_VERSION = 35
 
 
 class Users:
@@ -92,7 +95,8 @@ class Group:
         self.reading = ThreadPoolExecutor(1).submit(self.read)
 
     def read(self):
-        settings = {**self.settings, "auto.offset.reset": "earliest", "auto.commit.interval.ms": 300}
+        # The retry of an automatic commit could overwrite a later one.
+        settings = {**self.settings, "auto.offset.reset": "earliest", "enable.auto.commit": False}
         with contextlib.closing(Consumer(settings)) as consumer:
             consumer.subscribe(["orders"])
             while not self.stopping.is_set():
@@ -100,6 +104,8 @@ class Group:
                     if record.error():
                         raise KafkaException(record.error())
                     self.seen.add((record.offset(), json.loads(record.value())["n"]))
+                with contextlib.suppress(KafkaException):
+                    consumer.commit(asynchronous=False)
 
     def await_commit(self, offset):
         wait_until(lambda: self.reading.done() or self.committed.highest >= offset, f"the group {self.name} to commit", 120)
@@ -212,10 +218,12 @@ def test_a_busy_cluster_upgrades_and_rolls_back_until_its_levels_rise(busy):
     busy.await_progress()
     busy.roll(new, 1, 2)
     levels = higher_levels(site)
-    assert "strandline.metadata.version" in levels
+    assert {"strandline.metadata.version", "share.version"} <= levels.keys()
     for feature in levels.items():
         assert "broker 3 supports levels" in try_raise(site, *feature)
     busy.roll(new, 3)
+    queue = Queue(site, "orders")
+    assert queue.group.heartbeat("early", 0, ["orders"])["ErrorCode"] == UNSUPPORTED_VERSION
     for program in (old, new):
         busy.roll(program)
         rebuilding.await_cut(site.nodes[1])
@@ -237,7 +245,11 @@ def test_a_busy_cluster_upgrades_and_rolls_back_until_its_levels_rise(busy):
 
     busy.finish_load()
     busy.verify()
+    count = busy.table.count
+    jobs = queue.subscribe().drain(count - 1)
+    assert {offset: json.loads(value)["n"] for offset, value in jobs.items()} == dict(enumerate(range(count)))
     busy.rebuild()
+    assert list(queue.drain(count)) == [count]
     assert not higher_levels(site)
 
 
