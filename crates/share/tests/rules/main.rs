@@ -1,4 +1,5 @@
 //! The rules of delivery and of stored state, and random histories of both.
+#![cfg(test)]
 
 mod coordinator;
 mod delivery;
