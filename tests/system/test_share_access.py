@@ -5,7 +5,7 @@ import pytest
 import access
 import quota_requests
 from broker import free_ports
-from operated import eventually
+from operated import COLD, eventually
 from share_queue import SHORT_SHARE_WAITS, Queue
 from share_session import Ack, ShareSession
 
@@ -66,3 +66,32 @@ def test_the_consumer_byte_rate_throttles_only_its_user_and_wastes_no_delivery(s
 
     assert not any(is_throttled(bob) for _ in range(6))
     assert any(is_throttled(alice) for _ in range(20))
+
+
+@pytest.mark.parametrize(
+    ("limit", "prefix"),
+    [
+        pytest.param("strandline.remote.fetch.group.bytes.per.second", "cold:", id="group"),
+        pytest.param("remote.log.manager.fetch.max.bytes.per.second", "", id="broker", marks=pytest.mark.long),
+    ],
+)
+def test_a_limit_of_cold_reads_pauses_a_backlog_but_no_local_queue(operate, limit, prefix):
+    site = operate(3, SHORT_SHARE_WAITS | {limit: f"{prefix}1"}).start()
+    cold, local = (Queue(site, name).create(it, (1, 2, 3)).subscribe() for name, it in (("cold", COLD), ("local", {})))
+    for _ in range(40):
+        cold.write([(None, bytes(500_000))])
+    site.await_cold("cold")
+    site.kill()
+    site.start().await_whole()
+    for queue in (cold, local):
+        site.assign(queue.name, (1, 2, 3))
+    session = cold.session()
+    cold.group.join(session.member, "cold")
+    counts = session.take(1)
+    while (fetched := session.fetch(MaxWaitMs=1500)).counts:
+        counts |= fetched.counts
+    assert fetched.error == 0
+    assert len(counts) < 20
+    assert local.write(1) == local.drain(0)
+    site.alter(None, {limit: f"{prefix}{1 << 40}"})
+    assert counts | session.take(40 - len(counts)) == dict.fromkeys(range(40), 1)
