@@ -25,7 +25,7 @@ KNOWN = {
     r"^allowed ApiVersions .*: \.ApiKeys\.(ApiKey|MinVersion|MaxVersion):": "the list of APIs",
     r"^allowed ApiVersions .*: \.((Supported|Finalized)Features\.(Name|M..Version(Level)?)|FinalizedFeaturesEpoch):": "the list of features",
     r"^allowed CreateTopics .*: \.Topics\.Configs\[strandline\.[\w.]+\]\.\w+: .*Kafka None$": "Strandline's own settings",
-    r"^allowed CreateTopics .*: \.Topics\.Configs\[remote\.storage\.enable\]\.Value:": "topics are tiered by default",
+    r"^allowed CreateTopics .*: \.Topics\.Configs\[(remote\.storage\.enable|local\.retention\.ms)\]\.Value:": "topics are tiered by default",
     r"^allowed CreateTopics .*: \.Topics\.Configs\[min\.insync\.replicas\]\.ConfigSource: Strandline \[5\], Kafka \[3\]$":
         "Kafka stores a cluster-wide min.insync.replicas; our default follows the number of brokers",
     r"^allowed AlterConfigs .*Cluster: \.Responses\.Error(Code: Strandline \[0\], Kafka \[40\]|Message: Strandline \[None\], Kafka \['text'\])$":
@@ -34,6 +34,9 @@ KNOWN = {
     r"^allowed DescribeLogDirs .*: \.Results\.(LogDir|UsableBytes|Topics\.Partitions\.PartitionSize):": "the files on disk",
     r"^allowed DescribeQuorum .*: \.Topics\.Partitions\.(HighWatermark|LeaderEpoch|CurrentVoters\.(LogEndOffset|ReplicaDirectoryId)):": "the metadata log",
     r"^allowed DescribeQuorum .*: \.Nodes\.(NodeId|Listeners\.(Name|Host)): Strandline None": "a single node has no controller listener",
+    r"^(denied \w+ShareGroupOffsets|allowed ShareAcknowledge|login, interrupted by Share\w+) .*\.ErrorMessage:": "only one broker adds a text to the error code",
+    r"^(denied ShareFetch .*\.CurrentLeader\.\w+: Strandline \[-1\]|allowed ShareFetch .*: \.Responses\.Partitions\..*Kafka None$)":
+        "Kafka names leader 0 instead of none, and omits a partition while it loads its state",
 }
 
 
