@@ -777,13 +777,17 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__configs__subcmd__get)
-            opts="-h --topic --broker --cluster --all --bootstrap-server --command-config --json --help"
+            opts="-h --topic --group --broker --cluster --all --bootstrap-server --command-config --json --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
             fi
             case "${prev}" in
                 --topic)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --group)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -877,13 +881,17 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__configs__subcmd__set)
-            opts="-h --topic --broker --cluster --from-file --dry-run --bootstrap-server --command-config --json --help"
+            opts="-h --topic --group --broker --cluster --from-file --dry-run --bootstrap-server --command-config --json --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
             fi
             case "${prev}" in
                 --topic)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --group)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -911,13 +919,17 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__configs__subcmd__unset)
-            opts="-h --topic --broker --cluster --dry-run --bootstrap-server --command-config --json --help"
+            opts="-h --topic --group --broker --cluster --dry-run --bootstrap-server --command-config --json --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
             fi
             case "${prev}" in
                 --topic)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --group)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -1301,7 +1313,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__groups__subcmd__reset)
-            opts="-p -h --to --topic --partition --dry-run --bootstrap-server --command-config --json --help"
+            opts="-p -h --to --topic --partition --share --dry-run --bootstrap-server --command-config --json --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0

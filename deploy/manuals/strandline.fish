@@ -31,8 +31,8 @@ complete -c strandline -n "__fish_strandline_needs_command" -s V -l version -d '
 complete -c strandline -n "__fish_strandline_needs_command" -f -a "server" -d 'Runs a broker (the default command)'
 complete -c strandline -n "__fish_strandline_needs_command" -f -a "replay" -d 'Runs a read-only broker that serves a cluster\'s topics from its bucket'
 complete -c strandline -n "__fish_strandline_needs_command" -f -a "topics" -d 'Lists, describes, creates, deletes and uploads topics'
-complete -c strandline -n "__fish_strandline_needs_command" -f -a "groups" -d 'Shows consumer groups and their lag, resets their offsets, and deletes them'
-complete -c strandline -n "__fish_strandline_needs_command" -f -a "configs" -d 'Shows and changes the settings of a topic, a broker or the running cluster'
+complete -c strandline -n "__fish_strandline_needs_command" -f -a "groups" -d 'Shows consumer and share groups with their lag, resets their offsets, and deletes them'
+complete -c strandline -n "__fish_strandline_needs_command" -f -a "configs" -d 'Shows and changes the settings of a topic, a group, a broker or the running cluster'
 complete -c strandline -n "__fish_strandline_needs_command" -f -a "acls" -d 'Lists, adds and deletes ACLs'
 complete -c strandline -n "__fish_strandline_needs_command" -f -a "users" -d 'Lists, creates and deletes SCRAM users'
 complete -c strandline -n "__fish_strandline_needs_command" -f -a "cluster" -d 'Shows the live brokers, the voters, and the numbers of unhealthy partitions'
@@ -132,7 +132,7 @@ complete -c strandline -n "__fish_strandline_using_subcommand groups; and not __
 complete -c strandline -n "__fish_strandline_using_subcommand groups; and not __fish_seen_subcommand_from list describe reset delete help" -l command-config -d 'Properties file of a Kafka client: security.protocol, ssl.*, sasl.mechanism and sasl.jaas.config' -r -F
 complete -c strandline -n "__fish_strandline_using_subcommand groups; and not __fish_seen_subcommand_from list describe reset delete help" -l json -d 'Prints the result as JSON'
 complete -c strandline -n "__fish_strandline_using_subcommand groups; and not __fish_seen_subcommand_from list describe reset delete help" -s h -l help -d 'Print help'
-complete -c strandline -n "__fish_strandline_using_subcommand groups; and not __fish_seen_subcommand_from list describe reset delete help" -f -a "list" -d 'Lists the groups'
+complete -c strandline -n "__fish_strandline_using_subcommand groups; and not __fish_seen_subcommand_from list describe reset delete help" -f -a "list" -d 'Lists the groups with their types: classic, consumer or share'
 complete -c strandline -n "__fish_strandline_using_subcommand groups; and not __fish_seen_subcommand_from list describe reset delete help" -f -a "describe" -d 'Shows a group\'s offsets, lag and members'
 complete -c strandline -n "__fish_strandline_using_subcommand groups; and not __fish_seen_subcommand_from list describe reset delete help" -f -a "reset" -d 'Moves the offsets of a group that has no active members'
 complete -c strandline -n "__fish_strandline_using_subcommand groups; and not __fish_seen_subcommand_from list describe reset delete help" -f -a "delete" -d 'Deletes a group that has no active members, with its offsets'
@@ -144,21 +144,22 @@ complete -c strandline -n "__fish_strandline_using_subcommand groups; and __fish
 complete -c strandline -n "__fish_strandline_using_subcommand groups; and __fish_seen_subcommand_from describe" -l bootstrap-server -d 'Brokers to connect to, separated by commas. The command uses the first one that responds' -r
 complete -c strandline -n "__fish_strandline_using_subcommand groups; and __fish_seen_subcommand_from describe" -l command-config -d 'Properties file of a Kafka client: security.protocol, ssl.*, sasl.mechanism and sasl.jaas.config' -r -F
 complete -c strandline -n "__fish_strandline_using_subcommand groups; and __fish_seen_subcommand_from describe" -l json -d 'Prints the result as JSON'
-complete -c strandline -n "__fish_strandline_using_subcommand groups; and __fish_seen_subcommand_from describe" -s h -l help -d 'Print help'
+complete -c strandline -n "__fish_strandline_using_subcommand groups; and __fish_seen_subcommand_from describe" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c strandline -n "__fish_strandline_using_subcommand groups; and __fish_seen_subcommand_from reset" -l to -d 'start, end, an offset, a time in UTC such as 2026-01-01T12:00, or an age such as -1h' -r
 complete -c strandline -n "__fish_strandline_using_subcommand groups; and __fish_seen_subcommand_from reset" -l topic -d 'Topics, separated by commas. The default is every topic for which the group has an offset' -r
 complete -c strandline -n "__fish_strandline_using_subcommand groups; and __fish_seen_subcommand_from reset" -s p -l partition -d 'Partitions of those topics, separated by commas. The default is all' -r
 complete -c strandline -n "__fish_strandline_using_subcommand groups; and __fish_seen_subcommand_from reset" -l bootstrap-server -d 'Brokers to connect to, separated by commas. The command uses the first one that responds' -r
 complete -c strandline -n "__fish_strandline_using_subcommand groups; and __fish_seen_subcommand_from reset" -l command-config -d 'Properties file of a Kafka client: security.protocol, ssl.*, sasl.mechanism and sasl.jaas.config' -r -F
+complete -c strandline -n "__fish_strandline_using_subcommand groups; and __fish_seen_subcommand_from reset" -l share -d 'Creates a share group, not a consumer group, if the group does not exist'
 complete -c strandline -n "__fish_strandline_using_subcommand groups; and __fish_seen_subcommand_from reset" -l dry-run -d 'Changes nothing. Shows the old and the new offsets'
 complete -c strandline -n "__fish_strandline_using_subcommand groups; and __fish_seen_subcommand_from reset" -l json -d 'Prints the result as JSON'
-complete -c strandline -n "__fish_strandline_using_subcommand groups; and __fish_seen_subcommand_from reset" -s h -l help -d 'Print help'
+complete -c strandline -n "__fish_strandline_using_subcommand groups; and __fish_seen_subcommand_from reset" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c strandline -n "__fish_strandline_using_subcommand groups; and __fish_seen_subcommand_from delete" -l bootstrap-server -d 'Brokers to connect to, separated by commas. The command uses the first one that responds' -r
 complete -c strandline -n "__fish_strandline_using_subcommand groups; and __fish_seen_subcommand_from delete" -l command-config -d 'Properties file of a Kafka client: security.protocol, ssl.*, sasl.mechanism and sasl.jaas.config' -r -F
 complete -c strandline -n "__fish_strandline_using_subcommand groups; and __fish_seen_subcommand_from delete" -l dry-run -d 'Changes nothing. Shows what would be deleted'
 complete -c strandline -n "__fish_strandline_using_subcommand groups; and __fish_seen_subcommand_from delete" -l json -d 'Prints the result as JSON'
 complete -c strandline -n "__fish_strandline_using_subcommand groups; and __fish_seen_subcommand_from delete" -s h -l help -d 'Print help'
-complete -c strandline -n "__fish_strandline_using_subcommand groups; and __fish_seen_subcommand_from help" -f -a "list" -d 'Lists the groups'
+complete -c strandline -n "__fish_strandline_using_subcommand groups; and __fish_seen_subcommand_from help" -f -a "list" -d 'Lists the groups with their types: classic, consumer or share'
 complete -c strandline -n "__fish_strandline_using_subcommand groups; and __fish_seen_subcommand_from help" -f -a "describe" -d 'Shows a group\'s offsets, lag and members'
 complete -c strandline -n "__fish_strandline_using_subcommand groups; and __fish_seen_subcommand_from help" -f -a "reset" -d 'Moves the offsets of a group that has no active members'
 complete -c strandline -n "__fish_strandline_using_subcommand groups; and __fish_seen_subcommand_from help" -f -a "delete" -d 'Deletes a group that has no active members, with its offsets'
@@ -172,6 +173,7 @@ complete -c strandline -n "__fish_strandline_using_subcommand configs; and not _
 complete -c strandline -n "__fish_strandline_using_subcommand configs; and not __fish_seen_subcommand_from get set unset help" -f -a "unset" -d 'Returns settings to their defaults'
 complete -c strandline -n "__fish_strandline_using_subcommand configs; and not __fish_seen_subcommand_from get set unset help" -f -a "help" -d 'Print this message or the help of the given subcommand(s)'
 complete -c strandline -n "__fish_strandline_using_subcommand configs; and __fish_seen_subcommand_from get" -l topic -d 'The settings of this topic' -r
+complete -c strandline -n "__fish_strandline_using_subcommand configs; and __fish_seen_subcommand_from get" -l group -d 'The settings of this consumer group or share group. It need not exist yet' -r
 complete -c strandline -n "__fish_strandline_using_subcommand configs; and __fish_seen_subcommand_from get" -l broker -d 'The settings of the broker with this node.id' -r
 complete -c strandline -n "__fish_strandline_using_subcommand configs; and __fish_seen_subcommand_from get" -l bootstrap-server -d 'Brokers to connect to, separated by commas. The command uses the first one that responds' -r
 complete -c strandline -n "__fish_strandline_using_subcommand configs; and __fish_seen_subcommand_from get" -l command-config -d 'Properties file of a Kafka client: security.protocol, ssl.*, sasl.mechanism and sasl.jaas.config' -r -F
@@ -180,6 +182,7 @@ complete -c strandline -n "__fish_strandline_using_subcommand configs; and __fis
 complete -c strandline -n "__fish_strandline_using_subcommand configs; and __fish_seen_subcommand_from get" -l json -d 'Prints the result as JSON'
 complete -c strandline -n "__fish_strandline_using_subcommand configs; and __fish_seen_subcommand_from get" -s h -l help -d 'Print help'
 complete -c strandline -n "__fish_strandline_using_subcommand configs; and __fish_seen_subcommand_from set" -l topic -d 'The settings of this topic' -r
+complete -c strandline -n "__fish_strandline_using_subcommand configs; and __fish_seen_subcommand_from set" -l group -d 'The settings of this consumer group or share group. It need not exist yet' -r
 complete -c strandline -n "__fish_strandline_using_subcommand configs; and __fish_seen_subcommand_from set" -l broker -d 'The settings of the broker with this node.id' -r
 complete -c strandline -n "__fish_strandline_using_subcommand configs; and __fish_seen_subcommand_from set" -l from-file -d 'Reads a value, such as a password, from a file. May be repeated' -r
 complete -c strandline -n "__fish_strandline_using_subcommand configs; and __fish_seen_subcommand_from set" -l bootstrap-server -d 'Brokers to connect to, separated by commas. The command uses the first one that responds' -r
@@ -189,6 +192,7 @@ complete -c strandline -n "__fish_strandline_using_subcommand configs; and __fis
 complete -c strandline -n "__fish_strandline_using_subcommand configs; and __fish_seen_subcommand_from set" -l json -d 'Prints the result as JSON'
 complete -c strandline -n "__fish_strandline_using_subcommand configs; and __fish_seen_subcommand_from set" -s h -l help -d 'Print help'
 complete -c strandline -n "__fish_strandline_using_subcommand configs; and __fish_seen_subcommand_from unset" -l topic -d 'The settings of this topic' -r
+complete -c strandline -n "__fish_strandline_using_subcommand configs; and __fish_seen_subcommand_from unset" -l group -d 'The settings of this consumer group or share group. It need not exist yet' -r
 complete -c strandline -n "__fish_strandline_using_subcommand configs; and __fish_seen_subcommand_from unset" -l broker -d 'The settings of the broker with this node.id' -r
 complete -c strandline -n "__fish_strandline_using_subcommand configs; and __fish_seen_subcommand_from unset" -l bootstrap-server -d 'Brokers to connect to, separated by commas. The command uses the first one that responds' -r
 complete -c strandline -n "__fish_strandline_using_subcommand configs; and __fish_seen_subcommand_from unset" -l command-config -d 'Properties file of a Kafka client: security.protocol, ssl.*, sasl.mechanism and sasl.jaas.config' -r -F
@@ -453,8 +457,8 @@ complete -c strandline -n "__fish_strandline_using_subcommand metadata; and __fi
 complete -c strandline -n "__fish_strandline_using_subcommand help; and not __fish_seen_subcommand_from server replay topics groups configs acls users cluster produce consume import settings doctor copy-bucket rebuild verify tier drain undrain balance undelete restore cut format metadata help" -f -a "server" -d 'Runs a broker (the default command)'
 complete -c strandline -n "__fish_strandline_using_subcommand help; and not __fish_seen_subcommand_from server replay topics groups configs acls users cluster produce consume import settings doctor copy-bucket rebuild verify tier drain undrain balance undelete restore cut format metadata help" -f -a "replay" -d 'Runs a read-only broker that serves a cluster\'s topics from its bucket'
 complete -c strandline -n "__fish_strandline_using_subcommand help; and not __fish_seen_subcommand_from server replay topics groups configs acls users cluster produce consume import settings doctor copy-bucket rebuild verify tier drain undrain balance undelete restore cut format metadata help" -f -a "topics" -d 'Lists, describes, creates, deletes and uploads topics'
-complete -c strandline -n "__fish_strandline_using_subcommand help; and not __fish_seen_subcommand_from server replay topics groups configs acls users cluster produce consume import settings doctor copy-bucket rebuild verify tier drain undrain balance undelete restore cut format metadata help" -f -a "groups" -d 'Shows consumer groups and their lag, resets their offsets, and deletes them'
-complete -c strandline -n "__fish_strandline_using_subcommand help; and not __fish_seen_subcommand_from server replay topics groups configs acls users cluster produce consume import settings doctor copy-bucket rebuild verify tier drain undrain balance undelete restore cut format metadata help" -f -a "configs" -d 'Shows and changes the settings of a topic, a broker or the running cluster'
+complete -c strandline -n "__fish_strandline_using_subcommand help; and not __fish_seen_subcommand_from server replay topics groups configs acls users cluster produce consume import settings doctor copy-bucket rebuild verify tier drain undrain balance undelete restore cut format metadata help" -f -a "groups" -d 'Shows consumer and share groups with their lag, resets their offsets, and deletes them'
+complete -c strandline -n "__fish_strandline_using_subcommand help; and not __fish_seen_subcommand_from server replay topics groups configs acls users cluster produce consume import settings doctor copy-bucket rebuild verify tier drain undrain balance undelete restore cut format metadata help" -f -a "configs" -d 'Shows and changes the settings of a topic, a group, a broker or the running cluster'
 complete -c strandline -n "__fish_strandline_using_subcommand help; and not __fish_seen_subcommand_from server replay topics groups configs acls users cluster produce consume import settings doctor copy-bucket rebuild verify tier drain undrain balance undelete restore cut format metadata help" -f -a "acls" -d 'Lists, adds and deletes ACLs'
 complete -c strandline -n "__fish_strandline_using_subcommand help; and not __fish_seen_subcommand_from server replay topics groups configs acls users cluster produce consume import settings doctor copy-bucket rebuild verify tier drain undrain balance undelete restore cut format metadata help" -f -a "users" -d 'Lists, creates and deletes SCRAM users'
 complete -c strandline -n "__fish_strandline_using_subcommand help; and not __fish_seen_subcommand_from server replay topics groups configs acls users cluster produce consume import settings doctor copy-bucket rebuild verify tier drain undrain balance undelete restore cut format metadata help" -f -a "cluster" -d 'Shows the live brokers, the voters, and the numbers of unhealthy partitions'
@@ -483,7 +487,7 @@ complete -c strandline -n "__fish_strandline_using_subcommand help; and __fish_s
 complete -c strandline -n "__fish_strandline_using_subcommand help; and __fish_seen_subcommand_from topics" -f -a "delete" -d 'Deletes a topic with its records'
 complete -c strandline -n "__fish_strandline_using_subcommand help; and __fish_seen_subcommand_from topics" -f -a "upload" -d 'Uploads a topic\'s records to the bucket now. Needs ALTER on the topic, and a Strandline cluster'
 complete -c strandline -n "__fish_strandline_using_subcommand help; and __fish_seen_subcommand_from topics" -f -a "repair-table" -d 'Reads the files of a topic\'s table, and writes missing or damaged ones again. Needs ALTER on the topic'
-complete -c strandline -n "__fish_strandline_using_subcommand help; and __fish_seen_subcommand_from groups" -f -a "list" -d 'Lists the groups'
+complete -c strandline -n "__fish_strandline_using_subcommand help; and __fish_seen_subcommand_from groups" -f -a "list" -d 'Lists the groups with their types: classic, consumer or share'
 complete -c strandline -n "__fish_strandline_using_subcommand help; and __fish_seen_subcommand_from groups" -f -a "describe" -d 'Shows a group\'s offsets, lag and members'
 complete -c strandline -n "__fish_strandline_using_subcommand help; and __fish_seen_subcommand_from groups" -f -a "reset" -d 'Moves the offsets of a group that has no active members'
 complete -c strandline -n "__fish_strandline_using_subcommand help; and __fish_seen_subcommand_from groups" -f -a "delete" -d 'Deletes a group that has no active members, with its offsets'

@@ -17,6 +17,7 @@ async fn released_buckets_are_healthy_and_their_gap_is_reported() {
         ("0.1.0", vec![]),
         ("0.2.0", vec![(200, 209)]),
         ("0.3.0", vec![(200, 209)]),
+        ("0.4.0", vec![(200, 209)]),
     ] {
         let root = env!("CARGO_MANIFEST_DIR");
         let report = verify(&bucket(&format!("file://{root}/tests/buckets/{version}"))).await;
