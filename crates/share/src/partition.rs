@@ -107,6 +107,15 @@ impl SharePartition {
         (next < self.window_end()).then_some(next)
     }
 
+    /// If the window is full and the member holds a part of it, returns when its newest lock began.
+    pub fn blocked_by(&self, member: &str) -> Option<i64> {
+        let own = self.records.iter().filter(|(_, it)| it.is_held_by(member));
+        let until_ms = own.filter_map(|(_, it)| it.deadline_ms()).max()?;
+        self.next_offset()
+            .is_none()
+            .then_some(until_ms - self.limits.lock_ms)
+    }
+
     /// Returns the ticket of the latest change.
     pub fn ticket(&self) -> Ticket {
         self.ticket

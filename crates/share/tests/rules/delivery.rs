@@ -84,7 +84,12 @@ fn the_oldest_open_record_holds_the_window() {
     assert_eq!(queue.take("a", 999), [(0..45, 1)]);
     queue.say("a", 1..44, Accept).unwrap();
     assert_eq!(queue.take("b", 999), []);
+    assert_eq!(
+        ["a", "b"].map(|it| queue.machine.blocked_by(it)),
+        [Some(0), None]
+    );
     queue.say("a", 44..45, Release).unwrap();
+    assert_eq!(queue.machine.blocked_by("a"), None);
     assert_eq!(queue.take("b", 999), [(44..45, 2)]);
     queue.say("a", 0..1, Reject).unwrap();
     assert_eq!(queue.take("b", 999), [(45..90, 1)]);

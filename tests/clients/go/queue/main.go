@@ -57,9 +57,10 @@ func main() {
 	debug.SetGCPercent(400)
 	clients := make([]*kgo.Client, *members)
 	for at := range clients {
-		// Like Java's share consumer, a member fetches only when it polls.
+		// Like Java's share consumer, a member fetches only when it polls. A fetch can still overtake the member's
+		// acknowledgements, and Kafka then waits for its timeout. The short timeout keeps those pauses out of the comparison.
 		client, err := kgo.NewClient(kgo.SeedBrokers(strings.Split(*brokers, ",")...), kgo.ShareGroup(*group), kgo.ConsumeTopics(*topic),
-			kgo.MaxConcurrentFetches(0), kgo.FetchMaxWait(500*time.Millisecond),
+			kgo.MaxConcurrentFetches(0), kgo.FetchMaxWait(10*time.Millisecond),
 			kgo.ShareAckCallback(func(_ *kgo.Client, results kgo.ShareAckResults) { check(results.Error()) }))
 		check(err)
 		clients[at] = client

@@ -62,9 +62,8 @@ pub(super) async fn gather(
             .failures
             .iter()
             .any(|(_, (code, _))| *code == ErrorCode::NotLeaderOrFollower);
-        if gather.haul.bytes > 0 {
-            // A fetch that waits for its minimum size keeps these records from the other members.
-            deadline = deadline.min(clock.after(millis_or_zero(member.limits.lock_ms)));
+        if let Some(wait_ms) = gather.max_wait_ms(&queues) {
+            deadline = deadline.min(clock.after(millis_or_zero(wait_ms)));
         }
         let end = if gather.is_loading {
             deadline.max(gather.load_deadline)
@@ -210,6 +209,22 @@ impl Gather<'_> {
             machine.next_offset()
         })?;
         next.filter(|next| (self.haul.floor(queue)..visible.upper).contains(next))
+    }
+
+    /// Limits a wait that holds up the other members.
+    fn max_wait_ms(&self, queues: &[Arc<Queue>]) -> Option<i64> {
+        if self.haul.bytes > 0 {
+            // The fetch waits for its minimum size, and has reserved records.
+            return Some(self.member.limits.lock_ms);
+        }
+        // A client that fetches ahead cannot acknowledge until this fetch returns. The wait grows
+        // with the age of its locks, so that a slow member does not poll in a tight loop.
+        let id = &self.member.id.member_id;
+        let since_ms = queues
+            .iter()
+            .filter_map(|queue| queue.with(|it| it.blocked_by(id))?)
+            .max()?;
+        Some((self.member.context.broker.clock.monotonic_ms() - since_ms).max(1))
     }
 
     fn retry_in(&mut self, wait: Duration) {
