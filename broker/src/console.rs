@@ -154,6 +154,10 @@ impl Backend for BrokerBackend {
         })
     }
 
+    fn are_dead_letters_failing(&self) -> bool {
+        self.broker.queues.are_dead_letters_failing()
+    }
+
     fn recovery(&self) -> Recovery {
         self.broker.export.recovery()
     }

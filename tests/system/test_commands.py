@@ -230,6 +230,9 @@ def share_groups_show_their_lag_and_are_reset_when_idle(site):
     queue.write(10)
     site.run("groups reset plain --topic jobs --to end")
     assert "not a share group" in site.error("groups reset plain --share --to start")
+    site.run("configs set --group planned share.auto.offset.reset=earliest")
+    site.run("groups reset planned --topic jobs --to end")
+    assert {it["group"]: it["type"].lower() for it in site.result("groups list")}["planned"] == "share"
     site.run("groups reset jobs --share --topic jobs --to 2")
     assert {it["group"]: it["type"].lower() for it in site.result("groups list")}["jobs"] == "share"
     for member in "ab":

@@ -6,6 +6,7 @@ import pytest
 from confluent_kafka import Consumer, TopicPartition
 
 import wire
+from console_api import Api
 from operated import LIMIT_S, eventually
 from share_queue import Queue
 from share_session import ACCEPT, GAP, REJECT, RELEASE, Ack
@@ -94,6 +95,9 @@ def test_a_topic_needs_the_prefix_and_the_setting_to_receive_dead_letters(queue,
     else:
         # Strandline keeps the record until the group has a suitable topic.
         eventually(lambda: any(queue.name in line for line in queue.brokers.complaints()), "an error in the log")
+        api = Api(queue.brokers.http)
+        eventually(lambda: "dead letters" in str(api("health")["findings"]), "a finding")
         queue.group.configure({TOPIC: letters.create(ENABLED).name})
         assert read(letters, 1) == [(None, None, origin(queue, 0, 1))]
+        eventually(lambda: "dead letters" not in str(api("health")["findings"]), "the end of the finding")
     assert end_offset(unsuitable) == 0

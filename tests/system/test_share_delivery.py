@@ -152,6 +152,16 @@ def test_the_oldest_unfinished_record_holds_the_window(queue):
     assert list(other.take(50)) == list(range(100, 150))
 
 
+def test_a_member_that_fills_the_window_does_not_wait_for_itself(queue):
+    if queue.brokers.kind.startswith("kafka"):
+        pytest.skip("Kafka 4.4 waits for the fetch's timeout")
+    queue.create().subscribe({"share.partition.max.record.locks": 100}).write(100)
+    session = queue.session()
+    session.take(100)
+    # A fetch that waited would return these records again, after their locks had expired.
+    assert session.fetch(MaxWaitMs=600_000).counts == {}
+
+
 def test_the_default_mode_acquires_whole_batches(queue):
     queue.create().subscribe()
     first, second, third = (queue.write(10) for _ in range(3))

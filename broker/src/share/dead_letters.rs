@@ -8,6 +8,7 @@ mod originals;
 pub(crate) mod topic;
 
 use std::convert::Infallible;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use strandline_hosting::PartitionError;
@@ -53,6 +54,9 @@ pub(super) async fn forward(broker: &Broker, queue: &Queue) -> Infallible {
         match Box::pin(write(broker, queue, &due)).await {
             Ok(end) => {
                 failures = 0;
+                queue
+                    .are_dead_letters_failing
+                    .store(false, Ordering::Relaxed);
                 queue.with(|machine| {
                     for DeadLetters { offsets, .. } in due {
                         machine.on_dead_letters_written(offsets.start..offsets.end.min(end));
@@ -64,6 +68,9 @@ pub(super) async fn forward(broker: &Broker, queue: &Queue) -> Infallible {
                 broker.queues.metrics.dead_letter_errors.inc();
                 let is_lasting = failures > QUIET_ATTEMPTS
                     || matches!(&error, Error::Topic(it) if it.needs_operator());
+                queue
+                    .are_dead_letters_failing
+                    .store(is_lasting, Ordering::Relaxed);
                 if is_lasting && ERROR_LOG.pass(broker.clock.monotonic_ms()).is_some() {
                     tracing::error!(
                         group = ?queue.key.group_id, partition = %queue.partition.id, %error,

@@ -1,7 +1,7 @@
 //! A running share partition: its state machine, and the requests that wait for it.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 use strandline_hosting::{Partition, PartitionError, Watch, Watchers};
@@ -35,6 +35,7 @@ pub(crate) struct Queue {
     pub(super) used_ms: AtomicI64,
     pub(super) has_changes: Notify,
     pub(super) has_dead_letters: Notify,
+    pub(super) are_dead_letters_failing: AtomicBool,
     /// `None` before the load and after the end.
     machine: Mutex<Option<SharePartition>>,
     saved: watch::Sender<Result<Ticket, Closed>>,
@@ -59,6 +60,7 @@ impl Queue {
             used_ms: AtomicI64::new(0),
             has_changes: Notify::new(),
             has_dead_letters: Notify::new(),
+            are_dead_letters_failing: AtomicBool::new(false),
             machine: Mutex::default(),
             saved: watch::Sender::new(Ok(0)),
             ready_at: AtomicU64::new(1),

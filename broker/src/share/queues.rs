@@ -106,6 +106,18 @@ impl Queues {
         }
     }
 
+    pub(crate) fn are_dead_letters_failing(&self) -> bool {
+        let all = self.by_group.lock();
+        all.values().flat_map(OfGroup::values).any(|queue| {
+            // Retention may have removed the records since the last attempt.
+            queue.are_dead_letters_failing.load(Ordering::Relaxed)
+                && queue
+                    .with(|it| it.dead_letters().next())
+                    .flatten()
+                    .is_some()
+        })
+    }
+
     /// Returns the size of a read with which the buffers of all queues fit their budget.
     pub(crate) fn read_bytes(&self) -> usize {
         let each = size_or_zero(self.budget.max_bytes / self.metrics.partitions.get().max(1));

@@ -66,6 +66,9 @@ pub trait Backend: Debug + Send + Sync {
     /// Returns the state of the recovery catalogue.
     fn recovery(&self) -> Recovery;
 
+    /// Returns `true` if a share group cannot write its dead letters.
+    fn are_dead_letters_failing(&self) -> bool;
+
     /// Returns a function that finds a topic's `min.insync.replicas`.
     fn min_in_sync<'a>(&'a self, image: &'a Image) -> Box<dyn Fn(&str) -> usize + 'a>;
 

@@ -38,9 +38,9 @@ pub fn require_consumer_groups(image: &Image, config: &BrokerConfig) -> Result<(
 pub fn require_share_groups(image: &Image) -> Result<(), &'static str> {
     match image.features().level(SHARE_VERSION) {
         1.. => Ok(()),
-        _ => {
-            Err("share groups are disabled: run `kafka-features upgrade --feature share.version=2`")
-        }
+        _ => Err(
+            "share groups are disabled: run `kafka-features upgrade --feature share.version=2`, after which no node can return to 0.3",
+        ),
     }
 }
 

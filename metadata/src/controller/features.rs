@@ -90,11 +90,10 @@ pub(crate) fn update(
 /// request passes this gate, so older nodes can read the metadata until the level is raised.
 pub(crate) fn gate<T>(image: &Image, decision: Decision<T>) -> Decision<T> {
     let (records, reply) = decision?;
-    if image.features().level(SHARE_VERSION) < 1
-        && let Some(name) = records.iter().find_map(Record::share_setting)
-    {
+    let share_level = image.features().level(SHARE_VERSION);
+    if let Some(name) = records.iter().find_map(|it| it.share_setting(share_level)) {
         return Err(RequestError::InvalidConfig(format!(
-            "{name} needs share groups: run `kafka-features upgrade --feature {SHARE_VERSION}=2`"
+            "{name} needs a higher feature level: run `kafka-features upgrade --feature {SHARE_VERSION}=2`, after which no node can return to 0.3"
         )));
     }
     let mut level = image.features().level(METADATA_VERSION);

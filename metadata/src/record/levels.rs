@@ -11,9 +11,10 @@ impl Record {
         kind_of(self).name
     }
 
-    /// Returns the name of the setting if the record needs `SHARE_VERSION`. With such a setting,
-    /// an older version would refuse all other changes to the group or topic.
-    pub(crate) fn share_setting(&self) -> Option<&str> {
+    /// Returns the name of the setting if the record needs more than this `level` of
+    /// `SHARE_VERSION`. With such a setting, an older version would refuse all other changes to
+    /// the group or topic.
+    pub(crate) fn share_setting(&self, level: i16) -> Option<&str> {
         let Self::Config(it) = self else { return None };
         let value = it.value.as_deref()?.trim();
         let is_for_dead_letters = it.name.starts_with("errors.deadletterqueue.");
@@ -22,7 +23,8 @@ impl Record {
             ConfigResourceType::Topic => is_for_dead_letters && value.eq_ignore_ascii_case("true"),
             ConfigResourceType::Broker | ConfigResourceType::ClientMetrics => false,
         };
-        is_new.then_some(&it.name)
+        let required = if is_for_dead_letters { 2 } else { 1 };
+        (is_new && level < required).then_some(&it.name)
     }
 
     /// Returns the level of `METADATA_VERSION` that the cluster needs for this record.

@@ -110,7 +110,7 @@ fn protect_share_state(context: &RequestContext, requested: &mut [RequestedTopic
     };
     for topic in requested.iter_mut().filter(|it| it.target.is_ok()) {
         if topic.id == state.id() || topic.name.as_deref() == Some(SHARE_GROUP_STATE_TOPIC) {
-            let why = "the topic has the progress of all share groups: to delete it, first lower the feature share.version to 0";
+            let why = "the topic has the progress of all share groups: delete or reset single groups instead";
             topic.target = Err((ErrorCode::PolicyViolation, why.to_owned()));
         }
     }

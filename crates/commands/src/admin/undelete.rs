@@ -101,7 +101,7 @@ async fn change(
             "topic {name} is restored with {offsets}, as of the last cut before the change.\nTopic {topic} keeps its settings: correct its retention."
         ),
         Cause::Deletion => format!(
-            "topic {name} is restored with {offsets}.\nRecords after the last cut do not return, nor do the offsets of consumer groups: set those before the consumers start."
+            "topic {name} is restored with {offsets}.\nRecords after the last cut do not return, nor do the offsets of consumer groups: set those before the consumers start. Share groups continue by themselves."
         ),
     })
 }

@@ -140,7 +140,7 @@ pub(super) const SHARE_OVERRIDES: &[Setting] = &[
         .doc("Has no effect. Strandline does not have this thread pool."),
     string(DEAD_LETTER_TOPIC, "")
         .check(
-            "empty, or a topic name that does not start with __",
+            "empty, or a legal topic name that does not start with __",
             is_dead_letter_topic,
         )
         .doc("The topic for records that were rejected or reached the delivery limit."),

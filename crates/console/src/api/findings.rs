@@ -34,7 +34,7 @@ type Fault = (
     &'static str,
 );
 
-const FAULTS: [Fault; 8] = [
+const FAULTS: [Fault; 9] = [
     (
         |it| it.partitions_to_restore > 0,
         Critical,
@@ -68,6 +68,13 @@ const FAULTS: [Fault; 8] = [
         Warning,
         "Some logs are not open",
         "New partitions open by themselves. If this lasts, the broker's log names the partitions and the cause.",
+        "",
+    ),
+    (
+        |it| it.are_dead_letters_failing,
+        Warning,
+        "A share group cannot write its dead letters",
+        "The broker's log names the group and the cause. The queue stops until its dead-letter topic works.",
         "",
     ),
     (

@@ -54,6 +54,7 @@ pub(crate) struct Status {
     pub(crate) overdue_partitions: usize,
     pub(crate) partitions_to_restore: usize,
     pub(crate) logs_set_aside: u64,
+    pub(crate) are_dead_letters_failing: bool,
 }
 
 #[derive(Default, Serialize, Deserialize)]

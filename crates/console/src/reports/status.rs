@@ -51,6 +51,7 @@ pub(crate) fn measure(node: &Node, started_ms: i64) -> Status {
         is_unreachable: verdict.is_unreachable,
         is_metadata_log_hanging: node.metadata.is_log_hanging(),
         unserved_partitions: assigned.filter(|it| it.leader == Some(node.id)).count(),
+        are_dead_letters_failing: node.backend.are_dead_letters_failing(),
         overdue_partitions: 0,
         partitions_to_restore: host.replicas.waiting_for_restore().len(),
         logs_set_aside: host.log_dirs.strays().folders,

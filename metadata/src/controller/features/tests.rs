@@ -86,7 +86,7 @@ fn the_settings_of_share_groups_need_their_feature() {
     use crate::record::ConfigResourceType::{Broker, Group, Topic};
     let raise = Record::FeatureLevel(FeatureLevelRecord {
         name: SHARE_VERSION.to_owned(),
-        level: 1,
+        level: 2,
     });
     let (old, new) = (brokers(0), apply(&brokers(0), &[raise]));
     for (kind, name, value, is_old) in [
@@ -120,6 +120,10 @@ fn the_settings_of_share_groups_need_their_feature() {
             name: name.to_owned(),
             value: value.map(str::to_owned),
         });
+        assert_eq!(
+            record.share_setting(1).is_none(),
+            is_old || name.starts_with("share.")
+        );
         let passes = |image| gate(image, Ok((vec![record.clone()], ()))).is_ok();
         assert_eq!((passes(&old), passes(&new)), (is_old, true), "{name}");
     }

@@ -188,18 +188,22 @@ impl Resource {
         }
     }
 
+    pub(crate) fn group(name: &str) -> Self {
+        Self {
+            kind: GROUP,
+            name: name.to_owned(),
+            title: format!("group {name}"),
+            to: To::Controller,
+        }
+    }
+
     async fn find(router: &Router, target: &Target) -> Result<Self, AdminError> {
         if let Some(topic) = &target.topic {
             // ALTER_CONFIGS does not imply DESCRIBE, so only the request itself can check the topic.
             return Ok(Self::topic(topic));
         }
         if let Some(group) = &target.group {
-            return Ok(Self {
-                kind: GROUP,
-                name: group.clone(),
-                title: format!("group {group}"),
-                to: To::Controller,
-            });
+            return Ok(Self::group(group));
         }
         let brokers = router.metadata(Some(&[])).await?.brokers;
         let (name, title, to) = match target.broker {

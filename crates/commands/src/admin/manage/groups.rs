@@ -12,6 +12,7 @@ use crate::admin::client::AdminError;
 use crate::admin::kafka::codes::{check, only};
 use crate::admin::kafka::offsets::{EARLIEST, LATEST, Lookup};
 use crate::admin::kafka::router::{Router, To, string, with_router};
+use crate::admin::manage::configs::Resource;
 use crate::admin::manage::group_offsets::{self, Progress};
 use crate::admin::manage::group_state::{Group, GroupType};
 use crate::admin::manage::listing::{Listing, sorted};
@@ -172,10 +173,22 @@ fn title(name: &str, is_share: bool) -> String {
     format!("{}group {name}", if is_share { "share " } else { "" })
 }
 
+/// A user that may reset offsets need not be allowed to read settings, so an error counts as no.
+async fn has_share_settings(router: &Router, name: &str) -> bool {
+    let settings = Resource::group(name)
+        .describe(router)
+        .await
+        .unwrap_or_default();
+    let own = settings.iter().filter(|it| it["source"] == "group");
+    own.filter_map(|it| it["name"].as_str())
+        .any(|it| it.starts_with("share.") || it.starts_with("errors.deadletterqueue."))
+}
+
 async fn reset(router: &Router, options: &Reset) -> Result<Listing, AdminError> {
     let name = &options.group;
     let group = Group::read(router, name).await?;
-    let is_share = group.kind == GroupType::Share || options.share && !group.exists();
+    let is_share = group.kind == GroupType::Share
+        || !group.exists() && (options.share || has_share_settings(router, name).await);
     if options.share && !is_share {
         return Err(AdminError::Refused(format!(
             "group {name} exists, and is not a share group"
