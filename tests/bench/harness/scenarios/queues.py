@@ -63,7 +63,7 @@ def queue(bench: Any, kind: str) -> dict[str, float]:
     try:
         clients.create_hot(broker.start(), TOPIC, PARTITIONS)
         batches = [f"batch.size={BATCH_BYTES}"]
-        produced = clients.produce(broker, TOPIC, bench.sizes.small, RECORD_BYTES, partitions=PARTITIONS, properties=batches)
+        produced = clients.produce(broker, TOPIC, bench.sizes.small // 2, RECORD_BYTES, partitions=PARTITIONS, properties=batches)
         with assigned_groups(broker, produced["messages"]) as groups:
             for each in groups[:WARMING_GROUPS]:
                 each.consume()

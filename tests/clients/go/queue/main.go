@@ -61,6 +61,8 @@ func main() {
 		// acknowledgements, and Kafka then waits for its timeout. The short timeout keeps those pauses out of the comparison.
 		client, err := kgo.NewClient(kgo.SeedBrokers(strings.Split(*brokers, ",")...), kgo.ShareGroup(*group), kgo.ConsumeTopics(*topic),
 			kgo.MaxConcurrentFetches(0), kgo.FetchMaxWait(10*time.Millisecond),
+			// With the default of 50 MiB, Kafka needs several times the CPU for a backlog.
+			kgo.FetchMaxBytes(1<<20),
 			kgo.ShareAckCallback(func(_ *kgo.Client, results kgo.ShareAckResults) { check(results.Error()) }))
 		check(err)
 		clients[at] = client
