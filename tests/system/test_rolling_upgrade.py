@@ -48,7 +48,7 @@ UNSUPPORTED_VERSION = 35
 
 
 class Users:
-    """SCRAM users who may use every topic except `history`."""
+    """SCRAM users that may use every topic except `history`."""
 
     def __init__(self, site):
         self.site, self.names, self.acls = site, [], []

@@ -182,7 +182,7 @@ class Workload:
         return self.writer.sent + mover.count + len(self.unflushed.acknowledged)
 
     def stop(self):
-        """Ends the clients' threads, for a process that goes on to other tests."""
+        """Ends the clients' threads, for a process that continues with other tests."""
         for event in (self.writer.stopping, *(each.done for each in (self.routes, self.unflushed, self.source, self.mover, self.committed))):
             event.set()
         if self.java:
