@@ -84,7 +84,7 @@ def test_health_and_topics_describe_the_cluster(tab):
     )
     tab.field("Internal topics").check()
     tab.button("Partitions").click()
-    expect(tab.rows("Topics").first).to_contain_text("__consumer_offsets")
+    expect(tab.rows("Topics").first).to_contain_text(re.compile("__consumer_offsets|__share_group_state"))
     tab.audit("topics")
     tab.field("Search topics").fill("ORD")
     expect(tab.column("Topics", 1)).to_have_text(["orders"])
@@ -97,7 +97,7 @@ def test_health_and_topics_describe_the_cluster(tab):
     expect(tab.column("Partitions", 7)).to_have_text(["100"] * 3)
     tab.audit("partitions")
     tab.link("Consumers").click()
-    expect(tab.rows("Groups").locator("td")).to_have_text(["billing", "Empty", "orders", "0", "11", "5.5 days"])
+    expect(tab.rows("Groups").locator("td")).to_have_text(["billing", "Consumer", "Empty", "orders", "0", "11", "5.5 days"])
     tab.audit("consumers")
 
 
