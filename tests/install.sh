@@ -5,6 +5,7 @@
 #   install.sh           everything
 #   install.sh --plan    only says what it would install, and checks that it can
 #   install.sh --python  only the Python environment, which has the S3 server and DuckDB
+#   install.sh --life    only what the life test needs
 #   install.sh --azurite  only the emulator of Azure
 #   install.sh --minio   only MinIO
 #   install.sh --console  only the packages that build and check the console
@@ -155,7 +156,7 @@ install_bench() {
 
 install_clock() {
   mkdir -p "$tools/bin"
-  gcc -O2 -Wall -Werror -shared -fPIC -o "$tools/bin/shifted-clock.so" "$tests/stories/histories/clock.c" -ldl
+  gcc -O2 -Wall -Werror -shared -fPIC -o "$tools/bin/shifted-clock.so" "$tests/lib/clock.c" -ldl
 }
 
 # Unpacks the package, because installing it would start a server.
@@ -172,6 +173,12 @@ install_prometheus() {
 
 if [ "${1:-}" = --python ]; then
   step python "$tests/requirements.txt"
+  exit
+fi
+if [ "${1:-}" = --life ]; then
+  step python "$tests/requirements.txt"
+  step kafka "$tests/kafka/pom.xml"
+  step clock "$tests/lib/clock.c"
   exit
 fi
 if [ "${1:-}" = --azurite ]; then
@@ -245,7 +252,7 @@ step node "$tests/clients/node/package-lock.json"
 provide_console
 step prometheus /etc/debian_version
 step bench "$tests"/bench/load/*
-step clock "$tests/stories/histories/clock.c"
+step clock "$tests/lib/clock.c"
 step go "$tests"/clients/go/*.go "$tests"/clients/go/{queue,sarama}/*.go "$tests/clients/go/go.sum"
 provide_minio
 # Only the audit needs cargo-deny. Compiling it would take several minutes.

@@ -43,7 +43,7 @@ class Request:
 
     def __init__(self, method, target):
         path, _, query = target.partition("?")
-        self.method, self.key = method, unquote(path)[1:].partition("/")[2]
+        self.method, self.target, self.key = method, target, unquote(path)[1:].partition("/")[2]
         self.query = dict(parse_qsl(query, keep_blank_values=True))
         self.operation, self.fault, self.status, self.size = self._operation(), None, None, 0
 
@@ -105,7 +105,7 @@ class FaultyStore(S3Server):
     """A hanging request ends when the client closes the connection, or with a reset after `hang_s`."""
 
     def __init__(self, store, seed=0, hang_s=600):
-        self.upstream, self.chance, self.hang_s = store.endpoint.removeprefix("http://"), random.Random(seed), hang_s
+        self.upstream, self.chance, self.hang_s = store, random.Random(seed), hang_s
         self.hook, self.requests, self.lock = None, [], threading.Lock()
 
     def __enter__(self):
@@ -140,6 +140,13 @@ class FaultyStore(S3Server):
             self.requests.append(request)
         return request.fault
 
+    def forward(self, request, headers, body):
+        with contextlib.closing(http.client.HTTPConnection(self.upstream.endpoint.removeprefix("http://"), timeout=120)) as upstream:
+            # The signature covers the Host header, so all headers stay unchanged.
+            upstream.request(request.method, request.target, body or None, dict(headers))
+            response = upstream.getresponse()
+            return response.status, {name.lower(): value for name, value in response.getheaders()}, response.read()
+
 
 class _Server(http.server.ThreadingHTTPServer):
     request_queue_size = 512
@@ -173,7 +180,7 @@ class _Handler(http.server.BaseHTTPRequestHandler):
             return self.reset(proxy.hang_s if fault == HANG else 0)
         if fault == SLOW:
             time.sleep(proxy.chance.uniform(0.1, 1))
-        request.status, headers, data = self.forward(body)
+        request.status, headers, data = proxy.forward(request, self.headers, body)
         if fault == ERROR_AFTER_SUCCESS:
             return self.error(500, "InternalError")
         if fault == HANG_AFTER_SUCCESS:
@@ -181,13 +188,6 @@ class _Handler(http.server.BaseHTTPRequestHandler):
         return self.respond(request.status, headers, data, is_truncated=fault == TRUNCATE)
 
     do_GET = do_HEAD = do_PUT = do_POST = do_DELETE = serve
-
-    def forward(self, body):
-        with contextlib.closing(http.client.HTTPConnection(self.server.proxy.upstream, timeout=120)) as upstream:
-            # The signature covers the Host header, so all headers stay unchanged.
-            upstream.request(self.command, self.path, body or None, dict(self.headers))
-            response = upstream.getresponse()
-            return response.status, {name.lower(): value for name, value in response.getheaders()}, response.read()
 
     def respond(self, status, headers, data, is_truncated=False):
         self.send_response_only(status)

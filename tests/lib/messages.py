@@ -64,6 +64,7 @@ def errors(response):
     return {value for path, value in leaves(response) if path.endswith("ErrorCode") and value}
 
 
+@functools.cache
 def _includes(versions, version):
     if versions in (None, "none"):
         return False

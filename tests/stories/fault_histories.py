@@ -2,12 +2,10 @@
 
     fault_histories.py [--seed 0] [--count 3] [--lanes 3] [--java-every 10] [--keep FOLDER] [--no-shrink]
     fault_histories.py --history '[[0.5, 4.0, "freeze", 2, 0]]'
-    fault_histories.py --operators [--history '[["rebuild", 2, 0]]']
 
 A history is a schedule of faults. Afterwards one broker is unhealthy, and must hand over.
 On failure, the test prints the seed and the history.
 It then removes one fault at a time and prints the shortest history that still failed.
-With --operators, a history is a sequence of an operator's actions instead. See histories/operators.py.
 """
 
 import argparse
@@ -28,7 +26,6 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 
 from checks import Suite, require  # noqa: E402
 from cluster import Node  # noqa: E402
-from histories import operators  # noqa: E402
 from histories.availability import Availability  # noqa: E402
 from histories.faults import Fault, draw  # noqa: E402
 from histories.workload import Workload, copy_of  # noqa: E402
@@ -83,13 +80,13 @@ def shortest(history, fails):
     return history
 
 
-def run_all(suite, chosen, draw, kind_of, attempt):
+def run_all(suite, chosen, attempt):
     """Runs and shrinks the histories. Returns the statistics of those that passed."""
     seeds, passed = range(chosen.seed, chosen.seed + chosen.count), []
     histories = {seed: chosen.history or draw(seed) for seed in seeds}
     with ThreadPoolExecutor(chosen.lanes) as lanes:
         for seed, (figures, said) in zip(seeds, lanes.map(lambda seed: attempt(seed, histories[seed], chosen.keep), seeds)):
-            with suite.check(f"seed {seed}: {', '.join(map(kind_of, histories[seed]))}"):
+            with suite.check(f"seed {seed}: {', '.join(fault[2] for fault in histories[seed])}"):
                 require(figures, f"{said}\n--seed {seed} --count 1 --history '{json.dumps(histories[seed])}'")
                 passed.append(figures)
             if not figures and chosen.keep:
@@ -110,21 +107,16 @@ def with_faults(suite, chosen):
     # high priority would starve them. The store then gets its own session instead.
     s3.launcher = ("setsid",) if chosen.lanes <= DEFAULT_LANES else ("nice", "-n", "-10")
     with s3:
-        passed = run_all(suite, chosen, draw, lambda fault: fault[2], lambda seed, history, keep: attempt(seed, history, s3, keep, chosen))
+        passed = run_all(suite, chosen, lambda seed, history, keep: attempt(seed, history, s3, keep, chosen))
     if recoveries := sorted(figures.pop("recovery_s") for figures in passed):
         print(f"     {totals(passed)}; all replicas in sync after "
               f"{recoveries[len(recoveries) // 2]:.1f} s (median), {recoveries[-1]:.1f} s (longest)", flush=True)
 
 
-def with_operators(suite, chosen):
-    Node.has_own_session = chosen.lanes <= DEFAULT_LANES
-    print(f"     {totals(run_all(suite, chosen, operators.draw, lambda step: step[0], operators.attempt))}", flush=True)
-
-
 def main(chosen):
-    suite = Suite("operator-histories" if chosen.operators else "fault-histories")
+    suite = Suite("fault-histories")
     with suite.story():
-        (with_operators if chosen.operators else with_faults)(suite, chosen)
+        with_faults(suite, chosen)
     suite.finish()
 
 
@@ -133,7 +125,6 @@ if __name__ == "__main__":
     options.add_argument("--seed", type=int, default=0, help="the first seed")
     options.add_argument("--count", type=int, default=3)
     options.add_argument("--lanes", type=int, default=DEFAULT_LANES, help="number of histories to run in parallel")
-    options.add_argument("--operators", action="store_true", help="run an operator's actions instead of faults")
     options.add_argument("--java-every", type=int, default=10, metavar="N", help="add Java clients to every Nth seed (default: %(default)s)")
     options.add_argument("--history", type=json.loads, help="run these faults instead of generating them from the seeds")
     options.add_argument("--keep", metavar="FOLDER", default=tempfile.gettempdir(),

@@ -64,9 +64,6 @@ SUITES = [
     Suite("health", "stories/health.py", 400, OWN_BROKERS),
     Suite("monitoring", "stories/monitoring.py", 400, OWN_BROKERS),
     Suite("fault-histories", "stories/fault_histories.py --seed 139", 900, OWN_BROKERS),
-    Suite(
-        "operator-histories", "stories/fault_histories.py --operators --count 6 --no-shrink", 600, OWN_BROKERS, brief="--count 3"
-    ),
     Suite("cluster-flights-seaweedfs", "stories/cluster_flights.py --mib 480 --kills 5", 900, OWN_BROKERS, long=True),
     Suite("cluster-flights-faulty", "stories/cluster_flights.py --faulty --small", 900, OWN_BROKERS),
     Suite("cluster-flights-moto", "stories/cluster_flights.py --store moto --small", 500, OWN_BROKERS, long=True),

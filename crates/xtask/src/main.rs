@@ -10,6 +10,7 @@ mod budgets;
 mod checks;
 mod cluster;
 mod fuzz;
+mod life;
 mod run;
 mod tests;
 mod tidy;
@@ -24,6 +25,7 @@ usage: cargo xtask <command>
   test                           runs the crates' tests and the main job; needs only Rust and a C compiler
   test --system [--long] [ARGS]  also installs real clients and stores, and runs pytest with ARGS; needs root
   system [--long] [ARGS]         runs only those system tests
+  life [options]                 runs random histories of a cluster; needs root; see tests/life.md
   cluster [--fresh]              runs three brokers and an S3 server on this machine until Ctrl-C
   ci                             runs what CI adds to `test`: checks, audit, budgets, system tests
   checks                         checks formatting, then runs tidy, ruff, mypy, eslint, tsc and clippy
@@ -43,6 +45,7 @@ fn main() -> ExitCode {
     let result = match command {
         "test" => tests::run(rest),
         "system" => tests::run_system_tests(rest),
+        "life" => life::run(rest),
         "cluster" => cluster::run(rest),
         "ci" => ci(),
         "checks" => checks::run(),

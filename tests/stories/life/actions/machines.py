@@ -1,0 +1,98 @@
+"""Nodes stop, freeze, move and return with their disks."""
+
+import time
+from functools import partial
+
+import wire
+from life.actions.turn import MACHINES, TIME, TOPICS, Turn, action
+from life.audit.rounds import LEAP_S
+from life.mix import EVENTS
+from life.oracle.facts import Finding, Place
+from life.waits import SESSION_S
+from life.world.site import SPARE, empty, kill, spawn
+
+
+@action(MACHINES)
+def crash(turn: Turn) -> None:
+    nodes = turn.chance.choice(([turn.node], [turn.node], turn.site.brokers))
+    turn.did(detail=[node.name for node in nodes])
+    kill(nodes)
+    turn.hold()
+    spawn(nodes)
+
+
+@action(MACHINES)
+def rolling_restart(turn: Turn) -> None:
+    turn.did()
+    turn.in_effect.set()
+    turn.restart(turn.site.brokers)
+
+
+@action(MACHINES)
+def freeze(turn: Turn) -> None:
+    turn.did(detail=turn.node.name)
+    turn.node.freeze()
+    turn.hold()
+    if turn.others and turn.chance.random() < 0.5:
+        states = partial(wire.partitions, turn.others[0].bootstrap)
+        turn.waits.at_most(SESSION_S, lambda: all(state.leader != turn.number for state in states().values()))
+        turn.let_clients_work()
+    elif turn.others and len(turn.episode) == 1:
+        # Each of these is served by any live broker.
+        words = turn.chance.choice((["undelete"], ["cut", "--list"], ["topics", "list"]))
+        if (done := turn.operator.try_command(*words)).returncode:
+            turn.stage.journal.report([Finding("command_hangs", None, f"{words} ends with {done.returncode}: {done.stderr}")])
+    turn.node.thaw()
+
+
+@action(MACHINES, TIME, TOPICS, needs="cluster")
+def long_absence(turn: Turn) -> None:
+    """A node is away while the others tier, delete and compact."""
+    turn.did(detail=turn.node.name)
+    turn.stop(turn.node)
+    for _ in range(4):
+        turn.site.clock.leap(LEAP_S)
+        turn.waits.at_most(2, turn.operator.try_cut)
+        turn.let_clients_work()
+    turn.hold()
+    spawn([turn.node])
+
+
+@action(MACHINES, needs="cluster")
+def drain(turn: Turn) -> None:
+    """A node's replicas move to a fourth broker, and later back."""
+    spare, operator = turn.site.spare, turn.operator
+    turn.did(detail=turn.node.name)
+    spawn([spare])
+    turn.waits.until("not_whole", spare.ready)
+    operator.command("drain", turn.number, "--no-wait")
+    turn.hold()
+    operator.command("drain", turn.number)
+    operator.command("undrain", turn.number)
+    operator.command("drain", SPARE)
+    turn.stop(spare)
+    operator.request(None, "UnregisterBroker", 0, {"BrokerId": SPARE}, [102])
+    empty([spare])
+
+
+@action(MACHINES, TOPICS, needs="three_replicas")
+def unclean_election(turn: Turn) -> None:
+    """A partition with two replicas prefers availability, and loses its only in-sync replica."""
+    place, operator, [leader, _] = Place(EVENTS, turn.chance.randrange(2)), turn.operator, turn.others
+    topic, settings = turn.ledger.topics[EVENTS], {"unclean.leader.election.enable": "true", "min.insync.replicas": 1}
+    turn.did(topic, detail=f"{turn.node.name} will lead {place}")
+    operator.assign(place, [leader.settings["node.id"], turn.number])
+    turn.waits.until("not_whole", lambda: len(operator.partitions()[place].replicas) == 2 and turn.stage.is_whole())
+    with turn.destroying(topic.places, since_at=time.monotonic(), reports=("set aside", "unclean")):
+        operator.alter(EVENTS, settings)
+        turn.stop(turn.node)
+        turn.hold()
+        operator.cut()
+        if not topic.is_compacted:
+            turn.stage.in_kept_cut += [write for write in turn.ledger.of(place) if write.committed_at < topic.cut_at]
+        kill([leader])
+        spawn([turn.node])
+        turn.waits.until("not_whole", lambda: wire.partitions(turn.node.bootstrap)[place].leader == turn.number)
+        operator.alter(EVENTS, dict.fromkeys(settings))
+    spawn([leader])
+    operator.assign(place, list(turn.site.nodes))

@@ -1,0 +1,94 @@
+"""The store fails, time passes, and the load changes."""
+
+import time
+
+from faulty_store import DENY, HANG, RESET, THROTTLE
+from life.actions.turn import STORE, TIME, TOPICS, Turn, action
+from life.audit.rounds import LEAP_S
+from life.clients.producers import Session
+from life.mix import BRIEF, EVENTS, HOUR
+from life.oracle.facts import Place
+from life.world.site import SMALL_DISK_MIB, kill, spawn
+
+LARGE_RECORD_BYTES = 1 << 19
+SHORT_LIVED_PRODUCERS = 500
+
+
+@action(STORE, weight=4)
+def store_outage(turn: Turn) -> None:
+    """All nodes lose the store, or one does."""
+    nodes = turn.chance.choice(([turn.node], *2 * [[*turn.site.brokers, turn.site.spare, turn.site.replay]]))
+    fault = turn.chance.choice((RESET, THROTTLE, DENY, HANG))
+    turn.did(detail=f"{fault} for {[node.name for node in nodes]}")
+    for node in nodes:
+        node.path.outage = fault
+    for _ in range(2):
+        turn.site.clock.leap(HOUR)
+        turn.let_clients_work()
+    turn.hold()
+    for node in nodes:
+        node.path.heal()
+
+
+@action(STORE, weight=2)
+def flaky_store(turn: Turn) -> None:
+    turn.did()
+    for node in turn.site.brokers:
+        node.path.latency_s, node.path.fault_rate = 0.1, 0.2
+    turn.site.clock.leap(2 * HOUR)
+    turn.hold()
+    for node in turn.site.brokers:
+        node.path.heal()
+
+
+@action(TIME, weight=3)
+def hours_pass(turn: Turn) -> None:
+    """Ends well within an undo window."""
+    turn.did()
+    for _ in range(3):
+        turn.site.clock.leap(turn.chance.uniform(1, 4) * HOUR)
+        turn.waits.at_most(1, turn.operator.try_cut)
+        turn.let_clients_work()
+
+
+@action(TIME, TOPICS, weight=2)
+def days_pass(turn: Turn) -> None:
+    turn.did()
+    for _ in range(3):
+        turn.site.clock.leap(LEAP_S)
+        turn.waits.at_most(1, turn.operator.try_cut)
+        turn.let_clients_work()
+
+
+@action(needs="small_disks", weight=2)
+def burst(turn: Turn) -> None:
+    """A producer writes as much as a disk holds."""
+    client = turn.stage.shared.client()
+    client.timeout_s = 10
+    turn.did()
+    turn.in_effect.set()
+    for _ in range((SMALL_DISK_MIB << 20) // LARGE_RECORD_BYTES):
+        turn.waits.until("client_stalls", lambda: write_once(turn, Session(client), Place(BRIEF, 0), LARGE_RECORD_BYTES))
+
+
+@action()
+def short_lived_producers(turn: Turn) -> None:
+    client, ends_at = turn.stage.shared.client(), time.monotonic() + 5
+    turn.did()
+    turn.in_effect.set()
+    for _ in range(SHORT_LIVED_PRODUCERS):
+        if time.monotonic() < ends_at:
+            turn.waits.until("client_stalls", lambda: write_once(turn, Session(client), Place(EVENTS, 0), 0))
+
+
+def write_once(turn: Turn, session: Session, place: Place, size: int) -> bool:
+    session.send([turn.stage.shared.payloads.make(place, size=size)])
+    return True
+
+
+@action(needs="replay")
+def replay_restarts(turn: Turn) -> None:
+    turn.did()
+    kill([turn.site.replay])
+    turn.hold()
+    spawn([turn.site.replay])

@@ -1,0 +1,198 @@
+"""An operator changes, trims, deletes and undeletes topics, and changes ACLs."""
+
+import time
+import uuid
+from typing import Any
+
+import access
+import wire
+from checks import require
+from life.actions.turn import MACHINES, TOPICS, Turn, action
+from life.clients.protocol import OUT_OF_RANGE
+from life.mix import BRIEF, COMPACT, EVENTS, HOUR, IMPORTED, ROWS
+from life.oracle.facts import NEVER, Finding, Topic
+from life.stage import rules_of
+from life.world.node import GUEST
+
+TIERING, CONFIRM, PAUSE = "remote.storage.enable", "remote.log.delete.on.disable", "remote.log.copy.disable"
+LOWERED_S = 30 * HOUR
+POLICY_VIOLATION = 44
+
+
+def alter(turn: Turn, topic: Topic, settings: dict[str, object]) -> bool:
+    with turn.stage.metadata:
+        return turn.operator.alter(topic.name, settings)
+
+
+@action(TOPICS, MACHINES)
+def end_tiering(turn: Turn) -> None:
+    """Without the confirmation, the brokers must refuse or keep every record."""
+    if not (topic := turn.topic(lambda it: it.is_uploading and not it.is_compacted and it.name != ROWS)):
+        return
+    is_confirmed = turn.chance.random() < 0.6
+    turn.did(topic, "confirmed" * is_confirmed)
+    topic.pause(TIERING)
+    if not alter(turn, topic, {TIERING: "false", CONFIRM: str(is_confirmed).lower()}):
+        topic.pauses.discard(TIERING)
+        return
+    for write in turn.ledger.of(*topic.places):
+        write.is_tiered, write.may_go = False, write.may_go or is_confirmed
+
+
+@action(TOPICS, MACHINES)
+def pause_uploads(turn: Turn) -> None:
+    if topic := turn.topic(lambda it: it.is_uploading and not it.is_compacted):
+        turn.did(topic)
+        topic.pause(PAUSE)
+        if not alter(turn, topic, {PAUSE: "true"}):
+            topic.pauses.discard(PAUSE)
+
+
+@action(TOPICS)
+def resume_tiering(turn: Turn) -> None:
+    """Also moves a topic that is compacted on its disks into the bucket."""
+    if topic := turn.topic(lambda it: it.pauses & {TIERING, PAUSE} or not it.is_tiered):
+        turn.did(topic)
+        if alter(turn, topic, {TIERING: "true", CONFIRM: None, PAUSE: None}):
+            topic.pauses -= {TIERING, PAUSE}
+            topic.is_tiered = True
+
+
+@action(TOPICS)
+def compact_in_bucket(turn: Turn) -> None:
+    if topic := turn.topic(lambda it: it.is_uploading and not it.is_compacted and it.name != ROWS):
+        also_deletes = turn.chance.random() < 0.5
+        turn.did(topic)
+        topic.is_compacted = True
+        require(
+            alter(turn, topic, {"cleanup.policy": "compact,delete"} if also_deletes else {**COMPACT}), "the change is refused"
+        )
+        if not also_deletes:
+            turn.stage.await_whole()
+            allow_expiry(turn, topic, topic.retention_s)
+            topic.retention_s = NEVER
+
+
+def allow_expiry(turn: Turn, topic: Topic, retention_s: float) -> None:
+    for write in turn.ledger.of(*topic.places):
+        write.may_go |= write.time + retention_s <= time.time()
+
+
+@action(TOPICS)
+def delete_records(turn: Turn) -> None:
+    if topic := turn.topic(lambda it: it.retention_s < NEVER):
+        place = turn.chance.choice(topic.places)
+        # The cut keeps these offsets from being used again.
+        with turn.stage.metadata:
+            end = max(
+                (it.offset or 0 for it in turn.ledger.of(place) if it.acked_at < topic.cut_at and not turn.ledger.risks_of(it)),
+                default=0,
+            )
+            offset = turn.chance.choice((end, int(end * turn.chance.random())))
+            turn.did(topic, detail=f"below {offset} of {place}")
+            for write in turn.ledger.below(place, offset):
+                write.may_go = True
+        topics = [{"Name": topic.name, "Partitions": [{"PartitionIndex": place.partition, "Offset": offset}]}]
+        turn.operator.request(place, "DeleteRecords", 2, {"Topics": topics, "TimeoutMs": 2000}, [OUT_OF_RANGE, POLICY_VIOLATION])
+
+
+def undo_entries(turn: Turn, cause: str) -> list[Any]:
+    return [entry for entry in turn.operator.query("undelete") if entry["cause"] == cause and not entry["is_purging"]]
+
+
+def undelete(turn: Turn, entry: Any, option: str) -> None:
+    """Restores or purges an entry. A command whose response was lost may have succeeded."""
+
+    def is_done() -> bool:
+        with turn.stage.metadata:
+            done = turn.operator.try_command("undelete", entry["topic"], f"--id={entry['topic_id']}", option)
+            if not done.returncode or all(it["key"] != entry["key"] for it in undo_entries(turn, entry["cause"])):
+                return True
+            if "exists" in done.stderr:
+                turn.stage.journal.report([Finding("undelete_refused", entry["topic"], done.stderr.strip())])
+                turn.operator.delete(entry["topic"])
+            raise AssertionError(done.stderr)
+
+    turn.waits.until("command_fails", is_done)
+
+
+@action(TOPICS, weight=2)
+def lower_retention(turn: Turn) -> None:
+    """Lowers the retention of one topic or of all, and then undoes that or makes it final."""
+    if not (one := turn.topic(lambda it: it.retention_s < NEVER)):
+        return
+    is_default, is_undone = turn.chance.random() < 0.3, turn.chance.random() < 0.7
+    resource, kind, name = ("", wire.BROKER, "log.retention.ms") if is_default else (one.name, wire.TOPIC, "retention.ms")
+    turn.did(None if is_default else one, "undone" if is_undone else "final")
+    start = turn.waits.until("request_fails", lambda: [turn.operator.client().offset(one.places[0], wire.EARLIEST)])[0]
+    with turn.stage.metadata:
+        turn.operator.alter(resource, {name: 1000 * LOWERED_S}, kind)
+    turn.site.clock.leap(HOUR)
+    turn.waits.at_most(2, lambda: turn.operator.client().offset(one.places[0], wire.EARLIEST) > start)
+    turn.hold()
+    for entry in undo_entries(turn, "lowered_retention"):
+        undelete(turn, entry, "--restore" if is_undone else "--purge")
+    turn.let_clients_work()
+    with turn.stage.metadata:
+        turn.operator.alter(resource, {name: None if is_default else int(1000 * one.retention_s)}, kind)
+    turn.stage.await_whole()
+    for topic in turn.ledger.existing() if is_default else [one]:
+        if topic.retention_s < NEVER and not (is_undone and topic.is_uploading):
+            allow_expiry(turn, topic, LOWERED_S)
+
+
+def delete(turn: Turn, topic: Topic) -> Any:
+    """Deletes a topic, and returns its entry in the undo window."""
+    with turn.stage.metadata:
+        topic.exists = False
+        topic_id = str(uuid.UUID(bytes=turn.operator.delete(topic.name)))
+    turn.hold()
+    return turn.waits.until("lost", lambda: [it for it in undo_entries(turn, "deletion") if it["topic_id"] == topic_id])[0]
+
+
+@action(TOPICS, weight=3)
+def delete_and_undelete(turn: Turn) -> None:
+    if topic := turn.topic():
+        turn.did(topic)
+        turn.may_cut()
+        with turn.destroying(topic.places, drops_offsets=True, rule=None if topic.pauses else "lost_tail"):
+            undelete(turn, delete(turn, topic), "--restore")
+        topic.exists = True
+
+
+@action(TOPICS, MACHINES)
+def delete_for_good(turn: Turn) -> None:
+    """A topic is deleted, and a new one takes its name."""
+    if topic := turn.topic(lambda it: it.name not in (EVENTS, *IMPORTED, turn.stage.mix.queue_topic)):
+        turn.did(topic)
+        doomed = [write for write in turn.ledger.of(*topic.places) if write.is_finished]
+        with turn.destroying(topic.places, since_at=0, spares_tiered=False, drops_offsets=True):
+            entry = delete(turn, topic)
+        if turn.chance.random() < 0.5:
+            undelete(turn, entry, "--purge")
+        for write in doomed:
+            write.deleted_time = time.time()
+        successor = rules_of(turn.stage.mix, topic.name)
+        successor.pauses = topic.pauses - {TIERING, PAUSE}
+        turn.stage.create(successor)
+        turn.ledger.topics[topic.name] = successor
+
+
+@action(TOPICS)
+def upload(turn: Turn) -> None:
+    if topic := turn.topic(lambda it: it.is_uploading):
+        turn.did(topic)
+        turn.operator.command("topics", "upload", topic.name, "--no-wait")
+
+
+@action(needs="acls")
+def change_acls(turn: Turn) -> None:
+    """The guest loses its rights, and gets another one."""
+    topic = BRIEF if EVENTS in turn.stage.guest_topics else EVENTS
+    turn.did(detail=topic)
+    with turn.stage.metadata:
+        turn.operator.request(None, "CreateAcls", 3, {"Creations": [access.creation(GUEST, f"Read Topic {topic}")]})
+        for old in turn.stage.guest_topics:
+            revoked = {**access.ANY_ACL, "PrincipalFilter": f"User:{GUEST}", "ResourceNameFilter": old}
+            turn.operator.request(None, "DeleteAcls", 3, {"Filters": [revoked]})
+        turn.stage.guest_topics = {topic}

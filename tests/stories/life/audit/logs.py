@@ -1,0 +1,126 @@
+"""Reads the cluster's partitions, groups and queues."""
+
+import time
+from collections.abc import Callable, Iterable
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
+from typing import TypeVar
+
+from kafka.record.default_records import DefaultRecordBatch
+
+import wire
+from checks import require
+from life.clients import reading
+from life.clients.consumers import Consumer
+from life.clients.protocol import RETRIABLE, Client
+from life.mix import DEAD_LETTERS
+from life.oracle import consumers, records
+from life.oracle.facts import Finding, Place, View
+from life.stage import Stage
+from life.waits import Unmet
+
+T = TypeVar("T")
+Views = dict[Place, View]
+
+
+def together(jobs: Iterable[Callable[[], T]]) -> list[T]:
+    with ThreadPoolExecutor(12) as threads:
+        return list(threads.map(lambda job: job(), jobs))
+
+
+def read_whole(stage: Stage, client: Client, reader: str, place: Place, as_of_at: float, replica: reading.Replica | None) -> View:
+    """Reads and judges a partition. Even a read that fails must not skip or change a record."""
+    prefix = "" if reader.startswith("node") else f"{reader.split('-')[0]}_"
+    is_repeated = False
+
+    def attempt() -> View | None:
+        nonlocal is_repeated
+        view = reading.read(client, View(reader, place, as_of_at), replica)
+        findings = records.judge(stage.ledger, view)
+        # The first part of a read can be from before a compaction, and the rest from after it.
+        if findings and stage.ledger.topics[place.topic].is_compacted and not is_repeated:
+            stage.journal.note(f"reading again after {findings}")
+            is_repeated = True
+            return None
+        stage.journal.report(each._replace(rule=prefix + each.rule) for each in findings)
+        if view.obstacle:
+            raise Unmet(view.obstacle, place.topic)
+        return view
+
+    return stage.waits.until(f"{prefix}unreadable", attempt)
+
+
+def check_replicas(stage: Stage, as_of_at: float) -> Views:
+    """Judges every replica, and returns the leaders' views."""
+    ledger, states, jobs = stage.ledger, stage.operator.partitions(), []
+    for place in (place for topic in ledger.existing() for place in topic.places):
+        if place not in states:
+            stage.journal.report([Finding("lost", place.topic, f"{place} does not exist")])
+            continue
+        for number in sorted(states[place].replicas, key=lambda each: each == states[place].leader):
+            node = stage.site.nodes[number]
+            replica = reading.Replica(node.bootstrap, node.settings["broker.rack"])
+            jobs.append(partial(read_whole, stage, stage.operator.client(), node.name, place, as_of_at, replica))
+    views = {view.place: view for view in together(jobs)}
+
+    def was_said(text: str) -> bool:
+        return any(text in output for output in stage.operator.outputs) or bool(stage.site.logged(text))
+
+    for view in views.values():
+        stage.journal.report(records.judge_losses(ledger, view, was_said))
+    if (torn := records.judge_transactions(ledger, views.values())) and not was_said("may have lost a part"):
+        stage.journal.report(torn)
+    stage.journal.end_if_broken()
+    records.learn(ledger, list(views.values()), time.monotonic())
+    return views
+
+
+def probe(stage: Stage, has_healthy_brokers: bool) -> None:
+    """Reads during a fault. A read may stop, except at records that a healthy leader has on its disk."""
+
+    def look(place: Place) -> None:
+        client = stage.operator.client()
+        view = reading.read(client, View("the leader", place, time.monotonic()), stall_s=0.4)
+        if records.judge(stage.ledger, view):
+            view = reading.read(client, View("the leader", place, time.monotonic()), stall_s=0.4)
+            stage.journal.report(records.judge(stage.ledger, view))
+        if view.obstacle and has_healthy_brokers and not stage.waits.at_most(4, lambda: serves_local_records(client, place)):
+            stage.journal.report([Finding("local_unreadable", place.topic, view.obstacle)])
+
+    together(partial(look, place) for topic in stage.ledger.writable() for place in topic.places)
+
+
+def serves_local_records(client: Client, place: Place) -> bool:
+    try:
+        start, end = (client.offset(place, which) for which in (wire.EARLIEST_LOCAL, wire.LATEST))
+    except RETRIABLE:
+        return True
+    return start >= end or bool(reading.fetch(client, place, start, is_committed=False)["Records"])
+
+
+def position(stage: Stage, consumer: Consumer, place: Place) -> int:
+    work, client = consumer.consumption, stage.operator.client()
+    ask = client.queue_start if work.is_queue else client.committed
+    return stage.waits.until("request_fails", lambda: [ask(work.group, place)])[0]
+
+
+def collect_dead_letters(stage: Stage) -> bool:
+    client, place = stage.operator.client(), Place(DEAD_LETTERS, 0)
+    queues = {each.consumption.group.encode(): each.consumption for each in stage.fleet.consumers}
+    offset, end = (client.offset(place, which) for which in (wire.EARLIEST, wire.LATEST))
+    while offset < end:
+        require(data := reading.fetch(client, place, offset)["Records"], f"no records at offset {offset} of {place}")
+        for batch in map(DefaultRecordBatch, reading.split(data)):
+            for letter in batch:
+                group, partition, at = (dict(letter.headers)[f"__dlq.errors.{it}"] for it in ("group", "partition", "offset"))
+                queues[group].dead_letters.add((int(partition), int(at)))
+            offset = batch.next_offset
+    return True
+
+
+def check_consumers(stage: Stage, views: Views) -> None:
+    found = [(it.consumption, views[place], position(stage, it, place)) for it in stage.fleet.consumers for place in it.places]
+    if stage.mix.has("queues"):
+        stage.waits.until("unreadable", lambda: collect_dead_letters(stage))
+    for work, view, offset in found:
+        stage.journal.report(consumers.judge_position(stage.ledger, work, view, offset, time.time()))

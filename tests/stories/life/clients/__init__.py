@@ -1,0 +1,1 @@
+"""The clients that run throughout a history, and note in the ledger what they see."""

@@ -1,0 +1,51 @@
+"""Makes records that can be recognised anywhere: in a response, in a table and in an object's bytes."""
+
+import itertools
+import random
+import re
+import time
+import zlib
+from collections import Counter
+from collections.abc import Iterable
+from typing import NamedTuple
+
+from life.oracle.facts import Content, Place, Transaction, Write
+from life.oracle.ledger import Ledger
+
+HEADER = "number"
+MARK = re.compile(rb"<value (\d+)>")
+# A key gets a few records, and then rests. So its last value or its tombstone has time to be compacted.
+KEYS, ACTIVE_KEYS, RECORDS_PER_KEY = 60, 4, 4
+
+
+class Payload(NamedTuple):
+    write: Write
+    value: bytes | None
+
+    @property
+    def headers(self) -> list[tuple[str, str | bytes | None]]:
+        return [(HEADER, b"%d" % self.write.content.number)]
+
+
+def content_of(key: bytes | None, value: bytes | None, timestamp_ms: int, headers: Iterable[tuple[str, object]]) -> Content:
+    text = dict(headers).get(HEADER)
+    number = int(text) if isinstance(text, bytes) and text.isdigit() else -1
+    return Content(number, key, None if value is None else zlib.crc32(value), timestamp_ms)
+
+
+class Payloads:
+    def __init__(self, ledger: Ledger, seed: int) -> None:
+        self.ledger, self.chance, self.numbers = ledger, random.Random(seed), itertools.count()
+        self.counts: Counter[Place] = Counter()
+
+    def make(self, place: Place, transaction: Transaction | None = None, size: int = 80) -> Payload:
+        """Returns a record that is already in the ledger."""
+        number = next(self.numbers)
+        self.counts[place] += 1
+        key = b"key-%d" % ((self.counts[place] // RECORDS_PER_KEY + self.chance.randrange(ACTIVE_KEYS)) % KEYS)
+        is_tombstone = self.ledger.topics[place.topic].is_compacted and self.chance.random() < 0.25
+        value = None if is_tombstone else (b"<value %d>" % number).ljust(size, b".")
+        content = content_of(key, value, int(time.time() * 1000), [(HEADER, b"%d" % number)])
+        write = Write(place, content, time.monotonic(), transaction)
+        self.ledger.add(write)
+        return Payload(write, value)

@@ -1,0 +1,54 @@
+"""The trace and the findings of one history."""
+
+import time
+from collections.abc import Iterable
+from typing import NamedTuple, TextIO
+
+from life.mix import DAY
+from life.oracle.facts import Finding
+
+# The ledger stays true after these, so the history continues.
+SURVIVABLE = {"lost_tail", "too_many_locks", "undelete_refused", "local_unreadable", "command_hangs", "unreported_damage"}
+
+
+class Ended(BaseException):
+    """A finding has ended the history. Code that retries after an `Exception` lets it pass."""
+
+
+class Cause(NamedTuple):
+    """Something that an action has done, to one topic or to all."""
+
+    name: str
+    topic: str | None
+
+
+class Journal:
+    def __init__(self, trace: TextIO) -> None:
+        self.trace, self.began, self.began_at = trace, time.time(), time.monotonic()
+        self.causes: list[Cause] = []
+        self.findings: list[tuple[Finding, list[str]]] = []
+        """Each with the causes that came before it, and concern its topic."""
+
+    @property
+    def day(self) -> float:
+        return (time.time() - self.began) / DAY
+
+    def note(self, text: str) -> None:
+        wall = time.strftime("%m-%dT%T", time.gmtime(time.time()))
+        self.trace.write(f"{time.monotonic() - self.began_at:6.1f} s  {wall}  {text}\n")
+        self.trace.flush()
+
+    def cause(self, name: str, topic: str | None = None, detail: object = "") -> None:
+        self.causes.append(Cause(name, topic))
+        self.note(f"* {name} {topic or ''} {detail}")
+
+    def report(self, findings: Iterable[Finding]) -> None:
+        for finding in findings:
+            if all(finding[:2] != earlier[:2] for earlier, _ in self.findings):
+                causes = {it.name for it in self.causes if None in (it.topic, finding.topic) or it.topic == finding.topic}
+                self.findings.append((finding, sorted(causes)))
+                self.note(f"FINDING {finding.rule}: {finding.detail}")
+
+    def end_if_broken(self) -> None:
+        if any(finding.rule not in SURVIVABLE for finding, _ in self.findings):
+            raise Ended

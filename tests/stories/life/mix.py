@@ -1,0 +1,58 @@
+"""The features that a history uses, and the topics and settings that follow from them."""
+
+import random
+from dataclasses import dataclass
+
+HOUR, DAY = 3600, 86_400
+EVENTS, STATE, ERASED, LOCAL, PACKED, ROWS, BRIEF = "events", "state", "erased", "local", "packed", "rows", "brief"
+IMPORTED = ("imported-events", "imported-state")
+DEAD_LETTERS = "dlq.jobs"
+MIN_LAG, MIN_LAG_DAYS = "log.cleaner.min.compaction.lag.ms", 4
+COMPACT = {"cleanup.policy": "compact"}
+TOPICS: dict[str, dict[str, dict[str, object]]] = {
+    "compaction": {STATE: {**COMPACT}},
+    "erasure": {ERASED: {**COMPACT, "min.compaction.lag.ms": 0, "max.compaction.lag.ms": 1000 * DAY}},
+    "local_compaction": {LOCAL: {**COMPACT, "remote.storage.enable": "false", "segment.ms": 1000 * DAY}},
+    "recompression": {PACKED: {"strandline.cold.compression": "zstd"}},
+    "table": {ROWS: {"strandline.table.format": "parquet"}},
+    "import": {IMPORTED[0]: {}, IMPORTED[1]: {**COMPACT}},
+}
+OPTIONAL = (*TOPICS, "compaction_lag", "transactions", "groups", "queues", "librdkafka", "acls", "replay", "small_disks")
+LAYOUTS = ("one_broker", "one_replica", "three_replicas")
+FEATURES = (*LAYOUTS, *OPTIONAL)
+
+
+@dataclass(frozen=True)
+class Mix:
+    features: tuple[str, ...]
+    retention_days: int
+
+    @classmethod
+    def draw(cls, chance: random.Random) -> "Mix":
+        layout = chance.choices(LAYOUTS, (2, 1, 5))
+        return cls((*layout, *(each for each in OPTIONAL if chance.random() < 0.55)), chance.choice((10, 14, 180)))
+
+    def has(self, feature: str) -> bool:
+        return feature in self.features or (feature == "cluster" and self.brokers > 1)
+
+    @property
+    def brokers(self) -> int:
+        return 1 if "one_broker" in self.features else 3
+
+    @property
+    def replicas(self) -> int:
+        return 3 if self.has("three_replicas") else 1
+
+    @property
+    def queue_topic(self) -> str:
+        return PACKED if self.has("recompression") else EVENTS
+
+    def broker_settings(self) -> dict[str, object]:
+        """Returns the lines of the brokers' files that decide what is kept."""
+        lag = {MIN_LAG: 1000 * DAY * MIN_LAG_DAYS} if self.has("compaction_lag") else {}
+        return {"log.retention.hours": 24 * self.retention_days, **lag}
+
+    def topics(self) -> dict[str, dict[str, object]]:
+        # The records of BRIEF expire even in a short history.
+        plain: dict[str, dict[str, object]] = {EVENTS: {}, BRIEF: {"retention.ms": 2000 * DAY}}
+        return plain | {name: it for feature in self.features for name, it in TOPICS.get(feature, {}).items()}

@@ -1,0 +1,154 @@
+"""What the clients have written, and what the brokers have served.
+
+A name that ends in `_at` is a real, monotonic time, which orders events. Other times are seconds of the leaping wall clock.
+"""
+
+import math
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+NEVER = math.inf
+
+
+class Place(NamedTuple):
+    topic: str
+    partition: int
+
+    def __str__(self) -> str:
+        return f"{self.topic}-{self.partition}"
+
+
+class Content(NamedTuple):
+    number: int
+    """Identifies the write. It travels in a header, so that tombstones have one too."""
+    key: bytes | None
+    checksum: int | None
+    """Of the value. None for a tombstone."""
+    timestamp_ms: int
+
+
+class Finding(NamedTuple):
+    rule: str
+    topic: str | None
+    detail: str
+
+
+@dataclass(eq=False)
+class Transaction:
+    writes: list["Write"] = field(default_factory=list)
+    asked_at: float = NEVER
+    """When the client first asked for the commit."""
+    committed_at: float = NEVER
+
+
+@dataclass(eq=False)
+class Write:
+    place: Place
+    content: Content
+    sent_at: float
+    transaction: Transaction | None = None
+    offset: int | None = None
+    acked_at: float = NEVER
+    """When a producer or a consumer learned that it is stored."""
+    is_finished: bool = False
+    """Whether its producer has stopped sending it."""
+    may_repeat: bool = False
+    is_tiered: bool = False
+    may_go: bool = False
+    """Whether a stated rule allows its removal."""
+    is_lost: bool = False
+    """Whether the partition has continued without it."""
+    deleted_time: float = NEVER
+    """When its topic was deleted for good."""
+
+    @property
+    def time(self) -> float:
+        return self.content.timestamp_ms / 1000
+
+    @property
+    def committed_at(self) -> float:
+        return max(self.acked_at, self.transaction.committed_at) if self.transaction else self.acked_at
+
+    @property
+    def may_be_committed(self) -> bool:
+        return not self.transaction or self.transaction.asked_at < NEVER
+
+
+@dataclass
+class Topic:
+    """A topic's rules, as its operator has set them."""
+
+    name: str
+    partitions: int
+    retention_s: float
+    is_compacted: bool = False
+    min_lag_s: float = 0
+    max_lag_s: float = NEVER
+    is_tiered: bool = True
+    is_at_source: bool = False
+    """Whether its producers write to the source of the import."""
+    exists: bool = True
+    pauses: set[str] = field(default_factory=set)
+    """The settings that keep its new records out of the bucket."""
+    cut_at: float = 0
+    """A cut has everything that was acknowledged before this time."""
+
+    @property
+    def places(self) -> list[Place]:
+        return [Place(self.name, index) for index in range(self.partitions)]
+
+    @property
+    def is_uploading(self) -> bool:
+        return self.is_tiered and not self.pauses
+
+    def pause(self, setting: str) -> None:
+        self.pauses.add(setting)
+        self.cut_at = 0
+
+
+@dataclass(eq=False)
+class Risk:
+    """An action destroys all copies of the records that were acknowledged after `since_at`, and sent before `until_at`."""
+
+    place: Place
+    since_at: float
+    until_at: float = NEVER
+    spares_tiered: bool = True
+    drops_offsets: bool = False
+    rule: str | None = None
+    """Set if the product could have saved the records. Their loss then breaks this rule."""
+    reports: tuple[str, ...] = ()
+    """If records are lost, a broker or a command must say one of these."""
+
+    def exposes(self, write: Write) -> bool:
+        is_within = write.acked_at > self.since_at and write.sent_at < self.until_at
+        return write.place == self.place and is_within and not (write.is_tiered and self.spares_tiered)
+
+
+@dataclass
+class View:
+    """What one reader got from a partition."""
+
+    reader: str
+    place: Place
+    as_of_at: float
+    """The reader must get what was acknowledged before this time."""
+    time: float = 0
+    """When the read ended."""
+    start: int = 0
+    stable_end: int = 0
+    end: int = 0
+    records: dict[int, Content] = field(default_factory=dict)
+    aborted: set[int] = field(default_factory=set)
+    obstacle: str | None = None
+    """Why the read stopped at `end`, before the end of the partition."""
+
+    def committed(self) -> dict[int, Content]:
+        return {offset: it for offset, it in self.records.items() if offset < self.stable_end and offset not in self.aborted}
+
+    def finding(self, rule: str, what: str, offsets: list[int]) -> list[Finding]:
+        """Returns no finding without offsets."""
+        if not offsets:
+            return []
+        where = f"{self.place} on {self.reader} (start {self.start}, stable {self.stable_end}, end {self.end})"
+        return [Finding(rule, self.place.topic, f"{where}: {what}: {len(offsets)} in {min(offsets)} to {max(offsets)}")]

@@ -1,0 +1,52 @@
+"""All writes of a history, and the reasons for which some may be missing.
+
+Clients add to the ledger while the oracle reads it, so a reader works on copies of its lists.
+"""
+
+from collections import defaultdict
+from dataclasses import dataclass, field
+
+from life.oracle.facts import Place, Risk, Topic, Transaction, Write
+
+
+@dataclass
+class Ledger:
+    topics: dict[str, Topic] = field(default_factory=dict)
+    writes: dict[int, Write] = field(default_factory=dict)
+    risks: list[Risk] = field(default_factory=list)
+    """Those whose outcome no audit has seen yet."""
+    all_risks: list[Risk] = field(default_factory=list)
+    _by_place: dict[Place, list[Write]] = field(default_factory=lambda: defaultdict(list))
+
+    def add(self, write: Write) -> None:
+        self.writes[write.content.number] = write
+        self._by_place[write.place].append(write)
+        if write.transaction:
+            write.transaction.writes.append(write)
+
+    def add_risks(self, risks: list[Risk]) -> None:
+        self.risks += risks
+        self.all_risks += risks
+
+    def of(self, *places: Place) -> list[Write]:
+        return [write for place in places for write in list(self._by_place[place])]
+
+    def below(self, place: Place, end: int) -> list[Write]:
+        return [write for write in self.of(place) if write.offset is not None and write.offset < end]
+
+    def existing(self) -> list[Topic]:
+        return [topic for topic in self.topics.values() if topic.exists]
+
+    def writable(self) -> list[Topic]:
+        return [topic for topic in self.existing() if not topic.is_at_source]
+
+    def risks_of(self, write: Write) -> list[Risk]:
+        return [risk for risk in self.risks if risk.exposes(write)]
+
+    def may_be_undone(self, transaction: Transaction | None) -> bool:
+        """Returns whether the commit came after the recovery point of a partition that the transaction has written to."""
+        return transaction is not None and any(
+            transaction.committed_at > risk.since_at and write.place == risk.place and write.sent_at < risk.until_at
+            for risk in self.risks
+            for write in transaction.writes
+        )

@@ -1,0 +1,75 @@
+"""Judges what stays in the bucket, and what grows with a cluster's age. docs/operations/retention.md has the bounds."""
+
+from collections import defaultdict
+from collections.abc import Collection, Mapping, Sequence
+from statistics import median
+from typing import NamedTuple
+
+from life.mix import DAY
+from life.oracle.facts import NEVER, Finding, Write
+from life.oracle.ledger import Ledger
+
+SEGMENT_S, UPLOAD_DELAY_S, UNDO_WINDOW_S = 7 * DAY, DAY, DAY
+# A leap can pass a deadline by almost a day, and the delay before the deletion starts only then.
+LEAPS_S = 2 * DAY
+TOLERANCE = 1.2
+# A difference below these is noise.
+NOISE = {"memory": 4 << 20, "handles": 30, "files": 30, "disk bytes": 4 << 20, "objects": 30, "requests": 30}
+MIN_SAMPLES = 45
+
+
+class Sample(NamedTuple):
+    day: float
+    counts: Mapping[str, float]
+
+
+def erasures(ledger: Ledger) -> dict[Write, float]:
+    """Returns when each value was overwritten or deleted, in the topics with a maximum lag."""
+    found = {}
+    for place in (place for topic in ledger.existing() if topic.max_lag_s < NEVER for place in topic.places):
+        later: dict[bytes | None, float] = {}
+        for write in sorted(ledger.below(place, 2**63), key=lambda it: -(it.offset or 0)):
+            found[write] = later.get(write.content.key, NEVER)
+            if write.committed_at < NEVER:
+                later[write.content.key] = write.time
+    return found
+
+
+def judge_bucket(ledger: Ledger, objects: Mapping[str, Collection[int]], now: float) -> list[Finding]:
+    """`objects` has the numbers of the writes whose values each object holds. The last fault must be a sweep ago."""
+    erased = erasures(ledger)
+    late: dict[tuple[str, str], dict[str, float]] = defaultdict(dict)
+    for key, numbers in objects.items():
+        # A table's file stays until the object with its last record has gone.
+        span_s = SEGMENT_S + (DAY if key.endswith(".parquet") else 0)
+        for write in (ledger.writes[number] for number in numbers if number in ledger.writes):
+            topic = ledger.topics[write.place.topic]
+            deadlines = {
+                "expired_stays": write.time + topic.retention_s + span_s + UPLOAD_DELAY_S,
+                "erased_stays": erased.get(write, NEVER) + 2 * topic.max_lag_s,
+                "deleted_stays": write.deleted_time + UNDO_WINDOW_S,
+            }
+            for rule, deadline in deadlines.items():
+                if now > deadline + LEAPS_S and not topic.pauses:
+                    late[rule, topic.name].setdefault(key, (now - deadline) / DAY)
+    return [
+        Finding(rule, topic, f"values of {topic} are {max(keys.values()):.1f} days overdue in {len(keys)} objects: {min(keys)}")
+        for (rule, topic), keys in late.items()
+    ]
+
+
+def levels(samples: Sequence[Sample], retention_days: int) -> dict[str, tuple[float, float]]:
+    """Returns the medians of the first and the last third of the days on which as much expires as arrives."""
+    steady = [each.counts for each in samples if each.day > retention_days + (SEGMENT_S + LEAPS_S) / DAY]
+    if len(steady) < MIN_SAMPLES:
+        return {}
+    third = len(steady) // 3
+    return {name: (median(it[name] for it in steady[:third]), median(it[name] for it in steady[-third:])) for name in steady[0]}
+
+
+def judge_growth(samples: Sequence[Sample], retention_days: int) -> list[Finding]:
+    return [
+        Finding("grows", None, f"{name}: from {early:.0f} to {late:.0f}")
+        for name, (early, late) in levels(samples, retention_days).items()
+        if late > max(early * TOLERANCE, early + NOISE[name])
+    ]

@@ -1,0 +1,1 @@
+"""The clock, the store and the brokers of one history."""
