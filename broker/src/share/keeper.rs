@@ -110,7 +110,7 @@ async fn keep(broker: &Broker, queue: &Queue) -> Result<Infallible, Closed> {
 fn tick(broker: &Broker, queue: &Queue, now_ms: i64, saved_ms: i64) -> Result<i64, Closed> {
     let group = &queue.key.group_id;
     let limits = settings::limits(&settings::of_group(&broker.config, &broker.image(), group));
-    let (saved, log_start) = (queue.saved()?, queue.partition.log.log_start_offset());
+    let (saved, log_start) = (queue.saved()?, queue.partition.log.retained_start_offset());
     let is_unused = now_ms - queue.used_ms.load(Ordering::Relaxed) > IDLE_MS;
     let ticked = queue.with(|machine| {
         machine.limits = limits;
@@ -137,6 +137,12 @@ fn tick(broker: &Broker, queue: &Queue, now_ms: i64, saved_ms: i64) -> Result<i6
     broker.queues.metrics.count(tally);
     if tally.deleted > 0 {
         tracing::info!(?group, partition = %queue.partition.id, offsets = tally.deleted, "a share group skips records that were deleted before it had processed them");
+    }
+    static WAITING: Throttle = Throttle::new(60_000);
+    let log = &queue.partition.log;
+    let served = log.log_start_offset();
+    if start_offset.max(log.retained_start_offset()) < served && WAITING.pass(now_ms).is_some() {
+        tracing::warn!(?group, partition = %queue.partition.id, start_offset, served, "a share group waits for tiered records that this broker does not serve: set remote.log.storage.system.enable=true, or skip them with 'strandline groups reset --share'");
     }
     Ok(deadline_ms.unwrap_or(i64::MAX).min(now_ms + TICK_MS))
 }
@@ -187,7 +193,7 @@ async fn first_offset(
     let latest = partition.log.high_watermark();
     let since_ms = match reset {
         OffsetReset::Latest => return Ok(latest),
-        OffsetReset::Earliest => return Ok(partition.log.log_start_offset()),
+        OffsetReset::Earliest => return Ok(partition.log.retained_start_offset()),
         OffsetReset::ByDuration(ms) => broker.clock.now_ms().saturating_sub(ms).max(0),
     };
     let wanted = ListOffsetsTimestamp::At(since_ms);

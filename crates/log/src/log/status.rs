@@ -118,6 +118,16 @@ impl Log {
         hidden.unwrap_or(Offset::MAX).min(self.log_start_offset())
     }
 
+    /// Returns the offset below which retention or DeleteRecords has removed the records. It is below
+    /// the log start offset only if this broker does not serve the tiered records.
+    pub fn retained_start_offset(&self) -> Offset {
+        let (stored, served) = (self.stored_start_offset(), self.log_start_offset());
+        match stored < served {
+            true => stored.max(self.config().hidden_below).min(served),
+            false => served,
+        }
+    }
+
     /// Returns `true` if the log's oldest records are only in the bucket.
     pub fn depends_on_bucket(&self) -> bool {
         self.stored_start_offset() < self.local_log_start_offset()

@@ -203,9 +203,10 @@ impl Gather<'_> {
             return None;
         }
         let visible = Reader::of(&queue.partition).visible(self.member.settings.isolation_level);
+        let start = queue.partition.log.retained_start_offset();
         let next = queue.with(|machine| {
             machine.limits = self.member.limits;
-            machine.skip_to(visible.log_start_offset);
+            machine.skip_to(start);
             machine.next_offset()
         })?;
         next.filter(|next| (self.haul.floor(queue)..visible.upper).contains(next))
