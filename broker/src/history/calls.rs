@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use strandline_hosting::tiering::leaving;
 use strandline_node::history_messages::Refusal;
 use strandline_recovery::KeptCuts;
-use strandline_types::{BrokerId, TopicId};
+use strandline_types::{BrokerId, Offset, TopicId};
 use strandline_wire::messages::DescribeLogDirsRequest;
 
 use crate::broker::Broker;
@@ -42,6 +42,8 @@ pub(crate) enum Call {
     OnlyInBucket(TopicId),
     /// Reports whether a topic's led partitions have files of a table: `bool`.
     HasTableFiles(TopicId),
+    /// Returns a leader's producer snapshot at an offset of its local log: `Vec<u8>`.
+    Producers(TopicId, i32, Offset),
     /// A call about the import from another cluster.
     Import(strandline_import::Call),
 }
@@ -49,6 +51,15 @@ pub(crate) enum Call {
 /// Returns the refusal for a failure that may pass.
 pub(crate) fn unavailable(error: impl std::fmt::Display) -> Refusal {
     Refusal::Unavailable(error.to_string())
+}
+
+/// Returns `true` if the broker is too old for the call. Release 0.4.0 sends its decoder's message.
+pub(crate) fn is_unknown(refusal: &Refusal) -> bool {
+    match refusal {
+        Refusal::Invalid(_) => true,
+        Refusal::Unavailable(why) => why.starts_with("unknown variant"),
+        Refusal::Denied(_) => false,
+    }
 }
 
 /// Calls one broker, which may be this one.
@@ -146,6 +157,7 @@ pub(crate) async fn serve(broker: &Broker, call: Call) -> Result<Value, Refusal>
                     .collect::<Vec<_>>()
             )
         }
+        Call::Producers(id, index, offset) => json!(producers(broker, id, index, offset).await?),
         Call::HasTableFiles(id) => json!(erasure::has_table_files(broker, id)),
         Call::OnlyInBucket(id) => {
             let led = replicas
@@ -157,6 +169,27 @@ pub(crate) async fn serve(broker: &Broker, call: Call) -> Result<Value, Refusal>
             json!(counts.sum::<i64>())
         }
     })
+}
+
+async fn producers(
+    broker: &Broker,
+    id: TopicId,
+    index: i32,
+    offset: Offset,
+) -> Result<Vec<u8>, Refusal> {
+    let partition = broker.replicas.by_id(id, index).map_err(unavailable)?;
+    let read = broker.io.run(move || {
+        let (log, end) = (&partition.log, partition.log.written_end_offset());
+        let snapshot = log.producer_snapshot_at(offset).map_err(unavailable)?;
+        // Local retention may have deleted the segment during the read.
+        match (log.local_log_start_offset()..=end).contains(&offset) {
+            true => Ok(snapshot.into()),
+            false => Err(unavailable(format_args!(
+                "offset {offset} is not on the leader's disk"
+            ))),
+        }
+    });
+    read.await.map_err(unavailable)?
 }
 
 async fn purge_cut(broker: &Broker, number: u64) -> Result<(), Refusal> {

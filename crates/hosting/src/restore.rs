@@ -9,5 +9,6 @@ mod cut_log;
 pub(crate) mod error;
 mod newest_cut;
 mod partition;
+pub(crate) mod producers;
 pub mod task;
 pub(crate) mod waiting;

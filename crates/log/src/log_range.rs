@@ -219,16 +219,24 @@ impl LogRange {
     /// Returns the state of the producers at the end of the range, in Kafka's format. Replays the
     /// log if no snapshot was taken there.
     pub fn producer_snapshot(&self) -> Result<Bytes, LogError> {
-        let _same_folder = self.log.hold_paths();
-        let folder = &self.log.folder();
-        let path = SegmentFile::ProducerSnapshot.path(folder, self.next_offset);
+        self.log.producer_snapshot_at(self.next_offset)
+    }
+}
+
+impl Log {
+    /// Returns the state of the producers before the batch at `offset`, which must be on the disk or
+    /// be the next one. Blocks.
+    pub fn producer_snapshot_at(&self, offset: Offset) -> Result<Bytes, LogError> {
+        let _same_folder = self.hold_paths();
+        let folder = &self.folder();
+        let path = SegmentFile::ProducerSnapshot.path(folder, offset);
         match std::fs::read(&path) {
             Ok(bytes) if producer_snapshot::decode(&bytes).is_some() => return Ok(bytes.into()),
             Ok(_) => {}
             Err(e) if e.kind() == io::ErrorKind::NotFound => {}
             Err(e) => return Err(LogError::io("read", path, e)),
         }
-        let producers = replay::producers_before(folder, &self.log.extents(), self.next_offset)?;
+        let producers = replay::producers_before(folder, &self.extents(), offset)?;
         Ok(producer_snapshot::encode(&producers))
     }
 }

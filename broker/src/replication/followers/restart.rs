@@ -8,6 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use strandline_hosting::{Follower, FollowerPosition, LeaderOffsets, Partition, remote_start};
 use strandline_log::{AppendError, LeaderEpochs, RemoteStart};
+use strandline_node::history_messages::Refusal;
 use strandline_types::{BrokerId, LeaderEpoch, Offset};
 use strandline_wire::messages::list_offsets_request::{
     ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
@@ -16,6 +17,7 @@ use strandline_wire::{ErrorCode, StrBytes, messages as m};
 
 use crate::broker::Broker;
 use crate::cluster::peers::SENDER_TAG;
+use crate::history::calls::{self, Call};
 
 /// The ListOffsets timestamp that selects the first offset on the leader's disk.
 const EARLIEST_LOCAL: i64 = -4;
@@ -130,13 +132,15 @@ async fn restart(
             .map_err(|error| error.to_string())?,
         None => None,
     };
-    let start = in_bucket.filter(|start| start.next_offset >= local);
+    let start = in_bucket
+        .map(|it| it.start)
+        .filter(|start| start.next_offset >= local);
     if start.is_none() && chain.is_some() && stored < local {
         // Unless all earlier records were deleted (S-20), the new log would hide the tiered ones.
         return Err("the leader has not recorded its dropped records in the bucket".to_owned());
     }
     // H-1: a broker without a cold tier must not raise the partition's start either.
-    let start = start.unwrap_or(RemoteStart {
+    let mut start = start.unwrap_or(RemoteStart {
         log_start_offset: stored.min(local),
         ..on_leader
     });
@@ -147,6 +151,10 @@ async fn restart(
     {
         return Err("the leader does not have the follower's next records".to_owned());
     }
+    if start.producer_snapshot.is_empty() && start.log_start_offset < start.next_offset {
+        start.producer_snapshot =
+            producers_on_leader(broker, partition, position.leader, start.next_offset).await?;
+    }
     let (replicas, of) = (Arc::clone(&broker.replicas), Arc::clone(partition));
     let restarted = broker
         .io
@@ -155,6 +163,26 @@ async fn restart(
     restarted.map_err(|error| error.to_string())?;
     broker.followed.update(&broker.replicas);
     Ok(())
+}
+
+/// Requests the state of the producers if the bucket has not provided it. A log that does not know a
+/// transaction that is open at its start would serve the transaction's tiered records as committed.
+async fn producers_on_leader(
+    broker: &Broker,
+    partition: &Partition,
+    leader: BrokerId,
+    offset: Offset,
+) -> Result<Bytes, String> {
+    let call = Call::Producers(partition.log.topic_id(), partition.id.partition, offset);
+    match calls::ask::<Vec<u8>>(broker, &broker.peers(), leader, call).await {
+        Ok(snapshot) => Ok(snapshot.into()),
+        // Release 0.4.0 lacks the call, and a rolling upgrade waits for this replica.
+        Err(refusal) if calls::is_unknown(&refusal) => {
+            tracing::error!(partition = %partition.id, "the state of the producers is lost: this replica may store retries twice, and serve aborted records; empty its disk after the leader's upgrade");
+            Ok(Bytes::new())
+        }
+        Err(Refusal::Denied(why) | Refusal::Invalid(why) | Refusal::Unavailable(why)) => Err(why),
+    }
 }
 
 /// Requests one of the leader's start offsets.

@@ -333,6 +333,9 @@ impl Rebuild<'_> {
         {
             plan.notes.push(format!("cut {number} is kept because it has records that later cuts lack: --cut {number} starts from it"));
         }
+        let without_producers = steps::check_producers(catalogue, &plan).await?;
+        plan.is_damaged |= !without_producers.is_empty();
+        plan.notes.extend(without_producers);
         print(&summary::plan(source, &plan));
         self.check_damage(source, &plan)?;
         Ok((plan, lost))
@@ -340,7 +343,7 @@ impl Rebuild<'_> {
 
     fn check_damage(&self, source: &Source, plan: &Plan) -> Result<(), RebuildError> {
         let is_damaged = !source.damage.is_empty()
-            || plan.omits_chains
+            || plan.is_damaged
             || plan.partitions.iter().any(|it| it.layout.is_damaged);
         if is_damaged && !self.options.accept_loss {
             return Err(RebuildError::Refused(

@@ -52,8 +52,8 @@ pub(super) struct Plan {
     pub(super) partitions: Vec<Planned>,
     /// Descriptions of those changes.
     pub(super) notes: Vec<String>,
-    /// Whether tiered records belong to no partition of the plan.
-    pub(super) omits_chains: bool,
+    /// Whether tiered records belong to no partition of the plan, or lack the state of their transactions.
+    pub(super) is_damaged: bool,
 }
 
 type Chains = BTreeMap<(TopicId, i32), Chain>;
@@ -198,7 +198,7 @@ impl Planner<'_> {
             image: image.after(&settings)?,
             partitions,
             notes,
-            omits_chains: chains.iter().any(|((id, _), chain)| {
+            is_damaged: chains.iter().any(|((id, _), chain)| {
                 chain.range().end_offset.is_some()
                     && !image.topics().was_removed(*id)
                     && !deleted.contains(id)

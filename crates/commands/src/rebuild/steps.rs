@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use futures::{StreamExt, TryStreamExt, stream};
 use strandline_config::{BrokerConfig, LiveConfig};
-use strandline_hosting::{log_config, start_after_chain};
+use strandline_hosting::{log_config, need_of_producers, start_after_chain};
 use strandline_log::{LeaderEpochs, RemoteStart};
 use strandline_recovery::{Catalogue, Cut, ObjectId, RecoveryError};
 use strandline_tiering::{RemotePartitionId, RemoteTier, TieringError};
@@ -49,6 +49,32 @@ pub(super) async fn download(
         .try_collect()
         .await?;
     Ok(lost.into_iter().flatten().collect())
+}
+
+/// Returns a note for each partition whose transactions need a missing or damaged segment object.
+pub(super) async fn check_producers(
+    catalogue: &Catalogue,
+    plan: &Plan,
+) -> Result<Vec<String>, RebuildError> {
+    let checks = stream::iter(&plan.partitions).map(|partition| async move {
+        let exported = partition
+            .exported
+            .as_ref()
+            .filter(|it| it.tiered_end < it.end_offset);
+        let Some((chain, exported)) = partition.chain.as_ref().zip(exported) else {
+            return Ok(None);
+        };
+        let Some(end) = start_after_chain(&chain.remote).await? else {
+            return Ok(None);
+        };
+        let need = match need_of_producers(catalogue, exported, &end).await {
+            Err(error) if error.is_loss() => Some(error.to_string()),
+            need => need?,
+        };
+        Ok::<_, RebuildError>(need.map(|why| format!("{}: {why}", partition.id)))
+    });
+    let notes: Vec<_> = checks.buffered(PARALLEL_PARTITIONS).try_collect().await?;
+    Ok(notes.into_iter().flatten().collect())
 }
 
 /// Takes over each chain, which fences its old leader. With `copy`, starts the copy's own chains instead.
@@ -163,6 +189,7 @@ async fn start_of(partition: &Planned) -> Result<RemoteStart, RebuildError> {
         Some(chain) => start_after_chain(&chain.remote).await?,
         None => None,
     };
+    let tiered = tiered.map(|it| it.accept(&partition.id));
     let tiered = tiered.filter(|it| it.next_offset == next_offset);
     let (leader_epochs, producer_snapshot) = match tiered {
         Some(tiered) => (tiered.leader_epochs, tiered.producer_snapshot),

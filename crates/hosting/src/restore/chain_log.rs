@@ -14,6 +14,28 @@ use crate::partition::chain::Chain;
 use crate::restore::error::RestoreError;
 use crate::tiering::lineage::{epochs_of, has_tiered_records};
 
+/// The state that a log needs to start after a chain's records.
+#[derive(Debug)]
+pub struct TieredEnd {
+    /// It has no producers if `lost_producers` is set.
+    pub start: RemoteStart,
+    /// Set if the last object is missing or damaged. See `producers.rs` before you continue.
+    pub lost_producers: Option<TieringError>,
+}
+
+impl TieredEnd {
+    /// Returns the start, and logs the loss of the producers.
+    pub fn accept(self, id: &TopicPartition) -> RemoteStart {
+        if let Some(error) = self.lost_producers {
+            tracing::error!(
+                topic = %id.topic, partition = id.partition, %error,
+                "the state of the producers is lost: batches that idempotent producers retry now may be stored twice"
+            );
+        }
+        self.start
+    }
+}
+
 /// Fences earlier leaders. A paused broker may still believe that it leads, and could otherwise
 /// upload more records after this broker has compared its log with the bucket.
 pub(crate) async fn take_over(
@@ -45,14 +67,14 @@ pub(crate) async fn take_over(
 }
 
 /// Returns the state needed to start a log at the tiered end, or `None` if nothing was tiered.
-pub async fn remote_start(remote: &Chain) -> Result<Option<RemoteStart>, RestoreError> {
+pub async fn remote_start(remote: &Chain) -> Result<Option<TieredEnd>, RestoreError> {
     start_after_chain(&*remote.open().await?).await
 }
 
 /// Returns the state needed to start a log after the chain's records, or `None` if it has none.
 pub async fn start_after_chain(
     remote: &RemotePartition,
-) -> Result<Option<RemoteStart>, RestoreError> {
+) -> Result<Option<TieredEnd>, RestoreError> {
     let (view, next_offset, state) = loop {
         let view = remote.view();
         // Even if all segments have expired, offsets below the log start must not be reused.
@@ -70,23 +92,20 @@ pub async fn start_after_chain(
         }
         break (view, next_offset, state);
     };
-    let snapshot = match state {
-        Ok(snapshot) => snapshot.map(|(bytes, _)| bytes),
-        Err(error) if error.is_gone() || error.is_corruption() => {
-            let (topic, partition) = (&remote.id().topic, remote.id().partition);
-            tracing::error!(
-                %topic, partition, %error,
-                "the state of the producers is lost: batches that idempotent producers retry now may be stored twice"
-            );
-            None
-        }
+    let (snapshot, lost_producers) = match state {
+        Ok(snapshot) => (snapshot.map(|(bytes, _)| bytes), None),
+        Err(error) if error.is_gone() || error.is_corruption() => (None, Some(error)),
         Err(error) => return Err(error.into()),
     };
-    Ok(Some(RemoteStart {
+    let start = RemoteStart {
         next_offset,
         log_start_offset: view.log_start_offset(),
         leader_epochs: epochs_of(&view),
         producer_snapshot: snapshot.unwrap_or_default(),
+    };
+    Ok(Some(TieredEnd {
+        start,
+        lost_producers,
     }))
 }
 

@@ -64,6 +64,26 @@ impl End {
     }
 }
 
+/// Returns `true` if the cut has records or offsets that come after the log's.
+pub(super) fn is_ahead(exported: &ExportedLog, log: Option<&Log>) -> bool {
+    log.is_none_or(|log| End::of(log).is_before(exported, 0))
+}
+
+/// Fails if the chain lacks records that it had at the cut, unless the end of the topic's tiering
+/// has emptied it since (H-1).
+pub(super) fn check_chain(
+    queued: &Queued,
+    layout: &Layout,
+    is_empty: bool,
+) -> Result<(), RestoreError> {
+    match &layout.missing_in_chain {
+        Some(offsets) if !(is_empty && queued.settings.ends_tiering) => Err(RestoreError::Loss(
+            format!("its manifests lack the offsets {offsets:?}"),
+        )),
+        _ => Ok(()),
+    }
+}
+
 /// Runs `work` on the I/O pool, unless the partition's leader epoch is over.
 pub(super) async fn on_disk<T: Send + 'static>(
     host: &Host,
@@ -73,6 +93,16 @@ pub(super) async fn on_disk<T: Send + 'static>(
     let (own, queued) = (host.clone(), queued.clone());
     let job = move || own.replicas.while_queued(&queued, || work(&own, &queued));
     host.io.run(job).await?.ok_or(RestoreError::Superseded)?
+}
+
+/// Notes that the replica may lack records until it serves.
+pub(super) async fn doubt(host: &Host, queued: &Queued) -> Result<(), RestoreError> {
+    on_disk(host, queued, |host, it| {
+        let doubts = &host.replicas.neighbours().doubts;
+        doubts.add(&host.log_dirs, (it.topic_id, it.id.partition));
+        Ok(())
+    })
+    .await
 }
 
 impl CutLoad<'_> {
@@ -95,12 +125,7 @@ impl CutLoad<'_> {
         if bucket >= ours && !exported.pieces.is_empty() {
             return Err(RestoreError::OlderMetadata { bucket, ours });
         }
-        on_disk(self.host, self.queued, |host, it| {
-            let doubts = &host.replicas.neighbours().doubts;
-            doubts.add(&host.log_dirs, (it.topic_id, it.id.partition));
-            Ok(())
-        })
-        .await?;
+        doubt(self.host, self.queued).await?;
         let loaded = match end.is_empty {
             true => {
                 self.fill(
@@ -136,17 +161,10 @@ impl CutLoad<'_> {
         Layout::of(self.exported, chain, |_| false)
     }
 
-    /// Fails if the chain lacks records that it had at the cut, unless the end of the topic's tiering
-    /// has emptied it since (H-1).
     fn check_chain(&self, layout: &Layout) -> Result<(), RestoreError> {
         let tiered = self.tiered.as_ref();
         let is_empty = tiered.is_none_or(|it| it.log_start_offset >= it.next_offset);
-        match &layout.missing_in_chain {
-            Some(offsets) if !(is_empty && self.queued.settings.ends_tiering) => Err(
-                RestoreError::Loss(format!("its manifests lack the offsets {offsets:?}")),
-            ),
-            _ => Ok(()),
-        }
+        check_chain(self.queued, layout, is_empty)
     }
 
     async fn extend_or_replace(&self, log: &Arc<Log>, end: End) -> Result<Arc<Log>, RestoreError> {

@@ -7,14 +7,16 @@ use std::sync::Arc;
 
 use strandline_config::OutagePolicy;
 use strandline_log::{Log, RemoteStart};
-use strandline_recovery::{Content, ExportedLog};
+use strandline_recovery::{ChainRange, Content, ExportedLog, Layout};
 
 use crate::host::Host;
 use crate::replica_manager::Queued;
-use crate::restore::chain_log;
-use crate::restore::cut_log::{CutLoad, on_disk};
+use crate::restore::chain_log::{self, TieredEnd};
+use crate::restore::cut_log::{self, CutLoad, on_disk};
 use crate::restore::error::RestoreError;
 use crate::restore::newest_cut::NewestCut;
+use crate::restore::producers::need_of_producers;
+use crate::tiering::lineage::has_tiered_records;
 
 /// Compares a queued partition with the bucket, and starts it. `newest` is `None` without a cold tier.
 pub(super) async fn restore(
@@ -33,7 +35,14 @@ pub(super) async fn restore(
     }
     let log = match newest {
         Some(_) if queued.chain.is_locked() => return Err(RestoreError::Locked),
-        Some(newest) => compare(host, &queued, local, newest).await?,
+        Some(newest) => {
+            let compared = compare(host, &queued, local, newest).await;
+            if matches!(compared, Err(RestoreError::Loss(_))) {
+                // `--accept-loss` applies only to doubted replicas, and an undeleted topic has none yet.
+                cut_log::doubt(host, &queued).await?;
+            }
+            compared?
+        }
         None if doubts.accepts_loss() || allows_unclean => open(host, &queued, None).await?,
         None => {
             let why =
@@ -75,10 +84,21 @@ async fn compare(
         return Err(RestoreError::Loss(why));
     }
     let exported = found.and_then(|it| it.cut.log(key.0, key.1));
+    // What the partition must get back from the bucket.
+    let needed = exported.filter(|it| !accepts_loss && cut_log::is_ahead(it, local.as_deref()));
     let tiered = match continues_chain(queued, local.as_deref(), exported) {
-        true => read_chain(host, queued).await?,
+        true => {
+            if let Some(needed) = needed {
+                check_manifests(queued, local.as_deref(), needed).await?;
+            }
+            read_chain(host, queued).await?
+        }
         false => None,
     };
+    if let Some((needed, tiered)) = needed.zip(tiered.as_ref()) {
+        check_producers(newest, local.as_deref(), needed, tiered).await?;
+    }
+    let tiered = tiered.map(|it| it.accept(&queued.id));
     let log = open(host, queued, tiered.clone()).await?;
     let Some(exported) = exported else {
         return Ok(log);
@@ -114,7 +134,51 @@ fn continues_chain(queued: &Queued, local: Option<&Log>, exported: Option<&Expor
         || is_lost && may_have_history
 }
 
-async fn read_chain(host: &Host, queued: &Queued) -> Result<Option<RemoteStart>, RestoreError> {
+/// Fails if neither the chain nor the log reaches the cut's records. This precedes the take-over,
+/// whose manifest would take the number of a lost one, and so prevent its restoration.
+async fn check_manifests(
+    queued: &Queued,
+    local: Option<&Log>,
+    exported: &ExportedLog,
+) -> Result<(), RestoreError> {
+    let chain = queued.chain.open().await?;
+    let check = || {
+        let view = chain.view();
+        let range = ChainRange {
+            log_start_offset: view.log_start_offset(),
+            end_offset: view.end_offset(),
+        };
+        let mut layout = Layout::of(exported, range, |_| false);
+        let local_end = local.map_or(0, Log::log_end_offset);
+        layout.missing_in_chain.take_if(|it| it.end <= local_end);
+        cut_log::check_chain(
+            queued,
+            &layout,
+            view.end_offset() <= Some(view.log_start_offset()),
+        )
+    };
+    if check().is_err() {
+        // An operator may have restored the manifests since the last attempt.
+        chain.refresh().await?;
+    }
+    check()
+}
+
+async fn check_producers(
+    newest: &NewestCut,
+    local: Option<&Log>,
+    exported: &ExportedLog,
+    end: &TieredEnd,
+) -> Result<(), RestoreError> {
+    let start = &end.start;
+    if local.is_some_and(|log| has_tiered_records(log, &start.leader_epochs, start.next_offset)) {
+        return Ok(());
+    }
+    let need = need_of_producers(&newest.catalogue, exported, end).await?;
+    need.map_or(Ok(()), |why| Err(RestoreError::Loss(why)))
+}
+
+async fn read_chain(host: &Host, queued: &Queued) -> Result<Option<TieredEnd>, RestoreError> {
     let has_chain = queued.chain.open().await?.view().manifest().number > 0;
     if has_chain || queued.settings.topic.remote_storage_enable {
         chain_log::take_over(&queued.chain, &queued.image, host.clock.now_ms()).await?;

@@ -1,0 +1,32 @@
+//! Decides whether a log may start at the tiered end without the state of its producers. Rules: S-31.
+//!
+//! Only that state knows the transactions that are open at the tiered end. Without it, their abort
+//! markers abort nothing, and consumers get their tiered records as committed.
+
+use strandline_recovery::{Catalogue, ExportedLog, RecoveryError};
+
+use crate::restore::chain_log::TieredEnd;
+
+/// Returns why a log must not start at `end`. It may if it has that state, or if the cut shows that no
+/// marker follows the tiered records.
+pub async fn need_of_producers(
+    catalogue: &Catalogue,
+    exported: &ExportedLog,
+    end: &TieredEnd,
+) -> Result<Option<String>, RecoveryError> {
+    let Some(lost) = &end.lost_producers else {
+        return Ok(None);
+    };
+    let exported_end = exported.pieces.last().map_or(0, |it| it.next_offset);
+    let mut may_have_marker = exported_end.max(end.start.next_offset) < exported.end_offset;
+    let mut pieces = exported.pieces.iter();
+    while !may_have_marker && let Some(piece) = pieces.next() {
+        let batches = catalogue.get_piece(piece).await?;
+        may_have_marker = batches
+            .iter()
+            .any(|it| it.header().attributes.is_transactional());
+    }
+    Ok(may_have_marker.then(|| format!(
+        "{lost}; without the open transactions that it lists, aborted records may be served as committed"
+    )))
+}
