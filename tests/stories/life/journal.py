@@ -8,7 +8,7 @@ from life.mix import DAY
 from life.oracle.facts import Finding
 
 # The ledger stays true after these, so the history continues.
-SURVIVABLE = {"lost_tail", "too_many_locks", "undelete_refused", "local_unreadable", "command_hangs", "unreported_damage"}
+SURVIVABLE = {"lost_tail", "too_many_locks", "undelete_refused", "local_unreadable", "command_hangs"}
 
 
 class Ended(BaseException):

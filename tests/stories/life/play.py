@@ -5,6 +5,7 @@ import os
 import subprocess
 import sys
 import threading
+import time
 import traceback
 from collections.abc import Callable
 from functools import partial
@@ -42,6 +43,7 @@ def play_episode(stage: Stage, episode: Episode) -> None:
         turn.in_effect.set()
         turn.ended.set()
 
+    began = time.time()
     turns: list[Turn] = []
     turns += [Turn(stage, *step, turns) for step in episode]
     for turn in turns:
@@ -49,6 +51,7 @@ def play_episode(stage: Stage, episode: Episode) -> None:
         turn.in_effect.wait(OVERLAP_S)
     for turn in turns:
         turn.ended.wait()
+    stage.ledger.disturbed_s += time.time() - began
     stage.journal.end_if_broken()
 
 
@@ -84,7 +87,7 @@ def main(home: Path, history: History, limit_s: float) -> None:
     stage = Stage(home, history.seed, history.mix, journal, limit_s)
     figures: dict[str, object] = {}
     guarded(journal, lambda: play(stage, history, figures))
-    findings = [{**finding._asdict(), "causes": causes} for finding, causes in list(journal.findings)]
+    findings = [{**finding._asdict(), "causes": causes + stage.site.errors()} for finding, causes in list(journal.findings)]
     reached = sorted({cause.name.partition(":")[0] for cause in journal.causes} & ACTIONS.keys())
     figures |= {"findings": findings, "actions": reached, "days": journal.day, "written": len(stage.ledger.writes)}
     if findings:

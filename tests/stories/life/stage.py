@@ -92,7 +92,7 @@ class Stage:
 
     def start_import(self, name: str) -> None:
         self.operator.command("import", "start", "--from", self.site.source.bootstrap, "--topics", name)
-        self.ledger.topics[name].exists = True
+        self.ledger.topics[name].note_creation()
 
     def is_whole(self) -> bool:
         """Raises unless all nodes are ready and vote, and all replicas are in sync."""

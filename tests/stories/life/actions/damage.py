@@ -7,6 +7,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable
 from pathlib import Path
 
+from life.actions.disks import LOST_LOGS, rebuild_from_bucket, restore
 from life.actions.turn import MACHINES, OBJECTS, Turn, action
 from life.mix import HOUR
 from life.world.site import empty, kill, spawn
@@ -82,29 +83,42 @@ def flip(chance: random.Random, path: Path) -> str:
     return f"bit {bit} of byte {at} of {len(data)}"
 
 
-@action(MACHINES, needs="three_replicas", weight=5)
-def flip_in_file(turn: Turn) -> None:
-    """The other replicas are intact. The node keeps running, or restarts."""
-    node, mode = turn.node, turn.chance.choice(("running", "running", "killed", "stopped"))
-    if mode == "stopped":
-        turn.stop(node)
-    else:
-        node.freeze()
-    sizes = {path: path.stat() for path in node.disk().rglob("*") if path.is_file() and path.suffix != ".deleted"}
-    files = sorted((path for path, it in sizes.items() if it.st_size), key=lambda path: sizes[path].st_mtime)
+def flip_on_disk(turn: Turn) -> tuple[str, Path]:
+    """Returns the kind and the path of the damaged file. The node must be stopped or frozen."""
+    node = turn.node
+    found = {path: path.stat() for path in node.disk().rglob("*") if path.is_file() and path.suffix != ".deleted"}
+    files = sorted((path for path, it in found.items() if it.st_size), key=lambda path: found[path].st_mtime)
     kind, name = choose(turn.chance, (str(path.relative_to(node.disk())) for path in files), file_kind)
     topic = turn.ledger.topics.get(Path(name).parent.name.rpartition("-")[0])
-    turn.did(topic, kind, f"{flip(turn.chance, node.disk(name))} in {name} of {node.name}, {mode}")
-    node.thaw()
-    if mode == "running" and kind not in ("metadata", "checkpoint"):
-        return
-    kill([node])
+    turn.did(topic, kind, f"{flip(turn.chance, node.disk(name))} in {name} of {node.name}")
+    return kind, node.disk(name)
+
+
+@action(MACHINES, weight=5)
+def flip_in_file(turn: Turn) -> None:
+    """The node keeps running, or restarts. Other replicas or the bucket have intact copies of all but the newest records."""
+    node, mode = turn.node, turn.chance.choice(("running", "running", "killed", "stopped"))
+    with turn.stage.metadata:
+        if unreplicated := turn.only_on([node]):
+            turn.operator.cut()
+        with turn.destroying(unreplicated, reports=("corrupt", "damaged", "truncated", *LOST_LOGS)):
+            if mode == "stopped":
+                turn.stop(node)
+            else:
+                node.freeze()
+            kind, path = flip_on_disk(turn)
+            if mode == "running" and kind not in ("metadata", "checkpoint") and not unreplicated:
+                return node.thaw()
+            kill([node])
+    # A node may refuse to start if it names the damaged file's directory. The operator then replaces the disk.
+    node.refusal = str(path.parent)
     spawn([node])
-    node.is_wanted = False
-    turn.waits.until("not_whole", lambda: not node.running or node.ready())
-    # A node may refuse to start if it names the damaged file or its directory. The operator then replaces the disk.
-    if not node.running and str(node.disk(name).parent) in node.last_words(5):
-        turn.did(topic, "refused", node.last_words(1))
+    turn.waits.until("not_whole", lambda: node.has_refused or node.ready())
+    if node.has_refused:
+        turn.did(variant="only_copy" if unreplicated else "refused", detail=node.last_words(1))
         empty([node])
+        if not turn.others:
+            rebuild_from_bucket(turn)
         spawn([node])
-    node.is_wanted = True
+        restore(turn)
+    node.refusal = None

@@ -130,8 +130,6 @@ def recover_metadata(turn: Turn) -> None:
 
 @action(MACHINES, weight=2)
 def rebuild(turn: Turn) -> None:
-    # This node's file has the cluster's retention.
-    first = turn.site.brokers[0]
     turn.did()
     with turn.stage.metadata:
         turn.operator.cut()
@@ -139,6 +137,12 @@ def rebuild(turn: Turn) -> None:
         with turn.destroying(turn.only_on(turn.site.brokers), reports=("recovery point",)):
             empty(turn.site.brokers)
     turn.hold()
+    rebuild_from_bucket(turn)
+
+
+def rebuild_from_bucket(turn: Turn) -> None:
+    # This node's file has the cluster's retention.
+    first = turn.site.brokers[0]
     turn.site.clock.leap(SILENCE_S)
     turn.operator.command("rebuild", "--from", URL, on=first)
     spawn([first])

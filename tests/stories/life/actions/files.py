@@ -21,7 +21,7 @@ def differing_file(turn: Turn) -> None:
     turn.waits.at_most(1, lambda: [wire.elect_preferred_leaders(node.bootstrap)])
 
 
-@action(MACHINES, TOPICS, weight=0.5)
+@action(MACHINES, TOPICS, "import_history", "burst", weight=0.5)
 def switch_default_tiering(turn: Turn) -> None:
     name = "strandline.remote.storage.enable"
     if off := [node for node in turn.site.brokers if node.settings.get(name)]:
@@ -37,7 +37,7 @@ def switch_default_tiering(turn: Turn) -> None:
     turn.restart(nodes, {name: "false"})
 
 
-@action(MACHINES, TOPICS)
+@action(MACHINES, TOPICS, "import_history", "burst")
 def without_cold_tier(turn: Turn) -> None:
     """Brokers run without the bucket for a while, and one of them may get a new disk."""
     name, nodes = "remote.log.storage.system.enable", turn.chance.choice(([turn.node], turn.site.brokers))

@@ -8,6 +8,8 @@ from life.audit.copies import await_import
 from life.clients import fleet
 from life.world.site import kill, spawn
 
+SLOW_S, EMPTY_FETCHES = 8, 10
+
 
 @action(SOURCE, needs="import", weight=4)
 def slow_source(turn: Turn) -> None:
@@ -18,8 +20,10 @@ def slow_source(turn: Turn) -> None:
         source.freeze()
     elif variant == "restarted":
         kill([source])
-    source.path.latency_s = 8
+    source.path.latency_s = SLOW_S
     turn.hold()
+    if variant == "reads":
+        turn.waits.at_most(SLOW_S, lambda: (source.metric("strandline_cold_fetch_timeouts_total") or 0) >= EMPTY_FETCHES)
     spawn([source])
     source.thaw()
     turn.let_clients_work()

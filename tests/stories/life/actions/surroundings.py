@@ -63,6 +63,8 @@ def days_pass(turn: Turn) -> None:
 @action(needs="small_disks", weight=2)
 def burst(turn: Turn) -> None:
     """A producer writes as much as a disk holds."""
+    if not turn.ledger.topics[BRIEF].is_uploading:
+        return
     client = turn.stage.shared.client()
     client.timeout_s = 10
     turn.did()

@@ -24,7 +24,7 @@ def alter(turn: Turn, topic: Topic, settings: dict[str, object]) -> bool:
         return turn.operator.alter(topic.name, settings)
 
 
-@action(TOPICS, MACHINES)
+@action(TOPICS, MACHINES, "burst")
 def end_tiering(turn: Turn) -> None:
     """Without the confirmation, the brokers must refuse or keep every record."""
     if not (topic := turn.topic(lambda it: it.is_uploading and not it.is_compacted and it.name != ROWS)):
@@ -39,7 +39,7 @@ def end_tiering(turn: Turn) -> None:
         write.is_tiered, write.may_go = False, write.may_go or is_confirmed
 
 
-@action(TOPICS, MACHINES)
+@action(TOPICS, MACHINES, "burst")
 def pause_uploads(turn: Turn) -> None:
     if topic := turn.topic(lambda it: it.is_uploading and not it.is_compacted):
         turn.did(topic)
@@ -175,6 +175,7 @@ def delete_for_good(turn: Turn) -> None:
         successor = rules_of(turn.stage.mix, topic.name)
         successor.pauses = topic.pauses - {TIERING, PAUSE}
         turn.stage.create(successor)
+        successor.note_creation()
         turn.ledger.topics[topic.name] = successor
 
 

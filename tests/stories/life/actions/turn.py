@@ -15,6 +15,7 @@ from life.world.node import Node
 from life.world.site import spawn
 
 # Two actions with the same claim do not overlap, because no promise of the manual would cover the result.
+# Each action also claims its own name.
 MACHINES, TOPICS, STORE, OBJECTS, TIME, SOURCE = "machines", "topics", "store", "objects", "time", "source"
 OVERLAP_S, CLIENTS_S = 6, 1.5
 

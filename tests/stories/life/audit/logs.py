@@ -85,7 +85,8 @@ def probe(stage: Stage, has_healthy_brokers: bool) -> None:
             view = reading.read(client, View("the leader", place, time.monotonic()), stall_s=0.4)
             stage.journal.report(records.judge(stage.ledger, view))
         if view.obstacle and has_healthy_brokers and not stage.waits.at_most(4, lambda: serves_local_records(client, place)):
-            stage.journal.report([Finding("local_unreadable", place.topic, view.obstacle)])
+            kind = "compacted" if stage.ledger.topics[place.topic].is_compacted else "plain"
+            stage.journal.report([Finding("local_unreadable", place.topic, f"{kind} {view.obstacle}")])
 
     together(partial(look, place) for topic in stage.ledger.writable() for place in topic.places)
 

@@ -7,6 +7,7 @@ import os
 import re
 import time
 from collections import Counter
+from pathlib import Path
 
 import pyarrow
 import pyarrow.parquet
@@ -92,10 +93,12 @@ class Meter:
         site, requests = self.stage.site, sum(node.path.count for node in self.stage.site.brokers)
         counts = Counter({"objects": len(site.bucket.snapshot()), "requests": requests - self.requests})
         for node in site.brokers:
-            counts["memory"] += node.memory()[0]
+            # The pool of the newest batches has a limit, which so few records do not reach.
+            [kib] = re.findall(r"RssAnon:\s+(\d+)", Path(f"/proc/{node.process.pid}/status").read_text())
+            counts["memory"] += 1024 * int(kib) - int(node.metric("strandline_tail_bytes"))
             counts["handles"] += len(os.listdir(f"/proc/{node.process.pid}/fd"))
             for folder, _, names in os.walk(node.disk()):
-                for name in names if "/cache" not in folder else ():
+                for name in set(names) - {"reserved-space"} if "/cache" not in folder else ():
                     with contextlib.suppress(FileNotFoundError):
                         counts.update({"files": 1, "disk bytes": os.stat(f"{folder}/{name}").st_size})
         self.requests = requests

@@ -7,6 +7,7 @@ from typing import NamedTuple
 from life.mix import DAY
 from life.oracle.facts import NEVER, Content, Finding, Place, View
 from life.oracle.ledger import Ledger
+from life.oracle.records import compactable
 
 # The clients' batches are no larger, and a fetch may lock the rest of its last batch.
 MAX_BATCH_RECORDS = 50
@@ -86,11 +87,13 @@ def judge_offset(ledger: Ledger, work: Consumption, place: Place, stored: int, n
 def judge_position(ledger: Ledger, work: Consumption, view: View, position: int, now: float) -> list[Finding]:
     """Each committed record below a group's offset or a queue's start must have been processed, or have a dead letter."""
     oldest_ms = 1000 * (now - ledger.topics[view.place.topic].retention_s)
+    # Compaction may have removed these before the group came. A cut or another replica can still have them.
+    replaced = compactable(view) if ledger.topics[view.place.topic].is_compacted else ()
     skipped = [
         offset
         for offset, content in view.committed().items()
         if offset < position and content.number not in work.done and (view.place.partition, offset) not in work.dead_letters
-        if content.timestamp_ms > oldest_ms
+        if content.timestamp_ms > oldest_ms and offset not in replaced
     ]
     rule = "queue_skipped" if work.is_queue else "group_skipped"
     return view.finding(rule, f"{work.group} is at {position}, and has skipped records", skipped)

@@ -101,6 +101,11 @@ class Topic:
     def is_uploading(self) -> bool:
         return self.is_tiered and not self.pauses
 
+    def note_creation(self) -> None:
+        """A compacted topic stays on the disks if a broker's default has turned tiering off at this time."""
+        self.is_tiered &= not (self.is_compacted and self.pauses)
+        self.exists = True
+
     def pause(self, setting: str) -> None:
         self.pauses.add(setting)
         self.cut_at = 0

@@ -62,7 +62,16 @@ class Absences:
 def judge(ledger: Ledger, view: View) -> list[Finding]:
     absences, topic = Absences(ledger, view), ledger.topics[view.place.topic]
     lost = [write for write in absences.unexplained() if not ledger.risks_of(write)]
-    found = judge_present(ledger, view) + view.finding("lost", "acknowledged records are missing", offsets(lost))
+    # Compaction removes the records of a transaction that it takes for aborted.
+    rule = "hidden" if topic.is_compacted and all(write.transaction for write in lost) else "lost"
+    taken = [ledger.writes.get(view.records[at].number) if at in view.records else None for at in offsets(lost)]
+    is_deduplicated = all(it and it.transaction and it.acked_at < write.sent_at for it, write in zip(taken, lost, strict=False))
+    what = (
+        "records were acknowledged at the offsets of older transactions"
+        if is_deduplicated
+        else "acknowledged records are missing"
+    )
+    found = judge_present(ledger, view) + view.finding(rule, what, offsets(lost))
     if not topic.is_compacted or view.obstacle:
         return found
     removed = absences.sure()
@@ -110,7 +119,7 @@ def judge_losses(ledger: Ledger, view: View, was_said: Callable[[str], bool]) ->
         risks = ledger.risks_of(write)
         rules = [it.rule or ("silent_loss" if it.reports and not any(map(was_said, it.reports)) else "") for it in risks]
         if rules and all(rules):
-            lost[rules[0]].append(write)
+            lost[next((risk.rule for risk in risks if risk.rule), rules[0])].append(write)
     return [it for rule, writes in lost.items() for it in view.finding(rule, "records did not return", offsets(writes))]
 
 
@@ -118,6 +127,11 @@ def superseded(view: View) -> set[int]:
     """Returns the offsets that a compaction of the view would remove."""
     committed = view.committed()
     return committed.keys() - {content.key: offset for offset, content in committed.items()}.values()
+
+
+def compactable(view: View) -> set[int]:
+    oldest_ms = 1000 * (view.time - DELETE_RETENTION_S)
+    return superseded(view) | {at for at, it in view.records.items() if it.checksum is None and it.timestamp_ms <= oldest_ms}
 
 
 def outcomes(ledger: Ledger, views: Iterable[View]) -> dict[Transaction, dict[bool, Write]]:
@@ -164,9 +178,10 @@ def learn(ledger: Ledger, views: list[View], now_at: float) -> None:
             write.may_repeat |= bool(ledger.risks_of(write))
             if write.is_finished:
                 write.offset, write.acked_at = offset, min(write.acked_at, now_at)
-    for transaction, parts in outcomes(ledger, views).items():
-        if True in parts:
+    decided = outcomes(ledger, views)
+    for transaction in {write.transaction for write in list(ledger.writes.values()) if write.transaction}:
+        if True in decided[transaction]:
             transaction.committed_at = min(transaction.committed_at, now_at)
         elif ledger.may_be_undone(transaction):
-            transaction.asked_at = transaction.committed_at = NEVER
+            transaction.asked_at, transaction.committed_at = NEVER if decided[transaction] else transaction.asked_at, NEVER
     ledger.risks.clear()

@@ -2,7 +2,7 @@
 
 from collections import defaultdict
 from collections.abc import Collection, Mapping, Sequence
-from statistics import median
+from statistics import quantiles
 from typing import NamedTuple
 
 from life.mix import DAY
@@ -12,9 +12,9 @@ from life.oracle.ledger import Ledger
 SEGMENT_S, UPLOAD_DELAY_S, UNDO_WINDOW_S = 7 * DAY, DAY, DAY
 # A leap can pass a deadline by almost a day, and the delay before the deletion starts only then.
 LEAPS_S = 2 * DAY
-TOLERANCE = 1.2
+TOLERANCE = 1.15
 # A difference below these is noise.
-NOISE = {"memory": 4 << 20, "handles": 30, "files": 30, "disk bytes": 4 << 20, "objects": 30, "requests": 30}
+NOISE = {"memory": 4 << 20, "handles": 30, "files": 30, "disk bytes": 1 << 19, "objects": 30, "requests": 30}
 MIN_SAMPLES = 45
 
 
@@ -45,7 +45,7 @@ def judge_bucket(ledger: Ledger, objects: Mapping[str, Collection[int]], now: fl
         for write in (ledger.writes[number] for number in numbers if number in ledger.writes):
             topic = ledger.topics[write.place.topic]
             deadlines = {
-                "expired_stays": write.time + topic.retention_s + span_s + UPLOAD_DELAY_S,
+                "expired_stays": write.time + topic.retention_s + span_s + 2 * UPLOAD_DELAY_S + ledger.disturbed_s,
                 "erased_stays": erased.get(write, NEVER) + 2 * topic.max_lag_s,
                 "deleted_stays": write.deleted_time + UNDO_WINDOW_S,
             }
@@ -59,12 +59,18 @@ def judge_bucket(ledger: Ledger, objects: Mapping[str, Collection[int]], now: fl
 
 
 def levels(samples: Sequence[Sample], retention_days: int) -> dict[str, tuple[float, float]]:
-    """Returns the medians of the first and the last third of the days on which as much expires as arrives."""
+    """Compares the first and the last third of the days on which as much expires as arrives.
+
+    It takes their lower quartiles, because a busy machine causes retries on some days.
+    """
     steady = [each.counts for each in samples if each.day > retention_days + (SEGMENT_S + LEAPS_S) / DAY]
     if len(steady) < MIN_SAMPLES:
         return {}
     third = len(steady) // 3
-    return {name: (median(it[name] for it in steady[:third]), median(it[name] for it in steady[-third:])) for name in steady[0]}
+    return {
+        name: (quantiles(it[name] for it in steady[:third])[0], quantiles(it[name] for it in steady[-third:])[0])
+        for name in steady[0]
+    }
 
 
 def judge_growth(samples: Sequence[Sample], retention_days: int) -> list[Finding]:

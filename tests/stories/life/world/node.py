@@ -43,6 +43,8 @@ class Node(Strandline):
     def __init__(self, home: Path, name: str, clock: Clock, bucket: Bucket, settings: Mapping[str, object]) -> None:
         super().__init__(env=S3Server.environment() | clock.environment, data_dir=home / "disks" / name)
         self.name, self.mode, self.is_wanted = name, ["server"], False
+        self.refusal: str | None = None
+        """The node may exit with an error that has this text."""
         self.log_path = home / f"{name}.log"
         self.port, self.second_port, self.controller_port, app_port = itertools.islice(PORTS, 4)
         self.path = StorePath(bucket, self.port)
@@ -86,4 +88,8 @@ class Node(Strandline):
     @property
     def has_died(self) -> bool:
         """Whether the process has ended by itself."""
-        return not self.running and self.is_wanted
+        return not self.running and self.is_wanted and not self.has_refused
+
+    @property
+    def has_refused(self) -> bool:
+        return bool(self.refusal and not self.running and self.refusal in self.last_words(1))

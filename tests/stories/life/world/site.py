@@ -1,5 +1,6 @@
 """The nodes of a history, and what can happen to their processes and disks. Nothing here waits for the cluster."""
 
+import re
 import shutil
 import subprocess
 from collections.abc import Iterable
@@ -62,6 +63,11 @@ class Site:
 
     def logged(self, *parts: str) -> list[str]:
         return [line for node in self.processes if node.process for line in node.logged(*parts)]
+
+    def errors(self) -> list[str]:
+        """Returns the different errors and warnings in the logs, without their fields."""
+        lines = (re.search(r" (?:ERROR|WARN) \S+ (.*?)(?: \w+=|$)", line) for line in self.logged())
+        return sorted({f"log: {line[1]}" for line in lines if line})
 
     def preserve(self) -> None:
         """Kills all processes, and copies the bucket and the disks from memory into the history's folder."""

@@ -1,0 +1,56 @@
+"""Short histories of the life test, and its year. See tests/life.md."""
+
+import pytest
+
+from broker import ROOT
+from life import report, runner
+from life.history import History, Step, draw, year
+from life.mix import Mix
+
+# Other tests share the machine.
+LIMIT_S = 120
+TOPICS = ("compaction", "erasure", "local_compaction", "recompression", "table")
+CLIENTS = ("transactions", "groups", "queues")
+SHORT = [
+    (("three_replicas", *TOPICS, *CLIENTS, "replay"), ("store_outage", "rebuild", "hours_pass")),
+    (
+        ("three_replicas", "compaction", *CLIENTS, "import", "acls"),
+        ("flaky_store", "emptied_disk", "change_acls", "delete_records"),
+    ),
+    (("one_broker", *TOPICS, "groups", "librdkafka", "replay", "small_disks"), ("lower_retention", "crash", "burst")),
+]
+
+
+def check(history):
+    outcome = runner.run(history, ROOT / "target/life", LIMIT_S)
+    if outcome.failures():
+        print((outcome.home / "trace.log").read_text()[-8000:])
+        pytest.fail(f"{report.describe(outcome)}\n{report.command(runner.until_failure(outcome))}", pytrace=False)
+    outcome.discard()
+    return outcome
+
+
+@pytest.mark.timeout(900)
+@pytest.mark.parametrize("seed", range(len(SHORT)))
+def test_a_short_history_keeps_all_promises(seed):
+    features, actions = SHORT[seed]
+    outcome = check(History(seed, Mix(features, 10), (tuple(Step(name, seed) for name in actions),)))
+    assert outcome.actions == sorted(actions)
+    assert outcome.replayed > 0
+
+
+@pytest.mark.long
+@pytest.mark.timeout(1800)
+@pytest.mark.parametrize("seed", range(10))
+def test_a_random_history_meets_no_new_fault(seed):
+    check(draw(seed))
+
+
+@pytest.mark.long
+@pytest.mark.timeout(3600)
+def test_a_year_of_the_main_job_levels_off_and_is_replayed_exactly():
+    outcome = check(year(0))
+    assert outcome.findings == []
+    assert outcome.days >= 365
+    assert outcome.levels
+    assert 0 < outcome.replayed < outcome.written

@@ -1,0 +1,140 @@
+"""The life test's oracle notices each kind of fault, and accepts what the rules allow."""
+
+from dataclasses import replace
+
+import pytest
+
+from life.history import History, draw
+from life.known import Known, Observed
+from life.mix import DAY
+from life.oracle import consumers, records, space
+from life.oracle.facts import NEVER, Content, Place, Risk, Topic, Transaction, View, Write
+from life.oracle.ledger import Ledger
+from life.runner import shortest
+
+PLACE = Place("orders", 0)
+
+
+def written(keys, transactions=None, **rules):
+    """Offset n was acknowledged at the time n. A capital letter is a tombstone."""
+    ledger = Ledger({"orders": Topic("orders", 1, **{"retention_s": 10 * DAY, **rules})})
+    for at, key in enumerate(keys):
+        content = Content(at, key.lower().encode(), None if key.isupper() else at, 0)
+        ledger.add(Write(PLACE, content, at - 0.5, (transactions or {}).get(at), at, at, is_finished=True))
+    return ledger
+
+
+def served(ledger, offsets, days=0, **fields):
+    end, found = len(ledger.writes), {at: ledger.writes[at].content for at in offsets}
+    return replace(View("node", PLACE, 100, days * DAY, 0, end, end, found), **fields)
+
+
+def rules(findings):
+    return [each.rule for each in findings]
+
+
+@pytest.mark.parametrize(
+    ("keys", "topic", "offsets", "days", "expected"),
+    [
+        ("abc", {}, [0, 1, 2], 0, []),
+        ("aaa", {}, [0, 2], 9, ["lost"]),
+        ("abc", {}, [2], 10, []),
+        ("aba", {"is_compacted": True}, [1, 2], 0, []),
+        ("aba", {"is_compacted": True}, [0, 1], 0, ["lost"]),
+        ("aba", {"is_compacted": True, "min_lag_s": 2 * DAY}, [1, 2], 1, ["compacted_early"]),
+        ("abA", {"is_compacted": True}, [1], 0, ["lost"]),
+        ("abA", {"is_compacted": True}, [1], 1, []),
+        ("abA", {"is_compacted": True}, [0, 1], 1, ["revived"]),
+    ],
+)
+def test_only_retention_and_compaction_remove_records(keys, topic, offsets, days, expected):
+    ledger = written(keys, **topic)
+    assert rules(records.judge(ledger, served(ledger, offsets, days))) == expected
+
+
+def test_a_read_that_stops_must_not_skip_records_before_that():
+    ledger = written("abcd")
+    assert rules(records.judge(ledger, served(ledger, [0, 1], end=2, obstacle="error"))) == []
+    assert rules(records.judge(ledger, served(ledger, [1], end=2, obstacle="error"))) == ["lost"]
+
+
+def test_a_record_keeps_its_bytes_and_its_offset():
+    ledger = written("a")
+    content = ledger.writes[0].content
+    assert rules(records.judge(ledger, served(ledger, [], records={0: content._replace(checksum=7)}))) == ["changed"]
+    assert rules(records.judge(ledger, served(ledger, [], records={0: content, 1: content}))) == ["moved"]
+
+
+def test_transactions_keep_their_outcome():
+    ledger = written("abcd", {0: Transaction(), 1: Transaction([], 5, 6), **dict.fromkeys((2, 3), Transaction([], 7))})
+
+    def judged(*aborted):
+        view = served(ledger, range(4), aborted=set(aborted))
+        return rules(records.judge(ledger, view) + records.judge_transactions(ledger, [view]))
+
+    assert [judged(0), judged(0, 2, 3), judged(), judged(0, 1), judged(0, 2)] == [[], [], ["aborted_read"], ["hidden"], ["torn"]]
+
+
+def test_destroyed_disks_excuse_only_the_reported_loss_of_records_after_the_cut_and_only_once():
+    ledger = written("abc")
+    ledger.add_risks([Risk(PLACE, since_at=0.5, until_at=9, reports=("lost",))])
+    assert rules(records.judge(ledger, served(ledger, []))) == ["lost"]
+    view = served(ledger, [0, 1])
+    assert records.judge(ledger, view) + records.judge_losses(ledger, view, lambda _: True) == []
+    assert rules(records.judge_losses(ledger, view, lambda _: False)) == ["silent_loss"]
+    records.learn(ledger, [view], 10)
+    assert [rules(records.judge(ledger, served(ledger, range(end)))) for end in (1, 2, 3)] == [["lost"], [], ["diverged"]]
+
+
+@pytest.mark.parametrize(
+    ("offsets", "expected"), [([0], []), ([], ["table_lost"]), ([0, 0], ["table_moved"]), ([0, 1], ["table_aborted_read"])]
+)
+def test_a_table_has_each_tiered_and_committed_record_once(offsets, expected):
+    ledger = written("abc", {1: Transaction()})
+    rows = [(at, ledger.writes[at].content) for at in offsets]
+    assert rules(records.judge_table(ledger, served(ledger, range(3), aborted={1}), rows, 2, 0)) == expected
+
+
+def test_a_queue_passes_only_records_that_are_done_or_have_a_dead_letter():
+    ledger, work = written("abc"), consumers.Consumption("workers", True, {0}, accepted_at={0: 5}, dead_letters={(0, 1)})
+    view = served(ledger, range(3))
+    assert [rules(consumers.judge_position(ledger, work, view, at, 0)) for at in (2, 3)] == [[], ["queue_skipped"]]
+    assert [rules(consumers.judge_delivery(ledger, work, PLACE, view.records, at)) for at in (4, 6)] == [[], ["redelivered"]]
+
+
+def test_a_committed_offset_goes_back_no_further_than_the_cut():
+    ledger, work = written("abc"), consumers.Consumption("readers")
+    work.commits[PLACE] += [consumers.Commit(offset, 10 * offset, 0, 10 * offset + 1) for offset in (1, 2)]
+    assert rules(consumers.judge_offset(ledger, work, PLACE, 1, 0)) == ["offset_lost"]
+    ledger.add_risks([Risk(PLACE, since_at=15, until_at=30)])
+    assert [rules(consumers.judge_offset(ledger, work, PLACE, at, 0)) for at in (1, 0)] == [[], ["offset_lost"]]
+
+
+def test_expired_and_erased_values_leave_the_bucket():
+    def judged(ledger, number, days):
+        return rules(space.judge_bucket(ledger, {"object": {number}}, days * DAY))
+
+    assert [judged(written("a"), 0, days) for days in (19, 22)] == [[], ["expired_stays"]]
+    erasing = written("aa", retention_s=NEVER, is_compacted=True, max_lag_s=DAY)
+    assert [judged(erasing, 0, 2), judged(erasing, 0, 5), judged(erasing, 1, 500)] == [[], ["erased_stays"], []]
+
+
+def test_growth_must_end_with_the_retention():
+    samples = [space.Sample(day, {"objects": 3 * min(day, 180), "files": 300 + day}) for day in range(365)]
+    assert [each.detail.partition(":")[0] for each in space.judge_growth(samples, 180)] == ["files"]
+
+
+def test_a_known_fault_needs_its_finding_and_all_its_causes():
+    known, observed = Known("", "", "lost:", ["crash", "log: full"]), Observed("lost", None, "", ["crash:all", "log: full"])
+    assert known.explains(observed)
+    assert not known.explains(observed._replace(rule="table_lost"))
+    assert not known.explains(observed._replace(causes=["crash:all"]))
+
+
+def test_a_failing_history_is_shortened_to_its_cause_and_can_be_repeated():
+    history = draw(3, episodes=3)
+    cause = history.episodes[1][0]
+    short = shortest(history, lambda it: any(cause in episode for episode in it.episodes))
+    assert short.episodes == ((cause,),)
+    assert len(short.mix.features) <= 2
+    assert History.from_json(short.to_json()) == short
