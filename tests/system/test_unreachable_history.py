@@ -8,7 +8,7 @@ from operated import COLD, EXPECTED_AFTER_LOST_LOGS, eventually, numbered, succe
 from share_history import ONE_STATE_PARTITION
 from share_queue import Queue, Transactions
 
-COLD_TIER = "remote.log.storage.system.enable"
+COLD_TIER, CONFIRM = "remote.log.storage.system.enable", "remote.log.delete.on.disable"
 OFFLINE, NO_PRODUCERS = "the partition stays offline", "the state of the producers is lost"
 UPLOADS_STOP = {"strandline.tier.max.delay.ms": 0, "remote.copy.lag.ms": 3_600_000, "local.retention.ms": None}
 
@@ -133,9 +133,10 @@ def test_a_new_replica_without_the_cold_tier_gets_the_open_transactions_from_its
 
 
 @pytest.mark.expected_lines("a share group waits for tiered records")
-def test_a_queue_keeps_its_backlog_while_the_leader_lacks_the_cold_tier(operate):
+@pytest.mark.parametrize("start", ["earliest", "by_duration:PT1H"])
+def test_a_queue_keeps_its_backlog_while_the_leader_lacks_the_cold_tier(operate, start):
     site = operate(1, ONE_STATE_PARTITION).start()
-    queue = Queue(site, "jobs").create(COLD).subscribe()
+    queue = Queue(site, "jobs").create(COLD | {CONFIRM: "true"}).subscribe({"share.auto.offset.reset": start})
     backlog = queue.write(10)
     site.await_cold("jobs")
     site.edit_files({COLD_TIER: "false"})
@@ -144,3 +145,42 @@ def test_a_queue_keeps_its_backlog_while_the_leader_lacks_the_cold_tier(operate)
     eventually(lambda: session.fetch().counts or site.cluster.logged("a share group waits"), "the queue to load")
     site.edit_files({COLD_TIER: None})
     assert queue.drain(10) == backlog
+
+
+def test_a_queue_does_not_wait_after_a_confirmed_end_of_tiering(operate):
+    site = operate(1, ONE_STATE_PARTITION).start()
+    queue = Queue(site, "jobs").create(COLD).subscribe()
+    queue.write(10)
+    site.await_cold("jobs")
+    site.edit_files({COLD_TIER: "false"})
+    site.alter("jobs", {"remote.storage.enable": "false", CONFIRM: "true", "local.retention.ms": None})
+    job = queue.write(1)
+    assert queue.drain(10) == job
+
+
+@pytest.mark.expected_lines("it lacks an open transaction")
+def test_a_leader_with_a_damaged_snapshot_gives_no_state_to_a_new_replica(operate):
+    site = operate().start()
+    abort_across_the_tiered_end(site)
+    (site.disk(1, "log") / f"{TOPIC}-0/{1:020}.snapshot").write_bytes(b"damaged")
+    site.nodes[3].settings[COLD_TIER] = "false"
+    site.empty(3, part="log")
+    site.start(3).await_line("it lacks an open transaction")
+    site.edit_files({COLD_TIER: None}, 3)
+    assert_hides_the_aborted_record(site)
+
+
+@pytest.mark.expected_lines(OFFLINE, "missing")
+def test_a_cut_from_before_the_last_upload_does_not_rule_out_transactions(operate):
+    site = operate(1).start()
+    site.create("orders", COLD)
+    site.cut()
+    site.edit_files({"strandline.recovery.interval.ms": 0})
+    site.write("orders", numbered("orders"))
+    site.await_cold("orders")
+    site.empty(part="log")
+    take_away(*site.segment_objects())
+    assert "aborted records may be served" in site.start().command("restore").stdout
+    site.stop(1)
+    with pytest.raises(AssertionError, match="aborted records may be served"):
+        site.rebuild()

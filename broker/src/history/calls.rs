@@ -180,7 +180,7 @@ async fn producers(
     let partition = broker.replicas.by_id(id, index).map_err(unavailable)?;
     let read = broker.io.run(move || {
         let (log, end) = (&partition.log, partition.log.written_end_offset());
-        let snapshot = log.producer_snapshot_at(offset).map_err(unavailable)?;
+        let snapshot = log.checked_producer_snapshot(offset).map_err(unavailable)?;
         // Local retention may have deleted the segment during the read.
         match (log.local_log_start_offset()..=end).contains(&offset) {
             true => Ok(snapshot.into()),

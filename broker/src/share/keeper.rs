@@ -110,7 +110,7 @@ async fn keep(broker: &Broker, queue: &Queue) -> Result<Infallible, Closed> {
 fn tick(broker: &Broker, queue: &Queue, now_ms: i64, saved_ms: i64) -> Result<i64, Closed> {
     let group = &queue.key.group_id;
     let limits = settings::limits(&settings::of_group(&broker.config, &broker.image(), group));
-    let (saved, log_start) = (queue.saved()?, queue.partition.log.retained_start_offset());
+    let (saved, log_start) = (queue.saved()?, queue.retained_start());
     let is_unused = now_ms - queue.used_ms.load(Ordering::Relaxed) > IDLE_MS;
     let ticked = queue.with(|machine| {
         machine.limits = limits;
@@ -138,13 +138,19 @@ fn tick(broker: &Broker, queue: &Queue, now_ms: i64, saved_ms: i64) -> Result<i6
     if tally.deleted > 0 {
         tracing::info!(?group, partition = %queue.partition.id, offsets = tally.deleted, "a share group skips records that were deleted before it had processed them");
     }
-    static WAITING: Throttle = Throttle::new(60_000);
-    let log = &queue.partition.log;
-    let served = log.log_start_offset();
-    if start_offset.max(log.retained_start_offset()) < served && WAITING.pass(now_ms).is_some() {
-        tracing::warn!(?group, partition = %queue.partition.id, start_offset, served, "a share group waits for tiered records that this broker does not serve: set remote.log.storage.system.enable=true, or skip them with 'strandline groups reset --share'");
-    }
+    lacks_cold_tier(broker, queue, start_offset);
     Ok(deadline_ms.unwrap_or(i64::MAX).min(now_ms + TICK_MS))
+}
+
+/// Warns and returns `true` if only the bucket has records from `offset` on, and this broker does not serve them.
+fn lacks_cold_tier(broker: &Broker, queue: &Queue, offset: Offset) -> bool {
+    static LINES: Throttle = Throttle::new(60_000);
+    let served = queue.partition.log.log_start_offset();
+    let must_wait = offset.max(queue.retained_start()) < served;
+    if must_wait && LINES.pass(broker.clock.monotonic_ms()).is_some() {
+        tracing::warn!(group = ?queue.key.group_id, partition = %queue.partition.id, served, "a share group waits for tiered records that this broker does not serve: set remote.log.storage.system.enable=true, or skip them with 'strandline groups reset --share'");
+    }
+    must_wait
 }
 
 async fn load(broker: &Broker, queue: &Queue) -> Result<SharePartition, Closed> {
@@ -162,7 +168,7 @@ async fn load(broker: &Broker, queue: &Queue) -> Result<SharePartition, Closed> 
     let settings = settings::of_group(&broker.config, &broker.image(), group);
     let mut progress = match progress {
         Some(progress) => progress,
-        None => Progress::at(first_offset(broker, partition, settings.auto_offset_reset).await?),
+        None => Progress::at(first_offset(broker, queue, settings.auto_offset_reset).await?),
     };
     let end = end_of_epoch(partition, log_epoch);
     if progress.start_offset > end {
@@ -187,13 +193,14 @@ fn end_of_epoch(partition: &Partition, epoch: LeaderEpoch) -> Offset {
 
 async fn first_offset(
     broker: &Broker,
-    partition: &Partition,
+    queue: &Queue,
     reset: OffsetReset,
-) -> Result<Offset, PartitionError> {
+) -> Result<Offset, Closed> {
+    let partition = &queue.partition;
     let latest = partition.log.high_watermark();
     let since_ms = match reset {
         OffsetReset::Latest => return Ok(latest),
-        OffsetReset::Earliest => return Ok(partition.log.retained_start_offset()),
+        OffsetReset::Earliest => return Ok(queue.retained_start()),
         OffsetReset::ByDuration(ms) => broker.clock.now_ms().saturating_sub(ms).max(0),
     };
     let wanted = ListOffsetsTimestamp::At(since_ms);
@@ -204,9 +211,14 @@ async fn first_offset(
         IsolationLevel::ReadUncommitted,
     )
     .await?;
-    Ok(if found.offset < 0 {
+    let first = if found.offset < 0 {
         latest
     } else {
         found.offset
-    })
+    };
+    // The record before it may be young enough too.
+    match lacks_cold_tier(broker, queue, first - 1) {
+        true => Err(StateError::Unavailable.into()),
+        false => Ok(first),
+    }
 }

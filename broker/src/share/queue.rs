@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use parking_lot::Mutex;
 use strandline_hosting::{Partition, PartitionError, Watch, Watchers};
 use strandline_share::{ShareKey, SharePartition, StateError, Ticket};
-use strandline_types::LeaderEpoch;
+use strandline_types::{LeaderEpoch, Offset};
 use tokio::sync::{Notify, watch};
 
 use crate::share::buffer::Buffer;
@@ -136,5 +136,14 @@ impl Queue {
         self.saved.send_modify(|saved| *saved = Err(why));
         self.fetches.wake();
         self.machine.lock().take()
+    }
+
+    /// Returns the offset below which the records will not return, so that the group skips them.
+    pub(crate) fn retained_start(&self) -> Offset {
+        let (log, config) = (&self.partition.log, self.partition.config());
+        match config.remote_log_delete_on_disable {
+            true => log.log_start_offset(),
+            false => log.retained_start_offset(),
+        }
     }
 }

@@ -225,8 +225,30 @@ impl LogRange {
 
 impl Log {
     /// Returns the state of the producers before the batch at `offset`, which must be on the disk or
-    /// be the next one. Blocks.
-    pub fn producer_snapshot_at(&self, offset: Offset) -> Result<Bytes, LogError> {
+    /// be the next one. Fails if the state lacks a transaction that a later marker aborts. Blocks.
+    pub fn checked_producer_snapshot(&self, offset: Offset) -> Result<Bytes, LogError> {
+        let snapshot = self.producer_snapshot_at(offset)?;
+        let state = producer_snapshot::decode(&snapshot).unwrap_or_default();
+        let is_lacking = |it: &AbortedTransaction| {
+            let known = state.entries().get(&it.producer_id);
+            (it.first_offset + 1..=it.last_offset).contains(&offset)
+                && known.is_none_or(|known| known.current_txn_first_offset != it.first_offset)
+        };
+        if self
+            .aborted_transactions(offset, offset + 1)?
+            .iter()
+            .any(is_lacking)
+        {
+            let path = SegmentFile::ProducerSnapshot.path(&self.folder(), offset);
+            return Err(LogError::corrupt(
+                path,
+                "it lacks an open transaction".to_owned(),
+            ));
+        }
+        Ok(snapshot)
+    }
+
+    fn producer_snapshot_at(&self, offset: Offset) -> Result<Bytes, LogError> {
         let _same_folder = self.hold_paths();
         let folder = &self.folder();
         let path = SegmentFile::ProducerSnapshot.path(folder, offset);

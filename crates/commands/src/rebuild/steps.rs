@@ -57,11 +57,14 @@ pub(super) async fn check_producers(
     plan: &Plan,
 ) -> Result<Vec<String>, RebuildError> {
     let checks = stream::iter(&plan.partitions).map(|partition| async move {
-        let exported = partition
-            .exported
-            .as_ref()
-            .filter(|it| it.tiered_end < it.end_offset);
-        let Some((chain, exported)) = partition.chain.as_ref().zip(exported) else {
+        let exported = partition.exported.as_ref();
+        // An idle partition needs no request.
+        let is_idle = |chain: &Chain| {
+            exported.is_some_and(|it| {
+                it.pieces.is_empty() && Some(it.end_offset) == chain.range().end_offset
+            })
+        };
+        let Some(chain) = partition.chain.as_ref().filter(|it| !is_idle(it)) else {
             return Ok(None);
         };
         let Some(end) = start_after_chain(&chain.remote).await? else {

@@ -95,8 +95,8 @@ async fn compare(
         }
         false => None,
     };
-    if let Some((needed, tiered)) = needed.zip(tiered.as_ref()) {
-        check_producers(newest, local.as_deref(), needed, tiered).await?;
+    if let Some(tiered) = tiered.as_ref().filter(|_| !accepts_loss) {
+        check_producers(newest, local.as_deref(), exported, tiered).await?;
     }
     let tiered = tiered.map(|it| it.accept(&queued.id));
     let log = open(host, queued, tiered.clone()).await?;
@@ -167,7 +167,7 @@ async fn check_manifests(
 async fn check_producers(
     newest: &NewestCut,
     local: Option<&Log>,
-    exported: &ExportedLog,
+    exported: Option<&ExportedLog>,
     end: &TieredEnd,
 ) -> Result<(), RestoreError> {
     let start = &end.start;

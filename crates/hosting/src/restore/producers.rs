@@ -11,15 +11,20 @@ use crate::restore::chain_log::TieredEnd;
 /// marker follows the tiered records.
 pub async fn need_of_producers(
     catalogue: &Catalogue,
-    exported: &ExportedLog,
+    exported: Option<&ExportedLog>,
     end: &TieredEnd,
 ) -> Result<Option<String>, RecoveryError> {
     let Some(lost) = &end.lost_producers else {
         return Ok(None);
     };
-    let exported_end = exported.pieces.last().map_or(0, |it| it.next_offset);
-    let mut may_have_marker = exported_end.max(end.start.next_offset) < exported.end_offset;
-    let mut pieces = exported.pieces.iter();
+    let pieces = exported.map_or(&[][..], |it| &it.pieces);
+    let known_end = pieces
+        .last()
+        .map_or(0, |it| it.next_offset)
+        .max(end.start.next_offset);
+    // A cut shows nothing if it lacks un-tiered records, or is older than the last upload.
+    let mut may_have_marker = exported.is_none_or(|it| it.end_offset != known_end);
+    let mut pieces = pieces.iter();
     while !may_have_marker && let Some(piece) = pieces.next() {
         let batches = catalogue.get_piece(piece).await?;
         may_have_marker = batches

@@ -203,7 +203,7 @@ impl Gather<'_> {
             return None;
         }
         let visible = Reader::of(&queue.partition).visible(self.member.settings.isolation_level);
-        let start = queue.partition.log.retained_start_offset();
+        let start = queue.retained_start();
         let next = queue.with(|machine| {
             machine.limits = self.member.limits;
             machine.skip_to(start);
