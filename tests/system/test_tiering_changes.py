@@ -35,6 +35,22 @@ def test_history_outlives_the_default_tiering_a_disk_and_the_cluster(operate):
     assert site.segment_objects() >= objects
 
 
+@pytest.mark.parametrize("local_ms", [1, -2], ids=["cold", "warm"])
+def test_objects_follow_the_log_start_with_the_default_tiering_off(operate, local_ms):
+    site = operate(1).start()
+    site.create("orders", {"strandline.tier.max.delay.ms": 200, "local.retention.ms": local_ms})
+    for name in ("first", "second"):
+        last = site.write("orders", numbered(name))
+        site.await_cold("orders") if local_ms > 0 else site.await_tiered("orders")
+    site.edit_files({DEFAULT_TIERING: "false"})
+    site.delete_records("orders", 20)
+    eventually(lambda: len(site.segment_objects()) == 1, "the first object to go")
+    assert site.read("orders") == last
+    site.delete_records("orders", 40)
+    site.edit_files({})
+    eventually(lambda: not site.segment_objects(), "the last object to go")
+
+
 def test_exported_records_stay_when_compaction_ends_with_the_default_tiering_off(operate):
     site = operate(1, {DEFAULT_TIERING: "false"}).start()
     site.create("table", COMPACTED)

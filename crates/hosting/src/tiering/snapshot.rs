@@ -88,6 +88,7 @@ pub(super) fn settings(partition: &Partition) -> Settings {
     let has_class = topic.strandline_tier_storage_class != "none";
     Settings {
         remote_storage_enable: topic.remote_storage_enable,
+        may_have_chain: partition.settings().may_have_chain(),
         remote_log_copy_disable: topic.remote_log_copy_disable,
         remote_log_delete_on_disable: topic.remote_log_delete_on_disable,
         is_cheap: topic.strandline_tier_cheap_defaults_enable,

@@ -248,7 +248,7 @@ impl<'a> TierTurn<'a> {
             settings.hidden(self.partition.id.partition) == Some((log.stored_start_offset(), true));
         if settings.topic.remote_log_delete_on_disable && !log.depends_on_bucket() {
             Removal::TieringEnded
-        } else if is_hold_over || self.partition.config().remote_log_copy_disable {
+        } else if is_hold_over || !snapshot::is_uploading(self.partition) {
             Removal::Retention
         } else {
             Removal::DeleteRecords

@@ -80,6 +80,9 @@ fn step_after(passed: usize, state: &State, now: Now) -> Option<(Step, usize)> {
         return None;
     }
     if !state.settings.remote_storage_enable {
+        if state.settings.may_have_chain {
+            return expire_former_uploads(passed, state, now);
+        }
         return Some((purge(state).filter(|_| passed == 0)?, usize::MAX));
     }
     let Some(chain) = &state.chain else {
@@ -88,6 +91,19 @@ fn step_after(passed: usize, state: &State, now: Now) -> Option<(Step, usize)> {
     };
     let mut rules = RULES.iter().zip(2..).filter(|(_, number)| *number > passed);
     rules.find_map(|(rule, number)| Some((rule(state, chain, now)?, number)))
+}
+
+/// A broker's default has turned tiering off, and the log no longer needs its chain. The objects must
+/// still leave the bucket once their records have left the log.
+fn expire_former_uploads(passed: usize, state: &State, now: Now) -> Option<(Step, usize)> {
+    let Some(chain) = &state.chain else {
+        return (passed == 0 && state.log.log_start > 0).then_some((Step::Open, 1));
+    };
+    // The log applies the retention, and the chain follows its start.
+    let mut state = state.clone();
+    state.settings.is_deleting = false;
+    let steps = [(Step::Verify, 2), (expire(&state, chain, now)?, 3)];
+    steps.into_iter().find(|(_, number)| *number > passed)
 }
 
 fn purge(state: &State) -> Option<Step> {

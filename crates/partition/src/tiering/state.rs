@@ -35,6 +35,8 @@ pub struct State {
 pub struct Settings {
     /// `remote.storage.enable`.
     pub remote_storage_enable: bool,
+    /// Whether the topic is tiered, or only a broker's default turns its tiering off.
+    pub may_have_chain: bool,
     /// `remote.log.copy.disable`.
     pub remote_log_copy_disable: bool,
     /// `remote.log.delete.on.disable`.
