@@ -105,6 +105,7 @@ def test_a_queue_passes_only_records_that_are_done_or_have_a_dead_letter():
 def test_a_committed_offset_goes_back_no_further_than_the_cut():
     ledger, work = written("abc"), consumers.Consumption("readers")
     work.commits[PLACE] += [consumers.Commit(offset, 10 * offset, 0, 10 * offset + 1) for offset in (1, 2)]
+    ledger.add_risks([Risk(Place("other", 0), since_at=0, until_at=30, drops_offsets=True)])
     assert rules(consumers.judge_offset(ledger, work, PLACE, 1, 0)) == ["offset_lost"]
     ledger.add_risks([Risk(PLACE, since_at=15, until_at=30)])
     assert [rules(consumers.judge_offset(ledger, work, PLACE, at, 0)) for at in (1, 0)] == [[], ["offset_lost"]]
@@ -138,3 +139,11 @@ def test_a_failing_history_is_shortened_to_its_cause_and_can_be_repeated():
     assert short.episodes == ((cause,),)
     assert len(short.mix.features) <= 2
     assert History.from_json(short.to_json()) == short
+
+
+def test_trimmed_records_leave_the_log_and_then_the_bucket():
+    ledger = written("abc", retention_s=NEVER)
+    ledger.trims[PLACE], ledger.writes[0].may_go = (1, 50), True
+    assert rules(records.judge(ledger, served(ledger, range(3)))) == ["not_deleted"]
+    records.learn(ledger, [served(ledger, [1, 2], start=1)], 100)
+    assert [rules(space.judge_bucket(ledger, {"object": it}, 7 * DAY)) for it in ({0}, {0, 1})] == [["removed_stays"], []]

@@ -1,5 +1,6 @@
 """The trace and the findings of one history."""
 
+import re
 import time
 from collections.abc import Iterable
 from typing import NamedTuple, TextIO
@@ -9,6 +10,7 @@ from life.oracle.facts import Finding
 
 # The ledger stays true after these, so the history continues.
 SURVIVABLE = {"lost_tail", "too_many_locks", "undelete_refused", "local_unreadable", "command_hangs"}
+LASTING = re.compile("differing_file|flip_in_file:(?!only_copy|refused)")
 
 
 class Ended(BaseException):
@@ -26,6 +28,7 @@ class Journal:
     def __init__(self, trace: TextIO) -> None:
         self.trace, self.began, self.began_at = trace, time.time(), time.monotonic()
         self.causes: list[Cause] = []
+        self.reached: set[str] = set()
         self.findings: list[tuple[Finding, list[str]]] = []
         """Each with the causes that came before it, and concern its topic."""
 
@@ -39,8 +42,13 @@ class Journal:
         self.trace.flush()
 
     def cause(self, name: str, topic: str | None = None, detail: object = "") -> None:
+        self.reached.add(name.partition(":")[0])
         self.causes.append(Cause(name, topic))
         self.note(f"* {name} {topic or ''} {detail}")
+
+    def forget_causes(self) -> None:
+        """An action that has passed both audits explains no later finding, unless its fault is still there."""
+        self.causes = [cause for cause in self.causes if LASTING.match(cause.name)]
 
     def report(self, findings: Iterable[Finding]) -> None:
         for finding in findings:

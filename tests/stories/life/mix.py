@@ -17,7 +17,8 @@ TOPICS: dict[str, dict[str, dict[str, object]]] = {
     "table": {ROWS: {"strandline.table.format": "parquet"}},
     "import": {IMPORTED[0]: {}, IMPORTED[1]: {**COMPACT}},
 }
-OPTIONAL = (*TOPICS, "compaction_lag", "transactions", "groups", "queues", "librdkafka", "acls", "replay", "small_disks")
+CLIENTS = ("transactions", "groups", "queues", "librdkafka", "quiet_topics")
+OPTIONAL = (*TOPICS, "compaction_lag", *CLIENTS, "acls", "replay", "small_disks")
 LAYOUTS = ("one_broker", "one_replica", "three_replicas")
 FEATURES = (*LAYOUTS, *OPTIONAL)
 
@@ -46,6 +47,10 @@ class Mix:
     @property
     def queue_topic(self) -> str:
         return PACKED if self.has("recompression") else EVENTS
+
+    def is_quiet(self, topic: str, day: float) -> bool:
+        """Returns whether the topic gets no records on this day."""
+        return self.has("quiet_topics") and topic != EVENTS and day % 9 > 2.5
 
     def broker_settings(self) -> dict[str, object]:
         """Returns the lines of the brokers' files that decide what is kept."""

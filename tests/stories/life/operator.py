@@ -27,8 +27,8 @@ class Operator:
         self.site, self.ledger, self.journal, self.waits = site, ledger, journal, waits
         self.outputs: list[str] = []
 
-    def client(self) -> Client:
-        return Client([node.bootstrap for node in self.site.brokers])
+    def client(self, timeout_s: float = 3) -> Client:
+        return Client([node.bootstrap for node in self.site.brokers], timeout_s=timeout_s)
 
     def execute(self, words: Sequence[object], rest: Sequence[str]) -> Done:
         """Runs the program once. Its timeouts do not leap."""
@@ -84,7 +84,8 @@ class Operator:
 
         def attempt() -> list[str]:
             try:
-                self.client().ask(target, api, version, fields)
+                # A starting or frozen node would execute an abandoned request after the later ones.
+                self.client(self.waits.limit_s).ask(target, api, version, fields)
             except Refused as error:
                 if not error.codes <= set(final):
                     raise

@@ -43,6 +43,9 @@ def play_episode(stage: Stage, episode: Episode) -> None:
         turn.in_effect.set()
         turn.ended.set()
 
+    stage.journal.forget_causes()
+    stage.site.forget_errors()
+    stage.operator.outputs.clear()
     began = time.time()
     turns: list[Turn] = []
     turns += [Turn(stage, *step, turns) for step in episode]
@@ -88,7 +91,7 @@ def main(home: Path, history: History, limit_s: float) -> None:
     figures: dict[str, object] = {}
     guarded(journal, lambda: play(stage, history, figures))
     findings = [{**finding._asdict(), "causes": causes + stage.site.errors()} for finding, causes in list(journal.findings)]
-    reached = sorted({cause.name.partition(":")[0] for cause in journal.causes} & ACTIONS.keys())
+    reached = sorted(journal.reached & ACTIONS.keys())
     figures |= {"findings": findings, "actions": reached, "days": journal.day, "written": len(stage.ledger.writes)}
     if findings:
         stage.site.preserve()

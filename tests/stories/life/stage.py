@@ -56,7 +56,7 @@ class Stage:
         self.waits = Waits(self.site, journal, limit_s)
         self.operator = Operator(self.site, self.ledger, journal, self.waits)
         addresses, user = [node.app_address for node in self.site.brokers], APP if mix.has("acls") else None
-        self.shared = Shared(seed, self.ledger, journal, Payloads(self.ledger, seed), addresses, user)
+        self.shared = Shared(seed, mix, self.ledger, journal, Payloads(self.ledger, seed), addresses, user)
         self.metadata = threading.RLock()
         """Held during a change of the metadata, and by an action that could take such a change back."""
         self.guest_topics = {EVENTS}
@@ -80,7 +80,7 @@ class Stage:
                 require(operator.alter(name, QUEUE_SETTINGS, GROUP_RESOURCE), f"cannot configure {name}")
         if mix.has("import"):
             self.start_import(IMPORTED[0])
-        self.fleet = Fleet(self.shared, mix, site.source.bootstrap)
+        self.fleet = Fleet(self.shared, site.source.bootstrap)
         self.fleet.start()
         self.await_clients()
         operator.cut()

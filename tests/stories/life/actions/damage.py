@@ -101,7 +101,7 @@ def flip_in_file(turn: Turn) -> None:
     with turn.stage.metadata:
         if unreplicated := turn.only_on([node]):
             turn.operator.cut()
-        with turn.destroying(unreplicated, reports=("corrupt", "damaged", "truncated", *LOST_LOGS)):
+        with turn.destroying(unreplicated, reports=("corrupt", "damaged", "truncated", "recovery point", *LOST_LOGS)):
             if mode == "stopped":
                 turn.stop(node)
             else:

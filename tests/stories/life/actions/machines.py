@@ -38,9 +38,9 @@ def freeze(turn: Turn) -> None:
         turn.waits.at_most(SESSION_S, lambda: all(state.leader != turn.number for state in states().values()))
         turn.let_clients_work()
     elif turn.others and len(turn.episode) == 1:
-        # Each of these is served by any live broker.
-        words = turn.chance.choice((["undelete"], ["cut", "--list"], ["topics", "list"]))
-        if (done := turn.operator.try_command(*words)).returncode:
+        # The other brokers can serve a command. It may fail, but it must end.
+        words = turn.chance.choice((["cut"], ["topics", "list"]))
+        if (done := turn.operator.try_command(*words)).returncode < 0:
             turn.stage.journal.report([Finding("command_hangs", None, f"{words} ends with {done.returncode}: {done.stderr}")])
     turn.node.thaw()
 

@@ -93,7 +93,10 @@ def delete_records(turn: Turn) -> None:
             for write in turn.ledger.below(place, offset):
                 write.may_go = True
         topics = [{"Name": topic.name, "Partitions": [{"PartitionIndex": place.partition, "Offset": offset}]}]
-        turn.operator.request(place, "DeleteRecords", 2, {"Topics": topics, "TimeoutMs": 2000}, [OUT_OF_RANGE, POLICY_VIOLATION])
+        request, sent_at = {"Topics": topics, "TimeoutMs": 2000}, time.monotonic()
+        if not turn.operator.request(place, "DeleteRecords", 2, request, [OUT_OF_RANGE, POLICY_VIOLATION]):
+            if all(risk.until_at < sent_at for risk in turn.ledger.risks):
+                turn.ledger.trims[place] = offset, time.monotonic()
 
 
 def undo_entries(turn: Turn, cause: str) -> list[Any]:

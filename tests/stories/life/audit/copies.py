@@ -101,8 +101,9 @@ def start_copy(stage: Stage, *options: object) -> Node:
 def check_drill(stage: Stage, views: Views) -> None:
     stage.operator.cut()
     node = start_copy(stage)
+    report = stage.operator.outputs[-1]
     torn = records.judge_transactions(stage.ledger, check_copy(stage, node, views))
-    if not any("may have lost a part" in output for output in stage.operator.outputs):
+    if "may have lost a part" not in report:
         stage.journal.report(each._replace(rule="copy_torn") for each in torn)
     node.kill()
 

@@ -3,7 +3,7 @@
 import time
 from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor
-from functools import partial
+from functools import cache, partial
 from typing import TypeVar
 
 from kafka.record.default_records import DefaultRecordBatch
@@ -63,8 +63,9 @@ def check_replicas(stage: Stage, as_of_at: float) -> Views:
             jobs.append(partial(read_whole, stage, stage.operator.client(), node.name, place, as_of_at, replica))
     views = {view.place: view for view in together(jobs)}
 
+    @cache
     def was_said(text: str) -> bool:
-        return any(text in output for output in stage.operator.outputs) or bool(stage.site.logged(text))
+        return any(text in output for output in (*stage.operator.outputs, *stage.site.errors()))
 
     for view in views.values():
         stage.journal.report(records.judge_losses(ledger, view, was_said))

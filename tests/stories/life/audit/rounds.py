@@ -10,7 +10,7 @@ from life.clients import fleet, librdkafka, reading
 from life.clients.protocol import RETRIABLE
 from life.mix import DAY, HOUR, ROWS
 from life.oracle import records
-from life.oracle.facts import Finding, Place, View
+from life.oracle.facts import NEVER, Finding, Place, View
 from life.stage import Stage
 from life.waits import Unmet
 
@@ -72,7 +72,9 @@ def age(stage: Stage, views: Views) -> None:
                 raise Unmet(f"a transaction stays open at {stable} of {place}", place.topic)
             if place in tiered and max(tiered[place], client.offset(place, wire.EARLIEST)) < before.end:
                 raise Unmet(f"{place} is uploaded up to {tiered[place]}, not {before.end}", place.topic)
-            if topic.is_compacted and not topic.pauses and (old := records.superseded(before)):
+            # A quiet topic may never reach min.cleanable.dirty.ratio.
+            must_compact = topic.max_lag_s < NEVER or (topic.is_compacted and not stage.mix.has("quiet_topics"))
+            if must_compact and not topic.pauses and (old := records.superseded(before)):
                 if old <= reading.read(client, View("the leader", place, 0)).records.keys():
                     raise Unmet(f"{place} is not compacted", place.topic)
         if (count := sweeps(stage) - swept) < len(tiered):

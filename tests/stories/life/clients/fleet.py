@@ -5,7 +5,7 @@ from life.clients.librdkafka import RealMember, RealProducer
 from life.clients.producers import Steady, Transactional
 from life.clients.protocol import Client
 from life.clients.worker import Shared, Worker
-from life.mix import DAY, EVENTS, Mix
+from life.mix import DAY, EVENTS
 from life.oracle.consumers import Consumption
 
 GROUPS = {"prompt-group": 0, "lagging-group": 3 * DAY}
@@ -13,8 +13,8 @@ QUEUES = {"prompt-queue": 0, "lagging-queue": 5 * DAY}
 
 
 class Fleet:
-    def __init__(self, shared: Shared, mix: Mix, source_address: str) -> None:
-        self.shared, topics = shared, shared.ledger.topics
+    def __init__(self, shared: Shared, source_address: str) -> None:
+        self.shared, mix, topics = shared, shared.mix, shared.ledger.topics
         self.steady = {name: Steady(shared, name) for name in topics}
         self.other_producers: list[Worker] = []
         self.consumers: list[Consumer] = []

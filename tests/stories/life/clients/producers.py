@@ -7,6 +7,7 @@ from typing import Any
 
 from kafka.record.default_records import DefaultRecordBatchBuilder
 
+from checks import require
 from life.clients.payloads import Payload
 from life.clients.protocol import RETRIABLE, TRANSACTION, Client, Coordinator, Refused, Target
 from life.clients.worker import Shared, Worker
@@ -73,7 +74,7 @@ class Steady(Worker):
         session, self.session = self.session, None
         if not session or self.chance.random() < 0.2:
             session = Session(self.client)
-        for place in self.places:
+        for place in self.shared.active(self.places):
             session.send([self.shared.payloads.make(place) for _ in range(self.chance.randint(1, 5))])
         self.session = session
 
@@ -93,7 +94,8 @@ class Transactional(Worker):
         session, self.session = self.session, None
         if not session:
             session, self.transaction = Session(self.client, f"{self.name}-{self.generation}"), Transaction()
-        places = [place for topic in self.ledger.writable() for place in topic.places]
+        places = self.shared.active([place for topic in self.ledger.writable() for place in topic.places])
+        require(places, "no topic takes records")
         for place in self.chance.choices(places, k=2):
             self.add(session, place)
         if self.chance.randrange(self.mean_rounds) == 0:

@@ -9,7 +9,8 @@ from dataclasses import dataclass, field
 from life.clients.payloads import Payloads
 from life.clients.protocol import RETRIABLE, Client
 from life.journal import Journal
-from life.oracle.facts import Finding
+from life.mix import Mix
+from life.oracle.facts import Finding, Place
 from life.oracle.ledger import Ledger
 
 
@@ -18,6 +19,7 @@ class Shared:
     """What all clients of a history have in common."""
 
     seed: int
+    mix: Mix
     ledger: Ledger
     journal: Journal
     payloads: Payloads
@@ -25,6 +27,9 @@ class Shared:
     user: str | None
     catching_up: threading.Event = field(default_factory=threading.Event)
     """Once set, no consumer lags on purpose."""
+
+    def active(self, places: list[Place]) -> list[Place]:
+        return [place for place in places if not self.mix.is_quiet(place.topic, self.journal.day)]
 
     def client(self) -> Client:
         return Client(self.addresses, self.user)

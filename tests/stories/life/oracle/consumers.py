@@ -49,14 +49,16 @@ def judge_delivery(
             found.append(Finding("changed", place.topic, f"{what}, which no client wrote"))
         elif not write.may_be_committed and not any(write.sent_at < it.until_at > asked_at for it in ledger.all_risks):
             found.append(Finding("aborted_read", place.topic, f"{what}, which is not committed"))
-        elif accepted_at < asked_at and not write.may_repeat and accepted_at <= recovery_point(ledger, accepted_at):
+        elif accepted_at < asked_at and not write.may_repeat and accepted_at <= recovery_point(ledger, place, accepted_at):
             found.append(Finding("redelivered", place.topic, f"{what} after it had accepted it"))
     return found
 
 
-def recovery_point(ledger: Ledger, moment_at: float) -> float:
+def recovery_point(ledger: Ledger, place: Place, moment_at: float) -> float:
     """Returns the earliest time to which the state of this moment may have gone back."""
-    return min((risk.since_at for risk in ledger.all_risks if risk.until_at > moment_at), default=NEVER)
+    # Disks that were lost with another partition may have had the coordinator's log too.
+    risks = (it for it in ledger.all_risks if it.place == place or (it.since_at and not it.drops_offsets))
+    return min((risk.since_at for risk in risks if risk.until_at > moment_at), default=NEVER)
 
 
 def judge_locks(work: Consumption, place: Place, asked: int, locked: int) -> list[Finding]:
@@ -74,7 +76,7 @@ def judge_offset(ledger: Ledger, work: Consumption, place: Place, stored: int, n
 
     if (safe := last_before(NEVER)) is None:
         return []
-    safe = last_before(recovery_point(ledger, commits[safe].sent_at))
+    safe = last_before(recovery_point(ledger, place, commits[safe].sent_at))
     if safe is None or now >= commits[safe].time + OFFSET_RETENTION_S:
         return []
     if any(risk.drops_offsets and risk.place == place and risk.until_at > commits[safe].sent_at for risk in ledger.all_risks):

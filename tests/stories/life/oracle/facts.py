@@ -58,6 +58,8 @@ class Write:
     """Whether a stated rule allows its removal."""
     is_lost: bool = False
     """Whether the partition has continued without it."""
+    removed_time: float = NEVER
+    """When an audit first found it below the start of its partition."""
     deleted_time: float = NEVER
     """When its topic was deleted for good."""
 

@@ -16,6 +16,8 @@ class Ledger:
     risks: list[Risk] = field(default_factory=list)
     """Those whose outcome no audit has seen yet."""
     all_risks: list[Risk] = field(default_factory=list)
+    trims: dict[Place, tuple[int, float]] = field(default_factory=dict)
+    """The offset of the last DeleteRecords, and when it succeeded."""
     disturbed_s: float = 0
     """How long the actions have lasted. They may have delayed uploads by that much."""
     _by_place: dict[Place, list[Write]] = field(default_factory=lambda: defaultdict(list))

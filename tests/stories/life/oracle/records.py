@@ -72,6 +72,7 @@ def judge(ledger: Ledger, view: View) -> list[Finding]:
         else "acknowledged records are missing"
     )
     found = judge_present(ledger, view) + view.finding(rule, what, offsets(lost))
+    found += view.finding("not_deleted", "DeleteRecords has removed these records", trimmed(ledger, view))
     if not topic.is_compacted or view.obstacle:
         return found
     removed = absences.sure()
@@ -83,6 +84,12 @@ def judge(ledger: Ledger, view: View) -> list[Finding]:
     ]
     found += view.finding("compacted_early", "records within the minimum lag are gone", offsets(set(young) - set(lost)))
     return found + view.finding("revived", "deleted keys have a value again", back)
+
+
+def trimmed(ledger: Ledger, view: View) -> list[int]:
+    end, done_at = ledger.trims.get(view.place, (0, NEVER))
+    may_be_undone = any(it.place == view.place and it.since_at < done_at < it.until_at for it in ledger.all_risks)
+    return [offset for offset in view.records if offset < end] if done_at < view.as_of_at and not may_be_undone else []
 
 
 def order(write: Write) -> int:
@@ -145,8 +152,17 @@ def outcomes(ledger: Ledger, views: Iterable[View]) -> dict[Transaction, dict[bo
 
 
 def judge_transactions(ledger: Ledger, views: Iterable[View]) -> list[Finding]:
+    endangered_at = {risk.place: risk.until_at for risk in ledger.all_risks}
+
+    def suspect(writes: Iterable[Write]) -> str:
+        return max((write.place for write in writes), key=lambda place: endangered_at.get(place, 0)).topic
+
     return [
-        Finding("torn", None, " but ".join(f"{it.place} {'commits' if ok else 'aborts'} {it.offset}" for ok, it in parts.items()))
+        Finding(
+            "torn",
+            suspect(parts.values()),
+            " but ".join(f"{it.place} {'commits' if ok else 'aborts'} {it.offset}" for ok, it in parts.items()),
+        )
         for parts in outcomes(ledger, views).values()
         if len(parts) == 2
     ]
@@ -171,10 +187,13 @@ def learn(ledger: Ledger, views: list[View], now_at: float) -> None:
         absences = Absences(ledger, view)
         for write, is_explained in [(write, absences.is_explained(write)) for write in absences.writes]:
             write.may_go = is_explained
+            if (write.offset or 0) < view.start:
+                write.removed_time = min(write.removed_time, view.time)
             if ledger.risks_of(write) or ledger.may_be_undone(write.transaction):
                 write.acked_at, write.offset, write.is_lost = NEVER, None, not is_explained
         for offset, content in view.records.items():
             write = ledger.writes[content.number]
+            write.removed_time = NEVER
             write.may_repeat |= bool(ledger.risks_of(write))
             if write.is_finished:
                 write.offset, write.acked_at = offset, min(write.acked_at, now_at)

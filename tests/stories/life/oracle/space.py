@@ -42,15 +42,19 @@ def judge_bucket(ledger: Ledger, objects: Mapping[str, Collection[int]], now: fl
     for key, numbers in objects.items():
         # A table's file stays until the object with its last record has gone.
         span_s = SEGMENT_S + (DAY if key.endswith(".parquet") else 0)
-        for write in (ledger.writes[number] for number in numbers if number in ledger.writes):
+        writes = [ledger.writes[number] for number in numbers if number in ledger.writes]
+        # Whichever rule has moved the start, an object with only earlier records must go.
+        unused_since = max((write.removed_time for write in writes), default=NEVER)
+        for write in writes:
             topic = ledger.topics[write.place.topic]
             deadlines = {
                 "expired_stays": write.time + topic.retention_s + span_s + 2 * UPLOAD_DELAY_S + ledger.disturbed_s,
                 "erased_stays": erased.get(write, NEVER) + 2 * topic.max_lag_s,
+                "removed_stays": unused_since + UNDO_WINDOW_S,
                 "deleted_stays": write.deleted_time + UNDO_WINDOW_S,
             }
             for rule, deadline in deadlines.items():
-                if now > deadline + LEAPS_S and not topic.pauses:
+                if now > deadline + LEAPS_S:
                     late[rule, topic.name].setdefault(key, (now - deadline) / DAY)
     return [
         Finding(rule, topic, f"values of {topic} are {max(keys.values()):.1f} days overdue in {len(keys)} objects: {min(keys)}")

@@ -22,6 +22,7 @@ class Site:
     def __init__(self, home: Path, mix: Mix, clock: Clock) -> None:
         self.home, self.mix, self.clock, self.bucket = home, mix, clock, Bucket()
         self.processes: list[Node] = []
+        self._forgotten: set[str] = set()
         mount_memory(home / "disks", 16_384)
         self._shared = {**mix.broker_settings(), **(LOGINS if mix.has("acls") else {})}
         self.nodes = {number: self._broker(number) for number in range(1, mix.brokers + 1)}
@@ -64,9 +65,12 @@ class Site:
     def logged(self, *parts: str) -> list[str]:
         return [line for node in self.processes if node.process for line in node.logged(*parts)]
 
+    def forget_errors(self) -> None:
+        self._forgotten = set(self.logged())
+
     def errors(self) -> list[str]:
-        """Returns the different errors and warnings in the logs, without their fields."""
-        lines = (re.search(r" (?:ERROR|WARN) \S+ (.*?)(?: \w+=|$)", line) for line in self.logged())
+        """Returns the different errors and warnings since `forget_errors`, without their fields."""
+        lines = (re.search(r" (?:ERROR|WARN) \S+ (.*?)(?: \w+=|$)", line) for line in set(self.logged()) - self._forgotten)
         return sorted({f"log: {line[1]}" for line in lines if line})
 
     def preserve(self) -> None:
