@@ -48,6 +48,8 @@ pub(super) fn check_same(
     let own = ours.header();
     let is_same = match theirs.filter(|it| it.header().base_offset <= own.last_offset()) {
         None => is_compacted || own.record_count == 0,
+        // A source that compacts in its bucket leaves an empty batch without a producer.
+        Some(theirs) if is_compacted && is_rewritten(theirs, ours) => true,
         Some(theirs) => {
             let other = theirs.header();
             (
