@@ -18,6 +18,8 @@ from life.oracle.facts import Place, Transaction
 PASSING_ERRORS = {3, 5, 6, 7, 13, 14, 15, 16, 19, 20, 51, 55, 56}
 RETRY_S, DELIVERY_TIMEOUT_S = 0.15, 15
 PRODUCER_EXPIRY_S = DAY
+# More names would keep reaching unused partitions of __transaction_state, whose files would count as growth.
+NAMES_PER_JOB = 3
 
 
 class Session:
@@ -80,7 +82,7 @@ class Steady(Worker):
 
 
 class Transactional(Worker):
-    """Adds a batch to its transaction in each round. In the end it commits, aborts, or crashes and may never return."""
+    """Adds a batch to its transaction in each round. In the end it commits, aborts, or crashes and may return much later."""
 
     def __init__(self, shared: Shared, name: str, mean_rounds: int) -> None:
         super().__init__(shared, name)
@@ -93,7 +95,7 @@ class Transactional(Worker):
     def work(self) -> None:
         session, self.session = self.session, None
         if not session:
-            session, self.transaction = Session(self.client, f"{self.name}-{self.generation}"), Transaction()
+            session, self.transaction = Session(self.client, f"{self.name}-{self.generation % NAMES_PER_JOB}"), Transaction()
         places = self.shared.active([place for topic in self.ledger.writable() for place in topic.places])
         require(places, "no topic takes records")
         for place in self.chance.choices(places, k=2):
