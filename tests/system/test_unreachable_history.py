@@ -176,10 +176,13 @@ def test_a_cut_from_before_the_last_upload_does_not_rule_out_transactions(operat
     site.create("orders", COLD)
     site.cut()
     site.edit_files({"strandline.recovery.interval.ms": 0})
-    site.write("orders", numbered("orders"))
+    transaction = Transactions(Queue(site, "orders"))
+    transaction.write(b"aborted")
+    transaction.abort()
+    eventually(lambda: site.offset("orders", wire.LATEST) == 2, "the marker")
     site.await_cold("orders")
     site.empty(part="log")
-    take_away(*site.segment_objects())
+    take_away(max(site.segment_objects()))
     assert "aborted records may be served" in site.start().command("restore").stdout
     site.stop(1)
     with pytest.raises(AssertionError, match="aborted records may be served"):

@@ -110,6 +110,18 @@ impl Controller {
         self.metadata.image().bucket().cloned()
     }
 
+    /// Returns `false` if no client has ever begun a transaction here, and no import fills this topic.
+    pub(crate) fn may_have_transactions(&self, topic_id: strandline_types::TopicId) -> bool {
+        let image = self.metadata.image();
+        let topics = image.topics();
+        topics
+            .by_name(strandline_types::TRANSACTION_STATE_TOPIC)
+            .is_some()
+            || topics
+                .by_id(topic_id)
+                .is_some_and(|it| it.import().is_some())
+    }
+
     /// Waits until this broker has applied the controller's current metadata. Returns `false` if
     /// the controller does not respond.
     pub async fn has_newest_metadata(&self) -> bool {

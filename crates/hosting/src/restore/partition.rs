@@ -95,7 +95,13 @@ async fn compare(
         }
         false => None,
     };
-    if let Some(tiered) = tiered.as_ref().filter(|_| !accepts_loss) {
+    // The pieces can have the transactions of a finished import.
+    let may_have_transactions = host.controller.may_have_transactions(queued.topic_id)
+        || exported.is_some_and(|it| !it.pieces.is_empty());
+    if let Some(tiered) = tiered
+        .as_ref()
+        .filter(|_| !accepts_loss && may_have_transactions)
+    {
         check_producers(newest, local.as_deref(), exported, tiered).await?;
     }
     let tiered = tiered.map(|it| it.accept(&queued.id));
