@@ -99,12 +99,14 @@ def test_an_undeleted_topic_continues_without_that_object_if_the_loss_is_accepte
 
 
 @pytest.mark.expected_lines(NO_PRODUCERS, "missing")
-def test_a_partition_without_transactions_needs_no_segment_object_for_its_restore(operate):
-    site = operate(1).start()
+@pytest.mark.parametrize("has_cut", [True, False])
+def test_a_partition_without_transactions_needs_no_segment_object_for_its_restore(operate, has_cut):
+    site = operate(1, {} if has_cut else {"strandline.recovery.interval.ms": 0}).start()
     written = site.history("orders")
-    site.alter("orders", UPLOADS_STOP)
-    written |= site.write("orders", numbered("later"))
-    site.cut()
+    if has_cut:
+        site.alter("orders", UPLOADS_STOP)
+        written |= site.write("orders", numbered("later"))
+        site.cut()
     site.empty(part="log")
     restore = take_away(*site.segment_objects())
     succeeded(site.start().command("restore"))

@@ -21,7 +21,7 @@ fn topic_id(world: &World) -> strandline_types::TopicId {
 }
 
 #[tokio::test]
-async fn a_lost_log_is_restored_although_an_object_is_missing() {
+async fn a_lost_log_is_restored_without_its_last_object_if_the_loss_is_accepted() {
     let mut world = world_of(SETUP).await;
     write(&world, TIERED, 3).await;
     assert_eq!(tier_all(&world, TIERED).await, Some(2));
@@ -30,7 +30,9 @@ async fn a_lost_log_is_restored_although_an_object_is_missing() {
     }
     let lose_logs = |data_dir: &std::path::Path| fs::remove_dir_all(data_dir.join("log")).unwrap();
     world.restart_with(lose_logs).await;
-    world.consent_and_restore().await;
+    // S-31: this cluster has transactions, and no cut shows that none is open at the tiered end.
+    world.broker().replicas.consent_to_restore(true);
+    world.restore().await;
     assert_eq!(write(&world, TIERED, 1).await, 3);
 }
 
