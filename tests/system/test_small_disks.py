@@ -169,7 +169,7 @@ def test_a_partition_that_cannot_upload_does_not_stop_the_others(start, store):
     denied, healthy = BulkTopic(site, "denied", 1), BulkTopic(site, "healthy", 1)
     denied.send(70)
     healthy.send(100)
-    assert store.seen(fault=DENY)
+    eventually(lambda: store.seen(fault=DENY), "a denied upload")
     store.heal()
     denied.send(20)
     for topic in (denied, healthy):
