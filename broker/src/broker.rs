@@ -7,7 +7,7 @@ use strandline_config::LiveConfig;
 use strandline_console::Console;
 use strandline_env::{Clock, Pool, Tasks};
 use strandline_hosting::{
-    CleanerThreads, Controller, Host, LogDirs, ProducerIds, ReplicaManager, TableScheduler,
+    CleanerThreads, Controller, Host, LogDirs, ProducerIds, ReplicaManager, Tables,
 };
 use strandline_import::Importer;
 use strandline_log::TailBudget;
@@ -87,7 +87,7 @@ pub(crate) struct Broker {
     /// Pool for decompression.
     pub(crate) cpu: Pool,
     /// The tables, once tiering has started.
-    pub(crate) tables: OnceLock<TableScheduler>,
+    pub(crate) tables: OnceLock<Tables>,
     /// Limits the warnings about slow remote reads.
     pub(crate) slow_bucket: Throttle,
 }

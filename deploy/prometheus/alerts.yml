@@ -162,6 +162,13 @@ groups:
         annotations:
           summary: "{{ $value }} cuts are kept, because they have records that the cluster has lost"
           runbook_url: docs/operations/alerts.md#strandlinekeptcuts
+      - alert: StrandlineWorkHalted
+        expr: sum by (job, namespace, work) (strandline_halted_partitions{job="strandline"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The {{ $labels.work }} of {{ $value }} partitions has stopped, because it would have broken an invariant"
+          runbook_url: docs/operations/alerts.md#strandlineworkhalted
       - alert: StrandlineTableLostRows
         expr: sum by (job, namespace, topic) (strandline_table_lost_rows{job="strandline"}) > 0
         for: 5m

@@ -382,6 +382,21 @@ tests:
             exp_annotations:
               summary: 2 cuts are kept, because they have records that the cluster has lost
               runbook_url: docs/operations/alerts.md#strandlinekeptcuts
+  - name: "WorkHalted: each kind of work has its own alert"
+    interval: 1m
+    input_series:
+      - {series: 'strandline_halted_partitions{job="strandline",instance="a",work="export"}', values: 0 1x9}
+      - {series: 'strandline_halted_partitions{job="strandline",instance="b",work="export"}', values: 0 2x9}
+      - {series: 'strandline_halted_partitions{job="strandline",instance="b",work="restore"}', values: 0 0x9}
+    alert_rule_test:
+      - {alertname: StrandlineWorkHalted, eval_time: 1m}
+      - alertname: StrandlineWorkHalted
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {job: strandline, severity: critical, work: export}
+            exp_annotations:
+              summary: The export of 3 partitions has stopped, because it would have broken an invariant
+              runbook_url: docs/operations/alerts.md#strandlineworkhalted
   - name: "TableLostRows: the leaders' counts add up"
     interval: 1m
     input_series:

@@ -175,9 +175,8 @@ pub enum TieringError {
     /// A name that cannot be part of an object key.
     #[error("'{0}' cannot be part of an object key")]
     Name(String),
-    /// A manifest violates an invariant. This indicates a bug, or that the bucket was tampered
-    /// with.
-    #[error("the manifest breaks an invariant: {0}")]
+    /// A commit would break an invariant, and was not made. This indicates a bug.
+    #[error("the change breaks an invariant: {0}")]
     Invariant(#[from] Violation),
     /// An error shared by all readers of one chunk.
     #[error("{0}")]

@@ -1,4 +1,4 @@
-//! The ways in which a manifest can break an invariant.
+//! The ways in which a manifest or its change can break an invariant.
 
 use strandline_types::Offset;
 
@@ -62,6 +62,9 @@ pub enum Violation {
     /// Leader epochs or their offsets are out of order (T-8).
     #[error("T-8: leader epochs are out of order at epoch {0}")]
     Epochs(i32),
+    /// A round of compaction breaks this rule at an offset (K-1, K-2).
+    #[error("K-1: {1}, but compaction breaks that rule at offset {0}")]
+    Compaction(Offset, &'static str),
     /// H-1.
     #[error("the records below offset {0} would be removed without a reason")]
     RemovedWithoutReason(i64),

@@ -4,6 +4,7 @@
 //! sweep deletes them. **Retries**: after any failure, the next attempt reads the newest cut again.
 
 use std::collections::{HashMap, HashSet, VecDeque};
+use std::sync::atomic::Ordering;
 
 use strandline_config::Secret;
 use strandline_node::exported_image;
@@ -169,6 +170,14 @@ impl Exporter<'_> {
         let failure = responses.iter().find_map(|it| it.as_ref().err().cloned());
         let replies = responses.into_iter().flatten().collect();
         let next = next_cut::combine(&capture.image, (&newest.cut, newest.confirmed_ms), replies);
+        self.brokers
+            .own
+            .refused
+            .store(next.refused.len(), Ordering::Relaxed);
+        if let Some((partition, why)) = next.refused.first() {
+            let count = next.refused.len();
+            tracing::error!(partition, count, %why, "refused a change that breaks an invariant: the cut keeps an older state of these partitions. See docs/operations/alerts.md#strandlineworkhalted");
+        }
         if !may_be_incomplete && next.cut.has_new_stale_partition(&newest.cut) {
             return Err(failure.map_or(ExportFailure::Incomplete, ExportFailure::Brokers));
         }

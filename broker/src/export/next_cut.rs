@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 use strandline_metadata::Image;
-use strandline_recovery::{Content, Cut, ExportedLog, ExportedTopic, ObjectId};
+use strandline_recovery::invariants::{self, Violation};
+use strandline_recovery::{Content, Cut, ExportedLog, ExportedTopic, ObjectId, Update};
 use strandline_types::TopicId;
 
 use crate::export::messages::Reply;
@@ -14,6 +15,8 @@ pub(super) struct NextCut {
     pub(super) cut: Cut,
     /// The partitions and topics of which the predecessor has more, for none of the reasons of H-1.
     pub(super) set_back: Vec<String>,
+    /// The partitions whose updates break an invariant. They keep their state.
+    pub(super) refused: Vec<(String, Violation)>,
     /// Whether it drops records that must leave the bucket soon.
     pub(super) erases: bool,
 }
@@ -31,11 +34,16 @@ pub(super) fn combine(
         updates.extend(all.map(|(id, index, it)| ((id, index), it)));
     }
     let (mut topics, none) = (kept_topics(image, old), ExportedLog::default());
-    let (mut set_back, mut erased) = (Vec::new(), HashSet::new());
+    let (mut set_back, mut refused, mut erased) = (Vec::new(), Vec::new(), HashSet::new());
     for topic in image.topics().iter() {
         let next = |index| {
             let log = old.log(topic.id(), index).unwrap_or(&none);
-            let Some(update) = updates.remove(&(topic.id(), index)) else {
+            let update = updates.remove(&(topic.id(), index)).filter(|update| {
+                let checked = invariants::check_update((log, update), &objects, old.number + 1);
+                let name = || format!("{}-{index}", topic.name());
+                checked.map_err(|why| refused.push((name(), why))).is_ok()
+            });
+            let Some(update) = update else {
                 let stale_since_ms = log.stale_since_ms.or(Some(confirmed_ms));
                 return ExportedLog {
                     stale_since_ms,
@@ -45,22 +53,7 @@ pub(super) fn combine(
             if log.is_better_than(&update) {
                 set_back.push(format!("{}-{index}", topic.name()));
             }
-            let exported = update
-                .must_erase
-                .then(|| [&log.pieces[..], &update.log.pieces].concat());
-            let next = log.updated(update);
-            if let Some(exported) = exported {
-                let kept: HashSet<_> = next
-                    .pieces
-                    .iter()
-                    .map(|it| (it.object, it.position))
-                    .collect();
-                let dropped = exported
-                    .iter()
-                    .filter(|it| !kept.contains(&(it.object, it.position)));
-                erased.extend(dropped.map(|it| it.object));
-            }
-            next
+            apply(log, update, &mut erased)
         };
         let partitions = (0..).take(topic.partitions().len()).map(next).collect();
         let name = topic.name().clone();
@@ -87,8 +80,28 @@ pub(super) fn combine(
     NextCut {
         cut,
         set_back,
+        refused,
         erases: !erased.is_empty() || old.awaits_erasure(),
     }
+}
+
+/// Returns the new state, and adds the objects of the pieces that must leave the bucket soon to `erased`.
+fn apply(log: &ExportedLog, update: Update, erased: &mut HashSet<ObjectId>) -> ExportedLog {
+    if !update.must_erase {
+        return log.updated(update);
+    }
+    let exported = [&log.pieces[..], &update.log.pieces].concat();
+    let next = log.updated(update);
+    let kept: HashSet<_> = next
+        .pieces
+        .iter()
+        .map(|it| (it.object, it.position))
+        .collect();
+    let dropped = exported
+        .iter()
+        .filter(|it| !kept.contains(&(it.object, it.position)));
+    erased.extend(dropped.map(|it| it.object));
+    next
 }
 
 fn objects_of(log: &ExportedLog) -> impl Iterator<Item = ObjectId> {

@@ -3,14 +3,14 @@
 //! **Cancellation**: a hold and an attempt expire by themselves, in case the exporter dies.
 
 use std::collections::{HashMap, HashSet};
-use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::atomic::{AtomicI64, AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use strandline_console::Recovery;
 use strandline_env::{Background, Task};
-use strandline_hosting::{Captured, CommitHold, ExportSource, Host, LedPartition, health};
+use strandline_hosting::{Captured, CommitHold, Host, LedPartition, health};
 use strandline_node::history_messages::{Refusal, TakenCut};
 use strandline_recovery::{Catalogue, KeptCuts, Packer, RecoveryError, Resume};
 use strandline_telemetry::MetricsRegistry;
@@ -42,7 +42,8 @@ pub(crate) struct Participant {
     /// The monotonic time of the last cut that this broker took part in, or of its start.
     last_cut_ms: AtomicI64,
     attempt: Mutex<Option<Attempt>>,
-    source: ExportSource,
+    /// The partitions whose updates the last cut of this broker has refused.
+    pub(crate) refused: AtomicUsize,
     /// The commands that wait for the next cut.
     pub(super) demands: Mutex<Vec<oneshot::Sender<Result<TakenCut, Refusal>>>>,
     pub(super) demanded: Notify,
@@ -80,7 +81,7 @@ impl Participant {
             metrics: ExportMetrics::register(registry, &host.config, &host.clock),
             last_cut_ms: AtomicI64::new(host.clock.monotonic_ms()),
             attempt: Mutex::default(),
-            source: ExportSource::new(host),
+            refused: AtomicUsize::new(0),
             demands: Mutex::default(),
             demanded: Notify::new(),
         })
@@ -191,7 +192,7 @@ impl Participant {
             attempt.timers.push(self.after(MAX_HOLD, expire));
             let captured = led
                 .into_iter()
-                .filter_map(|it| Captured::take(it, &self.source));
+                .filter_map(|it| Captured::take(it, &self.host));
             attempt.add(captured.collect());
         })
     }
@@ -199,7 +200,7 @@ impl Participant {
     fn capture(&self, id: u64, is_wanted: impl Fn(&str) -> bool) -> Result<(), String> {
         let wanted = self.led(is_wanted).into_iter();
         let captured = wanted
-            .filter_map(|it| Captured::take(it, &self.source))
+            .filter_map(|it| Captured::take(it, &self.host))
             .collect();
         self.with(id, |attempt| attempt.add(captured))
     }
@@ -241,7 +242,7 @@ impl Participant {
         let logs = logs
             .into_iter()
             .filter_map(|(id, index, resume)| Some((captured.get(&(id, index))?, resume)));
-        let written = write::export_all(&self.host, &self.source, logs.collect(), packer).await;
+        let written = write::export_all(&self.host, logs.collect(), packer).await;
         let reply = written.map_err(|error| error.to_string())?;
         self.metrics
             .bytes
@@ -271,7 +272,7 @@ impl Participant {
         for (key, captured) in attempt.captured.iter() {
             captured.note_cut(
                 attempt.exported.as_ref().is_none_or(|it| it.contains(key)),
-                &self.source,
+                &self.host,
             );
         }
         self.host.expect_cut();

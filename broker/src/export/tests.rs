@@ -10,6 +10,15 @@ use crate::export::sweeper::sweep;
 
 /// Takes a complete cut, sweeps the catalogue, and returns the cut.
 pub(crate) async fn take_cut(broker: &Broker) -> Cut {
+    take(broker, false).await
+}
+
+/// Like [`take_cut`], but partitions may become stale.
+pub(crate) async fn take_incomplete_cut(broker: &Broker) -> Cut {
+    take(broker, true).await
+}
+
+async fn take(broker: &Broker, may_be_incomplete: bool) -> Cut {
     let (metadata, tls) = (&broker.metadata, &broker.network.tls);
     let peers = Peers::new(
         &broker.config,
@@ -26,7 +35,10 @@ pub(crate) async fn take_cut(broker: &Broker) -> Cut {
         identity: &identity.unwrap().unwrap(),
     };
     let mut newest = None;
-    exporter.export(&mut newest, false).await.unwrap();
+    exporter
+        .export(&mut newest, may_be_incomplete)
+        .await
+        .unwrap();
     let mut newest = newest.unwrap();
     let delay_ms = broker.config.get().strandline.tier_delete_delay_ms;
     if let Some(cut) = newest.begin_sweep()

@@ -1,6 +1,6 @@
 //! Exports the partitions that a broker has captured, in the order that needs the fewest uploads.
 
-use strandline_hosting::{BusyUploads, Captured, ExportError, ExportSource, Host};
+use strandline_hosting::{BusyUploads, Captured, ExportError, Host};
 use strandline_recovery::{Packer, Resume};
 
 use crate::export::messages::Reply;
@@ -19,7 +19,6 @@ enum Phase {
 /// Uploads the new records. Fails only if the cut must do without all of them.
 pub(super) async fn export_all(
     host: &Host,
-    source: &ExportSource,
     logs: Vec<(&Captured, Resume)>,
     mut packer: Packer,
 ) -> Result<Reply, ExportError> {
@@ -46,7 +45,7 @@ pub(super) async fn export_all(
             busy.wait(it).await;
         }
         let (topic_id, index) = it.partition.identity();
-        match it.export(&resume, &mut packer, source).await {
+        match it.export(&resume, &mut packer, host).await {
             Ok(update) => reply.updates.push((topic_id, index, update)),
             Err(error @ ExportError::Upload(_)) => return Err(error),
             Err(ExportError::Chain(error)) if error.is_retriable() => return Err(error.into()),

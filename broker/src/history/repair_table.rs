@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use strandline_hosting::{LedPartition, RepairRequest, TableScheduler};
+use strandline_hosting::{LedPartition, RepairRequest, Tables};
 use strandline_lake::RepairOptions;
 use strandline_node::history_messages::Refusal;
 use strandline_node::table_messages::{LostFile, RepairTable, Repairing};
@@ -53,7 +53,7 @@ pub(crate) fn describe(broker: &Broker, request: &RepairTable) -> Result<Vec<Rep
         room -= lost.len();
         all.push(Repairing {
             partition,
-            has_table: tables.has_table(&led),
+            has_table: led.has_table(),
             is_accepted,
             is_done: status.is_done,
             files: status.files as u64,
@@ -67,7 +67,7 @@ pub(crate) fn describe(broker: &Broker, request: &RepairTable) -> Result<Vec<Rep
     Ok(all)
 }
 
-fn tables(broker: &Broker) -> Result<&TableScheduler, Refusal> {
+fn tables(broker: &Broker) -> Result<&Tables, Refusal> {
     broker.tables.get().ok_or_else(|| {
         Refusal::Invalid(
             "the broker writes no tables, because it has no bucket to write to".to_owned(),

@@ -23,7 +23,7 @@ use bytes::Bytes;
 use strandline_env::Shutdown;
 use strandline_hosting::replication::{damage, isr};
 use strandline_hosting::{
-    Followed, Follower, FollowerPosition, Host, LeaderOffsets, Partition, Side, Throttles,
+    Followed, Follower, FollowerPosition, Host, LeaderOffsets, Partition, Side, Throttles, work,
 };
 use strandline_log::{EpochEnd, LogError};
 use strandline_telemetry::Throttle;
@@ -62,6 +62,11 @@ const REPEATED_LINE_INTERVAL_MS: i64 = 10_000;
 
 /// Runs a fetcher for each leader of a local partition, until shutdown.
 pub(crate) fn start(broker: &Arc<Broker>, shutdown: &Shutdown) {
+    let restarts = restart::Restarts {
+        broker: Arc::clone(broker),
+        peers: Arc::new(broker.peers()),
+    };
+    work::schedule(&broker.host(), restarts, shutdown);
     let (of, shutdown) = (Arc::clone(broker), shutdown.clone());
     broker.tasks.spawn("follow leaders", async move {
         let mut known = HashSet::new();
@@ -233,7 +238,7 @@ impl Fetcher {
         let position = position.filter(|at| at.leader == self.leader)?;
         let pause = if position.needs_copy {
             if !damage::must_leave_before_copy(partition) {
-                restart::begin(&self.broker, partition, &position);
+                restart::ask(partition, &position, None);
             }
             RESTART_BACKOFF
         } else if Follower::of(partition).should_skip_tiered()
@@ -241,7 +246,7 @@ impl Fetcher {
         {
             // Try to skip the records that are already tiered. If the bucket is unavailable, the
             // follower fetches them from the leader after the pause.
-            restart::begin(&self.broker, partition, &position);
+            restart::ask(partition, &position, None);
             RESTART_BACKOFF
         } else if self.is_throttled(partition)
             && !self.broker.replicas.throttles().has_room(Side::Follower)
@@ -294,7 +299,7 @@ impl Fetcher {
         match ErrorCode::from_code(data.error_code) {
             Some(ErrorCode::None) => {}
             Some(ErrorCode::OffsetMovedToTieredStorage | ErrorCode::OffsetOutOfRange) => {
-                restart::begin(&self.broker, partition, position);
+                restart::ask(partition, position, None);
                 return Outcome::Wait(RESTART_BACKOFF);
             }
             _ => {
@@ -341,7 +346,7 @@ impl Fetcher {
                     records,
                     offsets,
                 };
-                restart::begin_with(&self.broker, partition, position, first);
+                restart::ask(partition, position, Some(first));
                 Outcome::Wait(RESTART_BACKOFF)
             }
             Ok(Followed::MustCopyAgain) => {
@@ -349,7 +354,7 @@ impl Fetcher {
                     is_outdated: true,
                     ..*position
                 };
-                restart::begin(&self.broker, partition, &position);
+                restart::ask(partition, &position, None);
                 Outcome::Wait(RESTART_BACKOFF)
             }
             Ok(Followed::MustPrepare) => {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use strandline_env::{PoolError, Shutdown, TaskPanic, freed_memory, huge_pages};
 use strandline_hosting::Applied;
-use strandline_hosting::tiering::{local_retention, scheduler};
+use strandline_hosting::tiering::{deletion, local_retention};
 use strandline_metadata::Image;
 use strandline_types::{
     CONSUMER_OFFSETS_TOPIC, SHARE_GROUP_STATE_TOPIC, TRANSACTION_STATE_TOPIC, TopicName,
@@ -117,7 +117,7 @@ pub(crate) async fn apply_image(
         }
     }
     if !change.stopped.is_empty() {
-        scheduler::delete_remote(&broker.host(), change.stopped);
+        deletion::delete_remote(&broker.host(), change.stopped);
     }
     if settings_changed && broker.listeners.are_open() {
         reconfigure(broker).await;

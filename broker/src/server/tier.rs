@@ -6,8 +6,7 @@ use prometheus_client::registry::Registry;
 use strandline_bucket::{Bucket, BucketOptions, CloudService, CloudSigner, OpenBucketError};
 use strandline_config::{BrokerConfig, CatalogAuth};
 use strandline_env::{Background, Clock, Shutdown};
-use strandline_hosting::TableScheduler;
-use strandline_hosting::tiering::scheduler;
+use strandline_hosting::{Tables, work};
 use strandline_lake::{Catalog, CatalogLogin, CatalogOptions, Lake, LakeMetrics};
 use strandline_node::{bucket_options, schema_registry};
 use strandline_telemetry::MetricsRegistry;
@@ -98,7 +97,7 @@ impl Store {
     }
 }
 
-/// Starts the uploads and the conversions to tables, if the cold tier is enabled.
+/// Starts the leaders' background work, if the cold tier is enabled.
 pub(super) fn start_tiering(broker: &Broker, registry: &MetricsRegistry, shutdown: &Shutdown) {
     let (host, metadata) = (&broker.host(), &broker.metadata);
     let Some(tier) = host.replicas.tier() else {
@@ -112,8 +111,9 @@ pub(super) fn start_tiering(broker: &Broker, registry: &MetricsRegistry, shutdow
     };
     let catalog = catalog_options(&host.config.get(), &host.clock)
         .map(|it| Catalog::new(it, host.clock.clone()));
-    let tables = TableScheduler::new(host, metadata, lake, catalog, shutdown);
-    scheduler::start(host, broker.tables.get_or_init(|| tables).clone(), shutdown);
+    let tables = Tables::new(host, metadata, lake, catalog, shutdown);
+    let tables = broker.tables.get_or_init(|| tables);
+    work::start(host, metadata, (tables, &broker.cleaner), shutdown);
 }
 
 /// Returns `None` if the broker has no Iceberg catalogue.

@@ -2,6 +2,5 @@
 
 pub(crate) mod busy;
 pub(crate) mod captured;
-mod erasures;
 pub(crate) mod error;
-pub(crate) mod source;
+mod source;

@@ -20,6 +20,7 @@ pub(crate) mod survey;
 use std::sync::Arc;
 
 use strandline_env::Shutdown;
+use strandline_partition::work::Store;
 
 use crate::host::Host;
 use crate::tiering::relief::leaders;
@@ -52,7 +53,7 @@ pub fn verdict(host: &Host) -> Verdict {
 
 /// Returns `true` if the last tests of the store have failed. A single broker with enough disk space runs none.
 pub fn is_store_down(host: &Host) -> bool {
-    *host.replicas.neighbours().health.store.lock() == state::Store::Down
+    host.replicas.neighbours().pressures().store == Store::Down
 }
 
 /// Waits until this broker has a fault that can stop its uploads without an error.

@@ -1,7 +1,7 @@
 //! The background work that protects history: the second clock, and the undo window.
 
 mod empty_holds;
-mod hiding;
+pub(crate) mod hiding;
 mod purging;
 mod time_checks;
 
@@ -18,10 +18,9 @@ pub fn start(host: &Host, metadata: &Metadata, shutdown: &Shutdown) {
     let source = time_checks::Source::of(host, metadata, &tier);
     let (host, metadata, shutdown) = (host.clone(), metadata.clone(), shutdown.clone());
     host.tasks.clone().spawn("protect history", async move {
-        let work = futures::future::join5(
+        let work = futures::future::join4(
             empty_holds::run(&host, &metadata, &tier),
             time_checks::run(&host, source),
-            hiding::run(&host, &metadata),
             purging::end_windows(&host, &metadata),
             purging::delete_records(&host, &metadata, &tier),
         );

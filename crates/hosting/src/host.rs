@@ -1,10 +1,11 @@
 //! [`Host`], the shared context of the background tasks that work on a broker's partitions.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use strandline_config::LiveConfig;
 use strandline_env::{Clock, Pool, Tasks};
+use strandline_types::millis_or_zero;
 
 use crate::controller::Controller;
 use crate::disks::log_dirs::LogDirs;
@@ -35,12 +36,20 @@ impl Host {
     pub fn expect_cut(&self) {
         let config = self.config.get();
         let ours = &config.strandline;
-        let by_ms = match ours.recovery_interval_ms > 0 && ours.recovery_untiered_enable {
-            true => self.clock.monotonic_ms() + config.cut_timeout_ms(),
-            false => i64::MIN,
-        };
-        let next_cut_by_ms = &self.replicas.neighbours().next_cut_by_ms;
-        next_cut_by_ms.store(by_ms, Ordering::Relaxed);
+        let is_on = ours.recovery_interval_ms > 0 && ours.recovery_untiered_enable;
+        let by_ms = is_on.then(|| self.clock.monotonic_ms() + config.cut_timeout_ms());
+        self.replicas.neighbours().pressures.lock().next_cut_by_ms = by_ms;
+    }
+
+    /// Returns `remote.log.manager.task.interval.ms`, but at most a second. Checking a partition is very cheap.
+    pub(crate) fn scan_interval(&self) -> Duration {
+        millis_or_zero(
+            self.config
+                .get()
+                .settings
+                .remote_log_manager_task_interval_ms
+                .clamp(1, 1000),
+        )
     }
 
     /// Waits until a broker needs a cut to free its disk.

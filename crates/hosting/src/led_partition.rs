@@ -1,12 +1,14 @@
-//! All that the export, the tables and `topics upload` may do with a partition. They keep their own state.
+//! All that the export, the tables and `topics upload` may do with a partition.
 
+use std::any::Any;
 use std::ops::Range;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
-use strandline_config::TopicConfig;
+use strandline_config::{TableFormat, TopicConfig};
 use strandline_env::Pool;
 use strandline_log::Log;
+use strandline_partition::tiering::Progress;
+use strandline_partition::work::{Exports, Jobs, Kind, Memory};
 use strandline_tiering::{RemotePartition, TieringError};
 use strandline_types::{LeaderEpoch, Offset, TopicId, TopicPartition};
 
@@ -121,16 +123,7 @@ impl LedPartition {
     /// Returns `true` if nothing keeps tiering from uploading the records below `end`.
     pub(crate) fn can_tier_now(&self, end: Offset) -> bool {
         let partition = &self.partition;
-        partition
-            .neighbours
-            .demands
-            .is_served
-            .load(Ordering::Relaxed)
-            && !partition
-                .neighbours
-                .demands
-                .is_over_rate
-                .load(Ordering::Relaxed)
+        partition.neighbours.pressures().may_upload
             && !demand::is_blocked(partition)
             && !demand::awaits_cut(partition, end)
     }
@@ -179,10 +172,7 @@ impl LedPartition {
 
     pub(crate) fn store_space(&self) -> StoreSpace {
         let partition = &self.partition;
-        let is_above = partition
-            .neighbours
-            .is_above_watermark
-            .load(Ordering::Relaxed);
+        let is_above = partition.neighbours.pressures().is_above_watermark;
         if snapshot::is_store_full(partition) {
             StoreSpace::Full
         } else if is_above && snapshot::is_store_on_log_disk(partition) {
@@ -192,11 +182,58 @@ impl LedPartition {
         }
     }
 
+    /// Returns `true` if the partition's table is enabled, or has files.
+    pub fn has_table(&self) -> bool {
+        self.config().strandline_table_format != TableFormat::None
+            || self.with_progress(|it| it.has_table_files) == Some(true)
+    }
+
+    /// Uses the term's tiering state, unless the term has ended.
+    pub(crate) fn with_progress<T>(&self, work: impl FnOnce(&mut Progress) -> T) -> Option<T> {
+        self.partition.with_progress(self.epoch, work)
+    }
+
+    /// Uses the state of the term's exports, unless the term has ended.
+    pub(crate) fn with_exports<T>(&self, work: impl FnOnce(&mut Exports) -> T) -> Option<T> {
+        Some(work(
+            &mut self.partition.replica().term_since(self.epoch)?.exports,
+        ))
+    }
+
+    /// Uses the term's background work, unless the term has ended.
+    pub(crate) fn with_jobs<T>(&self, kind: Kind, work: impl FnOnce(&mut Jobs) -> T) -> Option<T> {
+        let mut replica = self.partition.replica();
+        replica.term_since(self.epoch)?;
+        replica.jobs(kind).map(work)
+    }
+
+    /// Returns the data that a kind of work keeps in the term. Creates it if there is none.
+    pub(crate) fn memory<T: Any + Send + Sync>(
+        &self,
+        kind: Kind,
+        create: impl FnOnce() -> Option<T>,
+    ) -> Option<Arc<T>> {
+        let known = self.with_jobs(kind, |it| it.memory(kind))?.or_else(|| {
+            // The creation and the drop of the data may take the partition's lock.
+            let new: Memory = Arc::new(create()?);
+            self.with_jobs(kind, |it| {
+                if it.memory(kind).is_none() {
+                    it.remember(kind, Some(Arc::clone(&new)));
+                }
+                it.memory(kind)
+            })?
+        });
+        known?.downcast().ok()
+    }
+
+    /// Asks for the next step of the partition's table.
+    pub(crate) fn wake_table(&self) {
+        self.partition.ask_for(Kind::Table);
+    }
+
     /// Returns `true` if another cluster writes to the chain.
     pub(crate) fn is_contested(&self) -> bool {
-        self.partition
-            .with_progress(self.epoch, |it| it.is_contested)
-            == Some(true)
+        self.with_progress(|it| it.is_contested) == Some(true)
     }
 
     /// Fails if the chain does not belong to this log, or has lost manifests that a commit would
@@ -216,8 +253,7 @@ impl LedPartition {
 
     /// Tells tiering which stable offsets the newest cut has.
     pub(crate) fn set_cut(&self, offsets: Range<Offset>) {
-        self.partition
-            .with_progress(self.epoch, |progress| progress.in_cut = offsets);
+        self.with_progress(|progress| progress.in_cut = offsets);
     }
 
     /// Reports a damaged batch. Returns whether another replica takes over, or `None` after the term.

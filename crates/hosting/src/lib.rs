@@ -5,7 +5,8 @@
 //!
 //! - Requests use an [`Appender`] and [`reads`].
 //! - [`replication`] copies records between brokers, and [`tiering`] moves them to the bucket.
-//! - The export ([`Captured`]) and the tables ([`TableScheduler`]) see only a [`LedPartition`].
+//! - [`work`] schedules each partition's background jobs.
+//! - The export ([`Captured`]) and the tables ([`Tables`]) see only a [`LedPartition`].
 //! - [`restore_task`] fills lost logs from the bucket, and [`history`] runs the undo window.
 //! - [`disks`] places, moves and compacts the logs, and [`health`] reports bad disks and a lost bucket.
 //!
@@ -32,6 +33,7 @@ mod restore;
 mod second_clock;
 mod tables;
 pub mod tiering;
+pub mod work;
 
 pub use appender::Appender;
 pub use controller::Controller;
@@ -43,7 +45,6 @@ pub use disks::requested_moves::{RequestedMove, RequestedMoves};
 pub use export::busy::BusyUploads;
 pub use export::captured::Captured;
 pub use export::error::ExportError;
-pub use export::source::ExportSource;
 pub use host::Host;
 pub use led_partition::{CommitHold, LedPartition};
 pub use partition::chain::Chain;
@@ -63,4 +64,4 @@ pub use restore::error::RestoreError;
 pub use restore::producers::need_of_producers;
 pub use restore::task as restore_task;
 pub use restore::waiting::Obstacle;
-pub use tables::{RepairRequest, RepairStatus, TableScheduler};
+pub use tables::{RepairRequest, RepairStatus, Tables};

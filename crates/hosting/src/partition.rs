@@ -28,6 +28,7 @@ use strandline_env::Clock;
 use strandline_log::{Log, LogConfig, LogError};
 use strandline_metadata::PartitionImage;
 use strandline_partition::tiering::Progress;
+use strandline_partition::work::{Failure, Jobs, Kind, Memory};
 use strandline_partition::{Assignment, Ended, Members, Role, StopReason};
 use strandline_replication::LeaderContext;
 use strandline_types::{BrokerId, LeaderEpoch, Offset, TopicId, TopicPartition};
@@ -158,7 +159,7 @@ impl Partition {
     }
 
     /// Ends all waits for a role that is over.
-    fn release(&self, Ended(waiters): Ended<Wait>, error: CommitError) {
+    fn release(&self, Ended(waiters, _jobs): Ended<Wait>, error: CommitError) {
         Wait::end_all(waiters, Err(error));
         self.room.notify_progress();
         self.watchers.wake();
@@ -207,6 +208,32 @@ impl Partition {
         work: impl FnOnce(&mut Progress) -> T,
     ) -> Option<T> {
         Some(work(&mut self.replica().term_since(epoch)?.tiering))
+    }
+
+    /// Uses the role's background work, if the role does this kind.
+    pub(crate) fn with_jobs<T>(&self, kind: Kind, work: impl FnOnce(&mut Jobs) -> T) -> Option<T> {
+        self.replica().jobs(kind).map(work)
+    }
+
+    /// Makes the scheduler look at this partition before its next scan.
+    pub fn ask_for(&self, kind: Kind) {
+        self.neighbours.demands.add(kind, self.identity());
+    }
+
+    /// Keeps data for a kind of work until the role ends, and returns the data that is no longer kept.
+    pub fn remember(&self, kind: Kind, mut memory: Option<Memory>) -> Option<Memory> {
+        self.with_jobs(kind, |it| memory = it.remember(kind, memory.take()));
+        memory
+    }
+
+    /// Returns `None` unless the role's last job of this kind has failed.
+    pub(crate) fn failure(&self, kind: Kind) -> Option<Failure> {
+        self.with_jobs(kind, |it| it.failure(kind))?
+    }
+
+    /// Returns `true` if this kind of work has stopped, because it would have broken an invariant.
+    pub fn is_halted(&self, kind: Kind) -> bool {
+        self.with_jobs(kind, |it| it.is_halted(kind)) == Some(true)
     }
 
     /// Returns the leader epoch if this broker leads.
@@ -341,7 +368,7 @@ impl Partition {
 
     fn note_end_of_tiering(&self) {
         if self.has_ended_tiering() {
-            self.neighbours.tiering_may_end.notify_one();
+            self.neighbours.demands.tiering_may_end.notify_one();
         }
     }
 

@@ -1,7 +1,4 @@
-//! Runs one worker for each led partition that has a table, and limits their concurrency.
-//!
-//! The tier scheduler offers the partitions. Without a table, there is no task and no timer. Tiering
-//! never waits for a worker.
+//! The work on tables: each job is one step of one partition's table. Tiering never waits for one.
 
 mod exchange;
 mod gauges;
@@ -9,46 +6,34 @@ mod registration;
 mod repairs;
 mod shared;
 mod source;
+mod table;
 mod worker;
 
-use std::collections::HashMap;
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
+use std::time::Duration;
 
+use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use strandline_config::TableFormat;
 use strandline_env::Shutdown;
 use strandline_lake::{Catalog, Lake};
 use strandline_metadata::Metadata;
-use strandline_tiering::{RemotePartition, TopicLabel};
-use strandline_types::TopicId;
-use tokio::sync::{Notify, Semaphore};
+use strandline_partition::work::{Kind, Need, Outcome, Room};
 
 use crate::host::Host;
 use crate::led_partition::LedPartition;
-use exchange::Exchange;
+use crate::partition::Partition;
+use crate::work::scheduler::{Job, Scan, Work};
 pub use repairs::{RepairRequest, RepairStatus};
 use shared::Shared;
-use worker::Worker;
+use table::Table;
 
 /// The tables of a broker. Cheap to clone.
 #[derive(Debug, Clone)]
-pub struct TableScheduler {
-    shared: Arc<Shared>,
-    topics: Arc<Mutex<HashMap<TopicId, Topic>>>,
-}
+pub struct Tables(Arc<Shared>);
 
-/// A topic that has workers.
-#[derive(Debug)]
-struct Topic {
-    label: TopicLabel,
-    exchange: Arc<Mutex<Exchange>>,
-    /// Wakes the worker of each partition.
-    workers: HashMap<i32, Arc<Notify>>,
-}
-
-impl TableScheduler {
-    /// Creates the scheduler.
+impl Tables {
+    /// Creates the tables. [`crate::work::start`] starts their work.
     pub fn new(
         host: &Host,
         metadata: &Metadata,
@@ -56,137 +41,105 @@ impl TableScheduler {
         catalog: Option<Catalog>,
         shutdown: &Shutdown,
     ) -> Self {
-        let shared = Shared {
+        Self(Arc::new(Shared {
             host: host.clone(),
             metadata: metadata.clone(),
             shutdown: shutdown.clone(),
             lake,
             catalog: catalog.map(Arc::new),
-            turns: Semaphore::new(host.config.get().strandline.table_workers),
-            history_bytes: AtomicU64::new(0),
-            pace: Mutex::default(),
-            with_files: Mutex::default(),
-        };
-        Self {
-            shared: Arc::new(shared),
-            topics: Arc::default(),
-        }
-    }
-
-    /// Records whether a chain has files of a table. They need retention even if it is disabled.
-    pub(crate) fn note_files(&self, remote: &RemotePartition) {
-        let has_files =
-            remote.has_table() && matches!(remote.table(), Ok(Some(state)) if state.has_files());
-        let key = (remote.id().topic_id, remote.id().partition);
-        match has_files {
-            true => self.shared.with_files.lock().insert(key),
-            false => self.shared.with_files.lock().remove(&key),
-        };
-    }
-
-    /// Forgets the files of deleted topics.
-    pub(crate) fn forget_removed(&self) {
-        let mut with_files = self.shared.with_files.lock();
-        let image = self.shared.metadata.image();
-        with_files.retain(|(topic_id, _)| image.topics().by_id(*topic_id).is_some());
-    }
-
-    /// Starts or wakes the partition's worker, if the partition has a table.
-    pub(crate) fn offer(&self, partition: LedPartition) {
-        let (topic_id, index) = partition.identity();
-        if !self.has_table(&partition) {
-            return;
-        }
-        let mut topics = self.topics.lock();
-        let topic = topics.entry(topic_id).or_insert_with(|| {
-            let label = TopicLabel::of(partition.id().topic.as_str());
-            self.shared.lake.metrics.add_topic(&label);
-            Topic {
-                label,
-                exchange: Arc::default(),
-                workers: HashMap::new(),
-            }
-        });
-        if let Some(wake) = topic.workers.get(&index) {
-            return wake.notify_one();
-        }
-        let wake = Arc::clone(topic.workers.entry(index).or_default());
-        let worker = Worker::new(&self.shared, partition, &topic.exchange, wake);
-        let (scheduler, shutdown) = (self.clone(), self.shared.shutdown.clone());
-        self.shared.host.tasks.spawn("a table", async move {
-            // A panic is logged, and must not stop the broker. The next scan starts a new worker.
-            let task = strandline_env::spawn("work on a table", async move {
-                shutdown.run_until(worker.run()).await;
-            });
-            task.join().await;
-            scheduler.ended(topic_id, index);
-        });
+            history: Mutex::default(),
+            topics: Mutex::default(),
+        }))
     }
 
     /// Starts the repair of some partitions of one topic. A partition that is busy with another request ignores it.
     pub fn start_repair(&self, partitions: &[LedPartition], request: RepairRequest) {
-        partitions.iter().for_each(|it| self.offer(it.clone()));
-        let topics = self.topics.lock();
-        let Some(topic) = partitions
-            .first()
-            .and_then(|it| topics.get(&it.identity().0))
-        else {
+        let tables: Vec<_> = partitions
+            .iter()
+            .filter_map(|it| Table::of(it, &self.0))
+            .collect();
+        let Some(first) = tables.first() else {
             return;
         };
-        let (mut exchange, mut is_new) = (topic.exchange.lock(), false);
-        for (_, index) in partitions.iter().map(LedPartition::identity) {
-            if let Some(wake) = topic.workers.get(&index)
-                && exchange.repairs.start(index, request)
-            {
-                is_new = true;
-                wake.notify_one();
-            }
+        let (mut exchange, mut is_new) = (first.exchange.lock(), false);
+        for table in &tables {
+            is_new |= exchange
+                .repairs
+                .start(table.partition.identity().1, request);
+            table.partition.wake_table();
         }
         if is_new {
             exchange.tables.values().for_each(|it| it.request_check());
-            self.shared.lake.registry.iter().for_each(|it| it.forget());
+            self.0.lake.registry.iter().for_each(|it| it.forget());
         }
     }
 
     /// Returns `None` unless the partition has accepted the request with this id. One without a table is done.
     pub fn repair_status(&self, partition: &LedPartition, id: u64) -> Option<RepairStatus> {
-        let (topic_id, index) = partition.identity();
-        if !self.has_table(partition) {
+        if !partition.has_table() {
             return Some(RepairStatus {
                 is_done: true,
                 ..RepairStatus::default()
             });
         }
-        self.topics
-            .lock()
-            .get(&topic_id)?
+        let table = Table::of(partition, &self.0)?;
+        table
             .exchange
             .lock()
             .repairs
-            .status(index, id)
+            .status(partition.identity().1, id)
     }
 
-    /// Returns `true` if the partition's table is enabled, or has files.
-    pub fn has_table(&self, partition: &LedPartition) -> bool {
-        partition.config().strandline_table_format != TableFormat::None
-            || self
-                .shared
-                .with_files
-                .lock()
-                .contains(&partition.identity())
+    fn table(&self, partition: &Arc<Partition>) -> Option<Arc<Table>> {
+        Table::of(&LedPartition::of(partition)?, &self.0)
+    }
+}
+
+impl Work for Tables {
+    const KIND: Kind = Kind::Table;
+    const FAILURE: &'static str = "the table cannot be updated, will try again";
+
+    fn room(&mut self) -> Room {
+        Room::of(self.0.host.config.get().strandline.table_workers)
     }
 
-    fn ended(&self, topic_id: TopicId, index: i32) {
-        let mut topics = self.topics.lock();
-        let Some(mut topic) = topics.remove(&topic_id) else {
-            return;
-        };
-        topic.workers.remove(&index);
-        if !topic.workers.is_empty() {
-            topics.insert(topic_id, topic);
-        } else if topics.values().all(|other| other.label != topic.label) {
-            // A recreated topic continues the series.
-            self.shared.lake.metrics.remove_topic(&topic.label);
+    fn interval(&self) -> Option<Duration> {
+        Some(self.0.host.scan_interval())
+    }
+
+    async fn scan(&mut self) -> Scan {
+        let replicas = &self.0.host.replicas;
+        let mut led = replicas.led_matching(|it| it.strandline_table_format != TableFormat::None);
+        // A disabled table may still have files.
+        let open = self
+            .0
+            .open()
+            .into_iter()
+            .filter_map(|(id, index)| replicas.by_id(id, index).ok());
+        led.extend(open.filter(|it| it.config().strandline_table_format == TableFormat::None));
+        let checked = led.len();
+        let due = led
+            .into_iter()
+            .filter_map(|it| self.need(&it).map(|need| (it, need)));
+        Scan {
+            due: due.collect(),
+            checked,
         }
+    }
+
+    fn need(&mut self, partition: &Arc<Partition>) -> Option<Need> {
+        // Only a step can show that the failures are over.
+        (self.table(partition)?.is_due() || partition.failure(Self::KIND).is_some())
+            .then(Need::default)
+    }
+
+    fn start(&mut self, Job { partition, .. }: Job) -> BoxFuture<'static, Outcome> {
+        let table = self.table(&partition);
+        Box::pin(async move {
+            match table {
+                Some(table) => table.step(&partition).await,
+                None => Outcome::DONE,
+            }
+        })
     }
 }

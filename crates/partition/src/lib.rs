@@ -2,6 +2,7 @@
 //!
 //! - `role.rs` says which broker leads, and what ends when that changes ([`Replica`]).
 //! - `tiering/plan.rs` says why a range is uploaded or deleted now ([`tiering::next_step`]).
+//! - `work/lane.rs` says whose background job starts next ([`work::Lane`]).
 //!
 //! `crates/hosting` runs this code with real logs and buckets, and `crates/simulation` with
 //! simulated ones.
@@ -13,6 +14,7 @@ mod role;
 mod storage;
 pub mod tiering;
 mod waiters;
+pub mod work;
 
 pub use damage::Damage;
 pub use members::{Assignment, Members};

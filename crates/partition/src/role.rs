@@ -6,8 +6,8 @@
 //! | event | what ends |
 //! |---|---|
 //! | the leader gets a new epoch | appends and bucket writes of the old epoch that are still on their way, and the followers' progress |
-//! | the leader follows or stops | the whole [`Term`]: also its waiters, its tiering work and its cached manifest |
-//! | a follower gets a new leader or epoch | its [`Following`]: fetches in flight, reads by consumers, and the reported tiered end |
+//! | the leader follows or stops | the whole [`Term`]: also its waiters, its background work and its cached manifest |
+//! | a follower gets a new leader or epoch | its [`Following`]: fetches in flight, a restart of its log, reads by consumers, and the reported tiered end |
 //! | a follower leads or stops | also its cached manifest |
 //!
 //! Slow work remembers the epoch in which it started, and returns through [`Replica::term_since`]
@@ -21,6 +21,7 @@ use crate::members::{Assignment, Members};
 use crate::storage::{ChainHandle, ReplicaLog};
 use crate::tiering::Progress;
 use crate::waiters::Waiters;
+use crate::work::{Exports, Jobs, Kind};
 
 /// What this broker does for a partition. `W` is a waiting request.
 #[derive(Debug)]
@@ -44,6 +45,9 @@ pub struct Term<W> {
     pub waiters: Waiters<W>,
     /// The state of the tiering work.
     pub tiering: Progress,
+    /// The state of the exports.
+    pub exports: Exports,
+    jobs: Jobs,
 }
 
 /// A follower's state for one leader and epoch.
@@ -62,6 +66,7 @@ pub struct Following<W> {
     pub is_confirmed: bool,
     /// The fetcher, while it waits for a write.
     pub waiters: Waiters<W>,
+    jobs: Jobs,
 }
 
 /// Why a replica has stopped.
@@ -73,10 +78,11 @@ pub enum StopReason {
     Deleted,
 }
 
-/// The waiters of a role that has ended. The next leader may have other records at their offsets.
+/// The waiters and the jobs of a role that has ended. The next leader may have other records at the
+/// waiters' offsets. Drop the jobs without a lock, because their memory may take one.
 #[derive(Debug)]
 #[must_use = "the caller must fail the waiters"]
-pub struct Ended<W>(pub Vec<W>);
+pub struct Ended<W>(pub Vec<W>, pub Jobs);
 
 /// A partition's state on one broker: its role, and the facts that outlive a role.
 #[derive(Debug)]
@@ -189,6 +195,8 @@ impl<W, C: ChainHandle> Replica<W, C> {
                 isr: begin_epoch(me, assignment, &self.chain, log, now_ms),
                 waiters: Waiters::new(),
                 tiering: Progress::default(),
+                exports: Exports::default(),
+                jobs: Jobs::default(),
             }))
         } else {
             if leader.is_some() {
@@ -202,23 +210,24 @@ impl<W, C: ChainHandle> Replica<W, C> {
                 has_fetched: false,
                 is_confirmed: false,
                 waiters: Waiters::new(),
+                jobs: Jobs::default(),
             })
         };
     }
 
     fn end_role(&mut self, reason: StopReason, log: &mut impl ReplicaLog) -> Ended<W> {
         self.earlier_tiered_end = self.last_known_tiered_end();
-        Ended(
-            match std::mem::replace(&mut self.role, Role::Stopped(reason)) {
-                Role::Leader(mut term) => {
-                    log.reject_appends(term.epoch);
-                    self.chain.set_write_epoch(None);
-                    term.waiters.take(|_| true)
-                }
-                Role::Follower(mut following) => following.waiters.take(|_| true),
-                Role::Stopped(_) => Vec::new(),
-            },
-        )
+        match std::mem::replace(&mut self.role, Role::Stopped(reason)) {
+            Role::Leader(mut term) => {
+                log.reject_appends(term.epoch);
+                self.chain.set_write_epoch(None);
+                Ended(term.waiters.take(|_| true), term.jobs)
+            }
+            Role::Follower(mut following) => {
+                Ended(following.waiters.take(|_| true), following.jobs)
+            }
+            Role::Stopped(_) => Ended(Vec::new(), Jobs::default()),
+        }
     }
 
     /// Panics if the state contradicts itself. No input can cause that.
@@ -316,6 +325,15 @@ impl<W, C: ChainHandle> Replica<W, C> {
             Role::Leader(term) => Some(&mut term.waiters),
             Role::Follower(following) => Some(&mut following.waiters),
             Role::Stopped(_) => None,
+        }
+    }
+
+    /// Returns the current role's background work, if that role does this kind.
+    pub fn jobs(&mut self, kind: Kind) -> Option<&mut Jobs> {
+        match &mut self.role {
+            Role::Leader(term) if kind != Kind::Restart => Some(&mut term.jobs),
+            Role::Follower(following) if kind == Kind::Restart => Some(&mut following.jobs),
+            _ => None,
         }
     }
 

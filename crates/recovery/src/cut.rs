@@ -1,6 +1,7 @@
 //! A cut: the state of the whole cluster at one moment. This module does no I/O.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
+use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 use strandline_types::{LeaderEpoch, Offset, Retention, TopicId, TopicName};
@@ -64,6 +65,18 @@ impl Content {
     pub fn is_tiered(self) -> bool {
         matches!(self, Self::Untiered | Self::OnlyTiered)
     }
+
+    /// Returns `true` if the partition's new records are exported.
+    pub fn has_records(self) -> bool {
+        matches!(self, Self::Compacted | Self::Untiered)
+    }
+}
+
+impl Piece {
+    /// Returns the offsets of its range.
+    pub fn offsets(&self) -> Range<Offset> {
+        self.base_offset..self.next_offset
+    }
 }
 
 /// One partition in a cut.
@@ -99,6 +112,11 @@ impl ExportedLog {
             }
             _ => self.pieces.push(piece),
         }
+    }
+
+    /// Returns the first offset that is neither deleted nor tiered.
+    pub(crate) fn first_needed(&self) -> Offset {
+        self.log_start_offset.max(self.tiered_end)
     }
 
     /// Returns the size of the pieces.

@@ -62,7 +62,7 @@ impl Join {
     /// Returns `true` if the pieces of `new` have all records that the cut needs of the replaced ones,
     /// which end at `end`.
     pub fn is_covered_by(self, new: &ExportedLog, end: Offset) -> bool {
-        let needed = self.from.max(new.log_start_offset).max(new.tiered_end);
+        let needed = self.from.max(new.first_needed());
         let covered = new.pieces.iter().try_fold(needed, |at, piece| {
             (self.from..=at)
                 .contains(&piece.base_offset)

@@ -1,9 +1,9 @@
-//! Decides how a rebuild assembles one partition from its chain and its pieces. This module does no
-//! I/O.
+//! Decides how a rebuild or a restore assembles one partition from its chain and its pieces. This
+//! module does no I/O.
 
 use std::ops::Range;
 
-use strandline_types::Offset;
+use strandline_types::{LeaderEpoch, Offset};
 
 use crate::cut::{Content, ExportedLog, ObjectId, Piece};
 
@@ -34,6 +34,31 @@ pub struct Layout {
     /// Whether records are missing because an object or a chain is lost. Otherwise they were never
     /// exported.
     pub is_damaged: bool,
+}
+
+/// The end of a local log.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct LogEnd {
+    /// The offset of the next record.
+    pub offset: Offset,
+    /// The epoch of the last record, if it is known.
+    pub epoch: Option<LeaderEpoch>,
+    /// Whether the disk has no record.
+    pub is_empty: bool,
+}
+
+impl LogEnd {
+    /// Returns `true` if the cut has records or offsets that come after this log's.
+    pub fn is_before(self, exported: &ExportedLog, tiered_end: Offset) -> bool {
+        match exported
+            .pieces
+            .last()
+            .filter(|it| it.next_offset > tiered_end)
+        {
+            Some(last) => (self.epoch, self.offset) < (Some(exported.last_epoch), last.next_offset),
+            None => self.is_empty && self.offset < exported.end_offset,
+        }
+    }
 }
 
 impl Layout {
@@ -98,4 +123,35 @@ impl Layout {
 
 fn non_empty(range: Range<Offset>) -> Option<Range<Offset>> {
     (!range.is_empty()).then_some(range)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    // H-3
+    #[test]
+    fn the_leader_epoch_decides_whether_the_cut_is_ahead() {
+        let piece = Piece {
+            object: ObjectId::default(),
+            position: 0,
+            bytes: 1,
+            base_offset: 10,
+            next_offset: 20,
+        };
+        let cut = ExportedLog {
+            end_offset: 20,
+            last_epoch: 5,
+            pieces: vec![piece],
+            ..ExportedLog::default()
+        };
+        let end = |epoch, offset| LogEnd {
+            offset,
+            epoch: Some(epoch),
+            is_empty: false,
+        };
+        assert!(end(5, 19).is_before(&cut, 10) && end(4, 99).is_before(&cut, 10));
+        assert!(!end(5, 20).is_before(&cut, 10) && !end(6, 12).is_before(&cut, 10));
+        assert!(!end(4, 25).is_before(&cut, 20));
+    }
 }

@@ -82,7 +82,7 @@ impl ExportedLog {
             let start = self.log_start_offset.min(next.end_offset);
             next.log_start_offset = next.log_start_offset.max(start);
         }
-        let needed = next.log_start_offset.max(next.tiered_end);
+        let needed = next.first_needed();
         next.pieces.retain(|piece| piece.next_offset > needed);
         next
     }

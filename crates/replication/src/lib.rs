@@ -18,7 +18,6 @@
 mod follower;
 mod leader;
 mod partition;
-mod quota;
 
 pub use follower::{
     CleanedCopy, EpochPosition, Resumption, may_append, resume_compacted, should_skip_tiered,
@@ -26,4 +25,3 @@ pub use follower::{
 };
 pub use leader::{IsrProposal, LeaderContext, LeaderState, ReplicaFetch, must_confirm_leadership};
 pub use partition::{AlterError, CancelError, Fitness, LogEnd, PartitionState, Reassignment};
-pub use quota::CopyQuota;

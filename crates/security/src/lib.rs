@@ -19,7 +19,6 @@ mod tls;
 pub use audit::{Actor, AuditEvent, AuditLog, short_name};
 pub use http_login::HttpLogin;
 pub use portable::PortableClient;
-pub use quota::allowance::{Allowance, Rate};
 pub use quota::fair_shares::{FairShares, Reader};
 pub use quota::fetch_turn::FetchTurn;
 pub use quota::ledger::Ledger;
@@ -33,6 +32,7 @@ pub use sasl::scram::{credential_of_password, credential_of_salted, salt_passwor
 pub use sasl::scram_users::{NodeUsers, ScramUsers};
 pub use sasl::session::{Moment, SaslSession, Step};
 pub use sealing::{seal, unseal};
+pub use strandline_types::{Allowance, Rate};
 pub use tls::configs::ClientTls;
 pub use tls::context::TlsContext;
 pub use tls::contexts::TlsContexts;

@@ -1,5 +1,6 @@
 //! A simulated broker: its disk, and a process with the real role of a replica.
 
+use strandline_partition::work::{Jobs, Kind, Pressures};
 use strandline_partition::{Assignment, Goal, Replica, StopReason, Term};
 use strandline_replication::{
     EpochPosition, IsrProposal, LeaderContext, ReplicaFetch, may_append, should_skip_tiered,
@@ -48,6 +49,9 @@ pub(crate) struct Broker {
     pub(crate) image: Option<Image>,
     /// `None` until the process has an image.
     pub(crate) replica: Option<Replica<Produced, Handle>>,
+    /// Counts the roles that have ended.
+    pub(crate) roles: u32,
+    pub(crate) pressures: Pressures,
     /// The appends whose requests do not wait yet. The role can change in between.
     appended: Vec<Produced>,
     /// This broker's value of `min.insync.replicas`. A change reaches brokers at different times.
@@ -64,6 +68,8 @@ impl Broker {
             disk: Disk::default(),
             image: None,
             replica: None,
+            roles: 0,
+            pressures: Pressures::default(),
             appended: Vec::new(),
             min_isr,
         }
@@ -71,6 +77,10 @@ impl Broker {
 
     pub(crate) fn term(&self) -> Option<&Term<Produced>> {
         self.replica.as_ref()?.term()
+    }
+
+    pub(crate) fn jobs(&mut self, kind: Kind) -> Option<&mut Jobs> {
+        self.replica.as_mut()?.jobs(kind)
     }
 
     /// Stops the process and keeps only the first `left` records. A kill loses unwritten records,
@@ -113,8 +123,13 @@ impl Broker {
         let (disk, has_moved) = (&mut self.disk, !image.partition.replicas.contains(&self.id));
         // The producers of an ended term get an error, which promises nothing.
         match &mut self.replica {
-            Some(replica) if has_moved => drop(replica.stop(StopReason::Left, disk)),
-            Some(replica) => drop(replica.assign(assignment, disk, now_ms)),
+            Some(replica) if has_moved => {
+                drop(replica.stop(StopReason::Left, disk));
+                self.roles += 1;
+            }
+            Some(replica) => {
+                self.roles += u32::from(replica.assign(assignment, disk, now_ms).is_some())
+            }
             None if has_moved => {}
             none => {
                 *none = Some(Replica::new(

@@ -4,10 +4,15 @@ use std::cell::Cell;
 use std::rc::Rc;
 
 use strandline_partition::ChainHandle;
+use strandline_partition::tiering::Expiry;
 use strandline_types::{LeaderEpoch, Offset};
 
-use crate::disk::{Disk, offset};
+use crate::disk::{Disk, len, offset};
 use crate::events::Entry;
+use crate::settings::timestamp;
+
+/// `strandline.tier.delete.delay.ms`.
+const DELETE_DELAY_MS: i64 = 600_000;
 
 #[derive(Debug, Default)]
 pub(crate) struct Bucket {
@@ -15,6 +20,10 @@ pub(crate) struct Bucket {
     pub(crate) entries: Vec<Entry>,
     /// The records below this offset have expired.
     pub(crate) log_start: usize,
+    /// The end of each segment that has not expired.
+    segment_ends: Vec<usize>,
+    /// When the objects of the expired segments may be deleted, while the manifest lists them.
+    deletes_due_ms: Option<i64>,
     /// Epoch of the last leader that wrote to the bucket.
     epoch: LeaderEpoch,
 }
@@ -24,6 +33,9 @@ pub(crate) struct Bucket {
 pub(crate) struct Manifest {
     pub(crate) log_start: usize,
     pub(crate) end: usize,
+    /// The largest timestamp of the first segment.
+    pub(crate) oldest_ms: Option<i64>,
+    pub(crate) deletes_due_ms: Option<i64>,
 }
 
 /// A broker's handle for the chain. Clones share their state.
@@ -39,6 +51,8 @@ impl Bucket {
         let newest = Some(Manifest {
             log_start: self.log_start,
             end: self.entries.len(),
+            oldest_ms: self.oldest_ms(),
+            deletes_due_ms: self.deletes_due_ms,
         });
         handle.cached.replace(newest) == newest
     }
@@ -58,6 +72,40 @@ impl Bucket {
             self.load(handle);
         }
         is_accepted
+    }
+
+    pub(crate) fn oldest_ms(&self) -> Option<i64> {
+        self.segment_ends
+            .first()
+            .map(|end| timestamp(&self.entries[end - 1]))
+    }
+
+    /// Adds a segment that starts at `from`.
+    pub(crate) fn append(&mut self, from: usize, entries: &[Entry]) {
+        assert_eq!(
+            from,
+            self.entries.len(),
+            "an upload must continue the chain"
+        );
+        self.entries.extend(entries);
+        self.segment_ends.push(self.entries.len());
+    }
+
+    /// Expires whole segments, and forgets the objects that are due.
+    pub(crate) fn expire(&mut self, limits: Expiry, record_bytes: u64, now_ms: i64) {
+        self.deletes_due_ms.take_if(|ms| *ms <= now_ms);
+        while let Some((&end, oldest_ms)) = self.segment_ends.first().zip(self.oldest_ms()) {
+            let left_bytes =
+                (self.entries.len() - end) as u64 * record_bytes + limits.untiered_bytes;
+            let is_too_large =
+                u64::try_from(limits.retention_bytes).is_ok_and(|it| left_bytes >= it);
+            let is_too_old = (0..=now_ms - oldest_ms).contains(&limits.retention_ms);
+            if !is_too_large && !is_too_old && end > len(limits.log_start) {
+                break;
+            }
+            self.log_start = self.segment_ends.remove(0);
+            self.deletes_due_ms = Some(now_ms + DELETE_DELAY_MS);
+        }
     }
 
     /// Fences earlier leaders. If the new leader lacks tiered records, restores its log from the

@@ -9,7 +9,7 @@ use crate::broker::{Broker, Produced};
 use crate::bucket::Bucket;
 use crate::controller::{Image, index};
 use crate::events::Entry;
-use crate::tiering::RETENTION_BYTES;
+use crate::settings::{Topic, timestamp};
 
 #[derive(Debug, Default)]
 pub(crate) struct Checker {
@@ -18,7 +18,9 @@ pub(crate) struct Checker {
     /// The leader of each epoch.
     leaders: BTreeMap<i32, BrokerId>,
     /// The first epoch after the last unavoidable data loss. Commits of earlier epochs are ignored.
-    first_epoch: i32,
+    pub(crate) first_epoch: i32,
+    /// A complete cut has had this many records, so no loss of disks may take them.
+    pub(crate) in_cut: usize,
     longest_log: usize,
     /// The number of acknowledged records.
     pub(crate) acknowledged: usize,
@@ -30,6 +32,7 @@ impl Checker {
     pub(crate) fn accept_loss(&mut self, at: &Broker, image: &Image) {
         let both = self.committed.iter().zip(&at.disk.log[..at.disk.written]);
         let kept = both.take_while(|(old, new)| old == new).count();
+        assert!(kept >= self.in_cut, "records that a cut has had are lost");
         self.committed.truncate(kept);
         self.first_epoch = image.leader_epoch;
     }
@@ -46,14 +49,41 @@ impl Checker {
         );
     }
 
+    /// Checks the `records` of the chain and a new cut, which a leader has captured in `epoch`. A
+    /// complete cut has an end.
+    pub(crate) fn check_cut(&mut self, records: &[Entry], epoch: i32, end: Option<usize>) {
+        if epoch >= self.first_epoch {
+            self.in_cut = self.in_cut.max(end.unwrap_or(0));
+            let is_complete = end.is_some();
+            assert!(
+                !is_complete || self.committed.starts_with(records),
+                "the cut has records that are not committed"
+            );
+        }
+        assert!(
+            records.starts_with(&self.committed[..self.in_cut]),
+            "the cut lacks committed records"
+        );
+    }
+
     /// Checks that only committed records are uploaded, and that no later leader replaces them.
     /// Also checks that no tier deletes too much.
-    pub(crate) fn check_tiered(&self, bucket: &Bucket, brokers: &[Broker]) {
-        let tiered = &bucket.entries;
-        assert!(
-            bucket.log_start <= self.longest_log.saturating_sub(RETENTION_BYTES),
-            "records expired within the retention"
-        );
+    pub(crate) fn check_tiered(
+        &self,
+        bucket: &Bucket,
+        brokers: &[Broker],
+        topic: &Topic,
+        now_ms: i64,
+    ) {
+        let (tiered, settings) = (&bucket.entries, &topic.settings);
+        if let Some(last) = tiered[..bucket.log_start].last() {
+            let left_bytes = (self.longest_log - bucket.log_start) as u64 * topic.record_bytes;
+            assert!(
+                (0..=left_bytes as i64).contains(&settings.retention_bytes)
+                    || (0..=now_ms - timestamp(last)).contains(&settings.retention_ms),
+                "records expired within the retention"
+            );
+        }
         for Broker { id, disk, .. } in brokers {
             assert!(
                 disk.local_start <= tiered.len(),

@@ -6,6 +6,9 @@ use strandline_types::{LeaderEpoch, Offset};
 
 use crate::events::{DiskEvent, Entry};
 
+/// `segment.bytes`, in records.
+const SEGMENT_RECORDS: usize = 8;
+
 pub(crate) fn offset(len: usize) -> Offset {
     Offset::try_from(len).unwrap()
 }
@@ -26,6 +29,8 @@ pub(crate) struct Disk {
     pub(crate) log_start: usize,
     /// The records below this offset count as deleted from this disk.
     pub(crate) local_start: usize,
+    /// The end of each sealed segment.
+    segment_ends: Vec<usize>,
     /// The only epoch in which a leader's append succeeds.
     pub(crate) append_epoch: Option<LeaderEpoch>,
 }
@@ -56,6 +61,19 @@ impl Disk {
     pub(crate) fn push(&mut self, entry: Entry) {
         self.log.push(entry);
         self.events.push(DiskEvent::Append(entry));
+        self.roll_below((self.log.len() + 1).saturating_sub(SEGMENT_RECORDS));
+    }
+
+    /// Seals the active segment if it has records below `end`.
+    pub(crate) fn roll_below(&mut self, end: usize) {
+        if self.segment_ends.last().map_or(0, |it| *it) < end.min(self.log.len()) {
+            self.segment_ends.push(self.log.len());
+        }
+    }
+
+    /// Returns the end of the segment with this offset, if that is sealed.
+    pub(crate) fn segment_end(&self, at: usize) -> Option<usize> {
+        self.segment_ends.iter().copied().find(|end| *end > at)
     }
 
     pub(crate) fn flush(&mut self) {
@@ -70,7 +88,7 @@ impl Disk {
         if self.log != tiered {
             self.events.push(DiskEvent::Recreate(tiered.to_vec()));
         }
-        self.log = tiered.to_vec();
+        (self.log, self.segment_ends) = (tiered.to_vec(), vec![tiered.len()]);
         (self.log_start, self.local_start) = (0, tiered.len());
         (self.written, self.synced, self.high_watermark) =
             (tiered.len(), tiered.len(), tiered.len());
@@ -78,6 +96,7 @@ impl Disk {
 
     pub(crate) fn truncate(&mut self, end: usize) {
         self.log.truncate(end);
+        self.segment_ends.retain(|it| *it <= end);
         self.events.push(DiskEvent::Truncate(end));
         for at in [
             &mut self.written,

@@ -1,6 +1,7 @@
 //! Simulates the controller, leader and followers of one partition under random faults.
 //!
-//! The roles, the replication rules and the tiering decisions are the broker's own code.
+//! The roles, the replication rules, the lanes of background work, and the decisions of tiering and of
+//! the export are the broker's own code. Most runs have the default settings, and last for weeks.
 //!
 //! Messages are lost, delayed and duplicated. Processes are paused and killed, machines lose power,
 //! disks are replaced, and requests fail during startup. Each seed produces a deterministic run.
@@ -18,14 +19,18 @@ mod broker;
 mod bucket;
 mod checker;
 mod controller;
+mod cuts;
 mod disk;
 mod events;
 mod random;
 mod seeds;
+mod settings;
 mod tiering;
+mod work;
 mod world;
 
 pub use events::{DiskEvent, Entry, StartFault};
 pub use random::Random;
 pub use seeds::{for_each_seed, from_environment};
+pub use settings::default_settings;
 pub use world::World;

@@ -3,102 +3,138 @@
 
 use strandline_partition::Now;
 use strandline_partition::tiering::{
-    ChainState, LogState, Progress, Settings, State, Step, Turn, Untiered, Upload, is_due,
-    next_step,
+    self as plan, ChainState, Expiry, LogState, Progress, State, Step, SweepStage, Untiered, Upload,
 };
+use strandline_partition::work::Outcome;
 use strandline_types::LeaderEpoch;
 
 use crate::broker::Broker;
-use crate::bucket::{Bucket, Handle, Manifest};
+use crate::bucket::{Bucket, Handle};
 use crate::disk::{len, offset};
+use crate::settings::{Topic, timestamp};
 
-const SEGMENT_RECORDS: usize = 4;
-/// Each record counts as one byte.
-pub(crate) const RETENTION_BYTES: usize = 20;
-const RETENTION_CHECK_INTERVAL_MS: i64 = 500;
-
-/// A turn that has decided on a step, but has not run it yet.
+/// What the background work uses beside its broker.
 #[derive(Debug)]
-pub(crate) struct Job {
-    epoch: LeaderEpoch,
-    chain: Handle,
-    step: Step,
-    turn: Turn,
+pub(crate) struct Storage<'a> {
+    pub(crate) bucket: &'a mut Bucket,
+    pub(crate) topic: &'a Topic,
+    /// The end of the newest cut, if that is complete, and the epoch since which it binds leaders.
+    pub(crate) cut_end: Option<(usize, LeaderEpoch)>,
+    pub(crate) now: Now,
 }
 
-impl Job {
-    /// Starts a turn if one is due.
-    pub(crate) fn begin(broker: &mut Broker, now: Now) -> Option<Self> {
-        let replica = broker.replica.as_ref()?;
-        let (epoch, chain) = (replica.last_led_epoch(), replica.chain().clone());
-        // A disk or a cut may demand records that are not even committed.
-        if broker.disk.log.len().is_multiple_of(7) {
-            progress(broker, epoch)?.demanded_end = offset(broker.disk.log.len());
-        }
-        let state = snapshot(broker, &chain, epoch, now).filter(|state| is_due(state, now))?;
-        let (step, turn) = next_step(&state, now)?;
-        Some(Self {
-            epoch,
-            chain,
-            step,
+/// A turn, which may have decided on a step that it has not run yet.
+#[derive(Debug)]
+pub(crate) struct Turn {
+    epoch: LeaderEpoch,
+    chain: Handle,
+    step: Option<Step>,
+    turn: plan::Turn,
+}
+
+impl Turn {
+    pub(crate) fn begin(broker: &Broker) -> Self {
+        let (replica, mut turn) = (broker.replica.as_ref().unwrap(), plan::Turn::default());
+        turn.is_over_rate = !broker.pressures.may_upload;
+        Self {
+            epoch: replica.last_led_epoch(),
+            chain: replica.chain().clone(),
+            step: None,
             turn,
-        })
+        }
     }
 
-    /// Runs the step, and decides on the next one. Returns `None` if the turn ends or fails.
+    pub(crate) fn is_due(broker: &mut Broker, storage: &Storage<'_>) -> bool {
+        let state = Self::begin(broker).snapshot(broker, storage);
+        state.is_some_and(|state| plan::is_due(&state, storage.now))
+    }
+
+    /// Runs the step, and decides on the next one. Returns the outcome at the turn's end.
     pub(crate) fn advance(
-        mut self,
+        &mut self,
         broker: &mut Broker,
-        bucket: &mut Bucket,
-        now: Now,
-    ) -> Option<Self> {
-        self.execute(broker, bucket, now)?;
-        let mut state = snapshot(broker, &self.chain, self.epoch, now)?;
-        state.turn = self.turn;
-        (self.step, self.turn) = next_step(&state, now)?;
-        Some(self)
+        storage: &mut Storage<'_>,
+    ) -> Option<Outcome> {
+        if let Some(step) = self.step
+            && self.execute(step, broker, storage).is_none()
+        {
+            return Some(Outcome::SKIPPED);
+        }
+        let state = self.snapshot(broker, storage);
+        let Some((step, turn)) = state
+            .as_ref()
+            .and_then(|it| plan::next_step(it, storage.now))
+        else {
+            let has_more = self.turn.has_uploaded;
+            return Some(Outcome::Done { has_more });
+        };
+        if let (Step::Upload(upload), Some(state)) = (step, &state) {
+            self.check_cut(upload, state, storage);
+        }
+        (self.step, self.turn) = (Some(step), turn);
+        None
     }
 
-    fn execute(&mut self, broker: &mut Broker, bucket: &mut Bucket, now: Now) -> Option<()> {
-        match self.step {
-            Step::Open | Step::FindMissing => drop(bucket.load(&self.chain)),
-            Step::Verify => self.verify(broker, bucket)?,
+    /// A chain that is ahead of the cut could hold a part of a transaction.
+    fn check_cut(&self, upload: Upload, state: &State, storage: &Storage<'_>) {
+        let pressures = &state.pressures;
+        let must_wait = storage.topic.has_transactions
+            && !pressures.is_above_watermark
+            && pressures.next_cut_by_ms > Some(storage.now.monotonic_ms);
+        if let Some((end, _)) = storage.cut_end.filter(|it| must_wait && self.epoch >= it.1) {
+            assert!(
+                len(upload.limit) <= end,
+                "{upload:?} passes the cut, which ends at {end}"
+            );
+        }
+    }
+
+    fn execute(
+        &mut self,
+        step: Step,
+        broker: &mut Broker,
+        storage: &mut Storage<'_>,
+    ) -> Option<()> {
+        let (now_ms, interval_ms) = (
+            storage.now.wall_ms,
+            storage.topic.settings.retention_check_interval_ms,
+        );
+        match step {
+            Step::Open | Step::FindMissing => drop(storage.bucket.load(&self.chain)),
+            Step::Verify => self.verify(broker, storage.bucket)?,
             Step::AdoptLogStart(start) => {
                 broker.disk.log_start = len(start).min(broker.disk.log.len())
             }
             Step::Expire(limits) => {
-                let expire = |bucket: &mut Bucket| {
-                    let end = bucket.entries.len();
-                    let excess =
-                        offset(end) + limits.untiered_bytes as i64 - limits.retention_bytes;
-                    bucket.log_start =
-                        len(excess.max(limits.log_start)).clamp(bucket.log_start, end);
-                };
-                bucket
+                let record_bytes = storage.topic.record_bytes;
+                let expire = |it: &mut Bucket| it.expire(limits, record_bytes, now_ms);
+                storage
+                    .bucket
                     .commit(&self.chain, self.epoch, expire)
                     .then_some(())?;
-                broker.disk.log_start = bucket.log_start;
-                progress(broker, self.epoch)?.expired(
-                    false,
-                    RETENTION_CHECK_INTERVAL_MS,
-                    now.wall_ms,
-                );
+                broker.disk.log_start = storage.bucket.log_start.min(broker.disk.log.len());
+                self.progress(broker)?.expired(false, interval_ms, now_ms);
             }
-            Step::Upload(plan) => self.upload(plan, broker, bucket)?,
+            Step::DeleteExpired => {
+                let progress = self.progress(broker)?;
+                progress.deleted_by_ms = now_ms;
+                progress.expired(false, interval_ms, now_ms);
+            }
+            Step::Roll(end) => broker.disk.roll_below(len(end)),
+            Step::Upload(plan) => self.upload(plan, broker, storage)?,
+            Step::ListObjects => self.progress(broker)?.sweep_stage = SweepStage::Listing,
+            Step::Sweep => {
+                let progress = self.progress(broker)?;
+                progress.sweep_stage = SweepStage::Idle;
+                progress.sweeps.ended(now_ms, false);
+            }
             Step::DeleteLocal(end) => {
-                self.verify(broker, bucket)?;
+                self.verify(broker, storage.bucket)?;
                 broker.disk.delete_below(end);
             }
             // These steps change no offsets.
-            Step::Locate(_)
-            | Step::Roll(_)
-            | Step::DeleteExpired
-            | Step::Postpone(_)
-            | Step::Merge
-            | Step::ListObjects
-            | Step::Sweep
-            | Step::ChangeClass => {}
-            step @ (Step::Purge | Step::RecordGap | Step::TakeOver) => {
+            Step::Locate(_) | Step::Postpone(_) | Step::Merge | Step::ChangeClass => {}
+            Step::Purge | Step::RecordGap | Step::TakeOver => {
                 panic!("nothing in the simulation justifies {step:?}")
             }
         }
@@ -108,76 +144,93 @@ impl Job {
     fn verify(&self, broker: &mut Broker, bucket: &Bucket) -> Option<()> {
         let tiered = &bucket.entries[..self.chain.cached.get()?.end];
         let is_same_log = broker.disk.log.starts_with(tiered);
-        let progress = progress(broker, self.epoch)?;
+        let progress = self.progress(broker)?;
         progress.is_other_log |= !is_same_log;
         (!progress.is_other_log).then_some(())
     }
 
-    fn upload(&mut self, plan: Upload, broker: &mut Broker, bucket: &mut Bucket) -> Option<()> {
-        let from = len(plan.from);
-        let segment_end = (from + 1).next_multiple_of(SEGMENT_RECORDS);
-        let end = segment_end.min(len(plan.limit));
-        if plan.accepts(plan.from, end == segment_end) {
+    fn upload(
+        &mut self,
+        plan: Upload,
+        broker: &mut Broker,
+        storage: &mut Storage<'_>,
+    ) -> Option<()> {
+        let (from, now_ms) = (len(plan.from), storage.now.wall_ms);
+        let segment_end = broker.disk.segment_end(from);
+        let end = segment_end.unwrap_or(usize::MAX).min(len(plan.limit));
+        if plan.accepts(plan.from, Some(end) == segment_end) {
             let append = |bucket: &mut Bucket| {
-                assert_eq!(
-                    from,
-                    bucket.entries.len(),
-                    "an upload must continue the chain"
-                );
-                bucket.entries.extend(&broker.disk.log[from..end]);
+                let expiry = Expiry {
+                    log_start: 0,
+                    retention_ms: plan.retention_ms.unwrap_or(-1),
+                    retention_bytes: -1,
+                    untiered_bytes: 0,
+                    without_grace: false,
+                };
+                bucket.append(from, &broker.disk.log[from..end]);
+                bucket.expire(expiry, 1, now_ms);
             };
-            bucket
+            storage
+                .bucket
                 .commit(&self.chain, self.epoch, append)
                 .then_some(())?;
-            progress(broker, self.epoch)?.uploaded(end == segment_end);
+            self.progress(broker)?.uploaded(Some(end) == segment_end);
             self.turn.has_uploaded = true;
         }
         Some(())
     }
-}
 
-fn progress(broker: &mut Broker, epoch: LeaderEpoch) -> Option<&mut Progress> {
-    Some(&mut broker.replica.as_mut()?.term_since(epoch)?.tiering)
-}
+    fn progress<'b>(&self, broker: &'b mut Broker) -> Option<&'b mut Progress> {
+        Some(&mut broker.replica.as_mut()?.term_since(self.epoch)?.tiering)
+    }
 
-fn snapshot(broker: &mut Broker, chain: &Handle, epoch: LeaderEpoch, now: Now) -> Option<State> {
-    let disk = &broker.disk;
-    let mut state = State {
-        settings: Settings {
-            remote_storage_enable: true,
-            is_deleting: true,
-            retention_ms: -1,
-            retention_bytes: offset(RETENTION_BYTES),
-            max_delay_ms: 200,
-            retention_check_interval_ms: RETENTION_CHECK_INTERVAL_MS,
-            ..Settings::default()
-        },
-        log: LogState {
-            log_start: offset(disk.log_start),
-            local_log_start: offset(disk.local_start),
-            last_stable: offset(disk.high_watermark),
-            high_watermark: offset(disk.high_watermark),
-            log_end: offset(disk.log.len()),
-            ..LogState::default()
-        },
-        chain: chain
-            .cached
-            .get()
-            .map(|Manifest { log_start, end }| ChainState {
-                log_start: offset(log_start),
-                end: (end > log_start).then(|| offset(end)),
-                bytes: (end - log_start) as u64,
-                lacking_bytes: disk.log.len().saturating_sub(end) as u64,
-                ..ChainState::default()
+    fn snapshot(
+        &self,
+        broker: &mut Broker,
+        Storage { topic, now, .. }: &Storage<'_>,
+    ) -> Option<State> {
+        let deleted_by_ms = self.progress(broker)?.deleted_by_ms;
+        let (disk, bytes) = (&broker.disk, |records: usize| {
+            records as u64 * topic.record_bytes
+        });
+        let mut state = State {
+            settings: topic.settings,
+            log: LogState {
+                log_start: offset(disk.log_start),
+                local_log_start: offset(disk.local_start),
+                last_stable: offset(disk.high_watermark),
+                high_watermark: offset(disk.high_watermark),
+                log_end: offset(disk.log.len()),
+                is_disk_full: false,
+                needs_cuts: topic.has_transactions,
+                transactions_end: offset(disk.log.len()),
+            },
+            chain: self.chain.cached.get().map(|it| ChainState {
+                log_start: offset(it.log_start),
+                end: (it.end > it.log_start).then(|| offset(it.end)),
+                oldest_timestamp: it.oldest_ms,
+                bytes: bytes(it.end - it.log_start),
+                lacking_bytes: bytes(disk.log.len().saturating_sub(it.end)),
+                has_pending_deletes: it.deletes_due_ms.is_some(),
+                has_due_deletes: it.deletes_due_ms.is_some_and(|ms| ms <= now.wall_ms),
+                has_deleted_due: it.deletes_due_ms <= Some(deleted_by_ms),
+                was_taken_over: false,
             }),
-        ..State::default()
-    };
-    let from = len(state.next_to_upload());
-    state.untiered = Untiered {
-        is_sealed: from / SEGMENT_RECORDS < disk.log.len() / SEGMENT_RECORDS,
-        first_append_ms: (from < disk.log.len()).then_some(now.wall_ms),
-        ..Untiered::default()
-    };
-    state.observe(progress(broker, epoch)?, now.wall_ms);
-    Some(state)
+            turn: self.turn,
+            pressures: broker.pressures,
+            ..State::default()
+        };
+        let from = len(state.next_to_upload()).min(disk.log.len());
+        let (waiting, sealed_end) = (&disk.log[from..], disk.segment_end(from));
+        let first = &waiting[..sealed_end.map_or(waiting.len(), |end| end - from)];
+        state.untiered = Untiered {
+            is_sealed: sealed_end.is_some(),
+            first_append_ms: first.first().map(timestamp),
+            largest_timestamp: first.last().map_or(0, timestamp),
+            first_bytes: bytes(first.len()),
+            newer_bytes: bytes(waiting.len() - first.len()),
+        };
+        state.observe(self.progress(broker)?, now.wall_ms);
+        Some(state)
+    }
 }

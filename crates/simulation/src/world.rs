@@ -1,7 +1,7 @@
 //! The simulated cluster: brokers, the controller, and a network that loses, delays and duplicates
 //! messages.
 
-use strandline_partition::{Now, Replica};
+use strandline_partition::Replica;
 use strandline_replication::IsrProposal;
 use strandline_types::BrokerId;
 
@@ -9,9 +9,16 @@ use crate::broker::{Broker, Fetch, Fetched};
 use crate::bucket::Bucket;
 use crate::checker::Checker;
 use crate::controller::{Controller, Image, index};
+use crate::cuts::Catalogue;
+use crate::disk::{len, offset};
 use crate::events::{DiskEvent, Entry, StartFault};
 use crate::random::Random;
-use crate::tiering::Job;
+use crate::settings::{DAY_MS, Topic, VALUES_PER_MS, clocks};
+use crate::tiering::Storage;
+use crate::work::Worker;
+
+/// How long uploads wait for the next cut.
+const CUT_TIMEOUT_MS: i64 = 10_000;
 
 #[derive(Debug, Clone)]
 enum Message {
@@ -31,8 +38,12 @@ pub struct World {
     brokers: Vec<Broker>,
     messages: Vec<Message>,
     bucket: Bucket,
-    /// The tiering turn of each broker.
-    jobs: Vec<Option<Job>>,
+    topic: Topic,
+    catalogue: Catalogue,
+    /// Whether the newest cut is complete, and from after the last loss.
+    has_complete_cuts: bool,
+    /// The background work of each broker.
+    workers: Vec<[Worker; 4]>,
     checker: Checker,
     next_value: u64,
     /// Percentage of steps that inject a fault.
@@ -68,7 +79,10 @@ impl World {
                 .collect(),
             messages: Vec::new(),
             bucket: Bucket::default(),
-            jobs: (0..count).map(|_| None).collect(),
+            topic: Topic::draw(&mut random),
+            catalogue: Catalogue::default(),
+            has_complete_cuts: false,
+            workers: (0..count).map(|_| Worker::all()).collect(),
             checker: Checker::default(),
             next_value: 0,
             faults: random.below(12),
@@ -81,13 +95,14 @@ impl World {
         self.brokers.iter().map(|broker| &broker.disk.events[..])
     }
 
-    /// Returns how many records were committed, acknowledged, tiered and expired.
-    pub fn counts(&self) -> [usize; 4] {
+    /// Returns how many records were committed, acknowledged, tiered, expired and in cuts.
+    pub fn counts(&self) -> [usize; 5] {
         [
             self.checker.committed.len(),
             self.checker.acknowledged,
             self.bucket.entries.len(),
             self.bucket.log_start,
+            self.checker.in_cut,
         ]
     }
 
@@ -111,7 +126,9 @@ impl World {
             self.act(at);
             self.now_ms += self.random.below(20) as i64;
         }
-        self.checker.check_tiered(&self.bucket, &self.brokers);
+        let now_ms = clocks(self.now_ms).wall_ms;
+        self.checker
+            .check_tiered(&self.bucket, &self.brokers, &self.topic, now_ms);
         self.checker
             .check_electable(&self.controller.image, &self.brokers);
     }
@@ -131,6 +148,7 @@ impl World {
         let broker = &mut self.brokers[at];
         match self.random.below(10) {
             0..=2 => {
+                self.next_value = self.next_value.max(self.now_ms as u64 * VALUES_PER_MS);
                 broker.append(self.next_value);
                 self.next_value += 1;
             }
@@ -141,7 +159,7 @@ impl World {
                 broker.await_commits();
                 broker.delete_copies();
             }
-            _ => broker.skip(&self.bucket.entries),
+            _ => self.change_pressures(at),
         }
         if let Some((leader_epoch, proposal)) = self.brokers[at].lead(self.now_ms) {
             self.messages
@@ -151,7 +169,8 @@ impl World {
         for produced in self.brokers[at].acknowledge() {
             self.checker.check_acknowledged(produced);
         }
-        self.tier(at);
+        self.work(at);
+        self.export(at);
         if let Some((leader, fetch)) = self.brokers[at].fetch() {
             self.messages.push(Message::Fetch(leader, fetch));
         }
@@ -180,17 +199,65 @@ impl World {
         self.report(at);
     }
 
-    /// Starts a broker's tiering turn, or runs its next step. A step may also hang.
-    fn tier(&mut self, at: usize) {
-        let now = Now {
-            wall_ms: self.now_ms,
-            monotonic_ms: self.now_ms,
+    /// Lets the broker's disk and its upload rate change, and demands an upload now and then.
+    fn change_pressures(&mut self, at: usize) {
+        let broker = &mut self.brokers[at];
+        broker.pressures.is_above_watermark = self.random.chance(self.faults);
+        broker.pressures.may_upload = !self.random.chance(self.faults);
+        // A disk or a cut may demand records that are not even committed.
+        if let Some(term) = broker.replica.as_mut().and_then(Replica::term_mut)
+            && self.random.chance(20)
+        {
+            term.tiering.demanded_end = offset(broker.disk.log.len());
+        }
+    }
+
+    /// Gives each kind of a broker's background work a few steps.
+    fn work(&mut self, at: usize) {
+        let (cut, is_complete) = (&self.catalogue.newest, self.has_complete_cuts);
+        let mut storage = Storage {
+            bucket: &mut self.bucket,
+            topic: &self.topic,
+            cut_end: is_complete.then(|| (len(cut.end_offset), self.checker.first_epoch)),
+            now: clocks(self.now_ms),
         };
-        self.jobs[at] = match self.jobs[at].take() {
-            Some(job) if self.random.chance(20) => Some(job),
-            Some(job) => job.advance(&mut self.brokers[at], &mut self.bucket, now),
-            None => Job::begin(&mut self.brokers[at], now),
+        for worker in &mut self.workers[at] {
+            for _ in 0..=self.random.below(4) {
+                worker.step(
+                    &mut self.brokers[at],
+                    &mut storage,
+                    &mut self.random,
+                    self.faults,
+                );
+            }
+        }
+    }
+
+    /// Begins a cut if the broker is the current leader, and continues the cut in progress.
+    fn export(&mut self, at: usize) {
+        let broker = &self.brokers[at];
+        if broker
+            .term()
+            .is_some_and(|it| it.epoch() == self.controller.image.leader_epoch)
+        {
+            self.catalogue.capture((at, broker), &mut self.random);
+        }
+        let fails = self.random.chance(self.faults);
+        let Some(epoch) = self
+            .catalogue
+            .advance(&mut self.brokers, &self.bucket, fails)
+        else {
+            return;
         };
+        let cut = &self.catalogue.newest;
+        let end = cut.stale_since_ms.is_none().then(|| len(cut.end_offset));
+        self.has_complete_cuts = end.is_some() && epoch >= self.checker.first_epoch;
+        self.checker
+            .check_cut(&self.catalogue.records(&self.bucket), epoch, end);
+        for broker in &mut self.brokers {
+            broker.pressures.next_cut_by_ms =
+                Some(clocks(self.now_ms).monotonic_ms + CUT_TIMEOUT_MS);
+        }
     }
 
     /// Reports the broker's log end to the controller if no replica can lead.
@@ -208,15 +275,17 @@ impl World {
         }
     }
 
-    /// Restores a new leader's missing records from the bucket, and accepts the loss of the rest.
+    /// Restores a new leader's missing records from the chain and the cut, and accepts the loss of the rest.
     fn continue_after_loss(&mut self, at: usize) {
         let (leader, image) = (&mut self.brokers[at], &self.controller.image);
         self.bucket.take_over(&mut leader.disk, image.leader_epoch);
+        self.catalogue.restore(&mut leader.disk, &self.bucket);
         self.checker.accept_loss(leader, image);
+        self.has_complete_cuts = false;
     }
 
     fn start(&mut self, at: usize) {
-        self.jobs[at] = None;
+        self.workers[at] = Worker::all();
         let broker = &mut self.brokers[at];
         let loses = self.controller.register(broker.id, broker.has_doubts);
         (broker.is_running, broker.has_doubts) = (true, false);
@@ -285,8 +354,9 @@ impl World {
     }
 
     /// Stops injecting faults and runs until all replicas are in sync and a new record is
-    /// committed and tiered.
+    /// committed, tiered and in a cut, and the old records have expired.
     fn heal(&mut self) {
+        self.faults = 0;
         for at in 0..self.brokers.len() {
             if !self.brokers[at].is_running {
                 self.start(at);
@@ -309,7 +379,16 @@ impl World {
             }
             let partition = &self.controller.image.partition;
             let is_new = |entry: &Entry| entry.value >= before;
+            let (retention_ms, now_ms) = (
+                self.topic.settings.retention_ms,
+                clocks(self.now_ms).wall_ms,
+            );
+            let is_overdue = |ms| retention_ms >= 0 && now_ms - ms > retention_ms + DAY_MS;
             if partition.isr.len() == partition.replicas.len()
+                && self.checker.committed[..self.checker.in_cut]
+                    .iter()
+                    .any(is_new)
+                && !self.bucket.oldest_ms().is_some_and(is_overdue)
                 && partition.reassignment.is_none()
                 && self.bucket.entries.iter().any(is_new)
             {

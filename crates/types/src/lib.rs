@@ -1,8 +1,9 @@
-//! Identifiers, offsets and enums shared by the Strandline crates.
+//! Identifiers, offsets, enums and the rate limiter that the Strandline crates share.
 //!
-//! This crate only validates, converts and displays values. It has no I/O or async code.
+//! This crate has no I/O or async code.
 
 mod acl;
+mod allowance;
 mod broker_list;
 mod cluster_id;
 mod data_type;
@@ -23,6 +24,7 @@ pub use acl::{
     Acl, AclEntry, AclOperation, Operations, PatternType, Permission, Resource, ResourcePattern,
     ResourceType,
 };
+pub use allowance::{Allowance, Rate};
 pub use broker_list::BrokerList;
 pub use cluster_id::is_cluster_id;
 pub use data_type::{DataField, DataType, MAX_COLUMNS, MAX_TYPE_DEPTH, Scalar};

@@ -62,6 +62,12 @@ impl DeadRecords {
         Ok(false)
     }
 
+    pub(crate) fn count(&mut self, mut numbers: Range<u64>) -> io::Result<i32> {
+        numbers.try_fold(0, |count, number| {
+            Ok(count + i32::from(self.contains(number)?))
+        })
+    }
+
     fn flush(&mut self) -> io::Result<()> {
         let mut pending = std::mem::take(&mut self.pending);
         pending.sort_unstable();

@@ -29,6 +29,14 @@ pub struct CompactionPlan {
     pub overdue_ms: i64,
 }
 
+impl CompactionPlan {
+    /// Orders the rounds: the most overdue one goes first, and then the dirtiest.
+    pub fn urgency(&self) -> i64 {
+        let dirt = (self.dirty_ratio * 999.0) as i64;
+        self.overdue_ms.saturating_mul(1000).saturating_add(dirt)
+    }
+}
+
 /// `dirty` has the segments after the last round, and `all_bytes` is the size of the whole chain.
 pub(crate) fn plan(
     cleaning: Cleaning,

@@ -12,6 +12,7 @@ use strandline_types::LeaderEpoch;
 use super::RemotePartition;
 use super::deletion::drop_segments;
 use super::uploading::{append, check_not_swept};
+use crate::compaction::audit;
 use crate::error::TieringError;
 use crate::invariants;
 use crate::manifest::chain::Verdict;
@@ -132,6 +133,9 @@ impl RemotePartition {
             cleaned_end: cleaning.cleaned_end.max(end),
             ..cleaning
         });
+        if matches!(old, Replaced::These(_)) {
+            audit::check_replacement(view.manifest(), &next)?;
+        }
         let due_ms = now_ms.saturating_add(self.shared.delete_grace_ms);
         next.pending_deletes.extend(
             unused

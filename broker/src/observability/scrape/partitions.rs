@@ -2,9 +2,11 @@
 
 use std::cmp::Ordering;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 
-use strandline_hosting::Partition;
 use strandline_hosting::tiering::lag;
+use strandline_hosting::work::Kind;
+use strandline_hosting::{Partition, restore_task};
 use strandline_telemetry::{Labels, Page};
 
 use crate::broker::Broker;
@@ -18,6 +20,7 @@ pub(super) fn write(page: &mut Page, broker: &Broker, detail: Detail) {
     let (led, followed) = (labelled(led, detail), labelled(followed, detail));
     write_counts(page, &led, followed.len());
     write_failures(page, broker);
+    write_halts(page, broker, &led);
     // A sum of offsets would jump at each change of a leader.
     if detail == Detail::Partition {
         write_offsets(page, &led);
@@ -124,6 +127,23 @@ fn write_failures(page: &mut Page, broker: &Broker) {
         ],
         "Replicas on this broker whose log has failed or cannot be opened",
         offline,
+    );
+}
+
+fn write_halts(page: &mut Page, broker: &Broker, led: &[Labelled]) {
+    let count = |kind| led.iter().filter(|(_, p)| p.is_halted(kind)).count();
+    let is_exporter = broker.metadata.image().cluster().exporter() == Some(broker.node_id);
+    let refused = broker.export.refused.load(Relaxed) * usize::from(is_exporter);
+    let halted = [
+        (Kind::Compaction.name(), count(Kind::Compaction)),
+        (Kind::Export.name(), count(Kind::Export) + refused),
+        ("restore", restore_task::halted(&broker.host())),
+    ];
+    let halted = halted.map(|(work, count)| (Labels::of("work", &work), count));
+    page.gauges(
+        &["strandline_halted_partitions"],
+        "Partitions whose work has stopped, because it would have broken an invariant",
+        halted.iter().map(|(labels, count)| (labels, *count)),
     );
 }
 

@@ -25,7 +25,7 @@ pub(super) async fn free(broker: &Arc<Broker>) {
                 continue;
             }
             match health::learn_tiered_end(&partition).await {
-                Ok(Some(position)) => restart::begin(broker, &partition, &position),
+                Ok(Some(position)) => restart::ask(&partition, &position, None),
                 Ok(None) => {}
                 Err(_) => silent.extend([leader]),
             }

@@ -6,6 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures::future::BoxFuture;
+use strandline_hosting::work::{Job, Kind, Need, Outcome, Room, Work};
 use strandline_hosting::{Follower, FollowerPosition, LeaderOffsets, Partition, remote_start};
 use strandline_log::{AppendError, LeaderEpochs, RemoteStart};
 use strandline_node::history_messages::Refusal;
@@ -16,7 +18,7 @@ use strandline_wire::messages::list_offsets_request::{
 use strandline_wire::{ErrorCode, StrBytes, messages as m};
 
 use crate::broker::Broker;
-use crate::cluster::peers::SENDER_TAG;
+use crate::cluster::peers::{Peers, SENDER_TAG};
 use crate::history::calls::{self, Call};
 
 /// The ListOffsets timestamp that selects the first offset on the leader's disk.
@@ -25,16 +27,20 @@ const EARLIEST_LOCAL: i64 = -4;
 const EARLIEST: i64 = -2;
 const LIST_OFFSETS_VERSION: i16 = 8;
 const TIMEOUT: Duration = Duration::from_secs(10);
+/// The most restarts at once.
+const PARALLEL: usize = 32;
+/// Tiered partitions leave this many to the others, which need no store.
+const WITHOUT_STORE: usize = 8;
 
-/// Restarts the partition's log in the background.
-pub(super) fn begin(broker: &Arc<Broker>, partition: &Arc<Partition>, position: &FollowerPosition) {
-    let (leader, position) = (position.leader, *position);
-    let (of, to_follow) = (Arc::clone(broker), Arc::clone(partition));
-    let restarted = async move { restart(&of, &to_follow, position).await };
-    in_background(broker, partition, leader, restarted);
+/// Asks for a restart of the partition's log. The follower repeats this while it needs one.
+pub(super) fn ask(partition: &Partition, position: &FollowerPosition, first: Option<FirstBatch>) {
+    partition.remember(Kind::Restart, Some(Arc::new((*position, first))));
+    partition.ask_for(Kind::Restart);
 }
 
-/// A fetched batch that begins before the leader's log start offset.
+/// A fetched batch that begins before the leader's log start offset. It cannot be fetched again by
+/// its base offset, so the new log begins with this copy.
+#[derive(Clone)]
 pub(super) struct FirstBatch {
     pub(super) offset: Offset,
     pub(super) epoch: LeaderEpoch,
@@ -43,62 +49,98 @@ pub(super) struct FirstBatch {
     pub(super) offsets: LeaderOffsets,
 }
 
-/// Restarts the log in the background with a batch that was already fetched. The batch cannot be
-/// fetched again by its base offset, which is below the leader's log start.
-pub(super) fn begin_with(
-    broker: &Arc<Broker>,
-    partition: &Arc<Partition>,
-    position: &FollowerPosition,
-    first: FirstBatch,
-) {
-    let (of, old, position) = (Arc::clone(broker), Arc::clone(partition), *position);
-    let restarted = async move {
-        let (replicas, now_ms) = (Arc::clone(&of.replicas), of.clock.now_ms());
-        let begin = move || {
-            let start = RemoteStart {
-                log_start_offset: first.offset.min(first.offsets.log_start),
-                ..empty_log_at(first.offset, first.epoch)
-            };
-            let Some(new) = replicas.restart_follower(&old, &position, &start)? else {
-                return Ok(());
-            };
-            let position = FollowerPosition {
-                offset: first.offset,
-                ..position
-            };
-            let taken =
-                Follower::of(&new).append_fetched(&position, first.records, &first.offsets, now_ms);
-            taken.map(drop)
-        };
-        let begun: Result<Result<(), AppendError>, _> = of.io.run(begin).await;
-        begun
-            .map_err(|error| error.to_string())?
-            .map_err(|error| error.to_string())?;
-        of.followed.update(&of.replicas);
-        Ok(())
-    };
-    in_background(broker, partition, position.leader, restarted);
+/// The work of restarting logs.
+#[derive(Clone)]
+pub(super) struct Restarts {
+    pub(super) broker: Arc<Broker>,
+    pub(super) peers: Arc<Peers>,
 }
 
-fn in_background(
-    broker: &Arc<Broker>,
-    partition: &Arc<Partition>,
-    leader: BrokerId,
-    restarted: impl Future<Output = Result<(), String>> + Send + 'static,
-) {
-    let (partition, topic_id) = (partition.id.clone(), partition.log.topic_id());
-    let (controller, metadata) = (Arc::clone(&broker.controller), broker.metadata.clone());
-    broker.tasks.spawn("restart a follower log", async move {
-        let Err(error) = restarted.await else { return };
-        // A restart also fails if the topic was deleted or the leader has changed.
-        controller.has_newest_metadata().await;
-        let image = metadata.image();
-        let topic = image.topics().by_id(topic_id);
-        let current = topic.and_then(|topic| topic.partition(partition.partition));
-        if current.is_some_and(|current| current.leader == Some(leader)) {
-            tracing::warn!(%partition, %leader, error, "cannot restart the follower's log yet: retrying");
+impl Work for Restarts {
+    const KIND: Kind = Kind::Restart;
+    const FAILURE: &'static str = "cannot restart the follower's log yet: retrying";
+
+    fn room(&mut self) -> Room {
+        Room {
+            heavy_jobs: PARALLEL - WITHOUT_STORE,
+            ..Room::of(PARALLEL)
         }
-    });
+    }
+
+    fn need(&mut self, partition: &Arc<Partition>) -> Option<Need> {
+        Some(Need {
+            rank: 0,
+            is_heavy: partition.config().remote_storage_enable,
+        })
+    }
+
+    fn start(&mut self, job: Job) -> BoxFuture<'static, Outcome> {
+        Box::pin(self.clone().run(job.partition))
+    }
+}
+
+impl Restarts {
+    async fn run(self, partition: Arc<Partition>) -> Outcome {
+        let asked = partition.remember(Kind::Restart, None);
+        let asked =
+            asked.and_then(|it| it.downcast::<(FollowerPosition, Option<FirstBatch>)>().ok());
+        let Some((position, first)) = asked.map(Arc::unwrap_or_clone) else {
+            return Outcome::SKIPPED;
+        };
+        let broker = &self.broker;
+        let restarted = match first {
+            Some(first) => restart_with(broker, &partition, position, first).await,
+            None => restart(broker, &self.peers, &partition, position).await,
+        };
+        let Err(error) = restarted else {
+            broker.followed.update(&broker.replicas);
+            return Outcome::DONE;
+        };
+        // A restart also fails if the topic was deleted or the leader has changed.
+        broker.controller.has_newest_metadata().await;
+        let (image, (topic_id, index)) = (broker.metadata.image(), partition.identity());
+        let current = image
+            .topics()
+            .by_id(topic_id)
+            .and_then(|it| it.partition(index));
+        if current.is_none_or(|it| it.leader != Some(position.leader)) {
+            return Outcome::SKIPPED;
+        }
+        Outcome::failed(error, false)
+    }
+}
+
+async fn restart_with(
+    broker: &Broker,
+    old: &Arc<Partition>,
+    position: FollowerPosition,
+    first: FirstBatch,
+) -> Result<(), String> {
+    let (replicas, old, now_ms) = (
+        Arc::clone(&broker.replicas),
+        Arc::clone(old),
+        broker.clock.now_ms(),
+    );
+    let begin = move || {
+        let start = RemoteStart {
+            log_start_offset: first.offset.min(first.offsets.log_start),
+            ..empty_log_at(first.offset, first.epoch)
+        };
+        let Some(new) = replicas.restart_follower(&old, &position, &start)? else {
+            return Ok(());
+        };
+        let position = FollowerPosition {
+            offset: first.offset,
+            ..position
+        };
+        let taken =
+            Follower::of(&new).append_fetched(&position, first.records, &first.offsets, now_ms);
+        taken.map(drop)
+    };
+    let begun: Result<Result<(), AppendError>, _> = broker.io.run(begin).await;
+    begun
+        .map_err(|error| error.to_string())?
+        .map_err(|error| error.to_string())
 }
 
 /// Describes a log that starts at `offset` and has no earlier records.
@@ -112,14 +154,15 @@ fn empty_log_at(offset: Offset, epoch: LeaderEpoch) -> RemoteStart {
 }
 
 async fn restart(
-    broker: &Arc<Broker>,
+    broker: &Broker,
+    peers: &Peers,
     partition: &Arc<Partition>,
     position: FollowerPosition,
 ) -> Result<(), String> {
     // Query the leader first, so that the bucket lookup sees all records that moved from the
     // leader's disk to the bucket.
-    let on_leader = start_on_leader(broker, partition, position.leader, EARLIEST_LOCAL).await?;
-    let earliest = start_on_leader(broker, partition, position.leader, EARLIEST).await?;
+    let on_leader = start_on_leader(peers, partition, position.leader, EARLIEST_LOCAL).await?;
+    let earliest = start_on_leader(peers, partition, position.leader, EARLIEST).await?;
     let (stored, local) = (earliest.next_offset, on_leader.next_offset);
     let chain = broker.replicas.fresh_chain(partition);
     let chain =
@@ -153,28 +196,28 @@ async fn restart(
     }
     if start.producer_snapshot.is_empty() && start.log_start_offset < start.next_offset {
         start.producer_snapshot =
-            producers_on_leader(broker, partition, position.leader, start.next_offset).await?;
+            producers_on_leader(broker, peers, partition, position.leader, start.next_offset)
+                .await?;
     }
     let (replicas, of) = (Arc::clone(&broker.replicas), Arc::clone(partition));
     let restarted = broker
         .io
         .run(move || replicas.restart_follower(&of, &position, &start));
     let restarted = restarted.await.map_err(|error| error.to_string())?;
-    restarted.map_err(|error| error.to_string())?;
-    broker.followed.update(&broker.replicas);
-    Ok(())
+    restarted.map(drop).map_err(|error| error.to_string())
 }
 
 /// Requests the state of the producers if the bucket has not provided it. A log that does not know a
 /// transaction that is open at its start would serve the transaction's tiered records as committed.
 async fn producers_on_leader(
     broker: &Broker,
+    peers: &Peers,
     partition: &Partition,
     leader: BrokerId,
     offset: Offset,
 ) -> Result<Bytes, String> {
     let call = Call::Producers(partition.log.topic_id(), partition.id.partition, offset);
-    match calls::ask::<Vec<u8>>(broker, &broker.peers(), leader, call).await {
+    match calls::ask::<Vec<u8>>(broker, peers, leader, call).await {
         Ok(snapshot) => Ok(snapshot.into()),
         // Release 0.4.0 lacks the call, and a rolling upgrade waits for this replica.
         Err(refusal) if calls::is_unknown(&refusal) => {
@@ -187,7 +230,7 @@ async fn producers_on_leader(
 
 /// Requests one of the leader's start offsets.
 async fn start_on_leader(
-    broker: &Arc<Broker>,
+    peers: &Peers,
     partition: &Partition,
     leader: BrokerId,
     timestamp: i64,
@@ -203,7 +246,6 @@ async fn start_on_leader(
     let request = ListOffsetsRequest::default()
         .with_replica_id(m::BrokerId(-1))
         .with_topics(vec![topic]);
-    let peers = broker.peers();
     let request = request.with_unknown_tagged_field(SENDER_TAG, peers.stamp());
     let response = peers
         .call(leader, LIST_OFFSETS_VERSION, &request, TIMEOUT)

@@ -38,7 +38,12 @@ pub(super) fn appended_at(partition: &Partition, offset: Offset) -> Appended {
 }
 
 /// Gives partition 0 of a topic another leader, or none, as the controller of a cluster does.
-async fn elect(world: &World, image: &Image, topic: &str, leader: Option<BrokerId>) -> Image {
+pub(super) async fn elect(
+    world: &World,
+    image: &Image,
+    topic: &str,
+    leader: Option<BrokerId>,
+) -> Image {
     let change = |change: &mut PartitionChangeRecord| change.leader = Some(leader);
     change_partition(world, image, topic, change).await
 }

@@ -3,7 +3,7 @@
 use std::fs;
 
 use strandline_hosting::tiering;
-use strandline_hosting::tiering::{lag, outage, scheduler};
+use strandline_hosting::tiering::{fencing, lag, outage};
 use strandline_tiering::{Leadership, RemotePartitionId, TieringError};
 
 use crate::tests::model::plan::{Setup, TIERED, TOPICS};
@@ -147,7 +147,7 @@ async fn uploads_stop_only_for_a_writer_of_another_cluster() {
     };
 
     take_over(epoch + 5).await;
-    scheduler::on_fenced(&world.broker().host(), &partition, fenced_by().await).await;
+    fencing::on_fenced(&world.broker().host(), &partition, fenced_by().await).await;
     assert!(!outage::is_stuck(&partition));
     assert_eq!(partition.leader_epoch(), epoch + 6);
     assert_eq!(tier_all(&world, TIERED).await, Some(0));
@@ -156,7 +156,7 @@ async fn uploads_stop_only_for_a_writer_of_another_cluster() {
     // higher epoch. The other writer must belong to another cluster.
     take_over(epoch + 9).await;
     write(&world, TIERED, 1).await;
-    scheduler::on_fenced(&world.broker().host(), &partition, fenced_by().await).await;
+    fencing::on_fenced(&world.broker().host(), &partition, fenced_by().await).await;
     assert!(outage::is_stuck(&partition));
     assert_eq!(partition.leader_epoch(), epoch + 6);
     assert!(!tiering::is_due(&partition));

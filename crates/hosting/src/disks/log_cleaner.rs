@@ -1,7 +1,7 @@
 //! Low-priority threads that compact logs (`log.cleaner.…`, L-40).
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
 use strandline_config::{BrokerSettings, TopicConfig};
@@ -11,7 +11,7 @@ use strandline_types::{millis_or_zero, size_or_zero};
 
 use crate::disks::cleaner_metrics::CleanerMetrics;
 use crate::host::Host;
-use crate::tiering::compaction::Compactor;
+use crate::tiering::compaction::Compaction;
 
 /// Gives compaction a lower priority than client requests.
 const NICENESS: i32 = 10;
@@ -39,8 +39,8 @@ pub struct CleanerThreads {
     cleaner: LogCleaner,
     host: Host,
     metrics: Arc<CleanerMetrics>,
-    /// The state of compaction in the bucket, once that runs.
-    in_bucket: OnceLock<Arc<Mutex<CleanerStatus>>>,
+    /// The state of compaction in the bucket.
+    in_bucket: Arc<Mutex<CleanerStatus>>,
     /// Indexed by thread number. Only the first `log.cleaner.threads` threads are active.
     threads: Mutex<Vec<CleanerThread>>,
 }
@@ -58,7 +58,7 @@ impl CleanerThreads {
             cleaner: LogCleaner::new(options(&host.config.get().settings, &host.clock)),
             host,
             metrics,
-            in_bucket: OnceLock::new(),
+            in_bucket: Arc::default(),
             threads: Mutex::default(),
         })
     }
@@ -72,16 +72,6 @@ impl CleanerThreads {
         }
         self.cleaner
             .set_options(options(&self.host.config.get().settings, &self.host.clock));
-        self.in_bucket.get_or_init(|| {
-            let status = Arc::default();
-            let compactor = Compactor::new(
-                self.host.clone(),
-                Arc::clone(&self.metrics),
-                Arc::clone(&status),
-            );
-            self.host.tasks.spawn("compact chains", compactor.run());
-            status
-        });
         let mut all = self.threads.lock();
         while all.len() < wanted {
             let pool = Pool::start(&PoolOptions {
@@ -103,6 +93,15 @@ impl CleanerThreads {
             }
         }
         Ok(())
+    }
+
+    /// Returns the work of compaction in the bucket, which counts in the same metrics.
+    pub(crate) fn in_bucket(&self) -> Compaction {
+        Compaction {
+            host: self.host.clone(),
+            metrics: Arc::clone(&self.metrics),
+            status: Arc::clone(&self.in_bucket),
+        }
     }
 
     fn wanted(&self) -> usize {
@@ -160,14 +159,13 @@ impl CleanerThreads {
     /// Updates the cleaner's gauges.
     pub fn refresh(&self) {
         let mut status = self.cleaner.status(&self.logs(), self.host.clock.now_ms());
-        if let Some(cold) = self.in_bucket.get().map(|it| *it.lock()) {
-            status.max_dirty_ratio = status.max_dirty_ratio.max(cold.max_dirty_ratio);
-            status.max_compaction_delay_ms = status
-                .max_compaction_delay_ms
-                .max(cold.max_compaction_delay_ms);
-            status.uncleanable_partitions += cold.uncleanable_partitions;
-            status.uncleanable_bytes += cold.uncleanable_bytes;
-        }
+        let cold = *self.in_bucket.lock();
+        status.max_dirty_ratio = status.max_dirty_ratio.max(cold.max_dirty_ratio);
+        status.max_compaction_delay_ms = status
+            .max_compaction_delay_ms
+            .max(cold.max_compaction_delay_ms);
+        status.uncleanable_partitions += cold.uncleanable_partitions;
+        status.uncleanable_bytes += cold.uncleanable_bytes;
         self.metrics.set_status(&status);
     }
 

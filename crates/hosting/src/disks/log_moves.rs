@@ -7,11 +7,11 @@ use std::sync::Arc;
 
 use strandline_env::Shutdown;
 use strandline_log::{LogError, LogMove};
-use strandline_replication::CopyQuota;
+use strandline_types::Allowance;
 
 use crate::disks::requested_moves::RequestedMove;
 use crate::host::Host;
-use crate::replication::throttles::Throttles;
+use crate::replication::throttles::{Throttles, copy_rate};
 
 /// The most that one step copies. The last step delays the log's writes, so it must be short.
 const STEP_BYTES: i64 = 4 << 20;
@@ -33,7 +33,7 @@ pub fn start(host: &Host, shutdown: &Shutdown) {
 }
 
 async fn run(host: &Host) {
-    let (moves, mut quota) = (host.log_dirs.moves(), CopyQuota::default());
+    let (moves, mut quota) = (host.log_dirs.moves(), Allowance::default());
     loop {
         let next = moves.next().await;
         let (partition, from) = (next.log.partition(), next.log.log_dir());
@@ -58,7 +58,7 @@ async fn run(host: &Host) {
 async fn move_log(
     host: &Host,
     request: &RequestedMove,
-    quota: &mut CopyQuota,
+    quota: &mut Allowance,
 ) -> Result<bool, MoveError> {
     let (log, target) = (Arc::clone(&request.log), Arc::clone(&request.target));
     let Ok(started) = host.io.run(move || LogMove::start(log, target)).await else {
@@ -85,7 +85,7 @@ async fn move_log(
         let rate = config
             .settings
             .replica_alter_log_dirs_io_max_bytes_per_second;
-        if !quota.has_room(rate, host.clock.monotonic_ms()) {
+        if quota.pace(0, copy_rate(rate), host.clock.monotonic_ms()) > 0 {
             host.clock.sleep(Throttles::RETRY).await;
             continue;
         }
@@ -95,7 +95,11 @@ async fn move_log(
             break;
         };
         (running, progress) = (returned, stepped?);
-        quota.spend(usize::try_from(progress.step_bytes).unwrap_or(usize::MAX));
+        quota.pace(
+            progress.step_bytes,
+            copy_rate(rate),
+            host.clock.monotonic_ms(),
+        );
         if progress.step_bytes == 0 && !progress.is_caught_up {
             host.clock.sleep(Throttles::RETRY).await;
         }

@@ -4,7 +4,6 @@
 //! even if tiering fails.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use strandline_recovery::{Content, Resume};
@@ -68,12 +67,7 @@ impl<'h> BusyUploads<'h> {
         let is_delayed = config.remote_copy_lag_ms != 0 || config.strandline_tier_max_delay_ms == 0;
         let bytes = (broker.strandline.recovery_interval_ms * BYTES_PER_MS)
             .clamp(BUSY_BYTES.0, BUSY_BYTES.1);
-        let is_backlogged = self
-            .host
-            .replicas
-            .neighbours()
-            .is_backlogged
-            .load(Ordering::Relaxed);
+        let is_backlogged = self.host.replicas.neighbours().pressures().is_backlogged;
         let (bytes, roll_bytes) = if is_backlogged {
             (BACKLOGGED_BYTES, 0)
         } else {
@@ -82,7 +76,10 @@ impl<'h> BusyUploads<'h> {
         if (is_backlogged || !is_delayed)
             && self.has_bytes(captured, from, bytes).await
             && partition.can_tier_now(end)
-            && captured.check_room(content, resume, self.host).is_ok()
+            && captured
+                .facts(resume, self.host)
+                .check_room(content)
+                .is_ok()
         {
             partition.tier_now(end, roll_bytes);
         }
@@ -103,7 +100,6 @@ impl<'h> BusyUploads<'h> {
     pub async fn wait(&mut self, captured: &Captured) {
         let (partition, clock) = (&captured.partition, &self.host.clock);
         let timeout_ms = self.host.config.get().cut_timeout_ms();
-        let is_near = &self.host.replicas.neighbours().is_near_watermark;
         while let Some(end) = partition.demanded_end()
             && partition.tiered_end() < captured.offsets.end
             && partition.can_tier_now(end)
@@ -113,7 +109,13 @@ impl<'h> BusyUploads<'h> {
             if written != self.progress.0 {
                 self.progress = (written, now_ms);
             }
-            let (max_ms, stall_ms) = match is_near.load(Ordering::Relaxed) {
+            let (max_ms, stall_ms) = match self
+                .host
+                .replicas
+                .neighbours()
+                .pressures()
+                .is_near_watermark
+            {
                 // The store is the bottleneck, so a second upload would delay the cut and the producers.
                 true => (i64::MAX, timeout_ms),
                 false => (timeout_ms, timeout_ms / 2),

@@ -2,10 +2,8 @@
 
 use strandline_log::LogError;
 use strandline_recovery::RecoveryError;
+use strandline_recovery::export::Refusal;
 use strandline_tiering::TieringError;
-
-pub(super) const DELETED: ExportError =
-    ExportError::Skipped("its records were deleted during the export");
 
 /// Why a partition was not exported.
 #[derive(Debug, thiserror::Error)]
@@ -19,7 +17,7 @@ pub enum ExportError {
     /// The local log cannot be read.
     #[error(transparent)]
     Log(#[from] LogError),
-    /// Any other reason.
-    #[error("{0}")]
-    Skipped(&'static str),
+    /// The export has decided against it.
+    #[error(transparent)]
+    Refused(#[from] Refusal),
 }

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
+use strandline_partition::work::Store;
 use strandline_types::BrokerId;
 use tokio::sync::watch;
 
@@ -54,20 +55,9 @@ impl Verdict {
     }
 }
 
-/// The result of the last test of the store.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) enum Store {
-    /// No test is needed.
-    #[default]
-    Untested,
-    Up,
-    Down,
-}
-
 #[derive(Debug, Default)]
 pub(crate) struct HealthState {
     pub(crate) verdict: watch::Sender<Verdict>,
-    pub(crate) store: Mutex<Store>,
     /// Why the last failed test of the store failed.
     pub(crate) store_error: Mutex<String>,
     /// The other brokers' latest answers about the store. Empty unless this broker needs them.
@@ -92,14 +82,14 @@ impl HealthState {
     }
 
     /// Returns `true` unless it is known that the broker cannot upload records in place of this one.
-    pub(crate) fn may_upload_instead(&self, broker: BrokerId) -> bool {
+    pub(crate) fn may_upload_instead(&self, broker: BrokerId, store: Store) -> bool {
         let answer = self.store_answers.lock().get(&broker).cloned();
         match answer {
             // If the store is slow for both, a broker without room must drop records too.
             Some(Ok(Answer::Store {
                 has_bucket,
                 has_room,
-            })) => has_bucket && (has_room || *self.store.lock() == Store::Down),
+            })) => has_bucket && (has_room || store == Store::Down),
             Some(Ok(_) | Err(AskError::Unsupported)) => false,
             Some(Err(AskError::Silent)) | None => true,
         }
@@ -112,14 +102,13 @@ mod tests {
 
     #[test]
     fn only_an_answer_rules_out_an_upload_by_another_broker() {
-        let may_upload = |own, answer: Option<Result<Answer, AskError>>| {
+        let may_upload = |store, answer: Option<Result<Answer, AskError>>| {
             let state = HealthState::default();
-            *state.store.lock() = own;
             state
                 .store_answers
                 .lock()
                 .extend(answer.map(|it| (BrokerId(2), it)));
-            state.may_upload_instead(BrokerId(2))
+            state.may_upload_instead(BrokerId(2), store)
         };
         let says = |has_bucket, has_room| {
             Some(Ok(Answer::Store {

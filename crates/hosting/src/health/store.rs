@@ -2,14 +2,14 @@
 //!
 //! A healthy broker below its disk watermark makes no test requests.
 
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures::stream::{FuturesUnordered, StreamExt};
 use strandline_bucket::Activity;
+use strandline_partition::work::{Kind, Store};
 
 use crate::health::latch::Latch;
-use crate::health::state::{Store, Verdict};
+use crate::health::state::Verdict;
 use crate::health::survey::{Answer, Question, Siblings};
 use crate::host::Host;
 
@@ -59,8 +59,7 @@ async fn passes_test(host: &Host) -> bool {
 }
 
 fn is_above_watermark(host: &Host) -> bool {
-    let flag = &host.replicas.neighbours().is_above_watermark;
-    flag.load(Ordering::Relaxed)
+    host.replicas.neighbours().pressures().is_above_watermark
 }
 
 /// Keeps the state of the store current. It is down if two tests fail. Runs until cancelled.
@@ -69,18 +68,17 @@ pub(super) async fn watch(host: &Host) {
         return std::future::pending().await;
     };
     let (neighbours, mut signs) = (host.replicas.neighbours(), Signs::default());
-    let store = &neighbours.health.store;
     loop {
         host.clock.sleep(CHECK_INTERVAL).await;
         let (has_failed, is_silent) = signs.observe(tier.bucket().activity());
         // A broker locks the bucket until it has checked it, which may be after its start.
         let has_sign = has_failed || is_silent || tier.is_locked();
-        let was_down = *store.lock() == Store::Down;
-        let is_near = neighbours.is_near_watermark.load(Ordering::Relaxed);
-        let is_needed =
-            is_above_watermark(host) || has_sign && (is_near || !neighbours.others().is_empty());
+        let pressures = neighbours.pressures();
+        let was_down = pressures.store == Store::Down;
+        let is_needed = pressures.is_above_watermark
+            || has_sign && (pressures.is_near_watermark || !neighbours.others().is_empty());
         if !was_down && !is_needed {
-            *store.lock() = Store::Untested;
+            neighbours.pressures.lock().store = Store::Untested;
             continue;
         }
         // One failure may only mean that this process was stalled.
@@ -89,10 +87,10 @@ pub(super) async fn watch(host: &Host) {
         if was_down && !is_down {
             // Their next attempt shows whether the outage was the only cause.
             for p in host.replicas.led() {
-                p.with_progress(p.leader_epoch(), |it| it.has_failed_for_good = false);
+                p.with_jobs(Kind::Tiering, |it| it.forgive(Kind::Tiering));
             }
         }
-        *store.lock() = if is_down { Store::Down } else { Store::Up };
+        neighbours.pressures.lock().store = if is_down { Store::Down } else { Store::Up };
         if !is_down {
             host.clock.sleep(TEST_INTERVAL).await;
         }
@@ -101,7 +99,7 @@ pub(super) async fn watch(host: &Host) {
 
 /// Tells another broker whether this one can upload.
 pub(super) async fn answer(host: &Host) -> Answer {
-    let store = *host.replicas.neighbours().health.store.lock();
+    let store = host.replicas.neighbours().pressures().store;
     Answer::Store {
         has_bucket: store != Store::Down && passes_test(host).await,
         has_room: !is_above_watermark(host),
@@ -121,7 +119,7 @@ pub(super) async fn compare(host: &Host, siblings: &dyn Siblings) {
     loop {
         host.clock.sleep(CHECK_INTERVAL).await;
         let (is_down, now_ms) = (
-            *health.store.lock() == Store::Down,
+            host.replicas.neighbours().pressures().store == Store::Down,
             host.clock.monotonic_ms(),
         );
         down_since_ms = is_down.then(|| down_since_ms.unwrap_or(now_ms));

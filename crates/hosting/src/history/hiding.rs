@@ -3,87 +3,140 @@
 //! **Consistency**: the bucket and the logs keep their start. Only the metadata has the hidden offsets,
 //! so all replicas agree on them, and one record undoes them.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use futures::{StreamExt, stream};
+use futures::future::BoxFuture;
+use parking_lot::Mutex;
 use strandline_metadata::{HideRecordsRecord, Image, Metadata, Undo};
+use strandline_partition::work::{Kind, Need, Outcome, Room};
 use strandline_telemetry::data_log::{self, Event};
-use strandline_tiering::ExpireRequest;
+use strandline_tiering::{ExpireRequest, TieringError};
+use strandline_types::Retention;
 
 use crate::host::Host;
 use crate::partition::Partition;
 use crate::tiering::{lag, snapshot};
+use crate::work::scheduler::{Job, Scan, Work};
 
-const INTERVAL: Duration = Duration::from_secs(1);
+const INTERVAL: Duration = Duration::from_millis(500);
 const PARALLEL: usize = 16;
 
-pub(super) async fn run(host: &Host, metadata: &Metadata) {
-    loop {
-        host.clock.sleep(INTERVAL).await;
-        let image = metadata.image();
-        let mut led = Vec::new();
-        for hold in image
-            .undo()
-            .holds()
-            .filter(|it| !it.record.window.is_purging)
-        {
-            let id = hold.record.topic_id;
-            let count = image
-                .topics()
-                .by_id(id)
-                .map_or(0, |it| it.partitions().len());
-            led.extend(
-                (0..)
-                    .take(count)
-                    .filter_map(|index| host.replicas.by_id(id, index).ok()),
-            );
+/// A partition's new start, and the retention that it follows from.
+type Found = (Arc<Partition>, Retention, HideRecordsRecord);
+
+/// A job finds a partition's new start. Every other scan commits all of those with one request.
+pub(crate) struct Hiding {
+    host: Host,
+    metadata: Metadata,
+    found: Arc<Mutex<Vec<Found>>>,
+    must_commit: bool,
+}
+
+impl Hiding {
+    pub(crate) fn new(host: &Host, metadata: &Metadata) -> Self {
+        Self {
+            host: host.clone(),
+            metadata: metadata.clone(),
+            found: Arc::default(),
+            must_commit: false,
         }
-        let expired = stream::iter(led).map(|partition| async move { expired(&partition).await });
-        let expired = expired
-            .buffer_unordered(PARALLEL)
-            .filter_map(std::future::ready);
-        let records: Vec<_> = expired.collect().await;
+    }
+
+    async fn commit(&self) {
+        let mut found = std::mem::take(&mut *self.found.lock());
+        found.retain(|(partition, retention, _)| lowered_retention(partition) == Some(*retention));
+        let records: Vec<_> = found.into_iter().map(|it| it.2).collect();
         if records.is_empty() {
-            continue;
+            return;
         }
-        match metadata.undo(Undo::Hide(records.clone())).await {
-            Ok(()) => records.iter().for_each(|it| log(&metadata.image(), it)),
+        match self.metadata.undo(Undo::Hide(records.clone())).await {
+            Ok(()) => records
+                .iter()
+                .for_each(|it| log(&self.metadata.image(), it)),
             Err(error) => tracing::debug!(%error, "cannot hide the records of a lowered retention"),
         }
     }
 }
 
-/// Returns where the partition would start by now under its new retention, if that is higher.
-async fn expired(partition: &Partition) -> Option<HideRecordsRecord> {
-    let (settings, log) = (partition.settings(), &partition.log);
-    let (remote, tiered_end) = (
-        partition.chain().get()?,
-        lag::highest_tiered_offset(partition)? + 1,
-    );
-    let now_ms = partition
-        .neighbours
-        .second_clock
-        .confirmed_ms(snapshot::now(&partition.clock))?;
-    let retention = settings.topic.retention();
-    if settings.hold.is_none() || !retention.is_shorter_than(settings.bucket_retention()) {
-        return None;
+impl Work for Hiding {
+    const KIND: Kind = Kind::Hiding;
+    const FAILURE: &'static str = "tiering failed, will try again";
+
+    fn room(&mut self) -> Room {
+        Room::of(PARALLEL)
     }
+
+    fn interval(&self) -> Option<Duration> {
+        Some(INTERVAL)
+    }
+
+    async fn scan(&mut self) -> Scan {
+        self.must_commit = !self.must_commit;
+        if !self.must_commit {
+            self.commit().await;
+            return Scan::default();
+        }
+        let (image, mut due) = (self.metadata.image(), Vec::new());
+        let holds = image
+            .undo()
+            .holds()
+            .filter(|it| !it.record.window.is_purging);
+        for topic in holds.filter_map(|it| image.topics().by_id(it.record.topic_id)) {
+            let indexes = (0..).take(topic.partitions().len());
+            let led = indexes.filter_map(|index| self.host.replicas.by_id(topic.id(), index).ok());
+            due.extend(led.map(|it| (it, Need::default())));
+        }
+        Scan {
+            checked: due.len(),
+            due,
+        }
+    }
+
+    fn start(&mut self, Job { partition, .. }: Job) -> BoxFuture<'static, Outcome> {
+        let found = Arc::clone(&self.found);
+        Box::pin(async move {
+            match expired(partition).await {
+                Some(Ok(start)) => found.lock().push(start),
+                Some(Err(error)) => return Outcome::failed(&error, !error.is_retriable()),
+                None => {}
+            }
+            Outcome::DONE
+        })
+    }
+}
+
+/// Returns the topic's retention while the bucket still keeps a longer one.
+fn lowered_retention(partition: &Partition) -> Option<Retention> {
+    let settings = partition.settings();
+    Some(settings.topic.retention())
+        .filter(|it| settings.hold.is_some() && it.is_shorter_than(settings.bucket_retention()))
+}
+
+/// Returns where the partition would start by now under its new retention, if that is higher.
+async fn expired(partition: Arc<Partition>) -> Option<Result<Found, TieringError>> {
+    let (retention, remote) = (lowered_retention(&partition)?, partition.chain().get()?);
+    let tiered_end = lag::highest_tiered_offset(&partition)? + 1;
+    let second = &partition.neighbours.second_clock;
+    let now_ms = second.confirmed_ms(snapshot::now(&partition.clock))?;
     let request = ExpireRequest {
-        log_start_offset: log.log_start_offset(),
+        log_start_offset: partition.log.log_start_offset(),
         retention_ms: retention.ms,
         retention_bytes: retention.bytes,
-        local_unuploaded_bytes: lag::untiered_bytes(partition),
+        local_unuploaded_bytes: lag::untiered_bytes(&partition),
         without_grace: false,
     };
-    // After a failure of the store, the next round tries again.
-    let offset = remote.start_after_expiry(&request, now_ms).await.ok()?;
+    let offset = match remote.start_after_expiry(&request, now_ms).await {
+        Ok(offset) => offset.min(tiered_end),
+        Err(error) => return Some(Err(error)),
+    };
     let (topic_id, index) = partition.identity();
-    let offset = offset.min(tiered_end);
-    (offset > request.log_start_offset).then_some(HideRecordsRecord {
+    let record = HideRecordsRecord {
         topic_id,
         partition: index,
         offset,
-    })
+    };
+    (offset > request.log_start_offset).then_some(Ok((partition, retention, record)))
 }
 
 fn log(image: &Image, record: &HideRecordsRecord) {

@@ -3,6 +3,8 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use strandline_partition::work::LoadTotals;
+
 /// Longer waits count as this, so that one stall does not decide the average.
 const MAX_WAIT: Duration = Duration::from_millis(100);
 
@@ -11,14 +13,6 @@ pub(crate) struct ClientLoad {
     appended_bytes: AtomicU64,
     waits: AtomicU64,
     waited_us: AtomicU64,
-}
-
-/// The counters of a [`ClientLoad`] since startup.
-#[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct LoadTotals {
-    pub(crate) appended_bytes: u64,
-    pub(crate) waits: u64,
-    pub(crate) waited_us: u64,
 }
 
 impl ClientLoad {

@@ -1,37 +1,36 @@
-//! Signals that an upload or a cut should not wait for its schedule.
+//! Signals that background work or a cut should not wait for its schedule.
 
 use std::collections::HashSet;
-use std::sync::atomic::AtomicBool;
 
 use parking_lot::Mutex;
-use strandline_types::TopicId;
+use strandline_partition::work::{Key, Kind};
 use tokio::sync::Notify;
 
 /// The demands on this broker.
 #[derive(Debug, Default)]
 pub(crate) struct Demands {
-    partitions: Mutex<HashSet<(TopicId, i32)>>,
-    added: Notify,
-    /// Whether the scheduler of tiering runs.
-    pub(crate) is_served: AtomicBool,
-    /// Whether `remote.log.manager.copy.max.bytes.per.second` delays its uploads.
-    pub(crate) is_over_rate: AtomicBool,
+    /// The partitions that have asked for each kind of work.
+    jobs: [(Mutex<HashSet<Key>>, Notify); Kind::ALL.len()],
     /// Notified when a disk needs an upload that waits for the next cut.
     pub(crate) needs_cut: Notify,
     /// Notified on the exporter when any broker needs a cut.
     pub(crate) take_cut: Notify,
+    /// Notified when a partition of a topic without tiering gets a new role or new settings.
+    pub(crate) tiering_may_end: Notify,
 }
 
 impl Demands {
-    /// Asks for a partition's next turn.
-    pub(crate) fn add(&self, partition: (TopicId, i32)) {
-        self.partitions.lock().insert(partition);
-        self.added.notify_one();
+    /// Asks for a partition's next job.
+    pub(crate) fn add(&self, kind: Kind, partition: Key) {
+        let (partitions, added) = &self.jobs[kind as usize];
+        partitions.lock().insert(partition);
+        added.notify_one();
     }
 
-    /// Waits for partitions that need a turn. Cancellation loses none.
-    pub(crate) async fn next(&self) -> HashSet<(TopicId, i32)> {
-        self.added.notified().await;
-        std::mem::take(&mut *self.partitions.lock())
+    /// Waits for partitions that need a job. Cancellation loses none.
+    pub(crate) async fn next(&self, kind: Kind) -> HashSet<Key> {
+        let (partitions, added) = &self.jobs[kind as usize];
+        added.notified().await;
+        std::mem::take(&mut *partitions.lock())
     }
 }

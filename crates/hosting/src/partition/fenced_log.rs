@@ -18,7 +18,7 @@ impl ReplicaLog for FencedLog<'_> {
     fn accept_appends(&mut self, epoch: LeaderEpoch) {
         let Self(log, neighbours) = self;
         if let Some(seen) = log.latest_epoch().filter(|seen| *seen > epoch) {
-            let missing = &neighbours.missing_epochs;
+            let missing = &neighbours.isr.missing_epochs;
             missing.fetch_max(seen.abs_diff(epoch) + 1, Ordering::Relaxed);
         }
         log.tombstones().limit_to(log.log_end_offset());

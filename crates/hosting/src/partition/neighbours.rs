@@ -1,13 +1,15 @@
-//! State that all partitions of this broker share: a view of the cluster, and signals to the ISR
-//! task.
+//! State that all partitions of this broker share: a view of the cluster, the broker's pressures, and
+//! signals to its tasks.
 
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32};
+use std::sync::atomic::{AtomicBool, AtomicU32};
 
 use arc_swap::ArcSwap;
+use parking_lot::Mutex;
 use strandline_config::LiveConfig;
 use strandline_metadata::ClusterImage;
+use strandline_partition::work::Pressures;
 use strandline_types::{BrokerId, TopicId};
 use tokio::sync::Notify;
 
@@ -18,7 +20,7 @@ use crate::partition::demands::Demands;
 use crate::partition::intake::Intake;
 use crate::second_clock::SecondClock;
 
-/// The brokers of the cluster, as of the last applied metadata, and the signals to the ISR task.
+/// The brokers of the cluster, as of the last applied metadata, and what the partitions here share.
 #[derive(Debug)]
 pub(crate) struct Neighbours {
     /// This broker.
@@ -27,28 +29,26 @@ pub(crate) struct Neighbours {
     pub(crate) config: Arc<LiveConfig>,
     /// Path of the bucket, if it is a local directory.
     pub(crate) store_folder: Option<PathBuf>,
+    pub(crate) isr: IsrSignals,
+    pub(crate) client_load: ClientLoad,
+    pub(crate) demands: Demands,
+    pub(crate) intake: Intake,
+    /// The tasks that measure a pressure write it here. Take no other lock while holding this one.
+    pub(crate) pressures: Mutex<Pressures>,
+    pub(crate) second_clock: SecondClock,
+    pub(crate) doubts: Doubts,
+    pub(crate) health: HealthState,
+}
+
+/// What the partitions tell the ISR task.
+#[derive(Debug, Default)]
+pub(crate) struct IsrSignals {
     /// Notified when a local leader may need an ISR change.
-    pub(crate) isr_may_change: Notify,
+    pub(crate) may_change: Notify,
     /// Whether a local replica has lost records that other replicas have.
     pub(crate) has_damage: AtomicBool,
     /// How much the leader epochs must be raised to exceed the epochs in the local logs, or 0.
     pub(crate) missing_epochs: AtomicU32,
-    pub(crate) client_load: ClientLoad,
-    pub(crate) demands: Demands,
-    pub(crate) intake: Intake,
-    /// Whether un-tiered records take so much of a disk that they are uploaded early.
-    pub(crate) is_near_watermark: AtomicBool,
-    /// Whether the uploads also lag far enough to limit the producers.
-    pub(crate) is_backlogged: AtomicBool,
-    /// Whether a disk stays above its watermark without the local copies of tiered segments.
-    pub(crate) is_above_watermark: AtomicBool,
-    /// The monotonic time until which partitions with transactions wait for the next cut.
-    pub(crate) next_cut_by_ms: AtomicI64,
-    /// Notified when a partition of a topic without tiering gets a new role or new settings.
-    pub(crate) tiering_may_end: Notify,
-    pub(crate) second_clock: SecondClock,
-    pub(crate) doubts: Doubts,
-    pub(crate) health: HealthState,
     /// Whether records were set aside since the strays were last counted.
     pub(crate) has_new_strays: AtomicBool,
 }
@@ -64,22 +64,20 @@ impl Neighbours {
                 .strip_prefix("file://")
                 .map(Into::into),
             config,
-            isr_may_change: Notify::new(),
-            has_damage: AtomicBool::new(false),
-            missing_epochs: AtomicU32::new(0),
+            isr: IsrSignals::default(),
             client_load: ClientLoad::default(),
             demands: Demands::default(),
             intake: Intake::default(),
-            is_near_watermark: AtomicBool::new(false),
-            is_backlogged: AtomicBool::new(false),
-            is_above_watermark: AtomicBool::new(false),
-            next_cut_by_ms: AtomicI64::new(i64::MIN),
-            tiering_may_end: Notify::new(),
+            pressures: Mutex::default(),
             second_clock: SecondClock::default(),
             doubts,
             health: HealthState::default(),
-            has_new_strays: AtomicBool::new(false),
         }
+    }
+
+    /// Returns a snapshot of the pressures.
+    pub(crate) fn pressures(&self) -> Pressures {
+        *self.pressures.lock()
     }
 
     pub(crate) fn set_cluster(&self, cluster: &ClusterImage) {

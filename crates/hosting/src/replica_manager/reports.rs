@@ -110,7 +110,7 @@ impl ReplicaManager {
     /// can take over.
     pub(crate) fn failed_replicas(&self) -> Vec<(TopicId, i32)> {
         // Clear the flag first, so that damage reported during the scan stays flagged.
-        let flag = &self.neighbours.has_damage;
+        let flag = &self.neighbours.isr.has_damage;
         flag.swap(false, Ordering::AcqRel);
         let topics = self.index.load();
         let (mut failed, mut has_damage) = (Vec::new(), false);

@@ -58,6 +58,7 @@ pub(crate) fn note(partition: &Partition, epoch: LeaderEpoch, blocks_truncation:
     damage.blocks_truncation |= blocks_truncation;
     partition
         .neighbours
+        .isr
         .has_damage
         .store(true, Ordering::Release);
 }

@@ -91,7 +91,7 @@ async fn log_absent_leaders(host: &Host) {
 
 /// Returns `true` if a local replica may be damaged or on a failed disk.
 pub fn may_have_failed(host: &Host) -> bool {
-    let has_damage = &host.replicas.neighbours().has_damage;
+    let has_damage = &host.replicas.neighbours().isr.has_damage;
     host.log_dirs.offline_count() > 0
         || host.replicas.has_broken()
         || has_damage.load(Ordering::Relaxed)
@@ -116,7 +116,7 @@ pub async fn report_failed(host: &Host) {
 /// This happens when the metadata is restored from a backup. Replication would then stall, because
 /// followers reject records whose epoch is above the current leader epoch.
 pub async fn raise_missing_epochs(host: &Host) {
-    let missing = &host.replicas.neighbours().missing_epochs;
+    let missing = &host.replicas.neighbours().isr.missing_epochs;
     let by = missing.swap(0, Ordering::Relaxed);
     if by == 0 {
         return;
@@ -134,6 +134,7 @@ async fn count_strays(host: &Host) {
     if host
         .replicas
         .neighbours()
+        .isr
         .has_new_strays
         .swap(false, Ordering::Relaxed)
     {
@@ -160,7 +161,7 @@ async fn work(host: &Host) {
     let neighbours = host.replicas.neighbours();
     let (mut next_report, mut waits) = (host.clock.after(CHECK_INTERVAL), 0);
     loop {
-        let changed = neighbours.isr_may_change.notified();
+        let changed = neighbours.isr.may_change.notified();
         let _ = host.clock.timeout(CHECK_INTERVAL, changed).await;
         // Report at a fixed interval, no matter how often followers wake this loop.
         if host.clock.instant() >= next_report {

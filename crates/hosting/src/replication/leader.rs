@@ -70,7 +70,7 @@ impl<'p> Leader<'p> {
             false => drop(replica),
         }
         if offset >= self.partition.log.high_watermark() && !is_in_sync {
-            self.partition.neighbours.isr_may_change.notify_one();
+            self.partition.neighbours.isr.may_change.notify_one();
         }
         Ok(())
     }

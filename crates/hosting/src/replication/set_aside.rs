@@ -106,6 +106,7 @@ fn report(
 ) {
     partition
         .neighbours
+        .isr
         .has_new_strays
         .store(true, Ordering::Relaxed);
     tracing::error!(

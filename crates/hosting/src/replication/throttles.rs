@@ -6,8 +6,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use strandline_config::{LiveConfig, lists_replica};
 use strandline_env::Clock;
-use strandline_replication::CopyQuota;
-use strandline_types::BrokerId;
+use strandline_types::{Allowance, BrokerId, Rate};
 
 use crate::partition::Partition;
 
@@ -23,8 +22,8 @@ pub enum Side {
 /// One quota per side, shared by all throttled partitions of the broker.
 #[derive(Debug)]
 pub struct Throttles {
-    leader: Mutex<CopyQuota>,
-    follower: Mutex<CopyQuota>,
+    leader: Mutex<Allowance>,
+    follower: Mutex<Allowance>,
     config: Arc<LiveConfig>,
     clock: Clock,
 }
@@ -60,25 +59,22 @@ impl Throttles {
 
     /// Returns `true` if throttled replicas may copy more records now.
     pub fn has_room(&self, side: Side) -> bool {
+        self.spend(side, 0)
+    }
+
+    /// Counts bytes that a throttled replica copied. Returns `true` if it may copy more now.
+    pub fn spend(&self, side: Side, bytes: usize) -> bool {
         let settings = &self.config.get().settings;
-        let rate = match side {
-            Side::Leader => settings.leader_replication_throttled_rate,
-            Side::Follower => settings.follower_replication_throttled_rate,
+        let (quota, rate) = match side {
+            Side::Leader => (&self.leader, settings.leader_replication_throttled_rate),
+            Side::Follower => (&self.follower, settings.follower_replication_throttled_rate),
         };
-        self.quota(side)
-            .lock()
-            .has_room(rate, self.clock.monotonic_ms())
+        let now_ms = self.clock.monotonic_ms();
+        quota.lock().pace(bytes as u64, copy_rate(rate), now_ms) == 0
     }
+}
 
-    /// Counts bytes that a throttled replica copied.
-    pub fn spend(&self, side: Side, bytes: usize) {
-        self.quota(side).lock().spend(bytes);
-    }
-
-    fn quota(&self, side: Side) -> &Mutex<CopyQuota> {
-        match side {
-            Side::Leader => &self.leader,
-            Side::Follower => &self.follower,
-        }
-    }
+/// Returns the limit for copies of logs. Its burst lets a caller that wakes up late reach the rate.
+pub(crate) fn copy_rate(bytes_per_second: i64) -> Rate {
+    Rate::of_bytes(bytes_per_second.try_into().unwrap_or(0), 100)
 }

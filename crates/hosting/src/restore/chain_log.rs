@@ -1,11 +1,13 @@
 //! Compares a partition's local log with the bucket and replaces a log that lacks tiered records.
 //! The new log starts at the *tiered end*: the offset after the last record in the bucket.
 
+use std::path::PathBuf;
 use std::sync::Arc;
 
-use strandline_log::{Log, LogConfig, LogError, RemoteStart};
+use strandline_log::{Log, LogConfig, RemoteStart};
 use strandline_metadata::PartitionImage;
 use strandline_partition::ChainHandle;
+use strandline_recovery::invariants;
 use strandline_tiering::{RemotePartition, TieringError};
 use strandline_types::{Offset, TopicId, TopicPartition};
 
@@ -109,26 +111,48 @@ pub async fn start_after_chain(
     }))
 }
 
-/// Removes the local log so that a new log can start at the tiered end. If the old log has records
-/// that are not in the bucket, its directory is renamed instead of deleted.
-fn discard_local_log(dirs: &LogDirs, log: &Log, start: &RemoteStart) -> Result<(), LogError> {
+/// Deletes a log whose records the bucket has up to `copied_end`. Without that, it sets the log aside
+/// and returns its new folder. So does `accepts_loss` if the bucket's records are not enough.
+pub(super) fn remove_log(
+    dirs: &LogDirs,
+    log: &Log,
+    copied_end: Option<Offset>,
+    accepts_loss: bool,
+) -> Result<Option<PathBuf>, RestoreError> {
+    let local = log.local_log_start_offset()..log.log_end_offset();
+    match copied_end.map(|end| invariants::check_discard(local, end)) {
+        Some(Ok(())) => return Ok(log.delete().map(|()| None)?),
+        Some(Err(violation)) if !accepts_loss => return Err(violation.into()),
+        Some(Err(_)) | None => {}
+    }
+    let folder = log.set_aside()?;
+    dirs.remove_strays(&|_| false);
+    Ok(Some(folder))
+}
+
+/// Removes the local log so that a new log can start at the tiered end.
+fn discard_local_log(
+    dirs: &LogDirs,
+    log: &Log,
+    start: &RemoteStart,
+    accepts_loss: bool,
+) -> Result<(), RestoreError> {
     let (partition, local, tiered) = (log.partition(), log.log_end_offset(), start.next_offset);
     let is_in_bucket = |epoch| {
         let there = start.leader_epochs.end_offset_for(epoch, tiered);
         there.epoch == epoch && there.end_offset >= local
     };
     let newest = log.leader_epochs().latest_before(local);
-    if newest.is_none_or(is_in_bucket) {
-        tracing::warn!(%partition, local, tiered, "the bucket is ahead of the disk: continuing at its end");
-        return log.delete();
+    let copied_end = newest.is_none_or(is_in_bucket).then_some(tiered);
+    match remove_log(dirs, log, copied_end, accepts_loss)? {
+        None => {
+            tracing::warn!(%partition, local, tiered, "the bucket is ahead of the disk: continuing at its end")
+        }
+        Some(folder) => tracing::error!(
+            %partition, local, tiered, folder = %folder.display(),
+            "the local log and the bucket have different records: continuing at the end of the bucket, the local records are set aside"
+        ),
     }
-    let folder = log.set_aside()?;
-    dirs.remove_strays(&|_| false);
-    let folder = folder.display();
-    tracing::error!(
-        %partition, local, tiered, %folder,
-        "the local log and the bucket have different records: continuing at the end of the bucket, the local records are set aside"
-    );
     Ok(())
 }
 
@@ -138,8 +162,8 @@ pub(crate) fn open_log(
     id: &TopicPartition,
     topic_id: TopicId,
     config: LogConfig,
-    start: Option<RemoteStart>,
-) -> Result<Arc<Log>, LogError> {
+    (start, accepts_loss): (Option<RemoteStart>, bool),
+) -> Result<Arc<Log>, RestoreError> {
     let dir = dirs.dir_for(id, topic_id)?;
     match (dirs.log(id, topic_id), start) {
         (Some(log), Some(mut start))
@@ -150,7 +174,7 @@ pub(crate) fn open_log(
                 let known = log.stored_start_offset().min(start.next_offset);
                 start.log_start_offset = start.log_start_offset.max(known);
             }
-            discard_local_log(dirs, &log, &start)?;
+            discard_local_log(dirs, &log, &start, accepts_loss)?;
             let log = dir.create_log_at(id.clone(), topic_id, config, &start)?;
             log.persist_log_start()?;
             Ok(log)
@@ -185,8 +209,8 @@ pub(crate) fn open_log(
             log.restore_log_start_offset(log.log_start_offset())?;
             Ok(log)
         }
-        (None, Some(start)) => dir.create_log_at(id.clone(), topic_id, config, &start),
-        (None, None) => dir.create_log(id.clone(), topic_id, config),
+        (None, Some(start)) => Ok(dir.create_log_at(id.clone(), topic_id, config, &start)?),
+        (None, None) => Ok(dir.create_log(id.clone(), topic_id, config)?),
     }
 }
 
@@ -247,7 +271,7 @@ mod tests {
 
         fn restore(&self, dirs: &LogDirs, start: RemoteStart) -> Arc<Log> {
             let config = self.config.clone();
-            open_log(dirs, &self.id, self.topic_id, config, Some(start)).unwrap()
+            open_log(dirs, &self.id, self.topic_id, config, (Some(start), false)).unwrap()
         }
     }
 

@@ -9,11 +9,12 @@ use std::sync::Arc;
 use strandline_log::{Log, LogError, RemoteStart};
 use strandline_partition::ChainHandle;
 use strandline_records::{Batch, BatchHeader};
-use strandline_recovery::{Catalogue, ChainRange, Content, ExportedLog, Layout, Piece};
-use strandline_types::{LeaderEpoch, Offset};
+use strandline_recovery::{Catalogue, ChainRange, Content, ExportedLog, Layout, LogEnd, Piece};
+use strandline_types::Offset;
 
 use crate::host::Host;
 use crate::replica_manager::Queued;
+use crate::restore::chain_log::remove_log;
 use crate::restore::error::RestoreError;
 
 /// The appended records are flushed after this many bytes, which bounds the writer's queue.
@@ -31,42 +32,18 @@ pub(super) struct CutLoad<'a> {
     pub(super) accepts_loss: bool,
 }
 
-/// The end of a log.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct End {
-    offset: Offset,
-    /// The epoch of the last record, if it is known.
-    epoch: Option<LeaderEpoch>,
-    /// Whether the disk has no record.
-    is_empty: bool,
-}
-
-impl End {
-    fn of(log: &Log) -> Self {
-        let offset = log.log_end_offset();
-        Self {
-            offset,
-            epoch: log.leader_epochs().latest_before(offset),
-            is_empty: log.local_log_start_offset() >= offset,
-        }
-    }
-
-    /// Returns `true` if the cut has records or offsets that come after this log's.
-    fn is_before(self, exported: &ExportedLog, tiered_end: Offset) -> bool {
-        let last = exported
-            .pieces
-            .last()
-            .filter(|it| it.next_offset > tiered_end);
-        match last {
-            Some(last) => (self.epoch, self.offset) < (Some(exported.last_epoch), last.next_offset),
-            None => self.is_empty && self.offset < exported.end_offset,
-        }
+pub(super) fn end_of(log: &Log) -> LogEnd {
+    let offset = log.log_end_offset();
+    LogEnd {
+        offset,
+        epoch: log.leader_epochs().latest_before(offset),
+        is_empty: log.local_log_start_offset() >= offset,
     }
 }
 
 /// Returns `true` if the cut has records or offsets that come after the log's.
 pub(super) fn is_ahead(exported: &ExportedLog, log: Option<&Log>) -> bool {
-    log.is_none_or(|log| End::of(log).is_before(exported, 0))
+    log.is_none_or(|log| end_of(log).is_before(exported, 0))
 }
 
 /// Fails if the chain lacks records that it had at the cut, unless the end of the topic's tiering
@@ -108,7 +85,7 @@ pub(super) async fn doubt(host: &Host, queued: &Queued) -> Result<(), RestoreErr
 impl CutLoad<'_> {
     /// Returns the log with the cut's records.
     pub(super) async fn run(&self, log: Arc<Log>) -> Result<Arc<Log>, RestoreError> {
-        let (end, exported) = (End::of(&log), self.exported);
+        let (end, exported) = (end_of(&log), self.exported);
         if !end.is_before(
             exported,
             self.tiered.as_ref().map_or(0, |it| it.next_offset),
@@ -167,7 +144,11 @@ impl CutLoad<'_> {
         check_chain(self.queued, layout, is_empty)
     }
 
-    async fn extend_or_replace(&self, log: &Arc<Log>, end: End) -> Result<Arc<Log>, RestoreError> {
+    async fn extend_or_replace(
+        &self,
+        log: &Arc<Log>,
+        end: LogEnd,
+    ) -> Result<Arc<Log>, RestoreError> {
         if self.extend(log, end).await? {
             return Ok(Arc::clone(log));
         }
@@ -178,7 +159,7 @@ impl CutLoad<'_> {
         let (start, tiered_end) = range.unwrap_or_default();
         let layout = self.layout(start, tiered_end);
         self.check_chain(&layout)?;
-        let (end, mut is_contained) = (End::of(log), false);
+        let (end, mut is_contained) = (end_of(log), false);
         for piece in &layout.pieces {
             let headers = self
                 .catalogue
@@ -197,7 +178,7 @@ impl CutLoad<'_> {
 
     /// Appends the records after `end`. Returns `false` if the log is no prefix of the cut's, or if
     /// compaction has changed those records, which may have removed a tombstone.
-    async fn extend(&self, log: &Arc<Log>, end: End) -> Result<bool, RestoreError> {
+    async fn extend(&self, log: &Arc<Log>, end: LogEnd) -> Result<bool, RestoreError> {
         let mut is_joined = self
             .tiered
             .as_ref()
@@ -245,7 +226,7 @@ impl CutLoad<'_> {
         if layout.local_start_offset != log.log_end_offset() {
             log = self.recreate(log, &layout, false).await?;
         }
-        let end = End::of(&log);
+        let end = end_of(&log);
         // After an unclean election, the chain can have other records than the cut.
         let select = |header: &BatchHeader| match header.next_offset() <= end.offset {
             true => Some(false),
@@ -277,17 +258,15 @@ impl CutLoad<'_> {
             leader_epochs,
             producer_snapshot,
         };
+        let (copied_end, accepts_loss) =
+            ((!must_keep).then_some(layout.end_offset), self.accepts_loss);
         on_disk(self.host, self.queued, move |host, it| {
             let (dir, config) = (host.log_dirs.dir_for(&it.id, it.topic_id)?, old.config());
-            if must_keep {
-                let folder = old.set_aside()?;
-                host.log_dirs.remove_strays(&|_| false);
+            if let Some(folder) = remove_log(&host.log_dirs, &old, copied_end, accepts_loss)? {
                 tracing::error!(
                     partition = %it.id, folder = %folder.display(),
                     "the local log and the recovery catalogue have different records: continuing from the catalogue, the local records are set aside"
                 );
-            } else {
-                old.delete()?;
             }
             let log = dir.create_log_at(it.id.clone(), it.topic_id, config, &start)?;
             log.persist_log_start()?;
@@ -356,38 +335,5 @@ impl CutLoad<'_> {
             Ok(())
         })
         .await
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use strandline_recovery::ObjectId;
-
-    use super::*;
-
-    // H-3
-    #[test]
-    fn the_leader_epoch_decides_whether_the_cut_is_ahead() {
-        let piece = Piece {
-            object: ObjectId::default(),
-            position: 0,
-            bytes: 1,
-            base_offset: 10,
-            next_offset: 20,
-        };
-        let cut = ExportedLog {
-            end_offset: 20,
-            last_epoch: 5,
-            pieces: vec![piece],
-            ..ExportedLog::default()
-        };
-        let end = |epoch, offset| End {
-            offset,
-            epoch: Some(epoch),
-            is_empty: false,
-        };
-        assert!(end(5, 19).is_before(&cut, 10) && end(4, 99).is_before(&cut, 10));
-        assert!(!end(5, 20).is_before(&cut, 10) && !end(6, 12).is_before(&cut, 10));
-        assert!(!end(4, 25).is_before(&cut, 20));
     }
 }

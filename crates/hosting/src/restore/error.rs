@@ -3,6 +3,7 @@
 use strandline_env::PoolError;
 use strandline_log::{AppendError, LogError};
 use strandline_recovery::RecoveryError;
+use strandline_recovery::invariants::Violation;
 use strandline_tiering::TieringError;
 use strandline_types::LeaderEpoch;
 
@@ -34,6 +35,9 @@ pub enum RestoreError {
     /// Continuing would give up records that the bucket should have.
     #[error("{0}")]
     Loss(String),
+    /// Continuing would break an invariant. The broker does not try again in this leader epoch.
+    #[error(transparent)]
+    Violated(#[from] Violation),
     /// The leader epoch of the restore is over.
     #[error("the leader has changed")]
     Superseded,

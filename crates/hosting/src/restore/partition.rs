@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use strandline_config::OutagePolicy;
 use strandline_log::{Log, RemoteStart};
-use strandline_recovery::{ChainRange, Content, ExportedLog, Layout};
+use strandline_recovery::{ChainRange, Content, ExportedLog, Layout, invariants};
 
 use crate::host::Host;
 use crate::replica_manager::Queued;
@@ -37,7 +37,10 @@ pub(super) async fn restore(
         Some(_) if queued.chain.is_locked() => return Err(RestoreError::Locked),
         Some(newest) => {
             let compared = compare(host, &queued, local, newest).await;
-            if matches!(compared, Err(RestoreError::Loss(_))) {
+            if matches!(
+                compared,
+                Err(RestoreError::Loss(_) | RestoreError::Violated(_))
+            ) {
                 // `--accept-loss` applies only to doubted replicas, and an undeleted topic has none yet.
                 cut_log::doubt(host, &queued).await?;
             }
@@ -105,23 +108,25 @@ async fn compare(
         check_producers(newest, local.as_deref(), exported, tiered).await?;
     }
     let tiered = tiered.map(|it| it.accept(&queued.id));
-    let log = open(host, queued, tiered.clone()).await?;
-    let Some(exported) = exported else {
-        return Ok(log);
-    };
-    // The semaphore is never closed.
-    let _permit = newest.loads.acquire().await;
-    let catalogue = &newest.catalogue;
-    CutLoad {
-        host,
-        queued,
-        catalogue,
-        exported,
-        tiered,
-        accepts_loss,
+    let tiered_end = tiered.as_ref().map_or(0, |it| it.next_offset);
+    let mut log = open(host, queued, tiered.clone()).await?;
+    if let Some(exported) = exported {
+        // The semaphore is never closed.
+        let (_permit, catalogue) = (newest.loads.acquire().await, &newest.catalogue);
+        let load = CutLoad {
+            host,
+            queued,
+            catalogue,
+            exported,
+            tiered,
+            accepts_loss,
+        };
+        log = load.run(log).await?;
     }
-    .run(log)
-    .await
+    if !accepts_loss {
+        invariants::check_restored(cut_log::end_of(&log), exported, tiered_end)?;
+    }
+    Ok(log)
 }
 
 /// Returns `true` if the partition's older records may be in its chain. A broker's settings have no
@@ -213,13 +218,8 @@ async fn open(
             tracing::warn!(partition = %it.id, tiered = start.next_offset, "the local copy is gone: continuing at the end of the bucket");
         }
         let config = it.settings.log(topic, &it.id);
-        Ok(chain_log::open_log(
-            dirs,
-            &it.id,
-            it.topic_id,
-            config,
-            start,
-        )?)
+        let accepts_loss = host.replicas.neighbours().doubts.accepts_loss();
+        chain_log::open_log(dirs, &it.id, it.topic_id, config, (start, accepts_loss))
     })
     .await
 }

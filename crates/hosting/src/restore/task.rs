@@ -15,6 +15,7 @@ use crate::restore::error::RestoreError;
 use crate::restore::newest_cut::NewestCut;
 use crate::restore::partition::restore;
 use crate::restore::waiting::Obstacle;
+use crate::work::scheduler::log_violation;
 
 /// Number of partitions that are restored concurrently.
 const PARALLEL: usize = 16;
@@ -170,12 +171,27 @@ async fn restore_queued(
     id: &TopicPartition,
     newest: Option<&NewestCut>,
 ) -> Result<(), RestoreError> {
-    let result = match host.replicas.queued(id) {
-        Some(queued) => restore(host, queued, newest).await,
-        None => Ok(()),
+    let obstacles = &host.replicas.obstacles;
+    let Some(queued) = host.replicas.queued(id) else {
+        obstacles.set(id, -1, &Ok(()));
+        return Ok(());
     };
-    host.replicas.obstacles.set(id, &result);
+    let epoch = queued.image.leader_epoch;
+    if obstacles.halted_in(id) == Some(epoch) {
+        // Only an operator's command lets it continue.
+        return Err(RestoreError::NeedsConsent);
+    }
+    let result = restore(host, queued, newest).await;
+    obstacles.set(id, epoch, &result);
     result
+}
+
+/// Returns the number of partitions whose restore has stopped, because it would have broken an invariant.
+pub fn halted(host: &Host) -> usize {
+    let queued = host.replicas.to_restore().into_iter();
+    queued
+        .filter_map(|id| host.replicas.obstacles.halted_in(&id))
+        .count()
 }
 
 fn log_failure(partition: &TopicPartition, error: &RestoreError) {
@@ -183,6 +199,7 @@ fn log_failure(partition: &TopicPartition, error: &RestoreError) {
         // The broker is stopping, and retries at its next start.
         RestoreError::Local(LogError::Closed) | RestoreError::Panicked(PoolError::Stopped(_)) => {}
         RestoreError::NeedsConsent => {}
+        RestoreError::Violated(why) => log_violation(partition, "restore", why),
         RestoreError::Loss(_) => {
             tracing::error!(%partition, %error, "the partition stays offline: repair the cause, or run 'strandline restore --accept-loss'");
         }

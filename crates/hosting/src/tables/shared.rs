@@ -1,18 +1,19 @@
 //! What the workers of all tables share.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 use strandline_env::Shutdown;
 use strandline_lake::{Catalog, Lake};
 use strandline_metadata::{HISTORY_LEVEL, METADATA_VERSION, Metadata};
-use strandline_types::TopicId;
-use tokio::sync::Semaphore;
+use strandline_partition::work::Key;
+use strandline_tiering::TopicLabel;
+use strandline_types::{Allowance, Rate, TopicId};
 
+use super::exchange::Exchange;
 use crate::host::Host;
-use crate::tiering::pace::Pace;
+use crate::led_partition::LedPartition;
 
 /// One step converts as much history as the rate allows in this time.
 const HISTORY_SECONDS: u64 = 10;
@@ -25,34 +26,90 @@ pub(super) struct Shared {
     pub(super) shutdown: Shutdown,
     pub(super) lake: Lake,
     pub(super) catalog: Option<Arc<Catalog>>,
-    /// Limits the steps in progress, and therefore their memory.
-    pub(super) turns: Semaphore,
-    /// The bytes of history that were converted since the start.
-    pub(super) history_bytes: AtomicU64,
-    pub(super) pace: Mutex<Pace>,
-    /// The partitions whose chains are known to have files of a table.
-    pub(super) with_files: Mutex<HashSet<(TopicId, i32)>>,
+    /// Limits the rate at which history is converted.
+    pub(super) history: Mutex<Allowance>,
+    pub(super) topics: Mutex<HashMap<TopicId, Topic>>,
 }
 
+/// A topic with open tables.
+#[derive(Debug)]
+pub(super) struct Topic {
+    label: TopicLabel,
+    exchange: Arc<Mutex<Exchange>>,
+    partitions: HashSet<i32>,
+}
+
+/// While this exists, a partition has an open table, and its topic has metrics.
+pub(super) struct Membership(Arc<Shared>, Key);
+
 impl Shared {
+    /// Returns `None` if the partition has an open table already.
+    pub(super) fn join(
+        self: &Arc<Self>,
+        partition: &LedPartition,
+    ) -> Option<(Membership, Arc<Mutex<Exchange>>)> {
+        let (key, mut topics) = (partition.identity(), self.topics.lock());
+        let topic = topics.entry(key.0).or_insert_with(|| {
+            let label = TopicLabel::of(partition.id().topic.as_str());
+            self.lake.metrics.add_topic(&label);
+            Topic {
+                label,
+                exchange: Arc::default(),
+                partitions: HashSet::new(),
+            }
+        });
+        let is_new = topic.partitions.insert(key.1);
+        is_new.then(|| {
+            (
+                Membership(Arc::clone(self), key),
+                Arc::clone(&topic.exchange),
+            )
+        })
+    }
+
+    /// Returns the partitions with open tables.
+    pub(super) fn open(&self) -> Vec<Key> {
+        let topics = self.topics.lock();
+        let all = topics
+            .iter()
+            .flat_map(|(id, it)| it.partitions.iter().map(|index| (*id, *index)));
+        all.collect()
+    }
+
     /// Returns `true` if no broker can return to release 0.3.3.
     pub(super) fn has_format_2(&self) -> bool {
         self.metadata.image().features().level(METADATA_VERSION) >= HISTORY_LEVEL
     }
 
-    /// Returns the bytes of history that a step may convert now.
-    pub(super) fn allowed_history_bytes(&self) -> u64 {
+    /// Counts converted history, and returns the bytes that a step may convert now.
+    pub(super) fn pace_history(&self, bytes: u64) -> u64 {
         let rate = self
             .host
             .config
             .get()
             .strandline
             .table_history_bytes_per_second;
-        let (converted, now_ms) = (
-            self.history_bytes.load(Ordering::Relaxed),
-            self.host.clock.monotonic_ms(),
-        );
-        rate.saturating_mul(HISTORY_SECONDS)
-            * u64::from(self.pace.lock().allows(converted, rate, now_ms))
+        let now_ms = self.host.clock.monotonic_ms();
+        let wait_ms = self
+            .history
+            .lock()
+            .pace(bytes, Rate::of_bytes(rate, 1000), now_ms);
+        rate.saturating_mul(HISTORY_SECONDS) * u64::from(wait_ms == 0)
+    }
+}
+
+impl Drop for Membership {
+    fn drop(&mut self) {
+        let (Self(shared, (topic_id, index)), mut topics) = (&*self, self.0.topics.lock());
+        let Some(mut topic) = topics.remove(topic_id) else {
+            return;
+        };
+        topic.partitions.remove(index);
+        if !topic.partitions.is_empty() {
+            topics.insert(*topic_id, topic);
+        } else if topics.values().all(|other| other.label != topic.label) {
+            // A recreated topic continues the series.
+            shared.lake.metrics.remove_topic(&topic.label);
+        }
     }
 }

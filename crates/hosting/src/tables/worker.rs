@@ -1,17 +1,13 @@
-//! Repeats the steps of one partition's table while this broker leads the partition.
+//! Takes the steps of one partition's table.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
-use std::time::Duration;
 
 use parking_lot::Mutex;
-use strandline_env::{Backoff, BackoffOptions};
 use strandline_lake::{
     IcebergSettings, LakeError, PartitionTable, Progress, Situation, TopicTable, lasting_log_start,
 };
 use strandline_partition::Periodic;
-use strandline_tiering::{RemotePartition, TableKeys, TableState, TieringError, TopicLabel};
-use tokio::sync::Notify;
+use strandline_tiering::{RemotePartition, TableKeys, TableState};
 
 use super::exchange::Exchange;
 use super::gauges::Gauges;
@@ -21,27 +17,18 @@ use super::source::{LoggedTransactions, iceberg_settings, table_settings};
 use crate::led_partition::{LedPartition, StoreSpace};
 use crate::tiering::snapshot;
 
-/// Maximum time between two looks at an idle partition.
-const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Merges and retention also depend on the time, so an unchanged table is planned again after this.
 const MAX_IDLE_MS: i64 = 60_000;
-const BACKOFF: BackoffOptions = BackoffOptions {
-    base: Duration::from_millis(200),
-    max: Duration::from_secs(30),
-    jitter: 0.2,
-};
 
 /// The work on one partition's table during one leader epoch.
 #[derive(Debug)]
 pub(super) struct Worker {
     shared: Arc<Shared>,
     partition: LedPartition,
-    label: TopicLabel,
     table: PartitionTable,
     exchange: Arc<Mutex<Exchange>>,
     /// The Iceberg settings at the last step.
     iceberg: Option<IcebergSettings>,
-    wake: Arc<Notify>,
     sweeps: Periodic,
     sweep_phase_ms: u32,
     /// The inputs of the last idle step, and its monotonic time.
@@ -54,7 +41,7 @@ pub(super) struct Worker {
 }
 
 /// What follows a step.
-enum Next {
+pub(super) enum Next {
     Continue,
     Wait,
     End,
@@ -65,114 +52,81 @@ impl Worker {
         shared: &Arc<Shared>,
         partition: LedPartition,
         exchange: &Arc<Mutex<Exchange>>,
-        wake: Arc<Notify>,
+        gauges: &Arc<Mutex<Gauges>>,
     ) -> Self {
-        let label = TopicLabel::of(partition.id().topic.as_str());
-        let gauges = Gauges::new(
-            &shared.lake.metrics,
-            &label,
-            partition.clone(),
-            Arc::clone(exchange),
-        );
         Self {
             shared: Arc::clone(shared),
             partition,
-            label,
             table: PartitionTable::default(),
             exchange: Arc::clone(exchange),
             iceberg: None,
-            wake,
             sweeps: Periodic::default(),
             sweep_phase_ms: strandline_env::random(),
             idle: None,
-            gauges: Arc::new(Mutex::new(gauges)),
+            gauges: Arc::clone(gauges),
             request_id: None,
             has_repaired: false,
         }
     }
 
-    pub(super) async fn run(self) {
-        let (clock, gauges) = (self.shared.host.clock.clone(), Arc::clone(&self.gauges));
-        let measure = async {
-            loop {
-                gauges.lock().update(clock.now_ms());
-                clock.sleep(CHECK_INTERVAL).await;
-            }
-        };
-        tokio::select! {
-            () = self.work() => {}
-            () = measure => {}
-        }
-    }
-
-    async fn work(mut self) {
-        let (clock, mut backoff) = (self.shared.host.clock.clone(), Backoff::new(BACKOFF));
-        while self.is_leader() {
-            match self.turn().await {
-                Ok(Next::Continue) => {}
-                Ok(Next::End) => {
-                    self.shared
-                        .with_files
-                        .lock()
-                        .remove(&self.partition.identity());
-                    return;
-                }
-                Ok(Next::Wait) => {
-                    backoff = Backoff::new(BACKOFF);
-                    let _ = clock.timeout(CHECK_INTERVAL, self.wake.notified()).await;
-                }
-                Err(error) => {
-                    let wait = backoff.next_delay();
-                    self.report(&error, backoff.attempts()).await;
-                    clock.sleep(wait).await;
-                }
-            }
-        }
-    }
-
-    fn is_leader(&self) -> bool {
+    pub(super) fn is_leader(&self) -> bool {
         self.partition.current_epoch() == Some(self.partition.epoch())
     }
 
-    async fn turn(&mut self) -> Result<Next, LakeError> {
-        let (shared, partition) = (Arc::clone(&self.shared), self.partition.clone());
-        let (host, clock) = (&shared.host, &shared.host.clock);
-        let is_converting = table_settings(&partition.config(), false).is_converting;
+    /// Decides without I/O whether a step is needed. Answers a request that needs none.
+    pub(super) fn is_due(&mut self) -> bool {
+        let is_converting = table_settings(&self.partition.config(), false).is_converting;
         self.take_request();
-        if partition.log().log_end_offset() == 0 {
+        if self.partition.log().log_end_offset() == 0 {
             self.table.note_nothing_tiered(is_converting);
-            self.exchange.lock().repairs.finish_files(
-                partition.identity().1,
-                self.request_id,
-                false,
-            );
-            return Ok(Next::Wait);
+            let (index, mut exchange) = (self.partition.identity().1, self.exchange.lock());
+            exchange.repairs.finish_files(index, self.request_id, false);
+            return false;
         }
-        if partition.is_contested() {
+        if self.partition.is_contested() {
             self.fail_request("another cluster writes to the partition's manifests".to_owned());
-            return Ok(Next::Wait);
+            return false;
         }
-        let remote = partition.chain().open().await?;
+        let Some(remote) = self.partition.chain().get() else {
+            return true;
+        };
         // The first upload may come while this worker waits for its turn.
         if remote.view().end_offset().is_none() {
             self.table.note_nothing_tiered(is_converting);
         }
-        let new = |keys: &TableKeys| TopicTable::new(shared.lake.clone(), keys.clone());
-        let topic = Arc::clone(
-            self.exchange
-                .lock()
-                .tables
-                .entry(remote.table_keys())
-                .or_insert_with_key(new),
+        !self.is_still_idle(&remote, &self.topic(&remote))
+    }
+
+    fn topic(&self, remote: &RemotePartition) -> Arc<TopicTable> {
+        let new = |keys: &TableKeys| TopicTable::new(self.shared.lake.clone(), keys.clone());
+        let mut exchange = self.exchange.lock();
+        let topic = exchange
+            .tables
+            .entry(remote.table_keys())
+            .or_insert_with_key(new);
+        topic.schedule_checks(
+            self.shared
+                .host
+                .config
+                .get()
+                .strandline
+                .table_check_interval_ms,
         );
-        topic.schedule_checks(host.config.get().strandline.table_check_interval_ms);
-        if self.is_still_idle(&remote, &topic) {
+        Arc::clone(topic)
+    }
+
+    pub(super) async fn step(&mut self) -> Result<Next, LakeError> {
+        let (shared, partition) = (Arc::clone(&self.shared), self.partition.clone());
+        let (host, clock) = (&shared.host, &shared.host.clock);
+        if !self.is_due() {
             return Ok(Next::Wait);
         }
-        let _turn = shared.turns.acquire().await;
-        if !self.is_leader() {
+        let Some(remote) = partition.chain().get() else {
+            partition.chain().open().await?;
             return Ok(Next::Continue);
-        }
+        };
+        let topic = self.topic(&remote);
+        self.idle = None;
         partition.check_chain(&remote).await?;
         let (situation, numbers) = self.inputs(&remote, &topic);
         let log = LoggedTransactions(&partition, &host.io);
@@ -190,8 +144,7 @@ impl Worker {
             !state.has_files() && !situation.settings.is_converting,
         );
         self.follow_repairs(&remote, &state, progress);
-        let converted = &shared.history_bytes;
-        converted.fetch_add(progress.history_bytes, Ordering::Relaxed);
+        shared.pace_history(progress.history_bytes);
         self.idle = progress.is_idle.then_some(((situation, numbers), began_ms));
         Ok(match progress.is_idle {
             false => Next::Continue,
@@ -231,7 +184,7 @@ impl Worker {
         }
     }
 
-    fn fail_request(&self, why: String) {
+    pub(super) fn fail_request(&self, why: String) {
         if let Some(job) = self
             .exchange
             .lock()
@@ -338,7 +291,7 @@ impl Worker {
         if self.sweeps.is_due(interval_ms, self.sweep_phase_ms, now) {
             self.sweeps.ended(now.wall_ms, false);
             self.table.request_sweep();
-            return false;
+            self.idle = None;
         }
         self.idle.as_ref().is_some_and(|(inputs, since_ms)| {
             let settings = &inputs.0.settings;
@@ -363,33 +316,11 @@ impl Worker {
             log_start_offset: lasting_log_start(partition.log().stored_start_offset(), tiered),
             // A new leader may not know yet how the tiered transactions have ended.
             stable_end: tiered_end.min(offsets.high_watermark.min(offsets.last_stable)),
-            history_bytes: self.shared.allowed_history_bytes(),
+            history_bytes: self.shared.pace_history(0),
             released_version: self.released_version(),
             is_store_full: partition.store_space() == StoreSpace::Full,
         };
         (situation, [view.manifest().number, topic.round()])
-    }
-
-    async fn report(&self, error: &LakeError, attempts: u32) {
-        use TieringError::{Fenced, LeadershipOver, Locked};
-        // The tier scheduler handles these.
-        if let LakeError::Tiering(Fenced { .. } | LeadershipOver { .. } | Locked) = error {
-            return;
-        }
-        // A first failure is often a race with retention, a leader change or the topic's deletion.
-        let partition = self.partition.id();
-        if attempts == 1 {
-            return tracing::debug!(%partition, %error, "a step of the table failed");
-        }
-        self.shared.host.controller.has_newest_metadata().await;
-        if self.is_leader() {
-            self.fail_request(error.to_string());
-            let errors = &self.shared.lake.metrics.errors;
-            errors.get_or_create(&self.label).inc();
-            if attempts.is_power_of_two() {
-                tracing::warn!(%partition, %error, attempts, "the table cannot be updated, will try again");
-            }
-        }
     }
 }
 

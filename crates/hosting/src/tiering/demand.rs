@@ -1,8 +1,8 @@
 //! Makes a leader upload records before they are due, because a disk or a cut waits for them.
 
+use strandline_partition::work::{Kind, Store};
 use strandline_types::Offset;
 
-use crate::health::state::Store;
 use crate::partition::Partition;
 use crate::tiering::{outage, snapshot};
 
@@ -15,7 +15,7 @@ pub(crate) fn upload_below(partition: &Partition, end: Offset) {
     {
         term.tiering.demanded_end = term.tiering.demanded_end.max(end);
         drop(replica);
-        partition.neighbours.demands.add(partition.identity());
+        partition.ask_for(Kind::Tiering);
     }
 }
 
@@ -63,12 +63,9 @@ pub(crate) fn open_end(partition: &Partition) -> Option<Offset> {
 
 /// Returns `true` if this broker does not upload the partition, or its uploads fail.
 pub(crate) fn is_blocked(partition: &Partition) -> bool {
-    let is_working = partition
-        .replica()
-        .term()
-        .is_some_and(|it| it.tiering.failing_since_ms.is_none());
-    !is_working
+    partition.term_epoch().is_none()
+        || partition.failure(Kind::Tiering).is_some()
         || outage::is_stuck(partition)
         || !snapshot::is_uploading(partition)
-        || *partition.neighbours.health.store.lock() == Store::Down
+        || partition.neighbours.pressures().store == Store::Down
 }

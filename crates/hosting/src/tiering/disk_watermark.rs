@@ -16,17 +16,16 @@ mod backlogs;
 mod plan;
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use strandline_env::Shutdown;
 use strandline_log::LogDir;
 use strandline_partition::tiering::disk::Disk;
+use strandline_partition::work::Store;
 use strandline_tiering::RemoteTier;
 use strandline_types::TopicId;
 
-use crate::health::state::Store;
 use crate::host::Host;
 use crate::partition::Partition;
 use crate::tiering::disk_watermark::backlogs::Backlogs;
@@ -71,11 +70,6 @@ pub fn start(host: &Host, shutdown: &Shutdown) {
 }
 
 impl Watermark {
-    /// Returns the flag that says whether step 1 was not enough at the last check.
-    fn is_exceeded(&self) -> &AtomicBool {
-        &self.host.replicas.neighbours().is_above_watermark
-    }
-
     async fn watch_disks(self: &Arc<Self>) {
         loop {
             let woken = self.relief.needs_space.notified();
@@ -107,9 +101,9 @@ impl Watermark {
                 .is_some_and(|p| !snapshot::is_store_on_log_disk(p));
             is_separate && dir.bytes_above(percent) > 0
         });
-        self.is_exceeded()
-            .store(!above.is_empty(), Ordering::Relaxed);
-        let store = *self.host.replicas.neighbours().health.store.lock();
+        let neighbours = self.host.replicas.neighbours();
+        neighbours.pressures.lock().is_above_watermark = !above.is_empty();
+        let store = neighbours.pressures().store;
         let earlier = std::mem::take(&mut *self.droppable.lock());
         if !earlier.is_empty() {
             // A backlog keeps its age below the watermark, or each drop would start a new grace period.
@@ -142,8 +136,14 @@ impl Watermark {
             let usage = dir.usage().filter(|_| percent < 100);
             usage.map_or(0, |(used, free)| Disk::new(used, free, percent).surplus())
         };
-        let is_near = &self.host.replicas.neighbours().is_near_watermark;
-        if surplus() == 0 && !is_near.load(Ordering::Relaxed) {
+        if surplus() == 0
+            && !self
+                .host
+                .replicas
+                .neighbours()
+                .pressures()
+                .is_near_watermark
+        {
             return;
         }
         dir.remove_deleted_files();

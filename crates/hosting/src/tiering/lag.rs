@@ -1,5 +1,6 @@
 //! Measures how much of a partition is in the bucket, and how much still waits for its upload.
 
+use strandline_partition::work::Kind;
 use strandline_types::Offset;
 
 use crate::partition::Partition;
@@ -40,11 +41,8 @@ pub fn is_overdue(partition: &Partition, lag: TierLag) -> bool {
 
 /// Returns for how long all tiering work has failed, in ms.
 pub fn failing_ms(partition: &Partition) -> i64 {
-    let since_ms = partition
-        .replica()
-        .term()
-        .and_then(|it| it.tiering.failing_since_ms);
-    since_ms.map_or(0, |it| partition.clock.monotonic_ms() - it)
+    let failure = partition.failure(Kind::Tiering);
+    failure.map_or(0, |it| partition.clock.monotonic_ms() - it.since_ms)
 }
 
 /// Returns the last tiered offset (inclusive), if it is known and the bucket matches the local log.

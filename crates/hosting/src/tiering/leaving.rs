@@ -21,7 +21,12 @@ pub struct Leaving {
 
 /// Waits until [`all`] may have a new entry.
 pub async fn may_have_begun(host: &Host) {
-    host.replicas.neighbours().tiering_may_end.notified().await;
+    host.replicas
+        .neighbours()
+        .demands
+        .tiering_may_end
+        .notified()
+        .await;
 }
 
 /// Returns the partitions that have a step to take.

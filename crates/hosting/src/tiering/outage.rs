@@ -6,6 +6,7 @@
 use strandline_config::OutagePolicy;
 use strandline_log::SegmentStatus;
 use strandline_partition::tiering as plan;
+use strandline_partition::work::Kind;
 use strandline_types::Offset;
 
 use crate::partition::Partition;
@@ -16,10 +17,14 @@ const MIN_ROLL_BYTES: u64 = 4 << 20;
 
 /// Returns `true` if uploads cannot continue until an operator acts, even if the store works.
 pub fn is_stuck(partition: &Partition) -> bool {
-    let replica = partition.replica();
-    replica
+    let is_contested = partition
+        .replica()
         .term()
-        .is_some_and(|it| it.tiering.is_contested || it.tiering.has_failed_for_good)
+        .is_some_and(|it| it.tiering.is_contested);
+    is_contested
+        || partition
+            .failure(Kind::Tiering)
+            .is_some_and(|it| it.is_permanent)
 }
 
 /// Returns the size of the sealed segments that the leader could upload now.
@@ -117,7 +122,10 @@ fn droppable_end(partition: &Partition) -> Option<Offset> {
 /// Returns `true` if another in-sync replica may be able to upload the records.
 pub(super) fn has_other_uploader(partition: &Partition) -> bool {
     let (health, others) = (&partition.neighbours.health, partition.others_in_sync());
-    others.into_iter().any(|id| health.may_upload_instead(id))
+    let store = partition.neighbours.pressures().store;
+    others
+        .into_iter()
+        .any(|id| health.may_upload_instead(id, store))
 }
 
 pub(super) fn has_drop_policy(partition: &Partition) -> bool {

@@ -8,7 +8,6 @@ pub(crate) mod leaders;
 
 use std::collections::HashSet;
 use std::path::PathBuf;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -64,13 +63,11 @@ pub(super) async fn watch(host: &Host, findings: &Findings) {
             .run(move || check(&of, &blocked))
             .await
             .unwrap_or_default();
-        let neighbours = host.replicas.neighbours();
-        neighbours
-            .is_near_watermark
-            .store(round.is_pressed, Ordering::Relaxed);
-        neighbours
-            .is_backlogged
-            .store(round.is_backlogged, Ordering::Relaxed);
+        {
+            let mut pressures = host.replicas.neighbours().pressures.lock();
+            (pressures.is_near_watermark, pressures.is_backlogged) =
+                (round.is_pressed, round.is_backlogged);
+        }
         *findings.within_budget.lock() = round.within_budget;
         if round.needs_space || round.is_pressed {
             findings.needs_space.notify_one();
@@ -103,7 +100,10 @@ pub(super) async fn ask_for_cuts(host: &Host) {
     let neighbours = host.replicas.neighbours();
     loop {
         neighbours.demands.needs_cut.notified().await;
-        if host.clock.monotonic_ms() >= neighbours.next_cut_by_ms.load(Ordering::Relaxed) {
+        if !neighbours
+            .pressures()
+            .expects_cut(host.clock.monotonic_ms())
+        {
             // No upload waits for cuts that are late or disabled.
             continue;
         }

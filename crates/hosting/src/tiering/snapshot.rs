@@ -3,7 +3,6 @@
 
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
-use std::sync::atomic::Ordering;
 
 use strandline_env::Clock;
 use strandline_log::Log;
@@ -42,13 +41,12 @@ pub(super) fn take(
     epoch: LeaderEpoch,
     now: Now,
 ) -> Option<State> {
-    let (log, shared, remote) = (&partition.log, &partition.neighbours, chain.get());
+    let (log, remote) = (&partition.log, chain.get());
     let mut state = State {
         settings: settings(partition),
         log: log_state(log),
         chain: remote.as_ref().map(|it| chain_state(it, now.wall_ms)),
-        next_cut_by_ms: shared.next_cut_by_ms.load(Ordering::Relaxed),
-        is_above_watermark: shared.is_above_watermark.load(Ordering::Relaxed),
+        pressures: partition.neighbours.pressures(),
         is_store_full: is_store_full(partition),
         is_replicated: partition.is_replicated(),
         ..State::default()

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use strandline_types::{Allowance, Rate, millis_or_zero};
+
 const WINDOW: Duration = Duration::from_secs(2);
 /// Unused time counts for this long, so that the duration of a fetch does not lower the rate.
 const CREDIT: Duration = Duration::from_millis(200);
@@ -11,7 +13,7 @@ const CREDIT: Duration = Duration::from_millis(200);
 pub(super) struct Pace {
     /// In bytes per second. 0 means no limit.
     limit: u64,
-    free_at: Duration,
+    allowance: Allowance,
     window: (Duration, u64),
     rate: u64,
 }
@@ -19,11 +21,8 @@ pub(super) struct Pace {
 impl Pace {
     /// The remaining debt is paid at the new rate.
     pub(super) fn set_limit(&mut self, limit: u64, now: Duration) {
-        if limit != self.limit {
-            let debt = self.pause(now).as_secs_f64() * self.limit as f64;
-            self.limit = limit;
-            self.free_at = now + self.time_of(debt);
-        }
+        self.wait(0, CREDIT, now);
+        self.limit = limit;
     }
 
     pub(super) fn fetch_bytes(&self, max_bytes: u64) -> u64 {
@@ -34,14 +33,14 @@ impl Pace {
         }
     }
 
-    pub(super) fn pause(&self, now: Duration) -> Duration {
-        self.free_at.saturating_sub(now)
+    pub(super) fn pause(&mut self, now: Duration) -> Duration {
+        self.wait(0, CREDIT, now)
     }
 
     pub(super) fn charge(&mut self, bytes: u64, now: Duration) {
         self.rate(now);
         self.window.1 += bytes;
-        self.free_at = self.free_at.max(now.saturating_sub(CREDIT)) + self.time_of(bytes as f64);
+        self.wait(bytes, CREDIT, now);
     }
 
     pub(super) fn rate(&mut self, now: Duration) -> u64 {
@@ -55,11 +54,16 @@ impl Pace {
         self.rate
     }
 
-    pub(super) fn is_limited(&self, now: Duration) -> bool {
-        self.limit > 0 && self.free_at + CREDIT / 2 > now
+    pub(super) fn is_limited(&mut self, now: Duration) -> bool {
+        !self.wait(0, CREDIT / 2, now).is_zero()
     }
 
-    fn time_of(&self, bytes: f64) -> Duration {
-        Duration::try_from_secs_f64(bytes / self.limit as f64).unwrap_or_default()
+    fn wait(&mut self, bytes: u64, credit: Duration, now: Duration) -> Duration {
+        if self.limit == 0 {
+            self.allowance = Allowance::default();
+            return Duration::ZERO;
+        }
+        let rate = Rate::of_bytes(self.limit, credit.as_millis() as u32);
+        millis_or_zero(self.allowance.pace(bytes, rate, now.as_millis() as i64))
     }
 }

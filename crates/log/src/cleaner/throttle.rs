@@ -4,6 +4,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::{Condvar, Mutex};
 use strandline_env::Clock;
+use strandline_types::{Allowance, Rate, millis_or_zero};
 
 /// Shortest wait. A single read is only a few hundred KiB, so shorter waits are added up until they
 /// reach this length.
@@ -22,8 +23,7 @@ struct Inner {
     bytes_per_second: f64,
     /// Counts setting changes. A change ends the waits computed from the old settings.
     changes: u64,
-    /// The earliest time at which I/O may continue without exceeding the rate.
-    busy_until: Instant,
+    allowance: Allowance,
     is_stopped: bool,
 }
 
@@ -33,7 +33,7 @@ impl Throttle {
             inner: Mutex::new(Inner {
                 bytes_per_second: bytes_per_second.max(1.0),
                 changes: 0,
-                busy_until: clock.instant(),
+                allowance: Allowance::default(),
                 is_stopped: false,
             }),
             stopped: Condvar::new(),
@@ -45,7 +45,7 @@ impl Throttle {
     pub(crate) fn change(&self, bytes_per_second: f64) {
         let mut inner = self.inner.lock();
         inner.bytes_per_second = bytes_per_second.max(1.0);
-        inner.busy_until = self.clock.instant();
+        inner.allowance = Allowance::default();
         inner.changes += 1;
         self.stopped.notify_all();
     }
@@ -63,15 +63,13 @@ impl Throttle {
     /// short.
     pub(crate) fn charge(&self, bytes: usize) -> Option<Instant> {
         let mut inner = self.inner.lock();
-        let now = self.clock.instant();
-        let cost = Duration::try_from_secs_f64(bytes as f64 / inner.bytes_per_second);
         // Idle time earns no credit, so a burst after a pause is also limited.
-        let from = inner.busy_until.max(now);
-        let busy_until = from
-            .checked_add(cost.unwrap_or(Duration::ZERO))
-            .unwrap_or(from);
-        inner.busy_until = busy_until;
-        (busy_until.duration_since(now) >= MIN_WAIT).then_some(busy_until)
+        let rate = Rate::of_bytes(inner.bytes_per_second as u64, 0);
+        let wait_ms = inner
+            .allowance
+            .pace(bytes as u64, rate, self.clock.monotonic_ms());
+        let wait = millis_or_zero(wait_ms);
+        (wait >= MIN_WAIT).then(|| self.clock.after(wait))
     }
 
     /// Waits for `time`. Returns early if the throttle is stopped or changed.

@@ -65,6 +65,10 @@ fn busy_leader() -> (Replica<&'static str, Chain>, Log) {
     let term = replica.term_mut().unwrap();
     term.waiters.add(Goal::Committed, 9, "produce");
     term.tiering.is_contested = true;
+    replica
+        .jobs(Kind::Compaction)
+        .unwrap()
+        .halt(Kind::Compaction);
     replica.chain().end.set(Some(7));
     (replica, log)
 }
@@ -85,6 +89,13 @@ fn a_term_ends_with_all_its_work() {
         assert!(replica.assign(led_by(Some(ME), 5), &mut log, 0).is_some());
         assert!(replica.term_since(3).is_none() && upload.write_epoch().is_none());
         assert_eq!(replica.term().unwrap().tiering, Progress::default());
+        assert!(ended.1.is_halted(Kind::Compaction) && replica.jobs(Kind::Restart).is_none());
+        assert!(
+            !replica
+                .jobs(Kind::Compaction)
+                .unwrap()
+                .is_halted(Kind::Compaction)
+        );
         assert_eq!(
             (replica.tiered_end(), replica.last_known_tiered_end()),
             (None, 7)

@@ -328,8 +328,8 @@ pub fn is_segment_due(
 /// the cut's group offsets need. So a partition with transactions waits for the next cut, as long as
 /// cuts succeed and the disk has space. A demand need not wait if the cut has all its transactions.
 fn limits_of_cut(state: &State, chain: &ChainState, now: Now) -> Range<Offset> {
-    let has_space = !state.is_above_watermark && !state.log.is_disk_full;
-    if state.log.needs_cuts && has_space && now.monotonic_ms < state.next_cut_by_ms {
+    let has_space = !state.pressures.is_above_watermark && !state.log.is_disk_full;
+    if state.log.needs_cuts && has_space && state.pressures.expects_cut(now.monotonic_ms) {
         let cut = &state.progress.in_cut;
         let may_pass = state.is_demanded() && state.log.transactions_end <= cut.end;
         cut.start.max(chain.log_start)..if may_pass { Offset::MAX } else { cut.end }

@@ -18,8 +18,6 @@ pub struct Progress {
     pub in_cut: Range<Offset>,
     /// A disk or a cut waits for the upload of the records below this offset.
     pub demanded_end: Offset,
-    /// The monotonic time since which all turns have failed.
-    pub failing_since_ms: Option<i64>,
     /// The expired objects that were due by this time are deleted.
     pub deleted_by_ms: i64,
     /// The schedule of sweeps.
@@ -39,8 +37,8 @@ pub struct Progress {
     pub is_other_log: bool,
     /// Whether another cluster writes to the chain.
     pub is_contested: bool,
-    /// Whether the last turn failed with an error that a retry does not repair.
-    pub has_failed_for_good: bool,
+    /// Whether the chain is known to have files of a table. They need retention even if it is disabled.
+    pub has_table_files: bool,
     /// Whether this leader has found that no other replica has the records of a gap.
     pub has_recorded_gap: bool,
     pub(crate) next_expiry_ms: i64,

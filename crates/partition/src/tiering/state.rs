@@ -4,6 +4,7 @@ use strandline_types::Offset;
 
 use crate::tiering::progress::Progress;
 use crate::tiering::step::Turn;
+use crate::work::Pressures;
 
 /// Everything that the next step depends on, apart from the time.
 #[derive(Debug, Clone, Default)]
@@ -20,12 +21,10 @@ pub struct State {
     pub progress: Progress,
     /// The current turn's progress.
     pub turn: Turn,
-    /// The monotonic time until which the next cut of the recovery catalogue is expected.
-    pub next_cut_by_ms: i64,
+    /// The pressures on the broker.
+    pub pressures: Pressures,
     /// Whether the partition has other replicas.
     pub is_replicated: bool,
-    /// Whether a disk stays above its watermark without the local copies of tiered segments.
-    pub is_above_watermark: bool,
     /// Whether the bucket is a directory on the log's disk, and that disk is full.
     pub is_store_full: bool,
 }

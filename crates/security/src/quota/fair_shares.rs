@@ -5,7 +5,7 @@
 
 use std::collections::HashMap;
 
-use crate::quota::allowance::{Allowance, Rate};
+use strandline_types::{Allowance, Rate};
 
 /// A reader keeps its share for this long after it was last due.
 const IDLE_MS: i64 = 2000;

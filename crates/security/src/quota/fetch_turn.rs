@@ -7,7 +7,7 @@
 //! As in Kafka, a batch that is larger than the burst is withheld. Kafka withholds it forever. Here
 //! the first attempt pays for it, and a later one gets it, also on a new connection.
 
-use crate::quota::allowance::{Allowance, Rate};
+use strandline_types::{Allowance, Rate};
 
 /// A consumer that has waited this long has half of the highest tolerance, in ms.
 const HALF_TOLERANCE_MS: f64 = 30_000.0;

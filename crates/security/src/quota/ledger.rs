@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use crate::quota::allowance::Allowance;
+use strandline_types::Allowance;
 
 /// Maximum number of accounts in one generation. Both generations together need about 4 MiB.
 const GENERATION: usize = 50_000;

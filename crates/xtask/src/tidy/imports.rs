@@ -217,7 +217,10 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 34] = [
         ],
     ),
     // Only tests import it.
-    ("simulation", &["types", "replication", "partition"]),
+    (
+        "simulation",
+        &["types", "replication", "partition", "recovery"],
+    ),
     ("xtask", &[]),
 ];
 /// Third-party crates, each with the only workspace crate that may import it.

@@ -8,7 +8,7 @@ use strandline_records::{Batch, BatchHeader, Compacted};
 use strandline_types::Offset;
 
 use super::round::{Round, blocking};
-use crate::compaction::aborts::Aborts;
+use crate::compaction::audit::{Audit, Evidence};
 use crate::compaction::filter::{Filter, Horizons};
 use crate::compaction::piece::Piece;
 use crate::compaction::scan::{Findings, Scope};
@@ -17,6 +17,7 @@ use crate::manifest::SegmentEntry;
 use crate::partition::merge::{MERGED_TAG, MergeLimits};
 use crate::partition::replacing::{Replaced, Staged};
 use crate::upload::source::SegmentSource;
+use crate::violation::Violation;
 
 /// The most segments that one commit replaces.
 const MAX_GROUP: usize = 256;
@@ -30,7 +31,8 @@ pub(super) async fn run(
 ) -> Result<Option<i64>, TieringError> {
     let mut pass = Pass {
         round,
-        aborts: Arc::clone(&scope.aborts),
+        scope: scope.clone(),
+        audit: Audit::default(),
         group: Group::default(),
     };
     let mut filter = Filter::new(scope, findings.dead);
@@ -51,7 +53,8 @@ pub(super) async fn run(
         filter = pass.rewrite(entry, filter).await?;
         // With other numbers than in the first pass, the filter has removed the wrong records.
         if filter.number != scanned.numbers.end {
-            return Err(TieringError::SegmentsChanged);
+            let rule = "both passes must read the same records";
+            return Err(Violation::Compaction(entry.base_offset, rule).into());
         }
     }
     pass.commit().await?;
@@ -72,7 +75,8 @@ struct Group {
 
 struct Pass<'r, 'a> {
     round: &'r mut Round<'a>,
-    aborts: Arc<Aborts>,
+    scope: Scope,
+    audit: Audit,
     group: Group,
 }
 
@@ -110,17 +114,19 @@ impl Pass<'_, '_> {
         self.group.old.push(entry.clone());
         let mut download = self.round.open(entry).await?;
         while let Some(batches) = self.round.read(&mut download).await? {
-            let horizons = self.horizons();
+            let (horizons, scope) = (self.horizons(), self.scope.clone());
             let results: Vec<_>;
             (results, filter) = blocking(move || {
-                let results = batches
-                    .into_iter()
-                    .map(|it| Ok((filter.apply(&it, horizons)?, it)));
+                let results = batches.into_iter().map(|it| {
+                    let (first, result) = (filter.number, filter.apply(&it, horizons)?);
+                    let overwritten = filter.dead.count(first..filter.number)?;
+                    Ok((result, Evidence::of(&it, overwritten, &scope, horizons), it))
+                });
                 Ok((results.collect::<io::Result<_>>()?, filter))
             })
             .await?;
-            for (result, batch) in results {
-                self.add(result, batch).await?;
+            for (result, evidence, batch) in results {
+                self.add(result, evidence, batch).await?;
             }
         }
         self.group.producer_snapshot = download.tail.producer_snapshot;
@@ -140,14 +146,27 @@ impl Pass<'_, '_> {
         }
     }
 
-    async fn add(&mut self, result: Compacted, original: Batch) -> Result<(), TieringError> {
+    async fn add(
+        &mut self,
+        result: Compacted,
+        evidence: Evidence,
+        original: Batch,
+    ) -> Result<(), TieringError> {
         let header = original.header();
         self.group.last_batch = Some(header);
         self.group.is_changed |= header.record_count > 0 && result != Compacted::Unchanged;
         let batch = match result {
-            Compacted::Unchanged => original,
-            Compacted::Rewritten(batch) => batch,
-            Compacted::Nothing => return Ok(()),
+            Compacted::Unchanged => Some(original),
+            Compacted::Rewritten(batch) => Some(batch),
+            Compacted::Nothing => None,
+        };
+        self.audit.check(
+            &header,
+            batch.as_ref().map(Batch::header).as_ref(),
+            evidence,
+        )?;
+        let Some(batch) = batch else {
+            return Ok(());
         };
         let bytes = self.group.piece.size_in_bytes();
         if bytes > 0
@@ -155,7 +174,7 @@ impl Pass<'_, '_> {
         {
             self.stage(header.base_offset).await?;
         }
-        self.group.piece.push(&batch, self.aborts.of(&header));
+        self.group.piece.push(&batch, self.scope.aborts.of(&header));
         Ok(())
     }
 

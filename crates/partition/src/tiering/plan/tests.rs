@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::tiering::progress::Position;
+use crate::work::Pressures;
 
 const NOW: Now = Now {
     wall_ms: 1_000_000,
@@ -33,7 +34,10 @@ fn idle() -> State {
             lacking_bytes: 200,
             ..ChainState::default()
         }),
-        next_cut_by_ms: 2_000,
+        pressures: Pressures {
+            next_cut_by_ms: Some(2_000),
+            ..Pressures::default()
+        },
         ..State::default()
     };
     state.progress.observe(Some(NOW.wall_ms), NOW.wall_ms);
@@ -131,8 +135,8 @@ fn transactions_wait_for_a_cut_while_cuts_succeed_and_the_disk_has_space() {
     (state.log.needs_cuts, state.progress.in_cut) = (true, 0..15);
     assert_eq!(work(&state), [upload_to(15, false)]);
     let changes: [fn(&mut State); 3] = [
-        |it| it.next_cut_by_ms = NOW.monotonic_ms,
-        |it| it.is_above_watermark = true,
+        |it| it.pressures.next_cut_by_ms = Some(NOW.monotonic_ms),
+        |it| it.pressures.is_above_watermark = true,
         |it| it.log.is_disk_full = true,
     ];
     for change in changes {

@@ -1,4 +1,4 @@
-//! A token bucket that may run into debt.
+//! A token bucket that may run into debt. It limits the rates of clients and of background work.
 
 /// A debt never takes longer than this to repay, so one huge request cannot lock a client out.
 const MAX_WAIT_MS: f64 = 600_000.0;
@@ -10,6 +10,16 @@ pub struct Rate {
     pub per_second: f64,
     /// The longest idle time whose units a client may save, in ms.
     pub burst_ms: f64,
+}
+
+impl Rate {
+    /// Returns a limit in bytes per second.
+    pub fn of_bytes(per_second: u64, burst_ms: u32) -> Self {
+        Self {
+            per_second: per_second as f64,
+            burst_ms: burst_ms.into(),
+        }
+    }
 }
 
 /// The recent use of a resource. The default has its whole burst available. The rate is a parameter,
@@ -24,13 +34,23 @@ pub struct Allowance {
 }
 
 impl Allowance {
-    /// Adds `units` to the use. Returns the time until the use is within the limit again, in ms.
+    /// Adds `units` to a client's use. Returns the time until the use is within the limit again, in ms.
     pub fn charge(&mut self, units: f64, rate: Rate, now_ms: i64) -> i64 {
+        let most = rate.per_second / 1000.0 * (rate.burst_ms + MAX_WAIT_MS);
+        self.add(units, most, rate, now_ms)
+    }
+
+    /// Like [`Allowance::charge`] for the broker's own work, whose debt has no limit.
+    pub fn pace(&mut self, bytes: u64, rate: Rate, now_ms: i64) -> i64 {
+        self.add(bytes as f64, f64::MAX, rate, now_ms)
+    }
+
+    fn add(&mut self, units: f64, most: f64, rate: Rate, now_ms: i64) -> i64 {
         let per_ms = rate.per_second / 1000.0;
         let elapsed_ms = (now_ms - self.updated_ms).max(0);
         self.updated_ms += elapsed_ms;
         let unpaid = (self.used - per_ms * elapsed_ms as f64).max(0.0);
-        self.used = (unpaid + units).min(per_ms * (rate.burst_ms + MAX_WAIT_MS));
+        self.used = (unpaid + units).min(most);
         // A rate of 0 gives NaN, which `max` turns into 0.
         (self.used / per_ms - rate.burst_ms).max(0.0).round() as i64
     }
@@ -90,6 +110,21 @@ mod tests {
         assert_eq!(allowance.charge(1e18, RATE, 0), 600_000);
         let per_second = 1000.0;
         assert_eq!(allowance.wait_ms(Rate { per_second, ..RATE }, 0), 51_000);
+    }
+
+    #[test]
+    fn paced_work_repays_its_whole_debt_at_the_current_rate() {
+        let (mut allowance, rate, mut copied) =
+            (Allowance::default(), Rate::of_bytes(50_000, 100), 0);
+        for now_ms in (0..=9990).step_by(30) {
+            while allowance.pace(0, rate, now_ms) == 0 {
+                allowance.pace(1000, rate, now_ms);
+                copied += 1000;
+            }
+        }
+        assert_eq!(copied, 505_000);
+        assert!(allowance.pace(1 << 30, rate, 20_000) > 21_000_000);
+        assert_eq!(allowance.pace(0, Rate::of_bytes(u64::MAX, 100), 20_001), 0);
     }
 
     #[test]

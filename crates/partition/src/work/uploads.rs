@@ -1,18 +1,18 @@
-//! Decides when large uploads may start, so that a backlog does not slow down producers.
+//! Decides when large uploads may start, and how many ranges a turn uploads, so that a backlog does
+//! not slow down producers.
 //!
 //! Uploads compete with producers for the disk, the network and the processors. While clients write,
 //! the broker therefore runs just enough uploads to send twice as fast as they write. If even one
 //! upload delays their acknowledgements, it also pauses between uploads, down to the same rate.
 //! The rate at which a backlog built up also counts, so its upload takes at most as long as that.
-//!
-//! All `now_ms` parameters are monotonic times.
 
 use std::collections::HashMap;
 
-use strandline_tiering::BACKLOG_CONNECTIONS;
+use strandline_types::{Allowance, Rate};
 
-use super::jobs::Key;
-use crate::partition::client_load::LoadTotals;
+use crate::work::kind::Key;
+use crate::work::lane::Room;
+use crate::work::pressures::Pressures;
 
 /// Uploads aim for this multiple of the clients' rate.
 const SPEED_FACTOR: u64 = 2;
@@ -29,6 +29,17 @@ const MIN_WAITS: u64 = 20;
 /// A smaller rise of the average wait is not a delay.
 const MIN_DELAY_US: u64 = 100;
 
+/// What clients have written to the broker since its start, and how long they have waited.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct LoadTotals {
+    /// The size of their appends.
+    pub appended_bytes: u64,
+    /// The number of waits for an acknowledgement.
+    pub waits: u64,
+    /// The total time of those waits.
+    pub waited_us: u64,
+}
+
 /// A time, and the clients' totals at that time.
 #[derive(Debug, Clone, Copy, Default)]
 struct Moment {
@@ -36,10 +47,14 @@ struct Moment {
     load: LoadTotals,
 }
 
+/// The pace of a broker's uploads.
 #[derive(Debug, Default)]
-pub(super) struct LargeUploads {
+pub struct Uploads {
+    allowance: Allowance,
+    /// The bytes that the allowance has counted.
+    written_bytes: u64,
     now: Moment,
-    /// When each running upload started.
+    /// When each running large upload started.
     running: HashMap<Key, Moment>,
     window_start: Moment,
     /// The clients' rate in the last window, in bytes per second.
@@ -59,9 +74,9 @@ pub(super) struct LargeUploads {
     pause_end: (i64, u64),
 }
 
-impl LargeUploads {
+impl Uploads {
     /// Updates the time and the clients' totals. Call this before the other methods.
-    pub(super) fn observe(&mut self, load: LoadTotals, now_ms: i64) {
+    pub fn observe(&mut self, load: LoadTotals, now_ms: i64) {
         self.now = Moment { ms: now_ms, load };
         let start = self.window_start;
         if now_ms - start.ms >= WINDOW_MS {
@@ -70,8 +85,28 @@ impl LargeUploads {
         }
     }
 
+    /// Returns `true` if the rate limit allows another upload. `written_bytes` is the total since startup.
+    pub fn is_within_rate(&mut self, written_bytes: u64, bytes_per_s: u64) -> bool {
+        let new =
+            written_bytes.saturating_sub(std::mem::replace(&mut self.written_bytes, written_bytes));
+        self.allowance
+            .pace(new, Rate::of_bytes(bytes_per_s, 1000), self.now.ms)
+            == 0
+    }
+
+    /// Returns the room for turns. A large upload is heavy.
+    pub fn room(&self, copiers: usize, pressures: &Pressures) -> Room {
+        // A full disk would stop the producers altogether.
+        let has_room = pressures.is_above_watermark || self.has_room();
+        Room {
+            jobs: copiers,
+            heavy_jobs: if has_room { copiers } else { 0 },
+            is_pausing: self.is_pausing(),
+        }
+    }
+
     /// Takes the un-tiered bytes and their age in ms of every partition that has a large upload due.
-    pub(super) fn observe_backlog(&mut self, lags: impl Iterator<Item = (u64, i64)>) {
+    pub fn observe_backlog(&mut self, lags: impl Iterator<Item = (u64, i64)>) {
         self.backlog_partitions = 0;
         let total: u64 = lags
             .inspect(|_| self.backlog_partitions += 1)
@@ -90,7 +125,7 @@ impl LargeUploads {
             .saturating_mul(SPEED_FACTOR)
     }
 
-    pub(super) fn is_pausing(&self) -> bool {
+    fn is_pausing(&self) -> bool {
         let (end_ms, end_bytes) = self.pause_end;
         self.append_rate > 0 && self.now.ms < end_ms && self.now.load.appended_bytes < end_bytes
     }
@@ -101,20 +136,24 @@ impl LargeUploads {
             .map_or(1, |each| self.wanted_rate().div_ceil(each.max(1)))
     }
 
-    /// Returns how many ranges a partition may upload at once. Few partitions need several each.
-    /// `turns` counts the running turns, including this one.
-    pub(super) fn ranges_per_turn(&self, turns: usize, is_demanded: bool) -> usize {
-        let needed = if is_demanded || self.append_rate == 0 {
-            u64::MAX
-        } else {
-            self.needed()
+    /// Returns how many ranges a partition may upload at once. Few partitions need several each, up to
+    /// `most` together. `turns` counts the running turns, including this one.
+    pub fn ranges(
+        &self,
+        (most, turns): (usize, usize),
+        is_demanded: bool,
+        pressures: &Pressures,
+    ) -> usize {
+        let needed = match is_demanded || pressures.is_above_watermark || self.append_rate == 0 {
+            true => u64::MAX,
+            false => self.needed(),
         };
-        let all = needed.clamp(1, BACKLOG_CONNECTIONS as u64) as usize;
+        let all = needed.clamp(1, most as u64) as usize * usize::from(pressures.may_upload);
         all.div_ceil(self.backlog_partitions.max(turns))
     }
 
     /// Returns `true` if another large upload may start.
-    pub(super) fn has_room(&self) -> bool {
+    fn has_room(&self) -> bool {
         let counted_ms = (2 * self.last_upload_ms).clamp(COUNTED_MS.0, COUNTED_MS.1);
         let counted = self
             .running
@@ -123,7 +162,8 @@ impl LargeUploads {
         self.append_rate == 0 || !self.is_pausing() && (counted.count() as u64) < self.needed()
     }
 
-    pub(super) fn started(&mut self, key: Key) {
+    /// Starts a large upload.
+    pub fn started(&mut self, key: Key) {
         if self.running.is_empty()
             && let Some(wait_us) = self.average_wait_since(self.calm_since)
         {
@@ -135,7 +175,7 @@ impl LargeUploads {
     }
 
     /// Ends a partition's turn, in which it has uploaded `bytes`.
-    pub(super) fn ended(&mut self, key: Key, bytes: u64) {
+    pub fn ended(&mut self, key: Key, bytes: u64) {
         let Some(began) = self.running.remove(&key) else {
             return;
         };
@@ -181,7 +221,7 @@ mod tests {
     /// Simulates an endless backlog for 1,000 s after ten calm seconds. Clients wait 1 ms for an
     /// acknowledgement, or `busy_wait_us` during an upload. Returns the uploads per 100 s.
     fn uploads(append_rate: u64, earlier_rate: u64, busy_wait_us: u64) -> u64 {
-        let (mut uploads, mut load) = (LargeUploads::default(), LoadTotals::default());
+        let (mut uploads, mut load) = (Uploads::default(), LoadTotals::default());
         let mut started = 0;
         // The lag shrinks during the catch-up, but the first rate still counts.
         for bytes in [earlier_rate * 600, 1] {
@@ -226,7 +266,7 @@ mod tests {
 
     #[test]
     fn hanging_upload_delays_the_others_only_briefly() {
-        let mut uploads = LargeUploads::default();
+        let mut uploads = Uploads::default();
         let mut has_room_at = |now_ms: i64| {
             let load = LoadTotals {
                 appended_bytes: now_ms as u64,
@@ -245,6 +285,33 @@ mod tests {
     }
 
     #[test]
+    fn an_upload_above_the_rate_delays_the_next_and_idle_time_saves_one_second() {
+        let mut uploads = Uploads::default();
+        let is_within = |(now_ms, written_bytes)| {
+            uploads.observe(LoadTotals::default(), now_ms);
+            uploads.is_within_rate(written_bytes, 1000)
+        };
+        let history = [
+            (0, 1_001_000),
+            (999_990, 1_001_000),
+            (1_000_000, 1_001_000),
+            (9_000_000, 1_002_000),
+            (9_000_000, 1_002_010),
+        ];
+        assert_eq!(history.map(is_within), [false, false, true, true, false]);
+    }
+
+    #[test]
+    fn a_disk_above_its_watermark_ends_the_wait_of_large_uploads() {
+        let (mut uploads, mut pressures) = (Uploads::default(), Pressures::default());
+        uploads.append_rate = 1;
+        uploads.started((TopicId::ZERO, 0));
+        assert_eq!(uploads.room(4, &pressures).heavy_jobs, 0);
+        pressures.is_above_watermark = true;
+        assert_eq!(uploads.room(4, &pressures), Room::of(4));
+    }
+
+    #[test]
     fn backlog_keeps_its_pace_when_the_clients_slow_down() {
         assert_eq!(uploads(100, 10_000, 1300), 20);
         assert_eq!(uploads(100, 150_000, 1300), 300);
@@ -252,15 +319,17 @@ mod tests {
 
     #[test]
     fn few_partitions_share_the_connections_that_the_backlog_needs() {
-        let mut uploads = LargeUploads::default();
+        let (mut uploads, mut pressures) = (Uploads::default(), Pressures::default());
+        assert_eq!(uploads.ranges((8, 1), true, &pressures), 0);
+        pressures.may_upload = true;
         assert_eq!(
-            [1, 3, 9].map(|turns| uploads.ranges_per_turn(turns, false)),
+            [1, 3, 9].map(|turns| uploads.ranges((8, turns), false, &pressures)),
             [8, 3, 1]
         );
         (uploads.append_rate, uploads.upload_rate) = (60, Some(30));
         uploads.observe_backlog([(1, 1000); 2].into_iter());
         assert_eq!(
-            [false, true].map(|is_demanded| uploads.ranges_per_turn(1, is_demanded)),
+            [false, true].map(|is_demanded| uploads.ranges((8, 1), is_demanded, &pressures)),
             [2, 4]
         );
     }

@@ -9,7 +9,6 @@ use strandline_tiering::{
     RemotePartition, TieringError,
 };
 use strandline_types::{LeaderEpoch, size_or_zero};
-use tokio::sync::oneshot;
 
 use crate::host::Host;
 use crate::partition::Partition;
@@ -25,7 +24,7 @@ pub(super) fn applies_to(config: &TopicConfig) -> bool {
 }
 
 #[derive(Clone)]
-pub(super) struct Job {
+pub(super) struct Round {
     pub(super) partition: Arc<Partition>,
     pub(super) plan: CompactionPlan,
     remote: Arc<RemotePartition>,
@@ -34,7 +33,7 @@ pub(super) struct Job {
     confirmed_ms: i64,
 }
 
-impl Job {
+impl Round {
     /// Returns `None` while the chain cannot be compacted. The turns of tiering report the reasons.
     pub(super) async fn plan(partition: Arc<Partition>) -> Option<Self> {
         let (epoch, remote, config) = (
@@ -42,6 +41,9 @@ impl Job {
             partition.chain().get()?,
             partition.config(),
         );
+        if !applies_to(&config) {
+            return None;
+        }
         let is_foreign = partition.with_progress(epoch, |it| it.is_contested || it.is_other_log)?;
         if is_foreign || entry::whole_end(&partition, remote.view().end_offset()?).is_some() {
             return None;
@@ -80,21 +82,15 @@ impl Job {
         matches!(self.remote.table(), Ok(Some(state)) if state.has_files())
     }
 
-    /// Runs the round in its own task, until the result is dropped. A panic is logged, and counts as a failure.
-    pub(super) fn start(
+    /// Runs the round on threads that yield to the clients' requests.
+    pub(super) async fn run_in_background(
         &self,
         host: &Host,
-    ) -> impl Future<Output = Result<CompactionReport, TieringError>> + use<> {
-        let (job, host, (mut sender, outcome)) = (self.clone(), host.clone(), oneshot::channel());
-        self.remote
-            .background()
-            .spawn("compact a chain", async move {
-                tokio::select! {
-                    () = sender.closed() => {}
-                    outcome = job.run(&host) => drop(sender.send(outcome)),
-                }
-            });
-        async move { outcome.await.unwrap_or(Err(TieringError::Cancelled)) }
+    ) -> Result<CompactionReport, TieringError> {
+        let (round, host) = (self.clone(), host.clone());
+        let work = async move { round.run(&host).await };
+        let report = self.remote.background().run("compact a chain", work).await;
+        report.unwrap_or(Err(TieringError::Cancelled))
     }
 
     async fn run(&self, host: &Host) -> Result<CompactionReport, TieringError> {

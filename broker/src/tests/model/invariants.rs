@@ -1,0 +1,109 @@
+//! Tests that a broken invariant stops one partition's export or restore, and nothing else.
+
+use std::fs;
+
+use strandline_hosting::work::Kind;
+use strandline_hosting::{Obstacle, restore_task};
+use strandline_records::{BatchBuilder, Compression};
+use strandline_recovery::{Cut, ExportedLog};
+use strandline_types::TimestampType;
+
+use crate::export::tests::{take_cut, take_incomplete_cut};
+use crate::tests::model::plan::{COMPACTED, Setup, TIERED};
+use crate::tests::model::situations::{SETUP, world_of, write};
+use crate::tests::model::world::World;
+
+const KEEPING: Setup = Setup {
+    local_retention_bytes: -1,
+    ..SETUP
+};
+
+fn log_of<'c>(cut: &'c Cut, world: &World, topic: usize) -> &'c ExportedLog {
+    let (id, index) = world.partition(topic).identity();
+    cut.log(id, index).unwrap()
+}
+
+/// Commits a cut in which `change` has falsified the tiered partition, as a bug would.
+async fn falsify(world: &World, change: impl FnOnce(&mut ExportedLog)) {
+    let mut cut = take_cut(world.broker()).await;
+    let topic = cut.topics.get_mut(&world.partition(TIERED).identity().0);
+    change(&mut topic.unwrap().partitions[0]);
+    cut.number += 1;
+    world
+        .broker()
+        .export
+        .catalogue()
+        .unwrap()
+        .commit(&cut)
+        .await
+        .unwrap();
+}
+
+#[tokio::test]
+async fn an_export_with_overlapping_pieces_halts_only_its_partition() {
+    let mut world = world_of(KEEPING).await;
+    let mut batch = BatchBuilder::new(Compression::None, TimestampType::CreateTime, 0);
+    (0..3).for_each(|_| batch.append(1, None, Some(b"v"), &[]).map(drop).unwrap());
+    assert_eq!(
+        world
+            .produce(9, None, TIERED, batch.build().unwrap().to_bytes())
+            .await
+            .0,
+        0
+    );
+    falsify(&world, |log| log.pieces[0].next_offset = 2).await;
+    for end in 1..=2 {
+        write(&world, COMPACTED, 1).await;
+        let cut = take_incomplete_cut(world.broker()).await;
+        let (halted, other) = (
+            log_of(&cut, &world, TIERED),
+            log_of(&cut, &world, COMPACTED),
+        );
+        assert!(halted.stale_since_ms.is_some() && halted.resume(0).offsets == (0..2));
+        assert_eq!(
+            (other.stale_since_ms, other.resume(0).offsets),
+            (None, 0..end)
+        );
+        assert!(world.partition(TIERED).is_halted(Kind::Export));
+    }
+    assert_eq!(write(&world, TIERED, 1).await, 3);
+    world.restart().await;
+    assert!(!world.partition(TIERED).is_halted(Kind::Export));
+}
+
+// H-3
+#[tokio::test]
+async fn a_restore_that_would_reuse_offsets_of_the_cut_waits_for_an_operator() {
+    let mut world = world_of(KEEPING).await;
+    write(&world, COMPACTED, 1).await;
+    for _ in 0..3 {
+        write(&world, TIERED, 1).await;
+        take_cut(world.broker()).await;
+    }
+    falsify(&world, |log| log.pieces.retain(|it| it.base_offset != 1)).await;
+    let id = world.partition(TIERED).id.clone();
+    fs::remove_dir_all(world.stop_for_changes().await.join("log")).unwrap();
+    world.start().await;
+    let host = world.broker().host();
+    host.replicas.consent_to_restore(false);
+    for _ in 0..3 {
+        restore_task::restore_waiting(&host, &mut Default::default()).await;
+    }
+    let why = "the restored log lacks the offsets 1..3, which have records in the bucket";
+    assert_eq!(
+        host.replicas.waiting_for_restore(),
+        [(id, Obstacle::Loss(why.to_owned()))]
+    );
+    assert_eq!(restore_task::halted(&host), 1);
+    assert_eq!(write(&world, COMPACTED, 1).await, 1);
+
+    host.replicas.consent_to_restore(true);
+    world.restore().await;
+    assert_eq!(
+        (
+            restore_task::halted(&host),
+            world.partition(TIERED).log.log_end_offset()
+        ),
+        (0, 1)
+    );
+}

@@ -1,0 +1,188 @@
+//! The work of tiering: gives a partition a turn when it has something to upload or to delete.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::BoxFuture;
+use parking_lot::Mutex;
+use strandline_partition::tiering::{self as plan, SweepStage};
+use strandline_partition::work::{Kind, Need, Outcome, Room, Uploads};
+use strandline_tiering::{BACKLOG_CONNECTIONS, RemotePartition, TieringError};
+use strandline_types::LeaderEpoch;
+
+use crate::host::Host;
+use crate::led_partition::LedPartition;
+use crate::partition::Partition;
+use crate::tiering::turn::TierTurn;
+use crate::tiering::upload::LARGE_BYTES;
+use crate::tiering::{demand, fencing, lag, snapshot};
+use crate::work::scheduler::{Job, Scan, Work};
+
+pub(crate) struct Turns {
+    host: Host,
+    uploads: Arc<Mutex<Uploads>>,
+}
+
+impl Turns {
+    pub(crate) fn new(host: &Host) -> Self {
+        Self {
+            host: host.clone(),
+            uploads: Arc::default(),
+        }
+    }
+
+    fn bytes_per_s(&self) -> u64 {
+        let config = self.host.config.get();
+        config.settings.remote_log_manager_copy_max_bytes_per_second
+    }
+}
+
+impl Drop for Turns {
+    fn drop(&mut self) {
+        // The last cut must not wait for uploads.
+        self.host.replicas.neighbours().pressures.lock().may_upload = false;
+    }
+}
+
+impl Work for Turns {
+    const KIND: Kind = Kind::Tiering;
+    const FAILURE: &'static str = "tiering failed, will try again";
+
+    fn room(&mut self) -> Room {
+        let (host, mut uploads) = (&self.host, self.uploads.lock());
+        let neighbours = host.replicas.neighbours();
+        uploads.observe(neighbours.client_load.totals(), host.clock.monotonic_ms());
+        let written = host.replicas.tier().map_or(0, |tier| tier.written_bytes());
+        neighbours.pressures.lock().may_upload =
+            uploads.is_within_rate(written, self.bytes_per_s());
+        uploads.room(host.config.copiers(), &neighbours.pressures())
+    }
+
+    fn interval(&self) -> Option<Duration> {
+        Some(self.host.scan_interval())
+    }
+
+    async fn scan(&mut self) -> Scan {
+        let mut led = self.host.replicas.led();
+        let checked = led.len();
+        // Only a turn can show that the failures are over.
+        led.retain(|it| snapshot::is_due(it) || it.failure(Kind::Tiering).is_some());
+        let lags: Vec<_> = led.iter().map(|it| large_upload(it)).collect();
+        self.uploads
+            .lock()
+            .observe_backlog(lags.iter().flatten().copied());
+        let needs = led
+            .into_iter()
+            .zip(lags)
+            .map(|(it, lag)| (need(&it, lag.is_some()), it));
+        let due = needs.map(|(need, it)| (it, need)).collect();
+        Scan { due, checked }
+    }
+
+    fn need(&mut self, partition: &Arc<Partition>) -> Option<Need> {
+        Some(need(partition, large_upload(partition).is_some()))
+    }
+
+    fn start(&mut self, job: Job) -> BoxFuture<'static, Outcome> {
+        let (host, uploads) = (self.host.clone(), Arc::clone(&self.uploads));
+        let (partition, key) = (Arc::clone(&job.partition), job.partition.identity());
+        if job.is_heavy {
+            uploads.lock().started(key);
+        }
+        // Several ranges at once would overshoot a rate limit.
+        let is_limited = self.bytes_per_s() < i64::MAX.cast_unsigned();
+        let most = if is_limited { 1 } else { BACKLOG_CONNECTIONS };
+        let (is_demanded, pressures) = (
+            demand::open_end(&partition).is_some(),
+            partition.neighbours.pressures(),
+        );
+        let ranges = uploads
+            .lock()
+            .ranges((most, job.running), is_demanded, &pressures);
+        Box::pin(async move {
+            let (outcome, bytes) = take_turn(&host, &partition, ranges).await;
+            let (load, mut uploads) = (partition.neighbours.client_load.totals(), uploads.lock());
+            uploads.observe(load, host.clock.monotonic_ms());
+            uploads.ended(key, bytes);
+            outcome
+        })
+    }
+}
+
+/// A demanded upload goes first, and then the one with the oldest records.
+fn need(partition: &Partition, is_heavy: bool) -> Need {
+    let rank = match demand::open_end(partition) {
+        Some(_) => i64::MIN,
+        None => lag::oldest_untiered_ms(partition).unwrap_or(partition.clock.now_ms()),
+    };
+    Need { rank, is_heavy }
+}
+
+/// Returns the un-tiered bytes and their age in ms, if a large upload is due and may be delayed.
+fn large_upload(partition: &Partition) -> Option<(u64, i64)> {
+    if demand::open_end(partition).is_some() {
+        return None;
+    }
+    let now = snapshot::now(&partition.clock);
+    let is_due = plan::is_upload_due(&snapshot::current(partition, now)?, now);
+    let lag = is_due.then(|| lag::tier_lag(partition, now.wall_ms));
+    lag.filter(|lag| lag.bytes >= LARGE_BYTES)
+        .map(|lag| (lag.bytes, lag.age_ms))
+}
+
+/// Uploads up to `ranges` ranges, and returns their mean size.
+async fn take_turn(host: &Host, partition: &Arc<Partition>, ranges: usize) -> (Outcome, u64) {
+    let (epoch, chain) = (partition.leader_epoch(), partition.chain());
+    let uploaded = || chain.get().map_or(0, |remote| remote.uploaded_bytes());
+    let (before, mut turn) = (
+        uploaded(),
+        TierTurn::new(partition, epoch, chain.clone(), &host.io),
+    );
+    (turn.turn.is_over_rate, turn.ranges) = (ranges == 0, ranges);
+    let tiered = turn.run().await;
+    let bytes = uploaded().saturating_sub(before) / turn.ranges.max(1) as u64;
+    if turn.must_list {
+        partition.with_progress(epoch, |it| it.sweep_stage = SweepStage::Listing);
+        partition.ask_for(Kind::Listing);
+    }
+    if let Some(remote) = &turn.used {
+        update_table(partition, remote, epoch);
+    }
+    if turn
+        .setbacks
+        .errors()
+        .chain(tiered.as_ref().err())
+        .any(may_be_outdated)
+    {
+        host.controller.has_newest_metadata().await;
+    }
+    turn.log_setbacks();
+    let outcome = match tiered {
+        // A turn without an upload does not show that uploads work.
+        Ok(has_more) if ranges == 0 => Outcome::Inconclusive { has_more },
+        Ok(has_more) => Outcome::Done { has_more },
+        // The topic was deleted, or another broker leads: there is nothing left to do here.
+        Err(TieringError::LeadershipOver { .. }) => Outcome::DONE,
+        Err(_) if !partition.has_led_since(epoch) => Outcome::DONE,
+        Err(TieringError::Fenced { by_epoch, .. }) => {
+            fencing::on_fenced(host, partition, by_epoch).await;
+            Outcome::DONE
+        }
+        Err(error) => Outcome::failed(&error, !error.is_retriable()),
+    };
+    (outcome, bytes)
+}
+
+fn update_table(partition: &Arc<Partition>, remote: &RemotePartition, epoch: LeaderEpoch) {
+    let has_files = remote.has_table() && matches!(remote.table(), Ok(Some(it)) if it.has_files());
+    partition.with_progress(epoch, |it| it.has_table_files = has_files);
+    if LedPartition::of(partition).is_some_and(|it| it.has_table()) {
+        partition.ask_for(Kind::Table);
+    }
+}
+
+/// Returns `true` if `error` can mean that another broker has learned of the topic's deletion or of a
+/// leader change before this one.
+fn may_be_outdated(error: &TieringError) -> bool {
+    error.is_gone() || matches!(error, TieringError::NotTheTieredLog { .. })
+}

@@ -1,0 +1,29 @@
+//! A partition's background work. The scheduler runs it by the rules of `crates/partition/src/work.rs`.
+
+pub(crate) mod scheduler;
+
+use strandline_env::Shutdown;
+use strandline_metadata::Metadata;
+
+use crate::disks::log_cleaner::CleanerThreads;
+use crate::history::hiding::Hiding;
+use crate::host::Host;
+use crate::tables::Tables;
+use crate::tiering::listing::Listing;
+use crate::tiering::turns::Turns;
+pub use scheduler::{Job, Scan, Work, schedule};
+pub use strandline_partition::work::{Kind, Need, Outcome, Room};
+
+/// Starts the work of leaders. The cold tier must be enabled.
+pub fn start(
+    host: &Host,
+    metadata: &Metadata,
+    (tables, cleaner): (&Tables, &CleanerThreads),
+    shutdown: &Shutdown,
+) {
+    schedule(host, Turns::new(host), shutdown);
+    schedule(host, Listing, shutdown);
+    schedule(host, cleaner.in_bucket(), shutdown);
+    schedule(host, tables.clone(), shutdown);
+    schedule(host, Hiding::new(host, metadata), shutdown);
+}

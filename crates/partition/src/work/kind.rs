@@ -1,0 +1,82 @@
+//! The kinds of background work, and how each reacts to failures. Rules: S-5.
+
+use strandline_types::TopicId;
+
+/// Identifies a partition. A recreated topic has different keys.
+pub type Key = (TopicId, i32);
+
+/// A kind of background work. A partition has at most one job of each kind.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Kind {
+    /// A turn of uploads and deletions; see `tiering/plan.rs`.
+    Tiering,
+    /// The listing for a sweep, which can take minutes.
+    Listing,
+    /// A round of compaction in the bucket.
+    Compaction,
+    /// A step of a table.
+    Table,
+    /// The search for the records that a lowered retention hides.
+    Hiding,
+    /// The replacement of a follower's log. Only this kind runs on followers.
+    Restart,
+    /// The export to the recovery catalogue. The cuts start it, so it has no lane.
+    Export,
+}
+
+impl Kind {
+    /// All kinds, in the order of their numbers.
+    pub const ALL: [Self; 7] = [
+        Self::Tiering,
+        Self::Listing,
+        Self::Compaction,
+        Self::Table,
+        Self::Hiding,
+        Self::Restart,
+        Self::Export,
+    ];
+
+    /// Returns the name in log lines and metrics.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Tiering => "tiering",
+            Self::Listing => "listing",
+            Self::Compaction => "compaction",
+            Self::Table => "table",
+            Self::Hiding => "hiding",
+            Self::Restart => "restart",
+            Self::Export => "export",
+        }
+    }
+
+    /// Returns `true` if the operator should learn of the failure with this number, counted from 1.
+    pub fn must_warn(self, attempts: u32) -> bool {
+        // Retention, a new leader or the topic's deletion can make one job fail. The other kinds rule that out.
+        attempts.is_power_of_two()
+            && (attempts > 1 || matches!(self, Self::Tiering | Self::Restart))
+    }
+
+    /// Returns the pause after that failure, in ms. It doubles with each, and `random` varies it by 20 %.
+    pub(super) fn backoff_ms(self, attempts: u32, is_permanent: bool, random: u32) -> i64 {
+        let (first_ms, max_ms): (i64, i64) = match self {
+            Self::Tiering | Self::Listing | Self::Hiding | Self::Export => (500, 30_000),
+            // Each attempt downloads the whole chain.
+            Self::Compaction if is_permanent => (1000, 3_600_000),
+            Self::Compaction => (1000, 60_000),
+            Self::Table => (200, 30_000),
+            // The partition lacks a replica in the meantime.
+            Self::Restart => (500, 5000),
+        };
+        let wait_ms = (first_ms << attempts.saturating_sub(1).min(20)).min(max_ms);
+        wait_ms * i64::from(800 + random % 401) / 1000
+    }
+
+    /// Returns the wait after which a queued job goes first, so that old backlogs cannot block it for long.
+    pub(super) fn max_wait_ms(self) -> i64 {
+        match self {
+            // The rank of a round rises by itself once its deadline has passed.
+            Self::Compaction => i64::MAX,
+            _ => 60_000,
+        }
+    }
+}

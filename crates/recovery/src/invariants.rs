@@ -1,0 +1,123 @@
+//! Checks an export before its commit, and a restore before it deletes or serves a log. Rules: H-3, H-4.
+//!
+//! The checks share no code with the decisions. This module does no I/O.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use strandline_types::Offset;
+
+use crate::cut::{ExportedLog, ObjectId, Piece, StoredObject};
+use crate::layout::LogEnd;
+use crate::update::{Resume, Update};
+
+/// A broken invariant.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum Violation {
+    /// Pieces must ascend, and hold only committed records.
+    #[error(
+        "a piece with the offsets {0:?} is empty, overlaps an earlier one, or is not committed"
+    )]
+    Misplaced(Range<Offset>),
+    /// A partition that is not marked as stale must have all records that its leader has.
+    #[error("the cut would claim the offsets {0:?}, but lack their records")]
+    Incomplete(Range<Offset>),
+    /// Only a complete export may replace pieces.
+    #[error("an unfinished export would replace the pieces with the offsets {0:?}")]
+    Shortened(Range<Offset>),
+    /// A sweep is safe only because a cut adds no objects but its own.
+    #[error("the piece with the offsets {0:?} is not within a new object of this cut")]
+    Foreign(Range<Offset>),
+    /// A restore may delete only records that it gets back from the bucket.
+    #[error("the restore would delete the local offsets {0:?}, which the bucket lacks")]
+    Discarded(Range<Offset>),
+    /// A restored log must not assign offsets that have records in the bucket.
+    #[error("the restored log lacks the offsets {0:?}, which have records in the bucket")]
+    Unrestored(Range<Offset>),
+}
+
+/// Checks a leader's update. The leader's disk has no records below `local_start`.
+pub(crate) fn check_export(
+    resume: &Resume,
+    update: &Update,
+    local_start: Offset,
+) -> Result<(), Violation> {
+    let (log, old) = (&update.log, &resume.offsets);
+    let kept = match update.is_continued {
+        true => old.start..update.joined_from.unwrap_or(old.end),
+        false => 0..0,
+    };
+    check_order(kept.end, log)?;
+    if log.stale_since_ms.is_some() && !update.is_continued && !old.is_empty() {
+        return Err(Violation::Shortened(old.clone()));
+    }
+    if log.stale_since_ms.is_some() || !log.content.has_records() {
+        return Ok(());
+    }
+    let mut covered = log.log_start_offset.max(log.tiered_end).max(local_start);
+    let (new, end) = (log.pieces.iter().map(Piece::offsets), log.end_offset);
+    for offsets in std::iter::once(kept)
+        .chain(new)
+        .chain(std::iter::once(end..end))
+    {
+        if offsets.start > covered {
+            return Err(Violation::Incomplete(covered..offsets.start));
+        }
+        covered = covered.max(offsets.end);
+    }
+    Ok(())
+}
+
+/// Checks an update on the exporter, which may have got it from any release. `number` is that of the new cut.
+pub fn check_update(
+    (old, update): (&ExportedLog, &Update),
+    objects: &BTreeMap<ObjectId, StoredObject>,
+    number: u64,
+) -> Result<(), Violation> {
+    let is_kept = |it: &&Piece| {
+        update.is_continued && update.joined_from.is_none_or(|from| it.base_offset < from)
+    };
+    let kept = old.pieces.iter().rfind(is_kept);
+    check_order(kept.map_or(0, |it| it.next_offset), &update.log)?;
+    let is_own = |it: &&Piece| {
+        let end = it.position.saturating_add(it.bytes);
+        it.object.cut == number && objects.get(&it.object).is_some_and(|it| end <= it.bytes)
+    };
+    let foreign = update.log.pieces.iter().find(|it| !is_own(it));
+    foreign.map_or(Ok(()), |it| Err(Violation::Foreign(it.offsets())))
+}
+
+fn check_order(mut from: Offset, log: &ExportedLog) -> Result<(), Violation> {
+    for offsets in log.pieces.iter().map(Piece::offsets) {
+        if offsets.is_empty() || offsets.start < from || offsets.end > log.end_offset {
+            return Err(Violation::Misplaced(offsets));
+        }
+        from = offsets.end;
+    }
+    Ok(())
+}
+
+/// Checks that a log with the `local` offsets may be deleted in favour of one that ends at `end`.
+pub fn check_discard(local: Range<Offset>, end: Offset) -> Result<(), Violation> {
+    let lost = local.start.max(end)..local.end;
+    lost.is_empty()
+        .then_some(())
+        .ok_or(Violation::Discarded(lost))
+}
+
+/// Checks that a restored log may serve. `tiered_end` is the end of its chain, or 0.
+pub fn check_restored(
+    log: LogEnd,
+    cut: Option<&ExportedLog>,
+    tiered_end: Offset,
+) -> Result<(), Violation> {
+    // A log with a later epoch has replaced the cut's records.
+    let cut = cut.filter(|it| log.epoch <= Some(it.last_epoch));
+    let exported_end = cut
+        .and_then(|it| it.pieces.last())
+        .map_or(0, |it| it.next_offset);
+    let lost = log.offset..tiered_end.max(exported_end);
+    lost.is_empty()
+        .then_some(())
+        .ok_or(Violation::Unrestored(lost))
+}
