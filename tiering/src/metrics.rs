@@ -9,7 +9,7 @@ use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
-use prometheus_client::registry::Registry;
+use strandline_telemetry::metric_set;
 
 use crate::prices::Prices;
 
@@ -35,46 +35,49 @@ struct TopicState {
     bytes: i64,
 }
 
-/// The tier's metrics; cheap to clone.
-#[derive(Debug, Clone, Default)]
-pub struct TieringMetrics {
-    /// Bytes that cold reads fetched from the bucket.
-    pub cold_fetch_bytes: Counter,
-    /// Chunks found in memory or on disk, or already being fetched.
-    pub cache_hits: Counter,
-    /// Chunks that had to be fetched.
-    pub cache_misses: Counter,
-    /// Bytes of batches in the bucket.
-    pub tiered_bytes: Family<TopicLabel, Gauge>,
-    /// Monthly fee for the tiered bytes.
-    storage_cost: Family<TopicLabel, Gauge<f64, AtomicU64>>,
-    byte_month_price: f64,
-    /// The number of open partitions and their tiered bytes, by topic.
-    open: Arc<Mutex<HashMap<String, TopicState>>>,
-    /// Segments committed.
-    pub uploaded_segments: Family<TopicLabel, Counter>,
-    /// Bytes of batches committed.
-    pub uploaded_bytes: Family<TopicLabel, Counter>,
-    /// Uploads that failed.
-    pub upload_errors: Family<TopicLabel, Counter>,
-    /// Segments that retention removed.
-    pub expired_segments: Family<TopicLabel, Counter>,
-    /// Cold reads of partitions.
-    pub cold_reads: Counter,
-    /// Cold reads that failed.
-    pub cold_read_errors: Counter,
-    /// Completed sweeps of partitions.
-    pub sweeps: Counter,
-    /// Unreferenced objects that were scheduled for deletion.
-    pub swept_objects: Counter,
-    /// Unfinished uploads that were aborted.
-    pub aborted_uploads: Counter,
-    /// Partitions in the bucket that the metadata does not know.
-    pub unknown_partitions: Gauge,
-    /// Bytes of local segments that were deleted before their upload.
-    pub dropped_bytes: Counter,
-    /// Partitions that refuse records because they cannot upload.
-    pub refusing_partitions: Gauge,
+metric_set! {
+    /// The tier's metrics; cheap to clone.
+    pub struct TieringMetrics {
+        /// Bytes that cold reads fetched from the bucket.
+        pub cold_fetch_bytes: Counter = "strandline_cold_fetch_bytes_total",
+        /// Chunks found in the chunk cache or already being fetched.
+        pub cache_hits: Counter = "strandline_cache_hits_total",
+        /// Chunks that had to be fetched from the bucket.
+        pub cache_misses: Counter = "strandline_cache_misses_total",
+        /// Bytes of batches in the bucket, by topic.
+        pub tiered_bytes: Family<TopicLabel, Gauge> = "strandline_tiered_bytes",
+        /// Monthly fee for the tiered bytes, in the currency of the price list.
+        storage_cost: Family<TopicLabel, Gauge<f64, AtomicU64>> = "strandline_topic_storage_cost_per_month",
+        /// Segments committed to the bucket.
+        pub uploaded_segments: Family<TopicLabel, Counter> = "strandline_uploaded_segments_total",
+        /// Bytes of batches committed to the bucket.
+        pub uploaded_bytes: Family<TopicLabel, Counter> = "strandline_uploaded_bytes_total",
+        /// Uploads of segments that failed.
+        pub upload_errors: Family<TopicLabel, Counter> = "strandline_upload_errors_total",
+        /// Segments that retention removed.
+        pub expired_segments: Family<TopicLabel, Counter> = "strandline_expired_segments_total",
+        /// Reads of a partition's cold tier.
+        pub cold_reads: Counter = "strandline_cold_reads_total",
+        /// Reads of a partition's cold tier that failed.
+        pub cold_read_errors: Counter = "strandline_cold_read_errors_total",
+        /// Completed sweeps of partitions.
+        pub sweeps: Counter = "strandline_sweeps_total",
+        /// Unreferenced objects that were scheduled for deletion.
+        pub swept_objects: Counter = "strandline_swept_objects_total",
+        /// Unfinished uploads that were aborted.
+        pub aborted_uploads: Counter = "strandline_aborted_uploads_total",
+        /// Partitions in the bucket that the metadata does not know.
+        pub unknown_partitions: Gauge = "strandline_unknown_bucket_partitions",
+        /// Bytes of local segments that were deleted before their upload.
+        pub dropped_bytes: Counter = "strandline_dropped_bytes_total",
+        /// Partitions that refuse records because they cannot upload.
+        pub refusing_partitions: Gauge = "strandline_refusing_partitions",
+    }
+    with {
+        byte_month_price: f64,
+        /// The number of open partitions and their tiered bytes, by topic.
+        open: Arc<Mutex<HashMap<String, TopicState>>>,
+    }
 }
 
 impl TieringMetrics {
@@ -115,119 +118,9 @@ impl TieringMetrics {
         self.expired_segments.remove(&label);
     }
 
-    /// Creates the metrics and registers them under their full names (`strandline_…`).
-    pub fn register(registry: &mut Registry, prices: &Prices) -> Self {
-        let m = Self {
-            byte_month_price: prices.byte_month(),
-            ..Self::default()
-        };
-        registry.register(
-            "strandline_topic_storage_cost_per_month",
-            "Monthly fee for the tiered bytes, in the currency of the price list",
-            m.storage_cost.clone(),
-        );
-        Self::register_counts(m, registry)
-    }
-
-    fn register_counts(m: Self, registry: &mut Registry) -> Self {
-        let counters = [
-            (
-                "cold_fetch_bytes",
-                "Bytes that cold reads fetched from the bucket",
-                &m.cold_fetch_bytes,
-            ),
-            (
-                "cache_hits",
-                "Chunks found in the chunk cache or already being fetched",
-                &m.cache_hits,
-            ),
-            (
-                "cache_misses",
-                "Chunks that had to be fetched from the bucket",
-                &m.cache_misses,
-            ),
-            (
-                "cold_reads",
-                "Reads of a partition's cold tier",
-                &m.cold_reads,
-            ),
-            (
-                "cold_read_errors",
-                "Reads of a partition's cold tier that failed",
-                &m.cold_read_errors,
-            ),
-        ];
-        for (name, help, counter) in counters {
-            registry.register(format!("strandline_{name}"), help, counter.clone());
-        }
-        let families = [
-            (
-                "uploaded_segments",
-                "Segments committed to the bucket",
-                &m.uploaded_segments,
-            ),
-            (
-                "uploaded_bytes",
-                "Bytes of batches committed to the bucket",
-                &m.uploaded_bytes,
-            ),
-            (
-                "upload_errors",
-                "Uploads of segments that failed",
-                &m.upload_errors,
-            ),
-            (
-                "expired_segments",
-                "Segments that retention removed",
-                &m.expired_segments,
-            ),
-        ];
-        for (name, help, family) in families {
-            registry.register(format!("strandline_{name}"), help, family.clone());
-        }
-        registry.register(
-            "strandline_tiered_bytes",
-            "Bytes of batches in the bucket, by topic",
-            m.tiered_bytes.clone(),
-        );
-        m.register_upkeep(registry);
-        m
-    }
-
-    fn register_upkeep(&self, registry: &mut Registry) {
-        for (name, help, counter) in [
-            ("sweeps", "Completed sweeps of partitions", &self.sweeps),
-            (
-                "swept_objects",
-                "Unreferenced objects that were scheduled for deletion",
-                &self.swept_objects,
-            ),
-            (
-                "aborted_uploads",
-                "Unfinished uploads that were aborted",
-                &self.aborted_uploads,
-            ),
-            (
-                "dropped_bytes",
-                "Bytes of local segments that were deleted before their upload",
-                &self.dropped_bytes,
-            ),
-        ] {
-            registry.register(format!("strandline_{name}"), help, counter.clone());
-        }
-        for (name, help, gauge) in [
-            (
-                "unknown_bucket_partitions",
-                "Partitions in the bucket that the metadata does not know",
-                &self.unknown_partitions,
-            ),
-            (
-                "refusing_partitions",
-                "Partitions that refuse records because they cannot upload",
-                &self.refusing_partitions,
-            ),
-        ] {
-            registry.register(format!("strandline_{name}"), help, gauge.clone());
-        }
+    /// Sets the price from which the storage cost follows.
+    pub(crate) fn with_prices(mut self, prices: &Prices) -> Self {
+        self.byte_month_price = prices.byte_month();
+        self
     }
 }

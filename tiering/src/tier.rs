@@ -213,7 +213,7 @@ impl RemoteTier {
     /// `registry` under their full names. Fails if the cluster id is not valid in a key.
     pub fn open(options: RemoteTierOptions, registry: &mut Registry) -> Result<Self, TieringError> {
         PartitionKeys::new(&options.cluster_id, TopicId::ZERO, 0)?;
-        let metrics = TieringMetrics::register(registry, &options.prices);
+        let metrics = TieringMetrics::register(&mut *registry).with_prices(&options.prices);
         let costs = Costs::register(options.prices.clone(), registry);
         options.bucket.metrics().set_observer(costs.clone());
         // The sealed list cache uses memory in addition to the chunk cache. Derive its size from

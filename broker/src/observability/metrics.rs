@@ -13,7 +13,7 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use strandline_console::Replays;
 use strandline_hosting::CleanerMetrics;
-use strandline_telemetry::MetricsRegistry;
+use strandline_telemetry::{MetricsRegistry, metric_set};
 
 use crate::observability::metrics::cold_clients::ColdClients;
 use crate::observability::metrics::requests::RequestMetrics;
@@ -60,63 +60,29 @@ impl BrokerMetrics {
     }
 }
 
-/// Replication traffic between brokers.
-#[derive(Debug, Default)]
-pub(crate) struct ReplicationMetrics {
-    pub(crate) bytes_in: Counter,
-    pub(crate) bytes_out: Counter,
-}
-
-impl ReplicationMetrics {
-    fn register(registry: &MetricsRegistry) -> Self {
-        let this = Self::default();
-        registry.register(
-            "strandline_replication_bytes_in",
-            "Bytes of records that this broker fetched from leaders",
-            this.bytes_in.clone(),
-        );
-        registry.register(
-            "strandline_replication_bytes_out",
-            "Bytes of records that this broker sent to followers",
-            this.bytes_out.clone(),
-        );
-        this
+metric_set! {
+    /// Replication traffic between brokers.
+    pub(crate) struct ReplicationMetrics {
+        /// Bytes of records that this broker fetched from leaders.
+        pub(crate) bytes_in: Counter = "strandline_replication_bytes_in_total",
+        /// Bytes of records that this broker sent to followers.
+        pub(crate) bytes_out: Counter = "strandline_replication_bytes_out_total",
     }
 }
 
-/// Counts the remote reads of fetch requests.
-#[derive(Debug)]
-pub(crate) struct ColdMetrics {
-    reads: Counter,
-    timeouts: Counter,
-    errors: Counter,
+metric_set! {
+    /// Counts the remote reads of fetch requests.
+    pub(crate) struct ColdMetrics {
+        /// Partition fetches served from the bucket or its cache.
+        reads: Counter = "strandline_cold_fetches_total",
+        /// Partition fetches whose data did not arrive within remote.fetch.max.wait.ms.
+        timeouts: Counter = "strandline_cold_fetch_timeouts_total",
+        /// Partition fetches that failed in the cold tier.
+        errors: Counter = "strandline_cold_fetch_errors_total",
+    }
 }
 
 impl ColdMetrics {
-    fn register(registry: &MetricsRegistry) -> Self {
-        let this = Self {
-            reads: Counter::default(),
-            timeouts: Counter::default(),
-            errors: Counter::default(),
-        };
-        registry.register(
-            "strandline_cold_fetches_total",
-            "Partition fetches served from the bucket or its cache",
-            this.reads.clone(),
-        );
-        registry.register(
-            "strandline_cold_fetch_timeouts_total",
-            "Partition fetches whose data did not arrive within remote.fetch.max.wait.ms",
-            this.timeouts.clone(),
-        );
-        registry.register(
-            "strandline_cold_fetch_errors_total",
-            "Partition fetches that failed in the cold tier",
-            this.errors.clone(),
-        );
-        this
-    }
-
     pub(crate) fn observe<T, E>(&self, result: &Result<Option<T>, E>) {
         match result {
             Ok(Some(_)) => self.reads.inc(),
@@ -131,112 +97,38 @@ pub(crate) struct StateLabel {
     pub(crate) state: &'static str,
 }
 
-/// Transaction gauges, refreshed on each scrape.
-#[derive(Debug)]
-pub(crate) struct TransactionMetrics {
-    pub(crate) ids: Family<StateLabel, Gauge>,
-    pub(crate) longest_seconds: Gauge,
-    pub(crate) open: Family<TopicLabel, Gauge>,
-    pub(crate) late_partitions: Gauge,
-    pub(crate) without_marker: Gauge,
-}
-
-impl TransactionMetrics {
-    fn register(registry: &MetricsRegistry) -> Self {
-        let this = Self {
-            ids: Family::default(),
-            longest_seconds: Gauge::default(),
-            open: Family::default(),
-            late_partitions: Gauge::default(),
-            without_marker: Gauge::default(),
-        };
-        registry.register(
-            "strandline_transactional_ids",
-            "Transactional ids that this broker coordinates",
-            this.ids.clone(),
-        );
-        registry.register(
-            "strandline_transaction_longest_seconds",
-            "Age of the oldest transaction that has not ended",
-            this.longest_seconds.clone(),
-        );
-        registry.register(
-            "strandline_open_transactions",
-            "Transactions that are open on a topic's partitions",
-            this.open.clone(),
-        );
-        registry.register(
-            "strandline_partitions_with_late_transactions",
-            "Partitions with an open transaction that has been idle for longer than transaction.max.timeout.ms plus five minutes",
-            this.late_partitions.clone(),
-        );
-        registry.register(
-            "strandline_partitions_without_marker",
-            "Partitions to which the marker of an ended transaction could not be written yet",
-            this.without_marker.clone(),
-        );
-        this
+metric_set! {
+    /// Transaction gauges, refreshed on each scrape.
+    pub(crate) struct TransactionMetrics {
+        /// Transactional ids that this broker coordinates.
+        pub(crate) ids: Family<StateLabel, Gauge> = "strandline_transactional_ids",
+        /// Age of the oldest transaction that has not ended.
+        pub(crate) longest_seconds: Gauge = "strandline_transaction_longest_seconds",
+        /// Transactions that are open on a topic's partitions.
+        pub(crate) open: Family<TopicLabel, Gauge> = "strandline_open_transactions",
+        /// Partitions with an open transaction that has been idle for longer than transaction.max.timeout.ms plus five minutes.
+        pub(crate) late_partitions: Gauge = "strandline_partitions_with_late_transactions",
+        /// Partitions to which the marker of an ended transaction could not be written yet.
+        pub(crate) without_marker: Gauge = "strandline_partitions_without_marker",
     }
 }
 
-/// Size gauges, refreshed on each scrape.
-#[derive(Debug)]
-pub(crate) struct SizeMetrics {
-    pub(crate) log_bytes: Family<TopicLabel, Gauge>,
-    pub(crate) tail_bytes: Gauge,
-    pub(crate) offline_log_dirs: Gauge,
-    pub(crate) full_log_dirs: Gauge,
-    pub(crate) stray_folders: Gauge,
-    pub(crate) stray_bytes: Gauge,
-    pub(crate) fetch_sessions: Gauge,
-}
-
-impl SizeMetrics {
-    fn register(registry: &MetricsRegistry) -> Self {
-        let this = Self {
-            log_bytes: Family::default(),
-            tail_bytes: Gauge::default(),
-            offline_log_dirs: Gauge::default(),
-            full_log_dirs: Gauge::default(),
-            stray_folders: Gauge::default(),
-            stray_bytes: Gauge::default(),
-            fetch_sessions: Gauge::default(),
-        };
-        registry.register(
-            "strandline_log_bytes",
-            "Bytes of segments on the local disk",
-            this.log_bytes.clone(),
-        );
-        registry.register(
-            "strandline_tail_bytes",
-            "Bytes of batches in the in-memory tail",
-            this.tail_bytes.clone(),
-        );
-        registry.register(
-            "strandline_offline_log_directories",
-            "Log directories that failed; the partitions in them are offline",
-            this.offline_log_dirs.clone(),
-        );
-        registry.register(
-            "strandline_full_log_directories",
-            "Log directories whose disk is full; their partitions reject new records",
-            this.full_log_dirs.clone(),
-        );
-        registry.register(
-            "strandline_stray_partitions",
-            "Partition directories that are not in the metadata",
-            this.stray_folders.clone(),
-        );
-        registry.register(
-            "strandline_stray_bytes",
-            "Bytes in partition directories that are not in the metadata",
-            this.stray_bytes.clone(),
-        );
-        registry.register(
-            "strandline_fetch_sessions",
-            "Cached fetch sessions",
-            this.fetch_sessions.clone(),
-        );
-        this
+metric_set! {
+    /// Size gauges, refreshed on each scrape.
+    pub(crate) struct SizeMetrics {
+        /// Bytes of segments on the local disk.
+        pub(crate) log_bytes: Family<TopicLabel, Gauge> = "strandline_log_bytes",
+        /// Bytes of batches in the in-memory tail.
+        pub(crate) tail_bytes: Gauge = "strandline_tail_bytes",
+        /// Log directories that failed; the partitions in them are offline.
+        pub(crate) offline_log_dirs: Gauge = "strandline_offline_log_directories",
+        /// Log directories whose disk is full; their partitions reject new records.
+        pub(crate) full_log_dirs: Gauge = "strandline_full_log_directories",
+        /// Partition directories that are not in the metadata.
+        pub(crate) stray_folders: Gauge = "strandline_stray_partitions",
+        /// Bytes in partition directories that are not in the metadata.
+        pub(crate) stray_bytes: Gauge = "strandline_stray_bytes",
+        /// Cached fetch sessions.
+        pub(crate) fetch_sessions: Gauge = "strandline_fetch_sessions",
     }
 }

@@ -107,7 +107,7 @@ pub(super) fn start_tiering(broker: &Broker, registry: &MetricsRegistry, shutdow
         bucket: Arc::clone(tier.bucket()),
         cpu: background("table", &host.clock),
         registry: schema_registry(&host.config.get(), &host.clock),
-        metrics: LakeMetrics::register(&mut registry.raw().lock()),
+        metrics: LakeMetrics::register(registry),
     };
     let catalog = catalog_options(&host.config.get(), &host.clock)
         .map(|it| Catalog::new(it, host.clock.clone()));

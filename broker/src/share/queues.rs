@@ -38,6 +38,8 @@ impl Queues {
         shutdown: &Shutdown,
     ) -> Arc<Self> {
         let metrics = ShareMetrics::register(registry);
+        // The series start at 0, so that their first increase is visible.
+        metrics.count(strandline_share::Tally::default());
         Arc::new(Self {
             budget: Budget {
                 used: metrics.buffer_bytes.clone(),

@@ -3,121 +3,74 @@
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
-use prometheus_client::registry::Registry;
+use strandline_telemetry::metric_set;
 use strandline_tiering::TopicLabel;
 
 type Counters = Family<TopicLabel, Counter>;
 type Gauges = Family<TopicLabel, Gauge>;
 
-/// The metrics of a broker's tables.
-#[derive(Debug, Clone, Default)]
-pub struct LakeMetrics {
-    pub(crate) rows: Counters,
-    pub(crate) misfits: Counters,
-    pub(crate) skipped_offsets: Counters,
-    pub(crate) source_bytes: Counters,
-    pub(crate) written_bytes: Counters,
-    pub(crate) merges: Counters,
-    pub(crate) repaired_files: Counters,
-    pub(crate) snapshots: Counters,
-    /// Failed updates of the catalogue.
-    pub catalog_errors: Counters,
-    /// Failed steps.
-    pub errors: Counters,
-    /// Offsets that await their conversion.
-    pub lag_offsets: Gauges,
-    /// The age of the oldest new append without its rows.
-    pub lag_seconds: Gauges,
-    /// Rows that cannot be repaired.
-    pub lost_rows: Gauges,
+metric_set! {
+    /// The metrics of a broker's tables.
+    pub struct LakeMetrics {
+        /// Rows added to the table.
+        pub(crate) rows: Counters = "strandline_table_rows_total",
+        /// Rows whose key or value did not fit the columns.
+        pub(crate) misfits: Counters = "strandline_table_misfits_total",
+        /// Offsets that were deleted before their conversion or are unreadable.
+        pub(crate) skipped_offsets: Counters = "strandline_table_skipped_offsets_total",
+        /// Bytes of converted batches.
+        pub(crate) source_bytes: Counters = "strandline_table_source_bytes_total",
+        /// Bytes of written files, including merged files.
+        pub(crate) written_bytes: Counters = "strandline_table_written_bytes_total",
+        /// Merges of small files.
+        pub(crate) merges: Counters = "strandline_table_merges_total",
+        /// Files that were written again.
+        pub(crate) repaired_files: Counters = "strandline_table_repaired_files_total",
+        /// Committed Iceberg snapshots.
+        pub(crate) snapshots: Counters = "strandline_table_snapshots_total",
+        /// Failed updates of the Iceberg table.
+        pub catalog_errors: Counters = "strandline_table_catalog_errors_total",
+        /// Failed steps of the table.
+        pub errors: Counters = "strandline_table_errors_total",
+        /// Committed offsets that are not in the table yet.
+        pub lag_offsets: Gauges = "strandline_table_lag_offsets",
+        /// Age of the oldest append that is not in the table yet, without the history.
+        pub lag_seconds: Gauges = "strandline_table_lag_seconds",
+        /// Rows of lost files whose records have left the log.
+        pub lost_rows: Gauges = "strandline_table_lost_rows",
+    }
 }
 
 impl LakeMetrics {
-    /// Creates the metrics in `registry`.
-    pub fn register(registry: &mut Registry) -> Self {
-        let metrics = Self::default();
-        for (name, help, counters) in metrics.counters() {
-            registry.register(format!("strandline_table_{name}"), help, counters.clone());
-        }
-        for (name, help, gauges) in metrics.gauges() {
-            registry.register(format!("strandline_table_{name}"), help, gauges.clone());
-        }
-        metrics
-    }
-
     /// Creates the series of a topic, so that their first increase is visible.
     pub fn add_topic(&self, topic: &TopicLabel) {
-        for (_, _, counters) in self.counters() {
+        for counters in self.counters() {
             counters.get_or_create(topic).inc_by(0);
         }
     }
 
     /// Removes the series of a topic.
     pub fn remove_topic(&self, topic: &TopicLabel) {
-        for (_, _, counters) in self.counters() {
+        for counters in self.counters() {
             counters.remove(topic);
         }
-        for (_, _, gauges) in self.gauges() {
+        for gauges in [&self.lag_offsets, &self.lag_seconds, &self.lost_rows] {
             gauges.remove(topic);
         }
     }
 
-    fn gauges(&self) -> [(&'static str, &'static str, &Gauges); 3] {
+    fn counters(&self) -> [&Counters; 10] {
         [
-            (
-                "lag_offsets",
-                "Committed offsets that are not in the table yet",
-                &self.lag_offsets,
-            ),
-            (
-                "lag_seconds",
-                "Age of the oldest append that is not in the table yet, without the history",
-                &self.lag_seconds,
-            ),
-            (
-                "lost_rows",
-                "Rows of lost files whose records have left the log",
-                &self.lost_rows,
-            ),
-        ]
-    }
-
-    fn counters(&self) -> Vec<(&'static str, &'static str, &Counters)> {
-        vec![
-            ("rows", "Rows added to the table", &self.rows),
-            (
-                "misfits",
-                "Rows whose key or value did not fit the columns",
-                &self.misfits,
-            ),
-            (
-                "skipped_offsets",
-                "Offsets that were deleted before their conversion or are unreadable",
-                &self.skipped_offsets,
-            ),
-            (
-                "source_bytes",
-                "Bytes of converted batches",
-                &self.source_bytes,
-            ),
-            (
-                "written_bytes",
-                "Bytes of written files, including merged files",
-                &self.written_bytes,
-            ),
-            ("merges", "Merges of small files", &self.merges),
-            (
-                "repaired_files",
-                "Files that were written again",
-                &self.repaired_files,
-            ),
-            ("errors", "Failed steps of the table", &self.errors),
-            ("snapshots", "Committed Iceberg snapshots", &self.snapshots),
-            (
-                "catalog_errors",
-                "Failed updates of the Iceberg table",
-                &self.catalog_errors,
-            ),
+            &self.rows,
+            &self.misfits,
+            &self.skipped_offsets,
+            &self.source_bytes,
+            &self.written_bytes,
+            &self.merges,
+            &self.repaired_files,
+            &self.errors,
+            &self.snapshots,
+            &self.catalog_errors,
         ]
     }
 }

@@ -7,6 +7,7 @@
 pub mod data_log;
 mod latencies;
 mod loggers;
+mod metric_set;
 mod moved_targets;
 mod page;
 mod registry;
@@ -16,6 +17,6 @@ mod tracing;
 pub use self::latencies::{Latencies, LatencyCounts};
 pub use self::loggers::{LoggerError, logger_levels, set_logger_levels};
 pub use self::page::{Labels, Page};
-pub use self::registry::{LATENCY_BUCKETS, METRICS_CONTENT_TYPE, MetricsRegistry};
+pub use self::registry::{LATENCY_BUCKETS, METRICS_CONTENT_TYPE, MetricsRegistry, Registrar};
 pub use self::throttle::Throttle;
 pub use self::tracing::{InitError, LineFormat, init_tracing};

@@ -34,6 +34,27 @@ impl fmt::Debug for MetricsRegistry {
     }
 }
 
+/// A registry for [`metric_set`](crate::metric_set).
+pub trait Registrar {
+    /// See [`MetricsRegistry::register`].
+    fn add<M: Metric + Clone>(&mut self, name: &str, help: &str, metric: M);
+}
+
+impl Registrar for &mut Registry {
+    fn add<M: Metric + Clone>(&mut self, name: &str, help: &str, metric: M) {
+        // The encoder appends `_total` to counter names.
+        let is_counter = matches!(EncodeMetric::metric_type(&metric), MetricType::Counter);
+        let short = name.strip_suffix("_total").filter(|_| is_counter);
+        self.register(short.unwrap_or(name), help, metric);
+    }
+}
+
+impl Registrar for &MetricsRegistry {
+    fn add<M: Metric + Clone>(&mut self, name: &str, help: &str, metric: M) {
+        self.register(name, help, metric);
+    }
+}
+
 impl MetricsRegistry {
     /// Creates an empty registry.
     pub fn new() -> Self {
@@ -45,14 +66,7 @@ impl MetricsRegistry {
     /// `name` is the full name, including the unit and a counter's `_total` suffix. `help` is a
     /// phrase without a full stop.
     pub fn register<M: Metric + Clone>(&self, name: &str, help: &str, metric: M) -> M {
-        // The encoder appends `_total` to counter names.
-        let is_counter = matches!(EncodeMetric::metric_type(&metric), MetricType::Counter);
-        let name = if is_counter {
-            name.strip_suffix("_total").unwrap_or(name)
-        } else {
-            name
-        };
-        self.0.lock().register(name, help, metric.clone());
+        (&mut *self.0.lock()).add(name, help, metric.clone());
         metric
     }
 

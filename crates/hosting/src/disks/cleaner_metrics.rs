@@ -5,94 +5,37 @@ use std::sync::atomic::AtomicU64;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;
 use strandline_log::{CleanReport, CleanerStatus};
-use strandline_telemetry::MetricsRegistry;
+use strandline_telemetry::metric_set;
 
 type FloatGauge = Gauge<f64, AtomicU64>;
 
-/// Compaction metrics, equivalent to Kafka's `LogCleaner` and `LogCleanerManager` metrics.
-#[derive(Debug, Default)]
-pub struct CleanerMetrics {
-    runs: Counter,
-    read_bytes: Counter,
-    written_bytes: Counter,
-    replaced_bytes: Counter,
-    last_seconds: FloatGauge,
-    map_utilization: FloatGauge,
-    max_dirty_ratio: FloatGauge,
-    max_delay_seconds: Gauge,
-    uncleanable_partitions: Gauge,
-    uncleanable_bytes: Gauge,
+metric_set! {
+    /// Compaction metrics, equivalent to Kafka's `LogCleaner` and `LogCleanerManager` metrics.
+    pub struct CleanerMetrics {
+        /// Completed cleaner runs.
+        runs: Counter = "strandline_log_cleaner_runs_total",
+        /// Bytes read by the cleaner, which reads the dirty part of a log twice.
+        read_bytes: Counter = "strandline_log_cleaner_read_bytes_total",
+        /// Bytes written to cleaned segments.
+        written_bytes: Counter = "strandline_log_cleaner_written_bytes_total",
+        /// Bytes of the old segments that the cleaner replaced.
+        replaced_bytes: Counter = "strandline_log_cleaner_replaced_bytes_total",
+        /// Duration of the last cleaner run.
+        last_seconds: FloatGauge = "strandline_log_cleaner_last_run_seconds",
+        /// Utilization of the deduplication buffer in the last run, 0 to 1.
+        map_utilization: FloatGauge = "strandline_log_cleaner_buffer_utilization_ratio",
+        /// Highest dirty ratio of any compacted log, 0 to 1.
+        max_dirty_ratio: FloatGauge = "strandline_log_cleaner_max_dirty_ratio",
+        /// Longest compaction delay beyond max.compaction.lag.ms.
+        max_delay_seconds: Gauge = "strandline_log_cleaner_max_compaction_delay_seconds",
+        /// Partitions whose cleaning failed.
+        uncleanable_partitions: Gauge = "strandline_log_cleaner_uncleanable_partitions",
+        /// Dirty bytes in partitions whose cleaning failed.
+        uncleanable_bytes: Gauge = "strandline_log_cleaner_uncleanable_bytes",
+    }
 }
 
 impl CleanerMetrics {
-    /// Creates and registers the metrics.
-    pub fn register(registry: &MetricsRegistry) -> Self {
-        let this = Self::default();
-        for (name, help, counter) in [
-            (
-                "strandline_log_cleaner_runs_total",
-                "Completed cleaner runs",
-                &this.runs,
-            ),
-            (
-                "strandline_log_cleaner_read_bytes_total",
-                "Bytes read by the cleaner, which reads the dirty part of a log twice",
-                &this.read_bytes,
-            ),
-            (
-                "strandline_log_cleaner_written_bytes_total",
-                "Bytes written to cleaned segments",
-                &this.written_bytes,
-            ),
-            (
-                "strandline_log_cleaner_replaced_bytes_total",
-                "Bytes of the old segments that the cleaner replaced",
-                &this.replaced_bytes,
-            ),
-        ] {
-            registry.register(name, help, counter.clone());
-        }
-        for (name, help, gauge) in [
-            (
-                "strandline_log_cleaner_last_run_seconds",
-                "Duration of the last cleaner run",
-                &this.last_seconds,
-            ),
-            (
-                "strandline_log_cleaner_buffer_utilization_ratio",
-                "Utilization of the deduplication buffer in the last run, 0 to 1",
-                &this.map_utilization,
-            ),
-            (
-                "strandline_log_cleaner_max_dirty_ratio",
-                "Highest dirty ratio of any compacted log, 0 to 1",
-                &this.max_dirty_ratio,
-            ),
-        ] {
-            registry.register(name, help, gauge.clone());
-        }
-        for (name, help, gauge) in [
-            (
-                "strandline_log_cleaner_max_compaction_delay_seconds",
-                "Longest compaction delay beyond max.compaction.lag.ms",
-                &this.max_delay_seconds,
-            ),
-            (
-                "strandline_log_cleaner_uncleanable_partitions",
-                "Partitions whose cleaning failed",
-                &this.uncleanable_partitions,
-            ),
-            (
-                "strandline_log_cleaner_uncleanable_bytes",
-                "Dirty bytes in partitions whose cleaning failed",
-                &this.uncleanable_bytes,
-            ),
-        ] {
-            registry.register(name, help, gauge.clone());
-        }
-        this
-    }
-
     /// Records a completed cleaner run.
     pub fn cleaned(&self, report: &CleanReport, took_ms: i64) {
         self.runs.inc();

@@ -3,45 +3,25 @@
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
-use strandline_telemetry::MetricsRegistry;
+use strandline_telemetry::metric_set;
 
 type Labels = Vec<(&'static str, String)>;
 
-/// The metrics of all listeners. Clones share the values.
-#[derive(Debug, Clone)]
-pub(super) struct TlsMetrics {
-    handshakes: Family<Labels, Counter>,
-    failures: Family<Labels, Counter>,
-    expiry: Family<Labels, Gauge>,
-    reload_failed: Family<Labels, Gauge>,
+metric_set! {
+    /// The metrics of all listeners. Clones share the values.
+    pub(super) struct TlsMetrics {
+        /// Completed TLS handshakes.
+        handshakes: Family<Labels, Counter> = "strandline_tls_handshakes_total",
+        /// Failed TLS handshakes.
+        failures: Family<Labels, Counter> = "strandline_tls_handshake_failures_total",
+        /// Time at which the listener's certificate expires.
+        expiry: Family<Labels, Gauge> = "strandline_tls_certificate_expiry_timestamp_seconds",
+        /// 1 if the listener cannot use its changed key store or trust store.
+        reload_failed: Family<Labels, Gauge> = "strandline_tls_reload_failed",
+    }
 }
 
 impl TlsMetrics {
-    pub(super) fn register(registry: &MetricsRegistry) -> Self {
-        Self {
-            handshakes: registry.register(
-                "strandline_tls_handshakes_total",
-                "Completed TLS handshakes",
-                Family::default(),
-            ),
-            failures: registry.register(
-                "strandline_tls_handshake_failures_total",
-                "Failed TLS handshakes",
-                Family::default(),
-            ),
-            expiry: registry.register(
-                "strandline_tls_certificate_expiry_timestamp_seconds",
-                "Time at which the listener's certificate expires",
-                Family::default(),
-            ),
-            reload_failed: registry.register(
-                "strandline_tls_reload_failed",
-                "1 if the listener cannot use its changed key store or trust store",
-                Family::default(),
-            ),
-        }
-    }
-
     pub(super) fn count_handshake(&self, listener: &str) {
         self.handshakes.get_or_create(&labels(listener)).inc();
     }

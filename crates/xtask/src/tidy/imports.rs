@@ -33,7 +33,15 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 34] = [
     ),
     (
         "lake",
-        &["schemas", "types", "env", "records", "bucket", "tiering"],
+        &[
+            "schemas",
+            "types",
+            "env",
+            "records",
+            "bucket",
+            "telemetry",
+            "tiering",
+        ],
     ),
     (
         "recovery",
