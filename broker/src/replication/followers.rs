@@ -74,11 +74,8 @@ pub(crate) fn start(broker: &Arc<Broker>, shutdown: &Shutdown) {
             loop {
                 for (leader, led) in of.followed.leaders() {
                     if known.insert(leader) {
-                        let follower = Fetcher::new(&of, leader, led);
-                        let shutdown = shutdown.clone();
-                        of.tasks.spawn("follow a leader", async move {
-                            shutdown.run_until(follower.run()).await;
-                        });
+                        let work = Fetcher::new(&of, leader, led).run();
+                        of.tasks.spawn_until("follow a leader", &shutdown, work);
                     }
                 }
                 of.followed.new_leader().await;

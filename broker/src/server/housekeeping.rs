@@ -267,25 +267,18 @@ pub(crate) fn start(broker: &Arc<Broker>, shutdown: &Shutdown) {
 
 /// Keeps the allocator from holding freed memory while the broker uses 40 % of its limit.
 fn limit_freed_memory(broker: &Arc<Broker>, shutdown: &Shutdown) {
-    let (broker, shutdown) = (Arc::clone(broker), shutdown.clone());
+    let (io, clock) = (broker.io.clone(), broker.clock.clone());
     let bytes = broker.config.get().strandline.memory_bytes / 5 * 2;
+    let watch = async move {
+        while let Ok(resident) = io.run(move || freed_memory::give_back_above(bytes)).await {
+            // Memory rarely grows faster than 1 MiB per ms.
+            let wait_ms = (bytes.saturating_sub(resident) >> 20).clamp(50, 10_000);
+            clock.sleep(Duration::from_millis(wait_ms)).await;
+        }
+    };
     broker
         .tasks
-        .clone()
-        .spawn("limit freed memory", async move {
-            let watch = async {
-                while let Ok(resident) = broker
-                    .io
-                    .run(move || freed_memory::give_back_above(bytes))
-                    .await
-                {
-                    // Memory rarely grows faster than 1 MiB per ms.
-                    let wait_ms = (bytes.saturating_sub(resident) >> 20).clamp(50, 10_000);
-                    broker.clock.sleep(Duration::from_millis(wait_ms)).await;
-                }
-            };
-            shutdown.run_until(watch).await;
-        });
+        .spawn_until("limit freed memory", shutdown, watch);
 }
 
 /// Frees as much space as possible on full disks.

@@ -100,6 +100,17 @@ impl Tasks {
         self.spawn_boxed(name, future.boxed());
     }
 
+    /// Starts a task that ends at its next await after `shutdown`.
+    pub fn spawn_until<F>(&self, name: &'static str, shutdown: &Shutdown, future: F)
+    where
+        F: Future + Send + 'static,
+    {
+        let (shutdown, future) = (shutdown.clone(), future.map(drop).boxed());
+        self.spawn(name, async move {
+            shutdown.run_until(future).await.unwrap_or(())
+        });
+    }
+
     #[expect(clippy::disallowed_methods, reason = "the task catches its panics")]
     fn spawn_boxed(&self, name: &'static str, future: BoxFuture<'static, ()>) {
         self.state.send_modify(|state| state.running += 1);

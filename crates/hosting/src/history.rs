@@ -16,14 +16,13 @@ pub fn start(host: &Host, metadata: &Metadata, shutdown: &Shutdown) {
         return;
     };
     let source = time_checks::Source::of(host, metadata, &tier);
-    let (host, metadata, shutdown) = (host.clone(), metadata.clone(), shutdown.clone());
-    host.tasks.clone().spawn("protect history", async move {
-        let work = futures::future::join4(
+    let (tasks, host, metadata) = (&host.tasks, host.clone(), metadata.clone());
+    tasks.spawn_until("protect history", shutdown, async move {
+        tokio::join!(
             empty_holds::run(&host, &metadata, &tier),
             time_checks::run(&host, source),
             purging::end_windows(&host, &metadata),
             purging::delete_records(&host, &metadata, &tier),
-        );
-        shutdown.run_until(work).await;
+        )
     });
 }

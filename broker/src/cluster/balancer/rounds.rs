@@ -37,10 +37,9 @@ impl Balancer {
             last_check: self.host.clock.instant(),
             obstacles: BTreeSet::new(),
         };
-        let shutdown = shutdown.clone();
-        self.host.tasks.spawn("drain and balance", async move {
-            shutdown.run_until(rounds.run()).await;
-        });
+        self.host
+            .tasks
+            .spawn_until("drain and balance", shutdown, rounds.run());
     }
 }
 

@@ -94,12 +94,9 @@ impl Quotas {
 
     /// Starts the task that resolves the names of `ip` quotas.
     pub(crate) fn start(self: &Arc<Self>, tasks: &Tasks, shutdown: &Shutdown) {
-        let (quotas, shutdown) = (Arc::clone(self), shutdown.clone());
-        tasks.spawn("resolve the names of ip quotas", async move {
-            shutdown
-                .run_until(quotas.hosts.resolve_forever(&quotas.clock))
-                .await;
-        });
+        let quotas = Arc::clone(self);
+        let work = async move { quotas.hosts.resolve_forever(&quotas.clock).await };
+        tasks.spawn_until("resolve the names of ip quotas", shutdown, work);
     }
 
     /// Applies the quotas of an image and the current settings.

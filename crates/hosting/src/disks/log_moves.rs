@@ -26,13 +26,11 @@ enum MoveError {
 
 /// Starts the task that moves the logs until shutdown.
 pub fn start(host: &Host, shutdown: &Shutdown) {
-    let (host, shutdown) = (host.clone(), shutdown.clone());
-    host.tasks.clone().spawn("move logs", async move {
-        shutdown.run_until(run(&host)).await;
-    });
+    host.tasks
+        .spawn_until("move logs", shutdown, run(host.clone()));
 }
 
-async fn run(host: &Host) {
+async fn run(host: Host) {
     let (moves, mut quota) = (host.log_dirs.moves(), Allowance::default());
     loop {
         let next = moves.next().await;
@@ -40,7 +38,7 @@ async fn run(host: &Host) {
         let (from, to) = (from.display(), next.target.path().display());
         if !next.log.is_in(next.target.path()) {
             tracing::info!(%partition, %from, %to, "moving a log to another log directory");
-            match move_log(host, &next, &mut quota).await {
+            match move_log(&host, &next, &mut quota).await {
                 Ok(true) => tracing::info!(%partition, %to, "the log has moved"),
                 Ok(false) | Err(MoveError::Log(LogError::Deleted(_))) => {
                     tracing::info!(%partition, "the move of the log was cancelled");

@@ -62,22 +62,14 @@ impl Chain {
         }
         let tier = self.0.tier.as_ref().ok_or(TieringError::Deleted)?;
         let (tier, chain) = (Arc::clone(tier), Arc::clone(&self.0));
-        // Opening takes several requests to the bucket, so it runs in its own task. Otherwise a
-        // fetch that times out (F-60) would cancel it, and the next fetch would have to start over.
-        let opened = strandline_env::spawn("open a chain", async move {
+        detached("open a chain", async move {
             let _opening = opening;
             let (id, permit) = (chain.id.clone(), chain.permit.clone());
             let remote = tier.open_partition(id, permit).await?;
             chain.opened.store(Some(Arc::clone(&remote)));
             Ok(remote)
-        });
-        // There is no result if the task panicked (which is logged) or the runtime is shutting
-        // down.
-        opened
-            .join()
-            .await
-            .and_then(Result::ok)
-            .unwrap_or(Err(TieringError::Cancelled))
+        })
+        .await
     }
 
     /// Runs `read` on the chain. If the records are missing, a handle that cannot write reloads the
@@ -122,20 +114,15 @@ impl Chain {
             return Ok(());
         }
         let (chain, clock) = (Arc::clone(&self.0), clock.clone());
-        // Use a separate task, as in `open`.
-        let loaded = strandline_env::spawn("refresh a chain", async move {
+        detached("refresh a chain", async move {
             let _opening = opening;
             remote.refresh().await?;
             chain
                 .loaded_ms
                 .store(clock.monotonic_ms(), Ordering::Release);
             Ok(())
-        });
-        loaded
-            .join()
-            .await
-            .and_then(Result::ok)
-            .unwrap_or(Err(TieringError::Cancelled))
+        })
+        .await
     }
 
     /// Loads the newest manifest. Does nothing if another reader has already loaded a manifest
@@ -145,16 +132,11 @@ impl Chain {
         if remote.view().manifest().number != known {
             return Ok(());
         }
-        // Use a separate task, as in `open`.
-        let refreshed = strandline_env::spawn("refresh a chain", async move {
+        detached("refresh a chain", async move {
             let _opening = opening;
             remote.refresh().await
-        });
-        refreshed
-            .join()
-            .await
-            .and_then(Result::ok)
-            .unwrap_or(Err(TieringError::Cancelled))
+        })
+        .await
     }
 
     /// Returns the chain if it is open.
@@ -216,6 +198,19 @@ impl Chain {
         }?;
         remote.delete_all(leader_epoch, clock.now_ms()).await
     }
+}
+
+/// Loads a manifest in its own task, because that takes several requests. Otherwise a fetch that times
+/// out (F-60) would cancel it, and the next fetch would have to start over.
+async fn detached<T: Send + 'static>(
+    name: &'static str,
+    load: impl Future<Output = Result<T, TieringError>> + Send + 'static,
+) -> Result<T, TieringError> {
+    // There is no result if the task panicked (which is logged) or the runtime is shutting down.
+    let loaded = strandline_env::spawn(name, load).join().await;
+    loaded
+        .and_then(Result::ok)
+        .unwrap_or(Err(TieringError::Cancelled))
 }
 
 impl ChainHandle for Chain {

@@ -30,16 +30,10 @@ const NO_LEADER_WARNING_INTERVAL_MS: i64 = 30_000;
 
 /// Starts the task, which runs until shutdown.
 pub fn start(host: &Host, shutdown: &Shutdown) {
-    let (host, shutdown) = (host.clone(), shutdown.clone());
-    let tasks = host.tasks.clone();
-    tasks.spawn("keep replicas in sync", async move {
-        shutdown
-            .run_until(futures::future::join(
-                work(&host),
-                log_absent_leaders(&host),
-            ))
-            .await;
-    });
+    let of = host.clone();
+    let work = async move { tokio::join!(work(&of), log_absent_leaders(&of)) };
+    host.tasks
+        .spawn_until("keep replicas in sync", shutdown, work);
 }
 
 /// Reports the log end offsets of leaderless partitions to the controller. Once all replicas have

@@ -32,14 +32,10 @@ const LINE_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Starts the task, which restores queued partitions until shutdown.
 pub fn start(host: &Host, shutdown: &Shutdown) {
-    let (host, shutdown) = (host.clone(), shutdown.clone());
+    let of = host.clone();
+    let work = async move { tokio::join!(work(&of), log_waiting(&of)) };
     host.tasks
-        .clone()
-        .spawn("restore from the bucket", async move {
-            shutdown
-                .run_until(futures::future::join(work(&host), log_waiting(&host)))
-                .await;
-        });
+        .spawn_until("restore from the bucket", shutdown, work);
 }
 
 async fn work(host: &Host) {

@@ -21,13 +21,9 @@ pub fn start(host: &Host, metadata: &Metadata, shutdown: &Shutdown) {
     let Some(tier) = host.replicas.tier().cloned() else {
         return;
     };
-    let (host, metadata, shutdown) = (host.clone(), metadata.clone(), shutdown.clone());
-    host.tasks.clone().spawn("survey the bucket", async move {
-        tokio::select! {
-            () = shutdown.cancelled() => {}
-            () = run(&host, &metadata, &tier) => {}
-        }
-    });
+    let (of, metadata) = (host.clone(), metadata.clone());
+    let work = async move { run(&of, &metadata, &tier).await };
+    host.tasks.spawn_until("survey the bucket", shutdown, work);
 }
 
 async fn run(host: &Host, metadata: &Metadata, tier: &RemoteTier) {

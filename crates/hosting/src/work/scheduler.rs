@@ -81,10 +81,8 @@ pub fn schedule<W: Work>(host: &Host, work: W, shutdown: &Shutdown) {
         running: FuturesUnordered::new(),
         work,
     };
-    let shutdown = shutdown.clone();
-    host.tasks.spawn(W::KIND.name(), async move {
-        shutdown.run_until(scheduler.run()).await;
-    });
+    host.tasks
+        .spawn_until(W::KIND.name(), shutdown, scheduler.run());
 }
 
 /// Logs that a partition's work has stopped, because it would have broken an invariant.
