@@ -12,7 +12,7 @@ mod lane;
 mod pressures;
 mod uploads;
 
-pub use export::Exports;
+pub use export::{CutWait, Exports, busy_bytes};
 pub use jobs::{Failure, Jobs, Memory};
 pub use kind::{Key, Kind};
 pub use lane::{Lane, Need, Outcome, Room, scan_pause};

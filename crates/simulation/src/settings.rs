@@ -37,7 +37,7 @@ pub fn default_settings() -> Settings {
         remote_copy_lag_bytes: -1,
         max_delay_ms: DAY_MS,
         retention_check_interval_ms: 300_000,
-        sweep_interval_ms: DAY_MS,
+        sweep_interval_ms: 7 * DAY_MS,
         ..Settings::default()
     }
 }

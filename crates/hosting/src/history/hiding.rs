@@ -19,7 +19,9 @@ use crate::partition::Partition;
 use crate::tiering::{lag, snapshot};
 use crate::work::scheduler::{Job, Scan, Work};
 
-const INTERVAL: Duration = Duration::from_millis(500);
+const INTERVAL: Duration = Duration::from_secs(1);
+/// The jobs of one scan get this much time before their commit. Slower ones share the next.
+const COMMIT_DELAY: Duration = Duration::from_millis(250);
 const PARALLEL: usize = 16;
 
 /// A partition's new start, and the retention that it follows from.
@@ -68,12 +70,15 @@ impl Work for Hiding {
     }
 
     fn interval(&self) -> Option<Duration> {
-        Some(INTERVAL)
+        Some(if self.must_commit {
+            COMMIT_DELAY
+        } else {
+            INTERVAL
+        })
     }
 
     async fn scan(&mut self) -> Scan {
-        self.must_commit = !self.must_commit;
-        if !self.must_commit {
+        if std::mem::take(&mut self.must_commit) {
             self.commit().await;
             return Scan::default();
         }
@@ -87,6 +92,7 @@ impl Work for Hiding {
             let led = indexes.filter_map(|index| self.host.replicas.by_id(topic.id(), index).ok());
             due.extend(led.map(|it| (it, Need::default())));
         }
+        self.must_commit = !due.is_empty() || !self.found.lock().is_empty();
         Scan {
             checked: due.len(),
             due,
