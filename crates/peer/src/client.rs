@@ -13,14 +13,14 @@ use bytes::Bytes;
 use futures::FutureExt as _;
 use futures::future::{BoxFuture, Shared};
 use parking_lot::Mutex;
+use strandline_telemetry::Throttle;
 
 use crate::connect;
 use crate::encryption::PeerStream;
 use crate::error::{PeerError, Reachability};
 use crate::handshake::{self, HandshakeError};
 use crate::identity::NodeIdentity;
-use crate::options::PeerOptions;
-use crate::throttle::Throttle;
+use crate::options::{LINE_INTERVAL_MS, PeerOptions};
 use calls::{Calls, Response};
 
 /// A client for the node at one address.
@@ -62,7 +62,7 @@ impl PeerClient {
         Self(Arc::new(Client {
             address,
             node_id,
-            refusals: Throttle::new(options.clock.clone()),
+            refusals: Throttle::new(LINE_INTERVAL_MS),
             options,
             state: Mutex::default(),
         }))
@@ -216,7 +216,7 @@ impl Client {
         if !error.is_refusal() {
             return PeerError::Unreachable(reason);
         }
-        if let Some(suppressed) = self.refusals.pass() {
+        if let Some(suppressed) = self.refusals.pass(self.options.clock.monotonic_ms()) {
             tracing::warn!(
                 address = self.address,
                 reason,

@@ -30,7 +30,6 @@ mod service;
 pub mod testing;
 #[cfg(test)]
 mod tests;
-mod throttle;
 
 pub use client::PeerClient;
 pub use encryption::{PeerEncryption, PeerStream, Secured};

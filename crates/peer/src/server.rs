@@ -14,14 +14,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strandline_env::{Shutdown, Tasks};
+use strandline_telemetry::Throttle;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
 
 use crate::encryption::PeerStream;
 use crate::handshake::{self, HandshakeError};
-use crate::options::PeerOptions;
+use crate::options::{LINE_INTERVAL_MS, PeerOptions};
 use crate::service::PeerService;
-use crate::throttle::Throttle;
 use limiter::{HandshakeLimiter, HandshakePermit};
 use presence::Presence;
 use session::Session;
@@ -77,15 +77,14 @@ impl Server {
         tasks: Tasks,
         shutdown: Shutdown,
     ) -> Self {
-        let clock = options.clock.clone();
         Self {
             tasks,
             shutdown,
             limiter: Arc::new(HandshakeLimiter::new(options.max_handshakes)),
             presence: Arc::new(Presence::new(Arc::clone(&service), options.max_connections)),
-            refusals: Throttle::new(clock.clone()),
-            other_protocols: Throttle::new(clock.clone()),
-            overloads: Throttle::new(clock),
+            refusals: Throttle::new(LINE_INTERVAL_MS),
+            other_protocols: Throttle::new(LINE_INTERVAL_MS),
+            overloads: Throttle::new(LINE_INTERVAL_MS),
             options,
             service,
         }
@@ -106,7 +105,7 @@ impl Server {
     fn start(self: &Arc<Self>, socket: TcpStream, mut from: SocketAddr) {
         from.set_ip(from.ip().to_canonical());
         let Some(permit) = self.limiter.try_acquire(from.ip()) else {
-            if let Some(suppressed) = self.overloads.pass() {
+            if let Some(suppressed) = self.overloads.pass(self.options.clock.monotonic_ms()) {
                 tracing::warn!(%from, suppressed, "connection closed: too many handshakes are in progress");
             }
             return;
@@ -170,19 +169,20 @@ impl Server {
     }
 
     fn log_failure(&self, from: SocketAddr, error: &HandshakeError) {
+        let now_ms = self.options.clock.monotonic_ms();
         match error {
             HandshakeError::Refused(reason) => {
-                if let Some(suppressed) = self.refusals.pass() {
+                if let Some(suppressed) = self.refusals.pass(now_ms) {
                     tracing::warn!(%from, reason, suppressed, "rejected a connection from a node");
                 }
             }
             HandshakeError::RefusedByPeer(reason) => {
-                if let Some(suppressed) = self.refusals.pass() {
+                if let Some(suppressed) = self.refusals.pass(now_ms) {
                     tracing::warn!(%from, reason, suppressed, "a connecting node rejected the handshake with this node");
                 }
             }
             HandshakeError::OtherProtocol(sent) => {
-                if let Some(suppressed) = self.other_protocols.pass() {
+                if let Some(suppressed) = self.other_protocols.pass(now_ms) {
                     tracing::info!(%from, sent, suppressed, "connection closed: only nodes of the cluster may connect to this port");
                 }
             }

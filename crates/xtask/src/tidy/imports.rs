@@ -19,7 +19,7 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 34] = [
     ("telemetry", &[]),
     ("wire", &["types"]),
     ("bucket", &["env"]),
-    ("peer", &["env"]),
+    ("peer", &["env", "telemetry"]),
     ("security", &["types", "env", "config", "telemetry"]),
     ("log", &["types", "env", "records"]),
     ("schemas", &["types", "env", "records"]),
