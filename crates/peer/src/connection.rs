@@ -1,5 +1,6 @@
 //! The read and write loops of an established peer connection.
 
+use std::convert::Infallible;
 use std::io;
 use std::time::Duration;
 
@@ -39,25 +40,19 @@ pub(crate) async fn run<S: AsyncRead + AsyncWrite>(
 ) -> End {
     let (reader, writer) = tokio::io::split(socket);
     let assembly = Assembly::new(max_message_bytes);
-    let end = tokio::select! {
+    let Err(end) = tokio::select! {
         result = read(reader, assembly, (&options.clock, options.silence_timeout), receive) => result,
         result = write(writer, outbox, (&options.clock, options.ping_interval)) => result,
     };
-    match end {
-        Ok(never) => match never {},
-        Err(end) => end,
-    }
+    end
 }
-
-/// An uninhabited type. The read and write loops can only end with an error.
-enum Never {}
 
 async fn read(
     mut socket: impl AsyncRead + Unpin,
     mut assembly: Assembly,
     (clock, silence_timeout): (&Clock, Duration),
     mut receive: impl FnMut(Message) -> Result<(), ProtocolError>,
-) -> Result<Never, End> {
+) -> Result<Infallible, End> {
     let mut buffer = BytesMut::new();
     loop {
         while let Some(frame) = frame::decode(&mut buffer)? {
@@ -90,7 +85,7 @@ async fn write(
     mut socket: impl AsyncWrite + Unpin,
     outbox: &Outbox,
     (clock, ping_interval): (&Clock, Duration),
-) -> Result<Never, End> {
+) -> Result<Infallible, End> {
     loop {
         let next = clock.timeout(ping_interval, outbox.next()).await;
         let mut frames = next.unwrap_or_else(|_| ping());
