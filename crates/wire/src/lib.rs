@@ -14,10 +14,9 @@ mod frame;
 mod header;
 mod node_check;
 mod response;
-mod response_errors;
+mod response_fields;
 mod share_fetch_response;
 mod spliced_frame;
-mod throttle_time;
 
 pub use api::{Api, ServedApi, served, served_apis};
 pub use bounds::check_body;
@@ -37,7 +36,6 @@ pub use node_check::{encode_node_check, is_other_node};
 pub use response::{
     decode_fetch, decode_produce, decode_request, encode_response, encode_response_with_header,
 };
-pub use response_errors::ResponseErrors;
+pub use response_fields::{ResponseErrors, ThrottleTime};
 pub use share_fetch_response::encode_share_fetch_response;
 pub use spliced_frame::SplicedFrame;
-pub use throttle_time::ThrottleTime;

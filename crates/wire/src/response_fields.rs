@@ -1,6 +1,15 @@
-//! Lists the error codes in a response of any API, so that the broker can count them.
+//! Reaches the error codes and the throttle time in a response of any API. Rules: W-9.
+//!
+//! The broker counts the error codes, and sets the throttle time.
 
 use kafka_protocol::messages as m;
+use kafka_protocol::protocol::Encodable;
+
+/// A response that can report a quota violation.
+pub trait ThrottleTime: Encodable {
+    /// Sets `throttle_time_ms`. APIs and versions without that field ignore it.
+    fn set_throttle_time(&mut self, ms: i32);
+}
 
 /// A response that can contain error codes.
 pub trait ResponseErrors {
@@ -18,19 +27,39 @@ macro_rules! visit {
     };
 }
 
-macro_rules! responses {
-    ($($response:ident: $($($field:ident).+),+;)*) => {
-        $(impl ResponseErrors for m::$response {
+macro_rules! errors {
+    ($response:ident: $($($field:ident).+),+) => {
+        impl ResponseErrors for m::$response {
             fn visit_errors(&self, visit: &mut impl FnMut(i16)) {
                 let response = self;
                 $(visit!(visit, response, $($field)+);)+
             }
+        }
+    };
+}
+
+/// Implements both traits. A row has a response and the paths of its error codes.
+macro_rules! responses {
+    (with_throttle_time: $($response:ident: $($($field:ident).+),+;)*) => {
+        $(errors!($response: $($($field).+),+);)*
+        $(impl ThrottleTime for m::$response {
+            fn set_throttle_time(&mut self, ms: i32) {
+                self.throttle_time_ms = ms;
+            }
+        })*
+    };
+    (without_throttle_time: $($response:ident: $($($field:ident).+),+;)*) => {
+        $(errors!($response: $($($field).+),+);)*
+        $(impl ThrottleTime for m::$response {
+            fn set_throttle_time(&mut self, _: i32) {}
         })*
     };
 }
 
 responses! {
+    with_throttle_time:
     ProduceResponse: responses.partition_responses.error_code;
+    FetchResponse: error_code, responses.partitions.error_code;
     ListOffsetsResponse: topics.partitions.error_code;
     MetadataResponse: error_code, topics.error_code, topics.partitions.error_code;
     OffsetCommitResponse: topics.partitions.error_code;
@@ -98,6 +127,10 @@ responses! {
     ExpireDelegationTokenResponse: error_code;
     DescribeDelegationTokenResponse: error_code;
     RemoveRaftVoterResponse: error_code;
+}
+
+responses! {
+    without_throttle_time:
     SaslHandshakeResponse: error_code;
     SaslAuthenticateResponse: error_code;
     WriteTxnMarkersResponse: markers.topics.partitions.error_code;
