@@ -82,18 +82,13 @@ pub struct Setting {
     pub doc: &'static str,
 }
 
-const fn setting(
-    name: &'static str,
-    config_type: ConfigType,
-    default: DefaultValue,
-    allowed: Allowed,
-) -> Setting {
+const fn setting(name: &'static str, config_type: ConfigType, default: DefaultValue) -> Setting {
     Setting {
         name,
         config_type,
         default,
         kafka_default: None,
-        allowed,
+        allowed: Allowed::Any,
         dynamic: false,
         synonyms: &[],
         doc: "",
@@ -102,42 +97,22 @@ const fn setting(
 
 /// Defines a BOOLEAN setting.
 pub(crate) const fn boolean(name: &'static str, default: &'static str) -> Setting {
-    setting(
-        name,
-        ConfigType::Boolean,
-        DefaultValue::Text(default),
-        Allowed::Any,
-    )
+    setting(name, ConfigType::Boolean, DefaultValue::Text(default))
 }
 
 /// Defines an INT setting.
 pub(crate) const fn int(name: &'static str, default: &'static str) -> Setting {
-    setting(
-        name,
-        ConfigType::Int,
-        DefaultValue::Text(default),
-        Allowed::Any,
-    )
+    setting(name, ConfigType::Int, DefaultValue::Text(default))
 }
 
 /// Defines a SHORT setting.
 pub(crate) const fn short(name: &'static str, default: &'static str) -> Setting {
-    setting(
-        name,
-        ConfigType::Short,
-        DefaultValue::Text(default),
-        Allowed::Any,
-    )
+    setting(name, ConfigType::Short, DefaultValue::Text(default))
 }
 
 /// Defines a LONG setting.
 pub(crate) const fn long(name: &'static str, default: &'static str) -> Setting {
-    setting(
-        name,
-        ConfigType::Long,
-        DefaultValue::Text(default),
-        Allowed::Any,
-    )
+    setting(name, ConfigType::Long, DefaultValue::Text(default))
 }
 
 /// Defines a DOUBLE setting between two bounds, both inclusive.
@@ -147,23 +122,15 @@ pub(crate) const fn fraction(
     min: f64,
     max: f64,
 ) -> Setting {
-    let allowed = Allowed::Fraction { min, max };
-    setting(
-        name,
-        ConfigType::Double,
-        DefaultValue::Text(default),
-        allowed,
-    )
+    Setting {
+        allowed: Allowed::Fraction { min, max },
+        ..setting(name, ConfigType::Double, DefaultValue::Text(default))
+    }
 }
 
 /// Defines a STRING setting.
 pub(crate) const fn string(name: &'static str, default: &'static str) -> Setting {
-    setting(
-        name,
-        ConfigType::String,
-        DefaultValue::Text(default),
-        Allowed::Any,
-    )
+    setting(name, ConfigType::String, DefaultValue::Text(default))
 }
 
 /// Defines a STRING setting that takes one of a few words.
@@ -172,27 +139,20 @@ pub(crate) const fn one_of(
     default: &'static str,
     words: &'static [&'static str],
 ) -> Setting {
-    setting(
-        name,
-        ConfigType::String,
-        DefaultValue::Text(default),
-        Allowed::OneOf(words),
-    )
+    Setting {
+        allowed: Allowed::OneOf(words),
+        ..string(name, default)
+    }
 }
 
 /// Defines a LIST setting.
 pub(crate) const fn list(name: &'static str, default: &'static str) -> Setting {
-    setting(
-        name,
-        ConfigType::List,
-        DefaultValue::Text(default),
-        Allowed::Any,
-    )
+    setting(name, ConfigType::List, DefaultValue::Text(default))
 }
 
 /// Defines a setting without a default.
 pub(crate) const fn optional(name: &'static str, config_type: ConfigType) -> Setting {
-    setting(name, config_type, DefaultValue::Null, Allowed::Any)
+    setting(name, config_type, DefaultValue::Null)
 }
 
 /// Defines a setting whose default is computed at start.
@@ -201,7 +161,7 @@ pub(crate) const fn derived(
     config_type: ConfigType,
     how: &'static str,
 ) -> Setting {
-    setting(name, config_type, DefaultValue::Derived(how), Allowed::Any)
+    setting(name, config_type, DefaultValue::Derived(how))
 }
 
 impl Setting {
