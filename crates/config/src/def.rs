@@ -164,6 +164,14 @@ pub(crate) const fn derived(
     setting(name, config_type, DefaultValue::Derived(how))
 }
 
+/// Names a broker setting that is inherited without a conversion.
+pub(crate) const fn same(name: &'static str) -> Synonym {
+    Synonym {
+        name,
+        multiplier: 1,
+    }
+}
+
 impl Setting {
     pub(crate) const fn at_least(mut self, min: i64) -> Self {
         self.allowed = Allowed::Range { min, max: i64::MAX };

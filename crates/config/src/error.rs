@@ -136,10 +136,7 @@ pub(crate) fn quote(text: &str) -> String {
     if text.len() <= MAX_QUOTE_BYTES {
         return text.to_owned();
     }
-    let end = (0..=MAX_QUOTE_BYTES)
-        .rev()
-        .find(|end| text.is_char_boundary(*end))
-        .unwrap_or(0);
+    let end = text.floor_char_boundary(MAX_QUOTE_BYTES);
     format!("{}… ({} bytes)", &text[..end], text.len())
 }
 

@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 use strandline_types::SecurityProtocol;
 
 use crate::broker::settings::BrokerSettings;
-use crate::error::{ConfigError, ConfigErrors, ConfigWarning, Conflict};
+use crate::error::{ConfigError, ConfigErrors, ConfigWarning, conflict};
 
 /// A host and a port. IPv6 addresses are stored without brackets.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -318,10 +318,7 @@ pub(crate) fn supported(
 
 impl ResolvedListeners {
     fn conflict(&mut self, setting: &'static str, value: &str, reason: &'static str) {
-        let settings = vec![(setting, value.to_owned())];
-        self.errors
-            .0
-            .push(ConfigError::Conflict(Conflict { settings, reason }));
+        self.errors.0.push(conflict(&[(setting, &value)], reason));
     }
 }
 

@@ -13,7 +13,9 @@ use std::collections::BTreeMap;
 
 use strandline_types::{TimestampType, TopicName};
 
-use crate::def::{Setting, Synonym, boolean, derived, fraction, int, list, long, one_of, string};
+use crate::def::{
+    Setting, Synonym, boolean, derived, fraction, int, list, long, one_of, same, string,
+};
 use crate::error::{ConfigError, Origin, quote};
 use crate::lake::{HistoryOrder, TableFormat, TableKey, TableValue};
 use crate::nearest::nearest;
@@ -24,13 +26,6 @@ use crate::value::ConfigType::{Boolean, Int};
 use crate::value::{CleanupPolicy, CompressionType, OutagePolicy};
 
 const MAX: &str = "9223372036854775807";
-
-const fn same(name: &'static str) -> Synonym {
-    Synonym {
-        name,
-        multiplier: 1,
-    }
-}
 
 const fn minutes(name: &'static str) -> Synonym {
     Synonym {

@@ -4,8 +4,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::def::{Setting, boolean, int, list, one_of};
-use crate::group::limits::{Limits, from};
+use crate::def::{Setting, boolean, int, list, one_of, same};
+use crate::group::limits::Limits;
 use crate::table::settings;
 
 settings! {
@@ -67,18 +67,18 @@ fn short_name(assignor: &str) -> &str {
 pub(super) const CONSUMER_OVERRIDES: &[Setting] = &[
     int("consumer.session.timeout.ms", "45000")
         .at_least(1)
-        .inherits(&from("group.consumer.session.timeout.ms"))
+        .inherits(&[same("group.consumer.session.timeout.ms")])
         .doc("Session timeout of the group's members, in ms."),
     int("consumer.heartbeat.interval.ms", "5000")
         .at_least(1)
-        .inherits(&from("group.consumer.heartbeat.interval.ms"))
+        .inherits(&[same("group.consumer.heartbeat.interval.ms")])
         .doc("Heartbeat interval of the group's members, in ms."),
     int("consumer.assignment.interval.ms", "1000")
         .at_least(0)
-        .inherits(&from("group.consumer.assignment.interval.ms"))
+        .inherits(&[same("group.consumer.assignment.interval.ms")])
         .doc("Minimum time between two assignments of the group, in ms."),
     boolean("consumer.assignor.offload.enable", "true")
-        .inherits(&from("group.consumer.assignor.offload.enable"))
+        .inherits(&[same("group.consumer.assignor.offload.enable")])
         .doc("Has no effect. Strandline does not have this thread pool."),
 ];
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
-use crate::def::{Setting, Synonym};
+use crate::def::Setting;
 use crate::error::{ConfigError, conflict};
 
 /// The broker's limits for one type of group.
@@ -66,12 +66,4 @@ fn check_heartbeat([session, heartbeat]: [(&'static str, i32); 2]) -> Option<Con
         (session.0, &session.1 as _),
     ];
     (heartbeat.1 >= session.1).then(|| conflict(&values, rule))
-}
-
-/// Names the broker setting that a group inherits.
-pub(super) const fn from(name: &'static str) -> [Synonym; 1] {
-    [Synonym {
-        name,
-        multiplier: 1,
-    }]
 }

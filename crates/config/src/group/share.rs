@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 
 use strandline_types::{IsolationLevel, TopicName};
 
-use crate::def::{Setting, boolean, int, list, one_of, short, string};
-use crate::group::limits::{Limits, from};
+use crate::def::{Setting, boolean, int, list, one_of, same, short, string};
+use crate::group::limits::Limits;
 use crate::group::offset_reset::OffsetReset;
 use crate::table::settings;
 
@@ -101,23 +101,23 @@ const DEAD_LETTER_COPY: &str = "errors.deadletterqueue.copy.record.enable";
 pub(super) const SHARE_OVERRIDES: &[Setting] = &[
     int("share.session.timeout.ms", "45000")
         .at_least(1)
-        .inherits(&from("group.share.session.timeout.ms"))
+        .inherits(&[same("group.share.session.timeout.ms")])
         .doc("Session timeout of a share group's members, in ms."),
     int("share.heartbeat.interval.ms", "5000")
         .at_least(1)
-        .inherits(&from("group.share.heartbeat.interval.ms"))
+        .inherits(&[same("group.share.heartbeat.interval.ms")])
         .doc("Heartbeat interval of a share group's members, in ms."),
     int("share.record.lock.duration.ms", "30000")
         .at_least(1000)
-        .inherits(&from("group.share.record.lock.duration.ms"))
+        .inherits(&[same("group.share.record.lock.duration.ms")])
         .doc("How long a member holds a record before it is delivered again, in ms."),
     int("share.delivery.count.limit", "5")
         .at_least(2)
-        .inherits(&from("group.share.delivery.count.limit"))
+        .inherits(&[same("group.share.delivery.count.limit")])
         .doc("Maximum number of deliveries of a record."),
     int("share.partition.max.record.locks", "2000")
         .at_least(100)
-        .inherits(&from("group.share.partition.max.record.locks"))
+        .inherits(&[same("group.share.partition.max.record.locks")])
         .doc("Maximum number of records of one partition in flight."),
     string(OFFSET_RESET, "latest")
         .check("earliest, latest or by_duration:PnDTnHnMn.nS", |text| {
@@ -133,10 +133,10 @@ pub(super) const SHARE_OVERRIDES: &[Setting] = &[
     boolean(RENEW, "true").doc("Whether members may renew the lock of a record."),
     int("share.assignment.interval.ms", "1000")
         .between(0, 15_000)
-        .inherits(&from("group.share.assignment.interval.ms"))
+        .inherits(&[same("group.share.assignment.interval.ms")])
         .doc("Has no effect. A share group is assigned without a delay."),
     boolean("share.assignor.offload.enable", "true")
-        .inherits(&from("group.share.assignor.offload.enable"))
+        .inherits(&[same("group.share.assignor.offload.enable")])
         .doc("Has no effect. Strandline does not have this thread pool."),
     string(DEAD_LETTER_TOPIC, "")
         .check(
