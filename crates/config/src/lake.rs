@@ -1,29 +1,6 @@
 //! The values of the topic settings `strandline.table.*`.
 
-use crate::value::{Field, Value};
-
-macro_rules! choice {
-    ($(#[$doc:meta])* $name:ident { $($(#[$about:meta])* $variant:ident = $word:literal,)+ }) => {
-        $(#[$doc])*
-        #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
-        pub enum $name {
-            $($(#[$about])* $variant,)+
-        }
-
-        impl $name {
-            pub(crate) const NAMES: &[&str] = &[$($word),+];
-        }
-
-        impl Field for $name {
-            fn from_value(value: Option<&Value>) -> Option<Self> {
-                match value? {
-                    $(Value::Text(text) if text == $word => Some(Self::$variant),)+
-                    _ => None,
-                }
-            }
-        }
-    };
-}
+use crate::value::{Field, Value, choice};
 
 choice! {
     /// `strandline.table.format`: whether a topic is also written as a table.

@@ -87,7 +87,7 @@ settings! {
     "Maximum time before a record is uploaded to the bucket, in ms. With 0, records are uploaded only after their segment is rolled. If it is not set, topics with the cheap defaults use a seventh of their retention, between an hour and a day."
     tier_max_delay_ms: i64 = long("strandline.tier.max.delay.ms", "3600000").at_least(0).dynamic();
     "Default of the topic setting `strandline.tier.outage.policy`."
-    tier_outage_policy: OutagePolicy = one_of("strandline.tier.outage.policy", "refuse", &["refuse", "drop"]).dynamic();
+    tier_outage_policy: OutagePolicy = one_of("strandline.tier.outage.policy", "refuse", OutagePolicy::NAMES).dynamic();
     "Default of the topic setting `strandline.tier.storage.class`."
     tier_storage_class: String = string("strandline.tier.storage.class", "none").check(storage_class::ALLOWED, storage_class::is_known).dynamic();
     "Default of the topic setting `strandline.tier.storage.class.after.ms`."
@@ -173,9 +173,9 @@ settings! {
     "Total memory for caching the newest batches of all partitions, in bytes."
     tail_memory_bytes: u64 = derived("strandline.tail.memory.bytes", Long, "1/128 of the memory, at least 16 MiB and at most 64 MiB").at_least(0);
     "How the broker validates compressed batches from producers. `full` decompresses the batch and checks every record, as Kafka does. `header` checks only the header and the checksum; use it only with trusted producers."
-    produce_check: ProduceCheck = one_of("strandline.produce.check", "full", &["full", "header"]);
+    produce_check: ProduceCheck = one_of("strandline.produce.check", "full", ProduceCheck::NAMES);
     "Format of the broker's log output."
-    log_format: LogLineFormat = one_of("strandline.log.format", "human", &["human", "json"]);
+    log_format: LogLineFormat = one_of("strandline.log.format", "human", LogLineFormat::NAMES);
     "Minimum log level, or a filter such as `info,strandline_tiering=debug`."
     log_level: String = string("strandline.log.level", "info").check("a level (off, error, warn, info, debug, trace) or a filter `level,target=level,…`", is_log_filter);
 }

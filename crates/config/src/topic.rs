@@ -154,7 +154,7 @@ settings! {
     "Maximum time before a record is uploaded to the bucket, in ms. With 0, records are uploaded only after their segment is rolled. The cheap default is a seventh of `retention.ms`, between an hour and a day, and two minutes for a topic with a table."
     strandline_tier_max_delay_ms: i64 = long("strandline.tier.max.delay.ms", "3600000").at_least(0).inherits(&[same("strandline.tier.max.delay.ms")]);
     "What happens if the object store is down or too slow, and the disk is above `strandline.disk.watermark.percent`. `refuse` rejects new records. `drop` deletes the oldest un-tiered records, although they were acknowledged, unless another replica can upload them. A compacted topic always refuses."
-    strandline_tier_outage_policy: OutagePolicy = one_of("strandline.tier.outage.policy", "refuse", &["refuse", "drop"]).inherits(&[same("strandline.tier.outage.policy")]);
+    strandline_tier_outage_policy: OutagePolicy = one_of("strandline.tier.outage.policy", "refuse", OutagePolicy::NAMES).inherits(&[same("strandline.tier.outage.policy")]);
     "Storage class to which old segment objects of at least 128 KiB move. These classes charge for reads and for a minimum storage time."
     strandline_tier_storage_class: String = string("strandline.tier.storage.class", "none").check(storage_class::ALLOWED, storage_class::is_known).inherits(&[same("strandline.tier.storage.class")]);
     "Time after its upload at which an object moves to `strandline.tier.storage.class`, in ms. The move can be late by a quarter of this time, and at most by a day."

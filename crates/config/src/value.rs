@@ -90,6 +90,31 @@ macro_rules! integer_fields {
 }
 integer_fields!(i16, i32, i64, u16, u32, u64, usize);
 
+/// Defines the enum for a setting that takes one of a few words. Messages list them in this order.
+macro_rules! choice {
+    ($(#[$doc:meta])* $name:ident { $($(#[$about:meta])* $variant:ident = $word:literal,)+ }) => {
+        $(#[$doc])*
+        #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
+        pub enum $name {
+            $($(#[$about])* $variant,)+
+        }
+
+        impl $name {
+            pub(crate) const NAMES: &[&str] = &[$($word),+];
+        }
+
+        impl Field for $name {
+            fn from_value(value: Option<&Value>) -> Option<Self> {
+                match value? {
+                    $(Value::Text(text) if text == $word => Some(Self::$variant),)+
+                    _ => None,
+                }
+            }
+        }
+    };
+}
+pub(crate) use choice;
+
 impl Field for bool {
     fn from_value(value: Option<&Value>) -> Option<Self> {
         match value? {
@@ -203,43 +228,22 @@ impl Field for ClientAuth {
     }
 }
 
-/// `compression.type` of a topic.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
-pub enum CompressionType {
-    /// Keep the producer's codec.
-    #[default]
-    Producer,
-    /// Store without compression.
-    Uncompressed,
-    /// Recompress with gzip.
-    Gzip,
-    /// Recompress with snappy.
-    Snappy,
-    /// Recompress with lz4.
-    Lz4,
-    /// Recompress with zstd.
-    Zstd,
-}
-
-impl CompressionType {
-    pub(crate) const NAMES: &'static [&'static str] =
-        &["uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"];
-}
-
-impl Field for CompressionType {
-    fn from_value(value: Option<&Value>) -> Option<Self> {
-        let Value::Text(text) = value? else {
-            return None;
-        };
-        Some(match text.as_str() {
-            "producer" => Self::Producer,
-            "uncompressed" => Self::Uncompressed,
-            "gzip" => Self::Gzip,
-            "snappy" => Self::Snappy,
-            "lz4" => Self::Lz4,
-            "zstd" => Self::Zstd,
-            _ => return None,
-        })
+choice! {
+    /// `compression.type` of a topic.
+    CompressionType {
+        /// Store without compression.
+        Uncompressed = "uncompressed",
+        /// Recompress with zstd.
+        Zstd = "zstd",
+        /// Recompress with lz4.
+        Lz4 = "lz4",
+        /// Recompress with snappy.
+        Snappy = "snappy",
+        /// Recompress with gzip.
+        Gzip = "gzip",
+        /// Keep the producer's codec.
+        #[default]
+        Producer = "producer",
     }
 }
 
@@ -265,63 +269,36 @@ impl Field for CleanupPolicy {
     }
 }
 
-/// `strandline.produce.check`: how thoroughly compressed batches from clients are validated.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
-pub enum ProduceCheck {
-    /// Decompress the batch and check every record, as Kafka does.
-    #[default]
-    Full,
-    /// Check only the header and the checksum.
-    Header,
-}
-
-impl Field for ProduceCheck {
-    fn from_value(value: Option<&Value>) -> Option<Self> {
-        match value? {
-            Value::Text(text) if text == "full" => Some(Self::Full),
-            Value::Text(text) if text == "header" => Some(Self::Header),
-            _ => None,
-        }
+choice! {
+    /// `strandline.produce.check`: how thoroughly compressed batches from clients are validated.
+    ProduceCheck {
+        /// Decompress the batch and check every record, as Kafka does.
+        #[default]
+        Full = "full",
+        /// Check only the header and the checksum.
+        Header = "header",
     }
 }
 
-/// `strandline.tier.outage.policy`: what a partition does if it can neither upload nor keep records.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
-pub enum OutagePolicy {
-    /// Reject new records.
-    #[default]
-    Refuse,
-    /// Delete the oldest un-tiered records.
-    Drop,
-}
-
-impl Field for OutagePolicy {
-    fn from_value(value: Option<&Value>) -> Option<Self> {
-        match value? {
-            Value::Text(text) if text == "refuse" => Some(Self::Refuse),
-            Value::Text(text) if text == "drop" => Some(Self::Drop),
-            _ => None,
-        }
+choice! {
+    /// `strandline.tier.outage.policy`: what a partition does if it can neither upload nor keep records.
+    OutagePolicy {
+        /// Reject new records.
+        #[default]
+        Refuse = "refuse",
+        /// Delete the oldest un-tiered records.
+        Drop = "drop",
     }
 }
 
-/// `strandline.log.format`: the format of log lines.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
-pub enum LogLineFormat {
-    /// Human-readable text.
-    #[default]
-    Human,
-    /// One JSON object per line.
-    Json,
-}
-
-impl Field for LogLineFormat {
-    fn from_value(value: Option<&Value>) -> Option<Self> {
-        match value? {
-            Value::Text(text) if text == "human" => Some(Self::Human),
-            Value::Text(text) if text == "json" => Some(Self::Json),
-            _ => None,
-        }
+choice! {
+    /// `strandline.log.format`: the format of log lines.
+    LogLineFormat {
+        /// Human-readable text.
+        #[default]
+        Human = "human",
+        /// One JSON object per line.
+        Json = "json",
     }
 }
 
