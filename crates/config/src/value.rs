@@ -3,7 +3,6 @@
 //! Rules: D-35 (types).
 
 use std::fmt;
-use std::path::PathBuf;
 
 use strandline_types::TimestampType;
 
@@ -12,7 +11,7 @@ use strandline_types::TimestampType;
 pub enum Value {
     /// BOOLEAN.
     Boolean(bool),
-    /// STRING, CLASS or PASSWORD.
+    /// STRING or PASSWORD.
     Text(String),
     /// SHORT, INT or LONG.
     Integer(i64),
@@ -49,9 +48,7 @@ pub(crate) fn parse_typed(config_type: ConfigType, text: &str) -> Option<Value> 
         ConfigType::Boolean if text.eq_ignore_ascii_case("true") => Some(Value::Boolean(true)),
         ConfigType::Boolean if text.eq_ignore_ascii_case("false") => Some(Value::Boolean(false)),
         ConfigType::Boolean => None,
-        ConfigType::String | ConfigType::Class | ConfigType::Password => {
-            Some(Value::Text(text.to_owned()))
-        }
+        ConfigType::String | ConfigType::Password => Some(Value::Text(text.to_owned())),
         ConfigType::Int => integer(i32::MIN.into(), i32::MAX.into()),
         ConfigType::Short => integer(i16::MIN.into(), i16::MAX.into()),
         ConfigType::Long => integer(i64::MIN, i64::MAX),
@@ -139,12 +136,6 @@ impl Field for String {
             Value::Text(text) => Some(text.clone()),
             _ => None,
         }
-    }
-}
-
-impl Field for PathBuf {
-    fn from_value(value: Option<&Value>) -> Option<Self> {
-        String::from_value(value).map(Self::from)
     }
 }
 
@@ -319,8 +310,6 @@ pub enum ConfigType {
     Double,
     /// Values separated by commas.
     List,
-    /// Name of a Java class. Settings of this type are not supported.
-    Class,
     /// Text that is never shown.
     Password,
 }
@@ -336,7 +325,6 @@ impl ConfigType {
             Self::Long => 5,
             Self::Double => 6,
             Self::List => 7,
-            Self::Class => 8,
             Self::Password => 9,
         }
     }
@@ -351,7 +339,6 @@ impl ConfigType {
             Self::Long => "LONG",
             Self::Double => "DOUBLE",
             Self::List => "LIST",
-            Self::Class => "CLASS",
             Self::Password => "PASSWORD",
         }
     }
