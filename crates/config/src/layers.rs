@@ -54,35 +54,28 @@ pub enum DynamicFor {
 
 /// The layer that a value comes from, as reported by DescribeConfigs (D-33).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[repr(i8)]
 pub enum ConfigSource {
     /// Set on the topic.
-    Topic,
+    Topic = 1,
     /// Set at runtime for this broker.
-    DynamicBroker,
+    DynamicBroker = 2,
     /// Set at runtime for all brokers.
-    DynamicDefaultBroker,
+    DynamicDefaultBroker = 3,
     /// File, environment or flag.
-    StaticBroker,
+    StaticBroker = 4,
     /// Built in.
-    Default,
+    Default = 5,
     /// Set on the client metrics subscription.
-    ClientMetrics,
+    ClientMetrics = 7,
     /// Set on the group.
-    Group,
+    Group = 8,
 }
 
 impl ConfigSource {
     /// Returns the wire value.
     pub fn wire(self) -> i8 {
-        match self {
-            Self::Topic => 1,
-            Self::DynamicBroker => 2,
-            Self::DynamicDefaultBroker => 3,
-            Self::StaticBroker => 4,
-            Self::Default => 5,
-            Self::ClientMetrics => 7,
-            Self::Group => 8,
-        }
+        self as i8
     }
 }
 

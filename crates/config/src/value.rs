@@ -295,38 +295,30 @@ choice! {
 
 /// Type of a setting, as DescribeConfigs v3 reports it (D-35).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[repr(i8)]
 pub enum ConfigType {
     /// `true` or `false`, case-insensitive.
-    Boolean,
+    Boolean = 1,
     /// Any text, trimmed.
-    String,
+    String = 2,
     /// 32-bit integer.
-    Int,
+    Int = 3,
     /// 16-bit integer.
-    Short,
+    Short = 4,
     /// 64-bit integer.
-    Long,
+    Long = 5,
     /// Floating point number.
-    Double,
+    Double = 6,
     /// Values separated by commas.
-    List,
+    List = 7,
     /// Text that is never shown.
-    Password,
+    Password = 9,
 }
 
 impl ConfigType {
     /// Returns the wire value.
     pub fn wire(self) -> i8 {
-        match self {
-            Self::Boolean => 1,
-            Self::String => 2,
-            Self::Int => 3,
-            Self::Short => 4,
-            Self::Long => 5,
-            Self::Double => 6,
-            Self::List => 7,
-            Self::Password => 9,
-        }
+        self as i8
     }
 
     /// Returns Kafka's name for the type.
