@@ -70,34 +70,8 @@ pub fn describe_topic(
     let cheap = CheapDefaults::of(&effective, overrides, broker);
     let entry = |setting: &'static Setting| {
         let value = given(setting, overrides, &broker.layers).map(|given| given.text);
-        let mut synonyms = Vec::new();
-        if overrides.contains_key(setting.name) {
-            let value = display_value(setting, value.clone());
-            synonyms.push(ConfigSynonym {
-                name: setting.name.into(),
-                value,
-                source: ConfigSource::Topic,
-            });
-        }
-        let names: Vec<_> = setting
-            .synonyms
-            .iter()
-            .map(|synonym| synonym.name)
-            .collect();
-        synonyms.extend(broker_layers(&names, broker));
-        let mut entry = ConfigEntry {
-            name: setting.name.into(),
-            value: display_value(
-                setting,
-                value.or_else(|| setting.default_text().map(Into::into)),
-            ),
-            source: first_source(&synonyms),
-            read_only: false,
-            is_sensitive: setting.config_type.is_sensitive(),
-            config_type: setting.config_type,
-            documentation: setting.doc,
-            synonyms,
-        };
+        let synonyms = resource_layers(setting, overrides, ConfigSource::Topic, broker);
+        let mut entry = resource_entry(setting, value, synonyms);
         if let Some(value) = cheap.get(setting.name) {
             entry.value = Some(value.to_string());
             for default in &mut entry.synonyms {
@@ -224,23 +198,39 @@ fn describe_resource(
 ) -> Vec<ConfigEntry> {
     let requested = settings.iter().filter(|it| is_requested(keys, it.name));
     sorted(requested.map(|setting| {
-        let own = overrides.get(setting.name).map(|text| ConfigSynonym {
-            name: setting.name.into(),
-            value: display_value(setting, Some(text.clone())),
-            source,
-        });
-        let inherited: Vec<_> = setting.synonyms.iter().map(|it| it.name).collect();
-        let synonyms: Vec<_> = own
-            .into_iter()
-            .chain(broker_layers(&inherited, broker))
-            .collect();
+        let synonyms = resource_layers(setting, overrides, source, broker);
         let value = synonyms.first().and_then(|first| first.value.clone());
-        let value = value.or_else(|| setting.default_text().map(Into::into));
-        ConfigEntry {
-            read_only: false,
-            ..broker_entry(setting, value, synonyms)
-        }
+        resource_entry(setting, value, synonyms)
     }))
+}
+
+/// Returns the override of a topic or another resource, followed by the broker's values.
+fn resource_layers(
+    setting: &Setting,
+    overrides: &Overrides,
+    source: ConfigSource,
+    broker: &BrokerConfig,
+) -> Vec<ConfigSynonym> {
+    let own = overrides.get(setting.name).map(|text| ConfigSynonym {
+        name: setting.name.into(),
+        value: display_value(setting, Some(text.clone())),
+        source,
+    });
+    let inherited: Vec<_> = setting.synonyms.iter().map(|it| it.name).collect();
+    let inherited = broker_layers(&inherited, broker);
+    own.into_iter().chain(inherited).collect()
+}
+
+fn resource_entry(
+    setting: &'static Setting,
+    value: Option<String>,
+    synonyms: Vec<ConfigSynonym>,
+) -> ConfigEntry {
+    let value = value.or_else(|| setting.default_text().map(Into::into));
+    ConfigEntry {
+        read_only: false,
+        ..broker_entry(setting, value, synonyms)
+    }
 }
 
 fn broker_entry(
