@@ -10,7 +10,7 @@ use strandline_config::{ClientConfig, Secret, Sources};
 
 use crate::sasl::client::NodeLogin;
 use crate::tls::configs::ClientTls;
-use crate::tls::stores;
+use crate::tls::stores::{self, Store};
 
 const MAX_BYTES: usize = 512 << 10;
 
@@ -57,7 +57,7 @@ impl PortableClient {
             .transpose();
         let packed = Packed {
             tls: read.map_err(|it| it.to_string())?.map(|read| PackedTls {
-                stores: read.map(|it| it.map(|(place, bytes)| (place, STANDARD.encode(bytes)))),
+                stores: read.map(|it| it.map(|it| (it.place, STANDARD.encode(it.contents)))),
                 passwords: [
                     &ssl.keystore_password,
                     &ssl.key_password,
@@ -101,13 +101,12 @@ impl PortableClient {
             ] = it.passwords.map(|it| it.map(Secret::from));
             (ssl.enabled_protocols, ssl.cipher_suites) = (it.protocols, it.cipher_suites);
             ssl.endpoint_identification_algorithm = it.endpoint_identification;
-            // An empty store is rejected.
-            ClientTls::of(
-                ssl,
-                it.stores.map(|it| {
-                    it.map(|(place, text)| (place, STANDARD.decode(text).unwrap_or_default()))
-                }),
-            )
+            let decode = |(place, text): (String, String)| Store {
+                place,
+                // An empty store is rejected.
+                contents: STANDARD.decode(text).unwrap_or_default(),
+            };
+            ClientTls::of(ssl, it.stores.map(|it| it.map(decode)))
         });
         Ok(Self {
             tls: tls.transpose().map_err(|it| it.to_string())?,

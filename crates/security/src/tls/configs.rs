@@ -49,9 +49,10 @@ pub(super) struct Configs {
 impl Configs {
     pub(super) fn build(ssl: &SslSettings, stores: &Stores) -> Result<Self, TlsError> {
         let provider = Arc::new(provider(ssl));
-        let identity = stores.identity(ssl, &provider)?;
+        let identity = stores.keys.identity(ssl, &provider)?;
         let key = Arc::new(SingleCertAndKey::from(identity.key));
-        let roots = stores.roots(ssl)?.map(Arc::new);
+        let roots = stores.trusted.as_ref().map(|store| store.roots(ssl));
+        let roots = roots.transpose()?.map(Arc::new);
         let server = server(ssl, &provider, Arc::clone(&key), roots.clone())?;
         let client = roots.map(|roots| client(ssl, &provider, Some(key), roots));
         Ok(Self {
@@ -77,9 +78,13 @@ impl ClientTls {
         Self::of(ssl, stores::read_client(ssl)?)
     }
 
-    pub(crate) fn of(ssl: &SslSettings, read: stores::ClientStores) -> Result<Self, TlsError> {
+    pub(crate) fn of(
+        ssl: &SslSettings,
+        [keys, trusted]: stores::ClientStores,
+    ) -> Result<Self, TlsError> {
         let provider = Arc::new(provider(ssl));
-        let (identity, roots) = stores::of_client(ssl, read, &provider)?;
+        let identity = keys.map(|it| it.identity(ssl, &provider)).transpose()?;
+        let roots = trusted.map(|it| it.roots(ssl)).transpose()?;
         let key = identity.map(|identity| Arc::new(SingleCertAndKey::from(identity.key)));
         let roots = roots.unwrap_or_else(|| {
             let mut roots = RootCertStore::empty();

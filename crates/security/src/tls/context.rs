@@ -193,8 +193,8 @@ impl TlsContext {
         }
         let configs = Configs::build(ssl, &stores)?;
         let is_valid = configs.validity.contains(&self.now_seconds());
-        if !is_valid && !stores.has_same_key_store(old) {
-            return Err(stores.key_store_error(StoreError::NotValidNow));
+        if !is_valid && stores.keys != old.keys {
+            return Err(stores.keys.error(StoreError::NotValidNow));
         }
         Ok(Some((stores, configs)))
     }

@@ -23,15 +23,16 @@ const NO_KEY_STORE: TlsError = TlsError::Settings(
 /// The undecoded stores. Comparing two values detects a renewal, however the files were replaced.
 #[derive(PartialEq, Eq)]
 pub(super) struct Stores {
-    keys: Store,
-    trusted: Option<Store>,
+    pub(super) keys: Store,
+    pub(super) trusted: Option<Store>,
 }
 
+/// An undecoded key store or trust store.
 #[derive(PartialEq, Eq)]
-struct Store {
+pub(crate) struct Store {
     /// The setting, and the path if it names a file.
-    place: String,
-    contents: Vec<u8>,
+    pub(crate) place: String,
+    pub(crate) contents: Vec<u8>,
 }
 
 /// This node's key and certificate chain.
@@ -49,58 +50,32 @@ impl Stores {
             trusted: Store::trusted(ssl)?,
         })
     }
+}
 
-    /// Decodes the key store.
+/// A client's key store and trust store. Both are optional.
+pub(crate) type ClientStores = [Option<Store>; 2];
+
+/// Blocks on the disk.
+pub(crate) fn read_client(ssl: &SslSettings) -> Result<ClientStores, TlsError> {
+    Ok([Store::keys(ssl)?, Store::trusted(ssl)?])
+}
+
+impl Store {
+    /// Decodes a key store.
     pub(super) fn identity(
         &self,
         ssl: &SslSettings,
         provider: &CryptoProvider,
     ) -> Result<Identity, TlsError> {
-        self.keys
-            .identity(ssl, provider)
-            .map_err(|error| self.key_store_error(error))
+        self.decode_identity(ssl, provider)
+            .map_err(|error| self.error(error))
     }
 
-    /// Decodes the trust store, if there is one.
-    pub(super) fn roots(&self, ssl: &SslSettings) -> Result<Option<RootCertStore>, TlsError> {
-        let roots = |store: &Store| store.roots(ssl).map_err(|error| store.error(error));
-        self.trusted.as_ref().map(roots).transpose()
+    /// Decodes a trust store.
+    pub(super) fn roots(&self, ssl: &SslSettings) -> Result<RootCertStore, TlsError> {
+        self.decode_roots(ssl).map_err(|error| self.error(error))
     }
 
-    pub(super) fn key_store_error(&self, error: StoreError) -> TlsError {
-        self.keys.error(error)
-    }
-
-    pub(super) fn has_same_key_store(&self, other: &Self) -> bool {
-        self.keys == other.keys
-    }
-}
-
-/// The place and the contents of a client's key store and trust store. Both are optional.
-pub(crate) type ClientStores = [Option<(String, Vec<u8>)>; 2];
-
-/// Blocks on the disk.
-pub(crate) fn read_client(ssl: &SslSettings) -> Result<ClientStores, TlsError> {
-    Ok([Store::keys(ssl)?, Store::trusted(ssl)?]
-        .map(|store| store.map(|it| (it.place, it.contents))))
-}
-
-/// Decodes the stores of a client.
-pub(super) fn of_client(
-    ssl: &SslSettings,
-    stores: ClientStores,
-    provider: &CryptoProvider,
-) -> Result<(Option<Identity>, Option<RootCertStore>), TlsError> {
-    let identity = |store: Store| store.identity(ssl, provider).map_err(|e| store.error(e));
-    let roots = |store: Store| store.roots(ssl).map_err(|e| store.error(e));
-    let [keys, trusted] = stores.map(|it| it.map(|(place, contents)| Store { place, contents }));
-    Ok((
-        keys.map(identity).transpose()?,
-        trusted.map(roots).transpose()?,
-    ))
-}
-
-impl Store {
     fn keys(ssl: &SslSettings) -> Result<Option<Self>, TlsError> {
         let (key, chain) = (
             given(&ssl.keystore_key),
@@ -155,7 +130,7 @@ impl Store {
         Err(store.error(StoreError::Read(problem)))
     }
 
-    fn error(&self, error: StoreError) -> TlsError {
+    pub(super) fn error(&self, error: StoreError) -> TlsError {
         let place = self.place.clone();
         TlsError::Store { place, error }
     }
@@ -171,7 +146,7 @@ impl Store {
         }
     }
 
-    fn identity(
+    fn decode_identity(
         &self,
         ssl: &SslSettings,
         provider: &CryptoProvider,
@@ -198,7 +173,7 @@ impl Store {
         Ok(Identity { key, validity })
     }
 
-    fn roots(&self, ssl: &SslSettings) -> Result<RootCertStore, StoreError> {
+    fn decode_roots(&self, ssl: &SslSettings) -> Result<RootCertStore, StoreError> {
         let certificates = match self.pem()? {
             Some(text) => pem::certificates(text)?,
             None => pkcs12::trusted(&self.contents, password(&ssl.truststore_password))?,
