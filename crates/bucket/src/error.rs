@@ -2,7 +2,6 @@
 //! effect.
 
 use std::error::Error as StdError;
-use std::fmt;
 
 use crate::metrics::Op;
 use crate::misconfiguration::Misconfiguration;
@@ -20,34 +19,47 @@ const DAMAGED_BODY: [&str; 6] = [
 ];
 
 /// The cause of a failed request.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, thiserror::Error)]
 pub enum BucketErrorKind {
     /// No such object (or bucket).
+    #[error("not found")]
     NotFound,
     /// The object exists, or a concurrent conditional request is in flight (S3's 409).
+    #[error("already exists or is being written")]
     Conflict,
     /// The credentials are wrong or lack the permission.
+    #[error("access denied")]
     Denied,
     /// The token service has failed, or the temporary credentials have expired.
+    #[error("no valid credentials")]
     Credentials,
     /// The clock of this machine is too far from the store's.
+    #[error("the clock of this machine is wrong")]
     ClockSkew,
     /// The store is throttling requests (503 SlowDown, 429).
+    #[error("the store is throttling requests")]
     Throttled,
     /// The request timed out.
+    #[error("the request timed out")]
     Timeout,
     /// The host name did not resolve, or the connection was refused or reset before the request was
     /// sent.
+    #[error("the store cannot be reached")]
     Unreachable,
     /// The store failed (5xx), the connection broke half-way, or a directory was just removed.
+    #[error("the store failed")]
     Server,
     /// The store rejected the request as invalid (4xx, a range past the end, a malformed key).
+    #[error("the store rejected the request")]
     Invalid,
     /// The store does not support the operation.
+    #[error("the store does not support this operation")]
     Unsupported,
     /// A local file, or the local-directory store, failed (no space, I/O error).
+    #[error("local i/o failed")]
     Io,
     /// The startup probe found that the store lacks a required guarantee.
+    #[error("the store is not usable")]
     Unsuitable,
 }
 
@@ -119,26 +131,6 @@ impl BucketErrorKind {
     }
 }
 
-impl fmt::Display for BucketErrorKind {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::NotFound => "not found",
-            Self::Conflict => "already exists or is being written",
-            Self::Denied => "access denied",
-            Self::Credentials => "no valid credentials",
-            Self::ClockSkew => "the clock of this machine is wrong",
-            Self::Throttled => "the store is throttling requests",
-            Self::Timeout => "the request timed out",
-            Self::Unreachable => "the store cannot be reached",
-            Self::Server => "the store failed",
-            Self::Invalid => "the store rejected the request",
-            Self::Unsupported => "the store does not support this operation",
-            Self::Io => "local i/o failed",
-            Self::Unsuitable => "the store is not usable",
-        })
-    }
-}
-
 /// Whether a failed write may have happened.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Outcome {
@@ -164,7 +156,8 @@ impl Classified {
 }
 
 /// A request to the store that failed.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("{} of '{key}': {kind}: {}", .op.label(), full_message(.source.as_ref()))]
 pub struct BucketError {
     op: Op,
     key: String,
@@ -262,25 +255,6 @@ impl BucketError {
         } else {
             self
         }
-    }
-}
-
-impl fmt::Display for BucketError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let cause = self.kind;
-        write!(
-            f,
-            "{} of '{}': {cause}: {}",
-            self.op.label(),
-            self.key,
-            full_message(&*self.source)
-        )
-    }
-}
-
-impl StdError for BucketError {
-    fn source(&self) -> Option<&(dyn StdError + 'static)> {
-        Some(&*self.source)
     }
 }
 
