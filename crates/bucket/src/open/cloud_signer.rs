@@ -1,15 +1,14 @@
 //! Lets the broker call other services of its cloud, with the credentials that it would use for a bucket.
 
-use http::header::AUTHORIZATION;
 use http::{HeaderMap, Method, Request};
 use object_store::aws::{AwsAuthorizer, AwsCredentialProvider};
 use object_store::client::HttpRequest;
-use object_store::gcp::GcpCredentialProvider;
 use parking_lot::Mutex;
 
 use super::{gcs, s3};
 use crate::error::full_message;
 use crate::options::BucketOptions;
+use crate::rest::Signer;
 use crate::transport::failure;
 
 /// The clients need a bucket's name, but get no request.
@@ -44,7 +43,7 @@ pub struct CloudSigner {
     options: BucketOptions,
     /// The credentials and the store's region.
     aws: Mutex<Option<(AwsCredentialProvider, String)>>,
-    google: Mutex<Option<GcpCredentialProvider>>,
+    google: Mutex<Option<Signer>>,
 }
 
 impl CloudSigner {
@@ -95,13 +94,8 @@ impl CloudSigner {
                     .try_authorize(request, None)
             }
             CloudService::Google { project } => {
-                let provider = once(&self.google, || {
-                    Ok(gcs::open(NO_BUCKET, options)?.0.credentials().clone())
-                })?;
-                let token = format!("Bearer {}", provider.get_credential().await?.bearer);
-                request
-                    .headers_mut()
-                    .insert(AUTHORIZATION, token.parse().map_err(failure)?);
+                let signer = once(&self.google, || Ok(gcs::open(NO_BUCKET, options)?.1.signer))?;
+                signer.sign(request).await?;
                 if let Some(project) = project {
                     request
                         .headers_mut()
