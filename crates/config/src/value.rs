@@ -3,7 +3,6 @@
 //! Rules: D-35 (types).
 
 use std::fmt;
-use std::path::PathBuf;
 
 use strandline_types::TimestampType;
 
@@ -12,7 +11,7 @@ use strandline_types::TimestampType;
 pub enum Value {
     /// BOOLEAN.
     Boolean(bool),
-    /// STRING, CLASS or PASSWORD.
+    /// STRING or PASSWORD.
     Text(String),
     /// SHORT, INT or LONG.
     Integer(i64),
@@ -49,9 +48,7 @@ pub(crate) fn parse_typed(config_type: ConfigType, text: &str) -> Option<Value> 
         ConfigType::Boolean if text.eq_ignore_ascii_case("true") => Some(Value::Boolean(true)),
         ConfigType::Boolean if text.eq_ignore_ascii_case("false") => Some(Value::Boolean(false)),
         ConfigType::Boolean => None,
-        ConfigType::String | ConfigType::Class | ConfigType::Password => {
-            Some(Value::Text(text.to_owned()))
-        }
+        ConfigType::String | ConfigType::Password => Some(Value::Text(text.to_owned())),
         ConfigType::Int => integer(i32::MIN.into(), i32::MAX.into()),
         ConfigType::Short => integer(i16::MIN.into(), i16::MAX.into()),
         ConfigType::Long => integer(i64::MIN, i64::MAX),
@@ -90,6 +87,31 @@ macro_rules! integer_fields {
 }
 integer_fields!(i16, i32, i64, u16, u32, u64, usize);
 
+/// Defines the enum for a setting that takes one of a few words. Messages list them in this order.
+macro_rules! choice {
+    ($(#[$doc:meta])* $name:ident { $($(#[$about:meta])* $variant:ident = $word:literal,)+ }) => {
+        $(#[$doc])*
+        #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
+        pub enum $name {
+            $($(#[$about])* $variant,)+
+        }
+
+        impl $name {
+            pub(crate) const NAMES: &[&str] = &[$($word),+];
+        }
+
+        impl Field for $name {
+            fn from_value(value: Option<&Value>) -> Option<Self> {
+                match value? {
+                    $(Value::Text(text) if text == $word => Some(Self::$variant),)+
+                    _ => None,
+                }
+            }
+        }
+    };
+}
+pub(crate) use choice;
+
 impl Field for bool {
     fn from_value(value: Option<&Value>) -> Option<Self> {
         match value? {
@@ -114,12 +136,6 @@ impl Field for String {
             Value::Text(text) => Some(text.clone()),
             _ => None,
         }
-    }
-}
-
-impl Field for PathBuf {
-    fn from_value(value: Option<&Value>) -> Option<Self> {
-        String::from_value(value).map(Self::from)
     }
 }
 
@@ -203,43 +219,22 @@ impl Field for ClientAuth {
     }
 }
 
-/// `compression.type` of a topic.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
-pub enum CompressionType {
-    /// Keep the producer's codec.
-    #[default]
-    Producer,
-    /// Store without compression.
-    Uncompressed,
-    /// Recompress with gzip.
-    Gzip,
-    /// Recompress with snappy.
-    Snappy,
-    /// Recompress with lz4.
-    Lz4,
-    /// Recompress with zstd.
-    Zstd,
-}
-
-impl CompressionType {
-    pub(crate) const NAMES: &'static [&'static str] =
-        &["uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"];
-}
-
-impl Field for CompressionType {
-    fn from_value(value: Option<&Value>) -> Option<Self> {
-        let Value::Text(text) = value? else {
-            return None;
-        };
-        Some(match text.as_str() {
-            "producer" => Self::Producer,
-            "uncompressed" => Self::Uncompressed,
-            "gzip" => Self::Gzip,
-            "snappy" => Self::Snappy,
-            "lz4" => Self::Lz4,
-            "zstd" => Self::Zstd,
-            _ => return None,
-        })
+choice! {
+    /// `compression.type` of a topic.
+    CompressionType {
+        /// Store without compression.
+        Uncompressed = "uncompressed",
+        /// Recompress with zstd.
+        Zstd = "zstd",
+        /// Recompress with lz4.
+        Lz4 = "lz4",
+        /// Recompress with snappy.
+        Snappy = "snappy",
+        /// Recompress with gzip.
+        Gzip = "gzip",
+        /// Keep the producer's codec.
+        #[default]
+        Producer = "producer",
     }
 }
 
@@ -265,103 +260,65 @@ impl Field for CleanupPolicy {
     }
 }
 
-/// `strandline.produce.check`: how thoroughly compressed batches from clients are validated.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
-pub enum ProduceCheck {
-    /// Decompress the batch and check every record, as Kafka does.
-    #[default]
-    Full,
-    /// Check only the header and the checksum.
-    Header,
-}
-
-impl Field for ProduceCheck {
-    fn from_value(value: Option<&Value>) -> Option<Self> {
-        match value? {
-            Value::Text(text) if text == "full" => Some(Self::Full),
-            Value::Text(text) if text == "header" => Some(Self::Header),
-            _ => None,
-        }
+choice! {
+    /// `strandline.produce.check`: how thoroughly compressed batches from clients are validated.
+    ProduceCheck {
+        /// Decompress the batch and check every record, as Kafka does.
+        #[default]
+        Full = "full",
+        /// Check only the header and the checksum.
+        Header = "header",
     }
 }
 
-/// `strandline.tier.outage.policy`: what a partition does if it can neither upload nor keep records.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
-pub enum OutagePolicy {
-    /// Reject new records.
-    #[default]
-    Refuse,
-    /// Delete the oldest un-tiered records.
-    Drop,
-}
-
-impl Field for OutagePolicy {
-    fn from_value(value: Option<&Value>) -> Option<Self> {
-        match value? {
-            Value::Text(text) if text == "refuse" => Some(Self::Refuse),
-            Value::Text(text) if text == "drop" => Some(Self::Drop),
-            _ => None,
-        }
+choice! {
+    /// `strandline.tier.outage.policy`: what a partition does if it can neither upload nor keep records.
+    OutagePolicy {
+        /// Reject new records.
+        #[default]
+        Refuse = "refuse",
+        /// Delete the oldest un-tiered records.
+        Drop = "drop",
     }
 }
 
-/// `strandline.log.format`: the format of log lines.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
-pub enum LogLineFormat {
-    /// Human-readable text.
-    #[default]
-    Human,
-    /// One JSON object per line.
-    Json,
-}
-
-impl Field for LogLineFormat {
-    fn from_value(value: Option<&Value>) -> Option<Self> {
-        match value? {
-            Value::Text(text) if text == "human" => Some(Self::Human),
-            Value::Text(text) if text == "json" => Some(Self::Json),
-            _ => None,
-        }
+choice! {
+    /// `strandline.log.format`: the format of log lines.
+    LogLineFormat {
+        /// Human-readable text.
+        #[default]
+        Human = "human",
+        /// One JSON object per line.
+        Json = "json",
     }
 }
 
 /// Type of a setting, as DescribeConfigs v3 reports it (D-35).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[repr(i8)]
 pub enum ConfigType {
     /// `true` or `false`, case-insensitive.
-    Boolean,
+    Boolean = 1,
     /// Any text, trimmed.
-    String,
+    String = 2,
     /// 32-bit integer.
-    Int,
+    Int = 3,
     /// 16-bit integer.
-    Short,
+    Short = 4,
     /// 64-bit integer.
-    Long,
+    Long = 5,
     /// Floating point number.
-    Double,
+    Double = 6,
     /// Values separated by commas.
-    List,
-    /// Name of a Java class. Settings of this type are not supported.
-    Class,
+    List = 7,
     /// Text that is never shown.
-    Password,
+    Password = 9,
 }
 
 impl ConfigType {
     /// Returns the wire value.
     pub fn wire(self) -> i8 {
-        match self {
-            Self::Boolean => 1,
-            Self::String => 2,
-            Self::Int => 3,
-            Self::Short => 4,
-            Self::Long => 5,
-            Self::Double => 6,
-            Self::List => 7,
-            Self::Class => 8,
-            Self::Password => 9,
-        }
+        self as i8
     }
 
     /// Returns Kafka's name for the type.
@@ -374,7 +331,6 @@ impl ConfigType {
             Self::Long => "LONG",
             Self::Double => "DOUBLE",
             Self::List => "LIST",
-            Self::Class => "CLASS",
             Self::Password => "PASSWORD",
         }
     }
