@@ -153,26 +153,24 @@ fn encode_fields(record: &Record, out: &mut Writer) {
 }
 
 fn decode_fields(kind: &Kind, version: u64, from: &mut Reader<'_>) -> Result<Record, DecodeError> {
-    Ok(match kind.id {
-        id if id == REGISTER_BROKER.id => Record::RegisterBroker(decode_broker(from)?),
-        id if id == BROKER_CHANGE.id => Record::BrokerRegistrationChange(decode_change(from)?),
-        id if id == BROKER_LEADERSHIPS.id => Record::BrokerLeaderships(BrokerLeadershipsRecord {
+    Ok(match *kind {
+        REGISTER_BROKER => Record::RegisterBroker(decode_broker(from)?),
+        BROKER_CHANGE => Record::BrokerRegistrationChange(decode_change(from)?),
+        BROKER_LEADERSHIPS => Record::BrokerLeaderships(BrokerLeadershipsRecord {
             broker_id: BrokerId(from.i32()?),
         }),
-        id if id == ACL.id => Record::AccessControlEntry(acl::decode(from)?),
-        id if id == REMOVE_ACL.id => Record::RemoveAccessControlEntry(acl::decode(from)?),
-        id if id == TOPIC.id => Record::Topic(TopicRecord {
+        ACL => Record::AccessControlEntry(acl::decode(from)?),
+        REMOVE_ACL => Record::RemoveAccessControlEntry(acl::decode(from)?),
+        TOPIC => Record::Topic(TopicRecord {
             name: TopicName::new(from.str()?).map_err(|_| DecodeError::TopicName)?,
             topic_id: TopicId(from.uuid()?),
         }),
-        id if id == PARTITION.id => Record::Partition(partition::decode(version, from)?),
-        id if id == PARTITION_CHANGE.id => {
-            Record::PartitionChange(partition::decode_change(version, from)?)
-        }
-        id if id == REMOVE_TOPIC.id => Record::RemoveTopic(RemoveTopicRecord {
+        PARTITION => Record::Partition(partition::decode(version, from)?),
+        PARTITION_CHANGE => Record::PartitionChange(partition::decode_change(version, from)?),
+        REMOVE_TOPIC => Record::RemoveTopic(RemoveTopicRecord {
             topic_id: TopicId(from.uuid()?),
         }),
-        id if id == CONFIG.id => Record::Config(ConfigRecord {
+        CONFIG => Record::Config(ConfigRecord {
             resource: ConfigResource {
                 kind: decode_resource_type(from)?,
                 name: from.str()?.to_owned(),
@@ -180,46 +178,44 @@ fn decode_fields(kind: &Kind, version: u64, from: &mut Reader<'_>) -> Result<Rec
             name: from.str()?.to_owned(),
             value: from.opt_str()?.map(str::to_owned),
         }),
-        id if id == CLIENT_QUOTA.id => Record::ClientQuota(quota::decode(from)?),
-        id if id == FEATURE_LEVEL.id => Record::FeatureLevel(FeatureLevelRecord {
+        CLIENT_QUOTA => Record::ClientQuota(quota::decode(from)?),
+        FEATURE_LEVEL => Record::FeatureLevel(FeatureLevelRecord {
             name: from.str()?.to_owned(),
             level: from.i16()?,
         }),
-        id if id == UNREGISTER_BROKER.id => Record::UnregisterBroker(UnregisterBrokerRecord {
+        UNREGISTER_BROKER => Record::UnregisterBroker(UnregisterBrokerRecord {
             broker_id: BrokerId(from.i32()?),
             broker_epoch: from.varint()?,
         }),
-        id if id == BUCKET.id => Record::Bucket(BucketRecord {
+        BUCKET => Record::Bucket(BucketRecord {
             id: from.uuid()?,
             url: from.str()?.to_owned(),
         }),
-        id if id == GENERATION.id => Record::Generation(GenerationRecord {
+        GENERATION => Record::Generation(GenerationRecord {
             generation: from.uvarint()?,
         }),
-        id if id == PRODUCER_IDS.id => Record::ProducerIds(ProducerIdsRecord {
+        PRODUCER_IDS => Record::ProducerIds(ProducerIdsRecord {
             broker_id: BrokerId(from.i32()?),
             broker_epoch: from.varint()?,
             next_producer_id: from.varint()?,
         }),
-        id if id == BROKER_HEALTH.id => Record::BrokerHealth(Box::new(health::decode(from)?)),
-        id if id == BROKER_RETENTION.id => Record::BrokerRetention(history::decode_default(from)?),
-        id if id == KEPT_TOPIC.id => Record::KeptTopic(history::decode_topic(from)?.into()),
-        id if id == RETENTION_HOLD.id => Record::RetentionHold(history::decode_hold(from)?),
-        id if id == HIDE_RECORDS.id => Record::HideRecords(history::decode_hide(from)?),
-        id if id == IMPORT.id => Record::Import(import::decode(from)?),
-        id if id == TOPIC_IMPORT.id => {
-            Record::TopicImport(TopicId(from.uuid()?), import::decode_topic(from)?)
-        }
-        id if id == END_UNDO.id => Record::EndUndo(history::decode_key(from)?),
-        id if id == USER_SCRAM_CREDENTIAL.id => Record::UserScramCredential(scram::decode(from)?),
-        id if id == BROKER_DRAIN.id => Record::BrokerDrain(BrokerDrainRecord {
+        BROKER_HEALTH => Record::BrokerHealth(Box::new(health::decode(from)?)),
+        BROKER_RETENTION => Record::BrokerRetention(history::decode_default(from)?),
+        KEPT_TOPIC => Record::KeptTopic(history::decode_topic(from)?.into()),
+        RETENTION_HOLD => Record::RetentionHold(history::decode_hold(from)?),
+        HIDE_RECORDS => Record::HideRecords(history::decode_hide(from)?),
+        IMPORT => Record::Import(import::decode(from)?),
+        TOPIC_IMPORT => Record::TopicImport(TopicId(from.uuid()?), import::decode_topic(from)?),
+        END_UNDO => Record::EndUndo(history::decode_key(from)?),
+        USER_SCRAM_CREDENTIAL => Record::UserScramCredential(scram::decode(from)?),
+        BROKER_DRAIN => Record::BrokerDrain(BrokerDrainRecord {
             broker_id: BrokerId(from.i32()?),
             is_draining: from.bool()?,
         }),
-        id if id == BALANCE.id => Record::Balance(BalanceRecord {
+        BALANCE => Record::Balance(BalanceRecord {
             request: Some(from.varint()?).filter(|id| *id >= 0),
         }),
-        kind => return Err(DecodeError::UnknownRecord { kind }),
+        _ => return Err(DecodeError::UnknownRecord { kind: kind.id }),
     })
 }
 

@@ -3,6 +3,7 @@
 use crate::record::{HISTORY_LEVEL, Record};
 
 /// The id, newest version and name of a record type.
+#[derive(PartialEq, Eq)]
 pub(super) struct Kind {
     pub(super) id: u64,
     pub(super) newest: u64,
@@ -11,180 +12,54 @@ pub(super) struct Kind {
     pub(super) name: &'static str,
 }
 
-pub(super) const REGISTER_BROKER: Kind = Kind {
-    id: 0,
-    newest: 0,
-    level: 0,
-    name: "RegisterBrokerRecord",
-};
-pub(super) const UNREGISTER_BROKER: Kind = Kind {
-    id: 1,
-    newest: 0,
-    level: 0,
-    name: "UnregisterBrokerRecord",
-};
-pub(super) const TOPIC: Kind = Kind {
-    id: 2,
-    newest: 0,
-    level: 0,
-    name: "TopicRecord",
-};
-pub(super) const PARTITION: Kind = Kind {
-    id: 3,
-    newest: 3,
-    level: 0,
-    name: "PartitionRecord",
-};
-pub(super) const CONFIG: Kind = Kind {
-    id: 4,
-    newest: 0,
-    level: 0,
-    name: "ConfigRecord",
-};
-pub(super) const PARTITION_CHANGE: Kind = Kind {
-    id: 5,
-    newest: 3,
-    level: 0,
-    name: "PartitionChangeRecord",
-};
-pub(super) const REMOVE_TOPIC: Kind = Kind {
-    id: 9,
-    newest: 0,
-    level: 0,
-    name: "RemoveTopicRecord",
-};
-pub(super) const USER_SCRAM_CREDENTIAL: Kind = Kind {
-    id: 11,
-    newest: 0,
-    level: 1,
-    name: "UserScramCredentialRecord",
-};
-pub(super) const FEATURE_LEVEL: Kind = Kind {
-    id: 12,
-    newest: 0,
-    level: 0,
-    name: "FeatureLevelRecord",
-};
-pub(super) const CLIENT_QUOTA: Kind = Kind {
-    id: 14,
-    newest: 0,
-    level: 1,
-    name: "ClientQuotaRecord",
-};
-pub(super) const PRODUCER_IDS: Kind = Kind {
-    id: 15,
-    newest: 0,
-    level: 0,
-    name: "ProducerIdsRecord",
-};
-pub(super) const BROKER_CHANGE: Kind = Kind {
-    id: 17,
-    newest: 0,
-    level: 0,
-    name: "BrokerRegistrationChangeRecord",
-};
-pub(super) const ACL: Kind = Kind {
-    id: 18,
-    newest: 0,
-    level: 1,
-    name: "AccessControlEntryRecord",
-};
-pub(super) const REMOVE_ACL: Kind = Kind {
-    id: 19,
-    newest: 0,
-    level: 1,
-    name: "RemoveAccessControlEntryRecord",
-};
-pub(super) const BROKER_LEADERSHIPS: Kind = Kind {
-    id: 1000,
-    newest: 0,
-    level: 0,
-    name: "BrokerLeadershipsRecord",
-};
+impl Kind {
+    /// Creates a type that has only version 0, and that every cluster may write.
+    const fn new(id: u64, name: &'static str) -> Self {
+        Self {
+            id,
+            newest: 0,
+            level: 0,
+            name,
+        }
+    }
 
-pub(super) const GENERATION: Kind = Kind {
-    id: 1001,
-    newest: 0,
-    level: 0,
-    name: "GenerationRecord",
-};
+    const fn newest(self, newest: u64) -> Self {
+        Self { newest, ..self }
+    }
 
-pub(super) const BUCKET: Kind = Kind {
-    id: 1002,
-    newest: 0,
-    level: 0,
-    name: "BucketRecord",
-};
+    const fn level(self, level: i16) -> Self {
+        Self { level, ..self }
+    }
+}
 
-pub(super) const BROKER_DRAIN: Kind = Kind {
-    id: 1003,
-    newest: 0,
-    level: 1,
-    name: "BrokerDrainRecord",
-};
-
-pub(super) const BALANCE: Kind = Kind {
-    id: 1004,
-    newest: 0,
-    level: 1,
-    name: "BalanceRecord",
-};
-
-pub(super) const BROKER_RETENTION: Kind = Kind {
-    id: 1005,
-    newest: 0,
-    level: HISTORY_LEVEL,
-    name: "BrokerRetentionRecord",
-};
-
-pub(super) const KEPT_TOPIC: Kind = Kind {
-    id: 1006,
-    newest: 0,
-    level: HISTORY_LEVEL,
-    name: "KeptTopicRecord",
-};
-
-pub(super) const RETENTION_HOLD: Kind = Kind {
-    id: 1007,
-    newest: 0,
-    level: HISTORY_LEVEL,
-    name: "RetentionHoldRecord",
-};
-
-pub(super) const HIDE_RECORDS: Kind = Kind {
-    id: 1008,
-    newest: 0,
-    level: HISTORY_LEVEL,
-    name: "HideRecordsRecord",
-};
-
-pub(super) const END_UNDO: Kind = Kind {
-    id: 1009,
-    newest: 0,
-    level: HISTORY_LEVEL,
-    name: "EndUndoRecord",
-};
-
-pub(super) const BROKER_HEALTH: Kind = Kind {
-    id: 1010,
-    newest: 0,
-    level: HISTORY_LEVEL,
-    name: "BrokerHealthRecord",
-};
-
-pub(super) const IMPORT: Kind = Kind {
-    id: 1011,
-    newest: 0,
-    level: HISTORY_LEVEL,
-    name: "ImportRecord",
-};
-
-pub(super) const TOPIC_IMPORT: Kind = Kind {
-    id: 1012,
-    newest: 0,
-    level: HISTORY_LEVEL,
-    name: "TopicImportRecord",
-};
+pub(super) const REGISTER_BROKER: Kind = Kind::new(0, "RegisterBrokerRecord");
+pub(super) const UNREGISTER_BROKER: Kind = Kind::new(1, "UnregisterBrokerRecord");
+pub(super) const TOPIC: Kind = Kind::new(2, "TopicRecord");
+pub(super) const PARTITION: Kind = Kind::new(3, "PartitionRecord").newest(3);
+pub(super) const CONFIG: Kind = Kind::new(4, "ConfigRecord");
+pub(super) const PARTITION_CHANGE: Kind = Kind::new(5, "PartitionChangeRecord").newest(3);
+pub(super) const REMOVE_TOPIC: Kind = Kind::new(9, "RemoveTopicRecord");
+pub(super) const USER_SCRAM_CREDENTIAL: Kind = Kind::new(11, "UserScramCredentialRecord").level(1);
+pub(super) const FEATURE_LEVEL: Kind = Kind::new(12, "FeatureLevelRecord");
+pub(super) const CLIENT_QUOTA: Kind = Kind::new(14, "ClientQuotaRecord").level(1);
+pub(super) const PRODUCER_IDS: Kind = Kind::new(15, "ProducerIdsRecord");
+pub(super) const BROKER_CHANGE: Kind = Kind::new(17, "BrokerRegistrationChangeRecord");
+pub(super) const ACL: Kind = Kind::new(18, "AccessControlEntryRecord").level(1);
+pub(super) const REMOVE_ACL: Kind = Kind::new(19, "RemoveAccessControlEntryRecord").level(1);
+pub(super) const BROKER_LEADERSHIPS: Kind = Kind::new(1000, "BrokerLeadershipsRecord");
+pub(super) const GENERATION: Kind = Kind::new(1001, "GenerationRecord");
+pub(super) const BUCKET: Kind = Kind::new(1002, "BucketRecord");
+pub(super) const BROKER_DRAIN: Kind = Kind::new(1003, "BrokerDrainRecord").level(1);
+pub(super) const BALANCE: Kind = Kind::new(1004, "BalanceRecord").level(1);
+pub(super) const BROKER_RETENTION: Kind =
+    Kind::new(1005, "BrokerRetentionRecord").level(HISTORY_LEVEL);
+pub(super) const KEPT_TOPIC: Kind = Kind::new(1006, "KeptTopicRecord").level(HISTORY_LEVEL);
+pub(super) const RETENTION_HOLD: Kind = Kind::new(1007, "RetentionHoldRecord").level(HISTORY_LEVEL);
+pub(super) const HIDE_RECORDS: Kind = Kind::new(1008, "HideRecordsRecord").level(HISTORY_LEVEL);
+pub(super) const END_UNDO: Kind = Kind::new(1009, "EndUndoRecord").level(HISTORY_LEVEL);
+pub(super) const BROKER_HEALTH: Kind = Kind::new(1010, "BrokerHealthRecord").level(HISTORY_LEVEL);
+pub(super) const IMPORT: Kind = Kind::new(1011, "ImportRecord").level(HISTORY_LEVEL);
+pub(super) const TOPIC_IMPORT: Kind = Kind::new(1012, "TopicImportRecord").level(HISTORY_LEVEL);
 
 pub(super) const KINDS: [Kind; 27] = [
     REGISTER_BROKER,
