@@ -56,6 +56,14 @@ pub enum DecodeError {
     },
 }
 
+impl DecodeError {
+    /// Creates the error for a field with an invalid value.
+    pub(crate) fn value(what: &'static str, value: impl Into<u64>) -> Self {
+        let value = value.into();
+        Self::Value { what, value }
+    }
+}
+
 /// Appends values to a buffer.
 #[derive(Debug, Default)]
 pub(crate) struct Writer {
@@ -93,11 +101,26 @@ impl Writer {
         self.bytes(value.as_bytes());
     }
 
-    pub(crate) fn opt_str(&mut self, value: Option<&str>) {
+    /// Writes whether there is a value, and then the value.
+    pub(crate) fn option<T>(&mut self, value: Option<T>, write: impl FnOnce(T, &mut Self)) {
         self.bool(value.is_some());
         if let Some(value) = value {
-            self.str(value);
+            write(value, self);
         }
+    }
+
+    /// Writes the number of items, and then each item.
+    pub(crate) fn list<T>(
+        &mut self,
+        items: impl ExactSizeIterator<Item = T>,
+        write: impl Fn(T, &mut Self),
+    ) {
+        self.len(items.len());
+        items.for_each(|item| write(item, self));
+    }
+
+    pub(crate) fn opt_str(&mut self, value: Option<&str>) {
+        self.option(value, |value, out| out.str(value));
     }
 
     pub(crate) fn uuid(&mut self, value: Uuid) {
@@ -147,10 +170,7 @@ impl<'a> Reader<'a> {
         match self.u8()? {
             0 => Ok(false),
             1 => Ok(true),
-            value => Err(DecodeError::Value {
-                what: "a boolean",
-                value: value.into(),
-            }),
+            value => Err(DecodeError::value("a boolean", value)),
         }
     }
 
@@ -191,12 +211,38 @@ impl<'a> Reader<'a> {
         std::str::from_utf8(self.bytes()?).map_err(|_| DecodeError::Utf8)
     }
 
+    pub(crate) fn string(&mut self) -> Result<String, DecodeError> {
+        self.str().map(str::to_owned)
+    }
+
+    /// Reads the output of [`Writer::option`].
+    pub(crate) fn option<T>(
+        &mut self,
+        read: impl FnOnce(&mut Self) -> Result<T, DecodeError>,
+    ) -> Result<Option<T>, DecodeError> {
+        self.bool()?.then(|| read(self)).transpose()
+    }
+
+    /// Reads the output of [`Writer::list`].
+    pub(crate) fn list<T, C: FromIterator<T>>(
+        &mut self,
+        read: impl Fn(&mut Self) -> Result<T, DecodeError>,
+    ) -> Result<C, DecodeError> {
+        (0..self.count()?).map(|_| read(self)).collect()
+    }
+
+    /// Reads the protocol id of an enum's variant. `what` describes the enum in errors.
+    pub(crate) fn by_id<T>(
+        &mut self,
+        what: &'static str,
+        from_id: fn(i8) -> Option<T>,
+    ) -> Result<T, DecodeError> {
+        let id = self.u8()?;
+        from_id(id.cast_signed()).ok_or(DecodeError::value(what, id))
+    }
+
     pub(crate) fn opt_str(&mut self) -> Result<Option<&'a str>, DecodeError> {
-        if self.bool()? {
-            self.str().map(Some)
-        } else {
-            Ok(None)
-        }
+        self.option(Self::str)
     }
 
     pub(crate) fn uuid(&mut self) -> Result<Uuid, DecodeError> {

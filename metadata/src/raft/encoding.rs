@@ -33,18 +33,11 @@ pub(crate) fn decode_log_id(from: &mut Reader<'_>) -> Result<LogId, DecodeError>
 }
 
 pub(crate) fn encode_opt_log_id(id: Option<&LogId>, out: &mut Writer) {
-    out.bool(id.is_some());
-    if let Some(id) = id {
-        encode_log_id(id, out);
-    }
+    out.option(id, encode_log_id);
 }
 
 pub(crate) fn decode_opt_log_id(from: &mut Reader<'_>) -> Result<Option<LogId>, DecodeError> {
-    if from.bool()? {
-        decode_log_id(from).map(Some)
-    } else {
-        Ok(None)
-    }
+    from.option(decode_log_id)
 }
 
 pub(crate) fn write_vote(vote: &Vote, out: &mut Writer) {
@@ -106,12 +99,7 @@ pub(crate) fn decode_entry(bytes: &[u8]) -> Result<Entry, DecodeError> {
             EntryPayload::Normal(RecordBatch(decode_records(rest)?))
         }
         MEMBERSHIP => EntryPayload::Membership(decode_membership(&mut from)?),
-        value => {
-            return Err(DecodeError::Value {
-                what: "an entry",
-                value: value.into(),
-            });
-        }
+        value => return Err(DecodeError::value("an entry", value)),
     };
     from.finish()?;
     Ok(Entry { log_id, payload })
@@ -130,14 +118,9 @@ pub(crate) fn decode_stored_membership(
 }
 
 fn encode_membership(membership: &Membership, out: &mut Writer) {
-    let configs = membership.get_joint_config();
-    out.len(configs.len());
-    for config in configs {
-        out.len(config.len());
-        for id in config {
-            out.uvarint(*id);
-        }
-    }
+    out.list(membership.get_joint_config().iter(), |config, out| {
+        out.list(config.iter(), |id, out| out.uvarint(*id));
+    });
     out.len(membership.nodes().count());
     for (id, node) in membership.nodes() {
         out.uvarint(*id);
@@ -146,19 +129,9 @@ fn encode_membership(membership: &Membership, out: &mut Writer) {
 }
 
 fn decode_membership(from: &mut Reader<'_>) -> Result<Membership, DecodeError> {
-    let mut configs = Vec::new();
-    for _ in 0..from.count()? {
-        let mut config = BTreeSet::new();
-        for _ in 0..from.count()? {
-            config.insert(from.uvarint()?);
-        }
-        configs.push(config);
-    }
-    let mut nodes = BTreeMap::new();
-    for _ in 0..from.count()? {
-        let id = from.uvarint()?;
-        nodes.insert(id, BasicNode::new(from.str()?));
-    }
+    let configs: Vec<BTreeSet<u64>> = from.list(|from| from.list(Reader::uvarint))?;
+    let nodes: BTreeMap<u64, BasicNode> =
+        from.list(|from| Ok((from.uvarint()?, BasicNode::new(from.str()?))))?;
     let has_voters = configs.iter().all(|config| !config.is_empty());
     let membership = Membership::new(configs, nodes).ok().filter(|_| has_voters);
     membership.ok_or(DecodeError::Value {

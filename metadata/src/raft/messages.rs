@@ -174,10 +174,9 @@ pub(crate) fn encode_request(target: u64, request: &RaftRequest, out: &mut Write
             write_vote(&request.vote, out);
             encode_opt_log_id(request.prev_log_id.as_ref(), out);
             encode_opt_log_id(request.leader_commit.as_ref(), out);
-            out.len(request.entries.len());
-            for entry in &request.entries {
-                out.bytes(&encode_entry(entry));
-            }
+            out.list(request.entries.iter(), |entry, out| {
+                out.bytes(&encode_entry(entry))
+            });
         }
         RaftRequest::Vote(request) => {
             out.u8(VOTE);
@@ -228,7 +227,7 @@ pub(crate) fn decode_request(mut from: Reader<'_>) -> Result<(u64, RaftRequest),
             let last = decode_opt_log_id(&mut from)?;
             RaftRequest::TransferLeader(TransferLeaderRequest::new(leader, to, last))
         }
-        value => return Err(unknown("a raft request", value)),
+        value => return Err(DecodeError::value("a raft request", value)),
     };
     from.finish()?;
     Ok((target, request))
@@ -245,10 +244,10 @@ fn read_append(from: &mut Reader<'_>) -> Result<Append, DecodeError> {
         let entry = decode_entry(from.bytes()?)?;
         // openraft requires consecutive indexes. A gap would crash the receiving process.
         if next != entry.log_id.index {
-            return Err(DecodeError::Value {
-                what: "the sequence of entries",
-                value: entry.log_id.index,
-            });
+            return Err(DecodeError::value(
+                "the sequence of entries",
+                entry.log_id.index,
+            ));
         }
         next = next.saturating_add(1);
         entries.push(entry);
@@ -332,7 +331,7 @@ pub(crate) fn decode_reply(mut from: Reader<'_>) -> Result<RaftReply, DecodeErro
             PARTIAL => Appended::PartialSuccess(decode_opt_log_id(&mut from)?),
             CONFLICT => Appended::Conflict,
             HIGHER_VOTE => Appended::HigherVote(read_vote(&mut from)?),
-            value => return Err(unknown("the result of an append", value)),
+            value => return Err(DecodeError::value("the result of an append", value)),
         }),
         VOTE => {
             let vote = read_vote(&mut from)?;
@@ -354,20 +353,13 @@ pub(crate) fn decode_reply(mut from: Reader<'_>) -> Result<RaftReply, DecodeErro
                 expected: decode_opt_log_id(&mut from)?,
                 actual: decode_opt_log_id(&mut from)?,
             }),
-            value => return Err(unknown("the result of a leader transfer", value)),
+            value => return Err(DecodeError::value("the result of a leader transfer", value)),
         }),
         REFUSED => RaftReply::Refused(from.str()?.to_owned()),
-        value => return Err(unknown("a raft reply", value)),
+        value => return Err(DecodeError::value("a raft reply", value)),
     };
     from.finish()?;
     Ok(reply)
-}
-
-fn unknown(what: &'static str, value: u8) -> DecodeError {
-    DecodeError::Value {
-        what,
-        value: value.into(),
-    }
 }
 
 #[cfg(test)]

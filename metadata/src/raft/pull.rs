@@ -94,10 +94,10 @@ pub(crate) fn apply_pull_response(response: &[u8], image: &Image) -> Result<Pull
             (place(&sent) > place(image)).then_some(sent)
         }
         value => {
-            return Err(PullError::Decode(DecodeError::Value {
-                what: "a pull response",
-                value: value.into(),
-            }));
+            return Err(PullError::Decode(DecodeError::value(
+                "a pull response",
+                value,
+            )));
         }
     };
     Ok(Pulled {
@@ -113,10 +113,10 @@ fn apply_entries(from: &mut Reader<'_>, image: &Image) -> Result<Option<Image>, 
         let entry = decode_entry(from.bytes()?)?;
         let index = i64::try_from(entry.log_id.index).map_err(|_| DecodeError::Overflow)?;
         if index != offset + 1 {
-            return Err(DecodeError::Value {
-                what: "the sequence of entries",
-                value: entry.log_id.index,
-            });
+            return Err(DecodeError::value(
+                "the sequence of entries",
+                entry.log_id.index,
+            ));
         }
         if let EntryPayload::Normal(batch) = &entry.payload {
             // Skip an inconsistent entry, as the voters did.

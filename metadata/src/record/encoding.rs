@@ -172,15 +172,15 @@ fn decode_fields(kind: &Kind, version: u64, from: &mut Reader<'_>) -> Result<Rec
         }),
         CONFIG => Record::Config(ConfigRecord {
             resource: ConfigResource {
-                kind: decode_resource_type(from)?,
-                name: from.str()?.to_owned(),
+                kind: from.by_id("a config resource type", ConfigResourceType::from_id)?,
+                name: from.string()?,
             },
-            name: from.str()?.to_owned(),
-            value: from.opt_str()?.map(str::to_owned),
+            name: from.string()?,
+            value: from.option(Reader::string)?,
         }),
         CLIENT_QUOTA => Record::ClientQuota(quota::decode(from)?),
         FEATURE_LEVEL => Record::FeatureLevel(FeatureLevelRecord {
-            name: from.str()?.to_owned(),
+            name: from.string()?,
             level: from.i16()?,
         }),
         UNREGISTER_BROKER => Record::UnregisterBroker(UnregisterBrokerRecord {
@@ -189,7 +189,7 @@ fn decode_fields(kind: &Kind, version: u64, from: &mut Reader<'_>) -> Result<Rec
         }),
         BUCKET => Record::Bucket(BucketRecord {
             id: from.uuid()?,
-            url: from.str()?.to_owned(),
+            url: from.string()?,
         }),
         GENERATION => Record::Generation(GenerationRecord {
             generation: from.uvarint()?,
@@ -223,69 +223,51 @@ fn encode_broker(it: &RegisterBrokerRecord, out: &mut Writer) {
     out.varint(it.broker_id.0.into());
     out.varint(it.broker_epoch);
     out.uuid(it.incarnation_id);
-    out.len(it.listeners.len());
-    for listener in &it.listeners {
+    out.list(it.listeners.iter(), |listener, out| {
         out.str(&listener.name);
         out.str(&listener.host);
         out.uvarint(listener.port.into());
         out.varint(listener.security_protocol.id().into());
-    }
+    });
     out.opt_str(it.rack.as_deref());
     out.bool(it.fenced);
-    out.len(it.log_dirs.len());
-    for dir in &it.log_dirs {
-        out.uuid(*dir);
-    }
-    out.len(it.features.len());
-    for feature in &it.features {
+    out.list(it.log_dirs.iter(), |dir, out| out.uuid(*dir));
+    out.list(it.features.iter(), |feature, out| {
         out.str(&feature.name);
         out.varint(feature.min.into());
         out.varint(feature.max.into());
-    }
+    });
 }
 
 fn decode_broker(from: &mut Reader<'_>) -> Result<RegisterBrokerRecord, DecodeError> {
-    let broker_id = BrokerId(from.i32()?);
-    let broker_epoch = from.varint()?;
-    let incarnation_id = from.uuid()?;
-    let mut listeners = Vec::new();
-    for _ in 0..from.count()? {
-        listeners.push(Listener {
-            name: from.str()?.to_owned(),
-            host: from.str()?.to_owned(),
-            port: u16::try_from(from.uvarint()?).map_err(|_| DecodeError::Overflow)?,
-            security_protocol: {
-                let id = from.i16()?;
-                SecurityProtocol::from_id(id).ok_or(DecodeError::Value {
-                    what: "a security protocol",
-                    value: u64::from(id.cast_unsigned()),
-                })?
-            },
-        });
-    }
-    let rack = from.opt_str()?.map(str::to_owned);
-    let fenced = from.bool()?;
-    let mut log_dirs = Vec::new();
-    for _ in 0..from.count()? {
-        log_dirs.push(from.uuid()?);
-    }
-    let mut features = Vec::new();
-    for _ in 0..from.count()? {
-        features.push(SupportedFeature {
-            name: from.str()?.to_owned(),
-            min: from.i16()?,
-            max: from.i16()?,
-        });
-    }
     Ok(RegisterBrokerRecord {
-        broker_id,
-        broker_epoch,
-        incarnation_id,
-        listeners,
-        rack,
-        fenced,
-        log_dirs,
-        features,
+        broker_id: BrokerId(from.i32()?),
+        broker_epoch: from.varint()?,
+        incarnation_id: from.uuid()?,
+        listeners: from.list(decode_listener)?,
+        rack: from.option(Reader::string)?,
+        fenced: from.bool()?,
+        log_dirs: from.list(Reader::uuid)?,
+        features: from.list(|from| {
+            Ok(SupportedFeature {
+                name: from.string()?,
+                min: from.i16()?,
+                max: from.i16()?,
+            })
+        })?,
+    })
+}
+
+fn decode_listener(from: &mut Reader<'_>) -> Result<Listener, DecodeError> {
+    Ok(Listener {
+        name: from.string()?,
+        host: from.string()?,
+        port: u16::try_from(from.uvarint()?).map_err(|_| DecodeError::Overflow)?,
+        security_protocol: {
+            let id = from.i16()?;
+            let unknown = DecodeError::value("a security protocol", id.cast_unsigned());
+            SecurityProtocol::from_id(id).ok_or(unknown)?
+        },
     })
 }
 
@@ -311,19 +293,8 @@ fn from_tri_state(value: u8) -> Result<Option<bool>, DecodeError> {
         0 => Ok(None),
         1 => Ok(Some(false)),
         2 => Ok(Some(true)),
-        value => Err(DecodeError::Value {
-            what: "an optional boolean",
-            value: value.into(),
-        }),
+        value => Err(DecodeError::value("an optional boolean", value)),
     }
-}
-
-fn decode_resource_type(from: &mut Reader<'_>) -> Result<ConfigResourceType, DecodeError> {
-    let id = from.u8()?;
-    ConfigResourceType::from_id(id.cast_signed()).ok_or(DecodeError::Value {
-        what: "a config resource type",
-        value: id.into(),
-    })
 }
 
 #[cfg(test)]

@@ -18,25 +18,15 @@ pub(super) fn encode(Acl { pattern, entry }: &Acl, out: &mut Writer) {
 
 pub(super) fn decode(from: &mut Reader<'_>) -> Result<Acl, DecodeError> {
     let pattern = ResourcePattern {
-        kind: by_id(from, "a resource type", ResourceType::from_id)?,
-        pattern_type: by_id(from, "a pattern type", PatternType::from_id)?,
-        name: from.str()?.to_owned(),
+        kind: from.by_id("a resource type", ResourceType::from_id)?,
+        pattern_type: from.by_id("a pattern type", PatternType::from_id)?,
+        name: from.string()?,
     };
     let entry = AclEntry {
-        principal: from.str()?.to_owned(),
-        host: from.str()?.to_owned(),
-        operation: by_id(from, "an ACL operation", AclOperation::from_id)?,
-        permission: by_id(from, "a permission type", Permission::from_id)?,
+        principal: from.string()?,
+        host: from.string()?,
+        operation: from.by_id("an ACL operation", AclOperation::from_id)?,
+        permission: from.by_id("a permission type", Permission::from_id)?,
     };
     Ok(Acl { pattern, entry })
-}
-
-fn by_id<T>(
-    from: &mut Reader<'_>,
-    what: &'static str,
-    from_id: fn(i8) -> Option<T>,
-) -> Result<T, DecodeError> {
-    let id = from.u8()?;
-    let value = id.into();
-    from_id(id.cast_signed()).ok_or(DecodeError::Value { what, value })
 }

@@ -12,14 +12,12 @@ pub(super) fn encode(it: &BrokerHealthRecord, out: &mut Writer) {
     out.bool(it.health.is_disk_hanging);
     out.bool(it.health.has_no_bucket);
     out.bool(it.health.is_unreachable);
-    out.bool(it.health.on_bad_disks.is_some());
-    if let Some(partitions) = &it.health.on_bad_disks {
-        out.len(partitions.len());
-        for (topic_id, index) in partitions {
+    out.option(it.health.on_bad_disks.as_ref(), |partitions, out| {
+        out.list(partitions.iter(), |(topic_id, index), out| {
             out.uuid(topic_id.0);
             out.varint((*index).into());
-        }
-    }
+        });
+    });
 }
 
 pub(super) fn decode(from: &mut Reader<'_>) -> Result<BrokerHealthRecord, DecodeError> {
@@ -31,14 +29,11 @@ pub(super) fn decode(from: &mut Reader<'_>) -> Result<BrokerHealthRecord, Decode
             is_disk_hanging: from.bool()?,
             has_no_bucket: from.bool()?,
             is_unreachable: from.bool()?,
-            on_bad_disks: match from.bool()? {
-                false => None,
-                true => Some(
-                    (0..from.count()?)
-                        .map(|_| Ok((TopicId(from.uuid()?), from.i32()?)))
-                        .collect::<Result<_, DecodeError>>()?,
-                ),
-            },
+            on_bad_disks: from.option(|from| from.list(decode_partition))?,
         },
     })
+}
+
+fn decode_partition(from: &mut Reader<'_>) -> Result<(TopicId, i32), DecodeError> {
+    Ok((TopicId(from.uuid()?), from.i32()?))
 }

@@ -27,16 +27,12 @@ pub(super) fn encode_topic(it: &KeptTopicRecord, out: &mut Writer) {
     out.str(it.name.as_str());
     out.uuid(it.source.unwrap_or(TopicId::ZERO).0);
     encode_window(it.window, out);
-    out.len(it.configs.len());
-    for (name, value) in &it.configs {
+    out.list(it.configs.iter(), |(name, value), out| {
         out.str(name);
         out.str(value);
-    }
+    });
     out.varint(it.replication_factor.into());
-    out.len(it.leader_epochs.len());
-    for epoch in &it.leader_epochs {
-        out.varint((*epoch).into());
-    }
+    out.list(it.leader_epochs.iter(), |it, out| out.varint((*it).into()));
 }
 
 pub(super) fn decode_topic(from: &mut Reader<'_>) -> Decoded<KeptTopicRecord> {
@@ -45,13 +41,9 @@ pub(super) fn decode_topic(from: &mut Reader<'_>) -> Decoded<KeptTopicRecord> {
         name: TopicName::new(from.str()?).map_err(|_| DecodeError::TopicName)?,
         source: Some(TopicId(from.uuid()?)).filter(|id| !id.is_zero()),
         window: decode_window(from)?,
-        configs: (0..from.count()?)
-            .map(|_| Ok((from.str()?.to_owned(), from.str()?.to_owned())))
-            .collect::<Decoded<_>>()?,
+        configs: from.list(|from| Ok((from.string()?, from.string()?)))?,
         replication_factor: from.i32()?,
-        leader_epochs: (0..from.count()?)
-            .map(|_| from.i32())
-            .collect::<Decoded<_>>()?,
+        leader_epochs: from.list(Reader::i32)?,
     })
 }
 

@@ -15,8 +15,7 @@ pub(super) fn encode(record: Option<&ImportRecord>, out: &mut Writer) {
     out.str(&it.servers);
     out.str(&it.cluster_id);
     encode_pairs(&it.patterns, out);
-    out.len(it.ended.len());
-    it.ended.iter().for_each(|name| out.str(name));
+    out.list(it.ended.iter(), |name, out| out.str(name));
     out.bool(it.copies_acls);
     out.bool(it.copies_groups);
     out.uvarint(it.bytes_per_second);
@@ -28,12 +27,10 @@ pub(super) fn decode(from: &mut Reader<'_>) -> Decoded<Option<Box<ImportRecord>>
         return Ok(None);
     }
     Ok(Some(Box::new(ImportRecord {
-        servers: from.str()?.to_owned(),
-        cluster_id: from.str()?.to_owned(),
+        servers: from.string()?,
+        cluster_id: from.string()?,
         patterns: decode_pairs(from)?,
-        ended: (0..from.count()?)
-            .map(|_| Ok(from.str()?.to_owned()))
-            .collect::<Decoded<_>>()?,
+        ended: from.list(Reader::string)?,
         copies_acls: from.bool()?,
         copies_groups: from.bool()?,
         bytes_per_second: from.uvarint()?,
@@ -48,14 +45,12 @@ pub(super) fn encode_topic(id: TopicId, import: Option<&TopicImport>, out: &mut 
     out.str(&it.cluster_id);
     out.uuid(it.source_id.0);
     out.varint(it.since_ms);
-    out.len(it.starts.len());
-    it.starts.iter().for_each(|offset| out.varint(*offset));
+    out.list(it.starts.iter(), |offset, out| out.varint(*offset));
     encode_pairs(&it.settings, out);
-    out.len(it.stops.len());
-    for (index, reason) in &it.stops {
+    out.list(it.stops.iter(), |(index, reason), out| {
         out.varint((*index).into());
         out.str(reason);
-    }
+    });
     out.bool(it.is_cancelled);
 }
 
@@ -65,32 +60,25 @@ pub(super) fn decode_topic(from: &mut Reader<'_>) -> Decoded<Option<Box<TopicImp
         return Ok(None);
     }
     Ok(Some(Box::new(TopicImport {
-        cluster_id: from.str()?.to_owned(),
+        cluster_id: from.string()?,
         source_id: TopicId(from.uuid()?),
         since_ms: from.varint()?,
-        starts: (0..from.count()?)
-            .map(|_| from.varint())
-            .collect::<Decoded<_>>()?,
+        starts: from.list(Reader::varint)?,
         settings: decode_pairs(from)?,
-        stops: (0..from.count()?)
-            .map(|_| Ok((from.i32()?, from.str()?.to_owned())))
-            .collect::<Decoded<_>>()?,
+        stops: from.list(|from| Ok((from.i32()?, from.string()?)))?,
         is_cancelled: from.bool()?,
     })))
 }
 
 fn encode_pairs(pairs: &BTreeMap<String, String>, out: &mut Writer) {
-    out.len(pairs.len());
-    for (name, value) in pairs {
+    out.list(pairs.iter(), |(name, value), out| {
         out.str(name);
         out.str(value);
-    }
+    });
 }
 
 fn decode_pairs(from: &mut Reader<'_>) -> Decoded<BTreeMap<String, String>> {
-    (0..from.count()?)
-        .map(|_| Ok((from.str()?.to_owned(), from.str()?.to_owned())))
-        .collect()
+    from.list(|from| Ok((from.string()?, from.string()?)))
 }
 
 #[cfg(test)]

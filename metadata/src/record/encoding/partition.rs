@@ -79,14 +79,11 @@ pub(super) fn decode(version: u64, from: &mut Reader<'_>) -> Result<PartitionRec
 pub(super) fn encode_change(record: &PartitionChangeRecord, out: &mut Writer) {
     out.uuid(record.topic_id.0);
     out.varint(record.partition.into());
-    encode_opt_list(record.replicas.as_ref(), out);
-    encode_opt_list(record.isr.as_ref(), out);
-    out.bool(record.leader.is_some());
-    if let Some(leader) = record.leader {
-        encode_leader(leader, out);
-    }
+    out.option(record.replicas.as_ref(), encode_list);
+    out.option(record.isr.as_ref(), encode_list);
+    out.option(record.leader, encode_leader);
     if change_version(record) >= 2 {
-        encode_opt_list(record.eligible.as_ref(), out);
+        out.option(record.eligible.as_ref(), encode_list);
     }
     if change_version(record) >= 3 {
         out.bool(record.is_unclean);
@@ -102,34 +99,28 @@ pub(super) fn decode_change(
     from: &mut Reader<'_>,
 ) -> Result<PartitionChangeRecord, DecodeError> {
     let mut record = PartitionChangeRecord::of(TopicId(from.uuid()?), from.i32()?);
-    record.replicas = decode_opt_list(from)?;
-    record.isr = decode_opt_list(from)?;
-    if from.bool()? {
-        record.leader = Some(decode_leader(from)?);
-    }
+    record.replicas = from.option(decode_list)?;
+    record.isr = from.option(decode_list)?;
+    record.leader = from.option(decode_leader)?;
     if version >= 1 {
-        record.eligible = decode_opt_list(from)?;
+        record.eligible = from.option(decode_list)?;
     }
     if version == 1 {
         // Skip an obsolete field: the list of replicas that may have lost records.
-        decode_opt_list(from)?;
+        from.option(decode_list)?;
     }
     if version >= 3 {
         record.is_unclean = from.bool()?;
-        record.reassignment = from
-            .bool()?
-            .then(|| decode_reassignment(from))
-            .transpose()?;
+        record.reassignment = from.option(decode_reassignment)?;
     }
     Ok(record)
 }
 
 fn encode_reassignment(reassignment: Option<&Reassignment>, out: &mut Writer) {
-    out.bool(reassignment.is_some());
-    if let Some(reassignment) = reassignment {
+    out.option(reassignment, |reassignment, out| {
         encode_list(&reassignment.original, out);
         encode_list(&reassignment.target, out);
-    }
+    });
 }
 
 fn decode_reassignment(from: &mut Reader<'_>) -> Result<Option<Box<Reassignment>>, DecodeError> {
@@ -143,33 +134,11 @@ fn decode_reassignment(from: &mut Reader<'_>) -> Result<Option<Box<Reassignment>
 }
 
 fn encode_list(list: &BrokerList, out: &mut Writer) {
-    out.len(list.len());
-    for id in list.iter() {
-        out.varint(id.0.into());
-    }
+    out.list(list.iter(), |id, out| out.varint(id.0.into()));
 }
 
 fn decode_list(from: &mut Reader<'_>) -> Result<BrokerList, DecodeError> {
-    let count = from.count()?;
-    (0..count)
-        .map(|_| from.i32().map(BrokerId))
-        .collect::<Result<Vec<_>, _>>()
-        .map(Into::into)
-}
-
-fn encode_opt_list(list: Option<&BrokerList>, out: &mut Writer) {
-    out.bool(list.is_some());
-    if let Some(list) = list {
-        encode_list(list, out);
-    }
-}
-
-fn decode_opt_list(from: &mut Reader<'_>) -> Result<Option<BrokerList>, DecodeError> {
-    if from.bool()? {
-        decode_list(from).map(Some)
-    } else {
-        Ok(None)
-    }
+    from.list(|from| from.i32().map(BrokerId))
 }
 
 /// Encodes "no leader" as -1, as Kafka does.
