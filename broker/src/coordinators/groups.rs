@@ -313,7 +313,7 @@ impl GroupCoordinators {
     #[cfg(test)]
     pub(crate) fn tick(&self) {
         for shard in self.shards.all() {
-            shard.call(GroupShard::on_tick);
+            shard.call(strandline_coordinator::Machine::on_tick);
         }
     }
 

@@ -222,7 +222,7 @@ impl TransactionCoordinators {
     #[cfg(test)]
     pub(crate) fn tick(&self) {
         for shard in self.all() {
-            shard.call(TransactionShard::on_tick);
+            shard.call(strandline_coordinator::Machine::on_tick);
         }
     }
 

@@ -3,8 +3,9 @@
 //!
 //! A [`GroupShard`] takes requests and the current time. It returns [`Effects`]: responses to send,
 //! records to append and the next deadline. The caller appends the records and reports the result
-//! with [`GroupShard::on_append_result`]. That call returns the responses that were waiting for the
-//! append. After a failover, a [`Loader`] rebuilds the state from the partition.
+//! with [`on_append_result`](strandline_coordinator::Machine::on_append_result). That call returns
+//! the responses that were waiting for the append. After a failover, a [`Loader`] rebuilds the
+//! state from the partition.
 //!
 //! Rules: G-1…G-82, N-1…N-30, SG-1…SG-12, T-20…T-23, T-43.
 
@@ -18,7 +19,6 @@ mod group;
 mod id_source;
 mod invariants;
 mod load;
-mod machine;
 mod offsets;
 mod query;
 mod records;

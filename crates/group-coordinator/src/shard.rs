@@ -35,7 +35,7 @@ use crate::share::{self, StateOrder};
 use crate::share_requests;
 use crate::staged::Staged;
 use crate::timers::{TimerKey, Timers};
-use strandline_coordinator::{AppendError, AppendToken, MAX_TEXT_BYTES, Now, RequestId};
+use strandline_coordinator::{AppendError, AppendToken, MAX_TEXT_BYTES, Machine, Now, RequestId};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Phase {
@@ -127,41 +127,6 @@ impl GroupShard {
         self.finish(effects)
     }
 
-    /// Drops all state after leadership has moved. Pending and later requests fail with
-    /// NOT_COORDINATOR. The results of appends that are still in progress are ignored.
-    pub fn unload(&mut self) -> Effects {
-        let mut effects = Effects::default();
-        let refused = self
-            .staged
-            .drain()
-            .filter_map(|mut change| change.refuse(AppendError::NotLeaderOrFollower));
-        effects.replies.extend(refused);
-        let mut groups = std::mem::take(&mut self.groups);
-        let (_, mut context) = self.split(0, &mut effects);
-        for group in groups.values_mut() {
-            let error = GroupError::NotCoordinator;
-            group.writer.fail_replies(error, &mut context);
-            if let Protocol::Share(share) = &mut group.protocol {
-                share.orders.fail_request(error, context.effects);
-            }
-            let classic = group.classic_mut().into_iter();
-            for member in classic.flat_map(|classic| classic.members.values_mut()) {
-                context.fail_parked(member, error);
-            }
-        }
-        self.timers.clear();
-        self.orders.clear();
-        self.open_transactions.clear();
-        self.deleted_while_loading.clear();
-        self.phase = Phase::NotCoordinator;
-        self.finish(effects)
-    }
-
-    /// Returns true between [`Self::start`] and [`Self::unload`].
-    pub fn is_active(&self) -> bool {
-        self.phase == Phase::Active
-    }
-
     /// Replaces the settings. Existing deadlines do not change.
     pub fn set_config(&mut self, config: GroupConfig) {
         self.config = config;
@@ -179,33 +144,6 @@ impl GroupShard {
         self.finish(effects)
     }
 
-    /// Handles the result of an append. The caller reports each token once, in any order. Changes
-    /// are applied in log order.
-    pub fn on_append_result(
-        &mut self,
-        token: AppendToken,
-        result: Result<(), AppendError>,
-        now: Now,
-    ) -> Effects {
-        let now_ms = self.begin(now);
-        let mut effects = Effects::default();
-        self.staged.resolve(token, result);
-        while let Some((token, change, result)) = self.staged.pop_resolved() {
-            self.apply(token, change, result, now_ms, &mut effects);
-        }
-        if let Err(error) = result {
-            // Changes are applied in log order, so this one may wait a long time for earlier
-            // appends. The error response does not need to wait.
-            self.fail_early(token, error, now_ms, &mut effects);
-        }
-        self.finish(effects)
-    }
-
-    /// Takes the orders of share groups. The caller does this after each call that returns effects.
-    pub fn take_orders(&mut self) -> Vec<StateOrder> {
-        std::mem::take(&mut self.orders)
-    }
-
     /// Handles the result of an order, which the caller reports once. A change in `failed` may have
     /// taken effect.
     pub fn on_state_result(
@@ -221,45 +159,6 @@ impl GroupShard {
                 share.on_state_result(order, failed, context);
             }
         });
-        self.finish(effects)
-    }
-
-    /// Handles all timers that are due.
-    pub fn on_tick(&mut self, now: Now) -> Effects {
-        let now_ms = self.begin(now);
-        let mut effects = Effects::default();
-        while let Some(key) = self.timers.pop_due() {
-            match key {
-                TimerKey::Join(id) => {
-                    self.with_classic(&id, now_ms, &mut effects, on_join_timer);
-                }
-                TimerKey::Sync(id) => {
-                    self.with_classic(&id, now_ms, &mut effects, on_sync_timer);
-                }
-                TimerKey::Member(id, member_id) | TimerKey::Step(id, member_id) => {
-                    self.with_group(&id, now_ms, &mut effects, |group, context| {
-                        match &mut group.protocol {
-                            Protocol::Classic(it) => on_member_timer(it, context, &member_id),
-                            Protocol::Consumer(consumer) => {
-                                tracing::info!(group = %id, member = %member_id, "removed a member that missed its session timeout or rebalance timeout");
-                                consumer.remove(&[member_id], context);
-                            }
-                            Protocol::Share(share) => {
-                                tracing::info!(group = %id, member = %member_id, "removed a member that missed its session timeout");
-                                share.remove(&member_id, context);
-                            }
-                        }
-                    });
-                }
-                TimerKey::Rewrite(id) => {
-                    self.with_group(&id, now_ms, &mut effects, Group::start_round);
-                }
-                TimerKey::Order(id) => {
-                    self.with_group(&id, now_ms, &mut effects, |_, _| ());
-                }
-                TimerKey::OffsetExpiry => self.expire_offsets(now_ms, &mut effects),
-            }
-        }
         self.finish(effects)
     }
 
@@ -421,5 +320,119 @@ impl GroupShard {
     fn finish(&self, mut effects: Effects) -> Effects {
         effects.next_deadline_ms = self.timers.next_deadline_ms();
         effects
+    }
+}
+
+impl Machine for GroupShard {
+    type Reply = Reply;
+    type Order = StateOrder;
+
+    fn is_active(&self) -> bool {
+        self.phase == Phase::Active
+    }
+
+    /// Drops all state after leadership has moved. Pending and later requests fail with
+    /// NOT_COORDINATOR. The results of appends that are still in progress are ignored.
+    fn unload(&mut self) -> Effects {
+        let mut effects = Effects::default();
+        let refused = self
+            .staged
+            .drain()
+            .filter_map(|mut change| change.refuse(AppendError::NotLeaderOrFollower));
+        effects.replies.extend(refused);
+        let mut groups = std::mem::take(&mut self.groups);
+        let (_, mut context) = self.split(0, &mut effects);
+        for group in groups.values_mut() {
+            let error = GroupError::NotCoordinator;
+            group.writer.fail_replies(error, &mut context);
+            if let Protocol::Share(share) = &mut group.protocol {
+                share.orders.fail_request(error, context.effects);
+            }
+            let classic = group.classic_mut().into_iter();
+            for member in classic.flat_map(|classic| classic.members.values_mut()) {
+                context.fail_parked(member, error);
+            }
+        }
+        self.timers.clear();
+        self.orders.clear();
+        self.open_transactions.clear();
+        self.deleted_while_loading.clear();
+        self.phase = Phase::NotCoordinator;
+        self.finish(effects)
+    }
+
+    fn on_tick(&mut self, now: Now) -> Effects {
+        let now_ms = self.begin(now);
+        let mut effects = Effects::default();
+        while let Some(key) = self.timers.pop_due() {
+            match key {
+                TimerKey::Join(id) => {
+                    self.with_classic(&id, now_ms, &mut effects, on_join_timer);
+                }
+                TimerKey::Sync(id) => {
+                    self.with_classic(&id, now_ms, &mut effects, on_sync_timer);
+                }
+                TimerKey::Member(id, member_id) | TimerKey::Step(id, member_id) => {
+                    self.with_group(&id, now_ms, &mut effects, |group, context| {
+                        match &mut group.protocol {
+                            Protocol::Classic(it) => on_member_timer(it, context, &member_id),
+                            Protocol::Consumer(consumer) => {
+                                tracing::info!(group = %id, member = %member_id, "removed a member that missed its session timeout or rebalance timeout");
+                                consumer.remove(&[member_id], context);
+                            }
+                            Protocol::Share(share) => {
+                                tracing::info!(group = %id, member = %member_id, "removed a member that missed its session timeout");
+                                share.remove(&member_id, context);
+                            }
+                        }
+                    });
+                }
+                TimerKey::Rewrite(id) => {
+                    self.with_group(&id, now_ms, &mut effects, Group::start_round);
+                }
+                TimerKey::Order(id) => {
+                    self.with_group(&id, now_ms, &mut effects, |_, _| ());
+                }
+                TimerKey::OffsetExpiry => self.expire_offsets(now_ms, &mut effects),
+            }
+        }
+        self.finish(effects)
+    }
+
+    /// Handles the result of an append. The caller reports each token once, in any order. Changes
+    /// are applied in log order.
+    fn on_append_result(
+        &mut self,
+        token: AppendToken,
+        result: Result<(), AppendError>,
+        now: Now,
+    ) -> Effects {
+        let now_ms = self.begin(now);
+        let mut effects = Effects::default();
+        self.staged.resolve(token, result);
+        while let Some((token, change, result)) = self.staged.pop_resolved() {
+            self.apply(token, change, result, now_ms, &mut effects);
+        }
+        if let Err(error) = result {
+            // Changes are applied in log order, so this one may wait a long time for earlier
+            // appends. The error response does not need to wait.
+            self.fail_early(token, error, now_ms, &mut effects);
+        }
+        self.finish(effects)
+    }
+
+    /// Handles an append that has no result after `offsets.commit.timeout.ms`. Waiting requests
+    /// fail with COORDINATOR_NOT_AVAILABLE (G-70). The caller must still report the result to
+    /// [`Self::on_append_result`].
+    fn on_append_timeout(&mut self, token: AppendToken, now: Now) -> Effects {
+        let now_ms = self.begin(now);
+        let mut effects = Effects::default();
+        self.fail_early(token, AppendError::RequestTimedOut, now_ms, &mut effects);
+        self.finish(effects)
+    }
+
+    /// Takes the orders of share groups. The caller does this after each call that returns effects.
+    fn take_orders(&mut self) -> Vec<StateOrder> {
+        std::mem::take(&mut self.orders)
     }
 }

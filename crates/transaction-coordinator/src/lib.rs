@@ -3,7 +3,7 @@
 //!
 //! A [`TransactionShard`] takes requests and the current time. It returns [`Effects`]: responses to
 //! send, records to append and the next deadline. The caller appends the records and reports the
-//! result with [`TransactionShard::on_append_result`].
+//! result with [`on_append_result`](strandline_coordinator::Machine::on_append_result).
 //!
 //! When a transaction ends, the shard also queues [`Order`]s with the [`Markers`] for its
 //! partitions. The caller retries each marker until it is written and then calls
@@ -21,7 +21,6 @@ mod decide;
 mod error;
 mod invariants;
 mod load;
-mod machine;
 mod marker;
 mod query;
 mod records;

@@ -9,7 +9,7 @@ mod scan;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use strandline_coordinator::{AppendToken, Now, Producer, RequestId, Timers};
+use strandline_coordinator::{AppendError, AppendToken, Machine, Now, Producer, RequestId, Timers};
 use strandline_types::{ProducerId, TopicPartition};
 
 use crate::config::TransactionConfig;
@@ -132,32 +132,6 @@ impl TransactionShard {
         self.finish(effects)
     }
 
-    /// Drops all state after leadership has moved. Pending and later requests fail with
-    /// NOT_COORDINATOR. The results of appends and markers that are still in progress are ignored.
-    pub fn unload(&mut self) -> Effects {
-        let mut effects = Effects::default();
-        for change in std::mem::take(&mut self.staged).into_values() {
-            if let Change::Update {
-                response: Some((request, reply)),
-                ..
-            } = change
-            {
-                let refused = error_reply(&reply, TransactionError::NotCoordinator);
-                effects.reply(request, refused);
-            }
-        }
-        self.entries.clear();
-        self.timers.clear();
-        self.orders.clear();
-        self.phase = Phase::NotCoordinator;
-        self.finish(effects)
-    }
-
-    /// Returns true between [`Self::start`] and [`Self::unload`].
-    pub fn is_active(&self) -> bool {
-        self.phase == Phase::Active
-    }
-
     /// Returns true if the shard is active and has no pending appends or prepared transactions.
     pub fn is_settled(&self) -> bool {
         self.is_active() && !self.entries.values().any(Entry::is_busy)
@@ -172,11 +146,6 @@ impl TransactionShard {
     /// Replaces the settings. Existing deadlines do not change.
     pub fn set_config(&mut self, config: TransactionConfig) {
         self.config = config;
-    }
-
-    /// Takes the work that earlier calls queued for the caller.
-    pub fn take_orders(&mut self) -> Vec<Order> {
-        std::mem::take(&mut self.orders)
     }
 
     /// Returns the next deadline, as in [`Effects::next_deadline_ms`].
@@ -373,6 +342,77 @@ impl TransactionShard {
 
     pub(crate) fn is_staged(&self, token: AppendToken) -> bool {
         self.staged.contains_key(&token)
+    }
+}
+
+impl Machine for TransactionShard {
+    type Reply = Reply;
+    type Order = Order;
+
+    fn is_active(&self) -> bool {
+        self.phase == Phase::Active
+    }
+
+    /// Drops all state after leadership has moved. Pending and later requests fail with
+    /// NOT_COORDINATOR. The results of appends and markers that are still in progress are ignored.
+    fn unload(&mut self) -> Effects {
+        let mut effects = Effects::default();
+        for change in std::mem::take(&mut self.staged).into_values() {
+            if let Change::Update {
+                response: Some((request, reply)),
+                ..
+            } = change
+            {
+                let refused = error_reply(&reply, TransactionError::NotCoordinator);
+                effects.reply(request, refused);
+            }
+        }
+        self.entries.clear();
+        self.timers.clear();
+        self.orders.clear();
+        self.phase = Phase::NotCoordinator;
+        self.finish(effects)
+    }
+
+    fn on_tick(&mut self, now: Now) -> Effects {
+        let now_ms = self.begin(now);
+        let mut effects = Effects::default();
+        while let Some(key) = self.timers.pop_due() {
+            match key {
+                TimerKey::AbortScan => self.abort_timed_out(now_ms, &mut effects),
+                TimerKey::ExpiryScan => self.expire(now_ms, &mut effects),
+                TimerKey::Complete(id) => self.complete(&id, now_ms, &mut effects),
+            }
+        }
+        self.finish(effects)
+    }
+
+    /// Handles the result of an append. The caller reports each token once, in any order.
+    fn on_append_result(
+        &mut self,
+        token: AppendToken,
+        result: Result<(), AppendError>,
+        now: Now,
+    ) -> Effects {
+        let now_ms = self.begin(now);
+        let mut effects = Effects::default();
+        // Unknown tokens are ignored, for example those from before the shard was unloaded.
+        match self.staged.remove(&token) {
+            None => {}
+            Some(Change::Update { id, next, response }) => {
+                self.apply(&id, *next, response, result, now_ms, &mut effects);
+            }
+            Some(Change::Expire { ids }) => self.finish_expiry(&ids, result),
+        }
+        self.finish(effects)
+    }
+
+    fn on_append_timeout(&mut self, token: AppendToken, now: Now) -> Effects {
+        self.on_append_result(token, Err(AppendError::RequestTimedOut), now)
+    }
+
+    fn take_orders(&mut self) -> Vec<Order> {
+        std::mem::take(&mut self.orders)
     }
 }
 

@@ -6,6 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use strandline_coordinator::Machine;
 use strandline_group_coordinator::{GroupShard, StateChange, StateOrder};
 use strandline_share::{ShareKey, StateRequest};
 

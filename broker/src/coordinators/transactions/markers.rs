@@ -17,7 +17,7 @@ use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
-use strandline_coordinator::{AppendError, TransactionEnd};
+use strandline_coordinator::{AppendError, Machine, TransactionEnd};
 use strandline_env::{Clock, Shutdown};
 use strandline_hosting::{Appender, PartitionError, ReplicaManager};
 use strandline_metadata::Metadata;

@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use strandline_coordinator::RequestId;
+use strandline_coordinator::{Machine, RequestId};
 
 use super::GroupShard;
 use crate::classic::ClassicGroup;

@@ -9,7 +9,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use strandline_coordinator::{AppendError, AppendToken, Now};
+use strandline_coordinator::{AppendError, AppendToken};
 
 use super::GroupShard;
 use crate::classic::{fail_static_rejoin, finish_assignment};
@@ -17,16 +17,6 @@ use crate::reply::Effects;
 use crate::staged::{Change, Removal};
 
 impl GroupShard {
-    /// Handles an append that has no result after `offsets.commit.timeout.ms`. Waiting requests
-    /// fail with COORDINATOR_NOT_AVAILABLE (G-70). The caller must still report the result to
-    /// [`Self::on_append_result`].
-    pub fn on_append_timeout(&mut self, token: AppendToken, now: Now) -> Effects {
-        let now_ms = self.begin(now);
-        let mut effects = Effects::default();
-        self.fail_early(token, AppendError::RequestTimedOut, now_ms, &mut effects);
-        self.finish(effects)
-    }
-
     pub(super) fn fail_early(
         &mut self,
         token: AppendToken,

@@ -7,7 +7,7 @@ use std::fmt::Write as _;
 use bytes::Bytes;
 use strandline_coordinator::testing::{self, Period};
 use strandline_coordinator::{
-    Append, AppendBatch, AppendError, CoordinatorRecord, Now, RequestId, TransactionEnd,
+    Append, AppendBatch, AppendError, CoordinatorRecord, Machine, Now, RequestId, TransactionEnd,
 };
 use strandline_group_coordinator::{
     DeleteGroupRequest, Effects, FetchedOffset, GroupConfig, GroupDescription, GroupError,

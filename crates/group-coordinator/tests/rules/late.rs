@@ -1,7 +1,7 @@
 //! Tests of appends whose result arrives after `offsets.commit.timeout.ms`. The request fails at
 //! the timeout, but the state in memory must still match the log.
 
-use strandline_coordinator::{AppendError, Producer, RequestId, TransactionEnd};
+use strandline_coordinator::{AppendError, Machine, Producer, RequestId, TransactionEnd};
 use strandline_group_coordinator::{
     DeleteGroupRequest, GroupError, GroupState, OffsetFetchQuery, Reply, Request,
     TxnOffsetCommitRequest,

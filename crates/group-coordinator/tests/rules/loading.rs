@@ -1,6 +1,6 @@
 //! Tests of loading, failover and unloading (G-40, G-71).
 
-use strandline_coordinator::{CoordinatorRecord, Now, RecordError, RequestId};
+use strandline_coordinator::{CoordinatorRecord, Machine, Now, RecordError, RequestId};
 use strandline_group_coordinator::{
     DeleteGroupRequest, GroupConfig, GroupError, GroupMetadata, GroupShard, GroupState,
     HeartbeatRequest, LeaveRequest, ListGroupsFilter, Loader, OffsetFetchQuery, RecordKey, Reply,

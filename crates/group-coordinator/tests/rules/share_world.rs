@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use strandline_coordinator::RequestId;
+use strandline_coordinator::{Machine, RequestId};
 use strandline_group_coordinator::{
     DeleteGroupRequest, GroupError, Reply, Request, ShareHeartbeatRequest, ShareOffsetsChange,
     ShareOffsetsRequest, StateChange, StateOrder,

@@ -1,6 +1,6 @@
 //! Tests of transactional offset commits (G-56, G-62, T-20…T-23, T-43).
 
-use strandline_coordinator::{AppendBatch, AppendError, Producer, TransactionEnd};
+use strandline_coordinator::{AppendBatch, AppendError, Machine, Producer, TransactionEnd};
 use strandline_group_coordinator::{
     GroupError, GroupState, OffsetFetchQuery, Reply, Request, TxnOffsetCommitRequest,
 };

@@ -85,27 +85,7 @@ impl TransactionShard {
         token
     }
 
-    /// Handles the result of an append. The caller reports each token once, in any order.
-    pub fn on_append_result(
-        &mut self,
-        token: AppendToken,
-        result: Result<(), AppendError>,
-        now: Now,
-    ) -> Effects {
-        let now_ms = self.begin(now);
-        let mut effects = Effects::default();
-        // Unknown tokens are ignored, for example those from before the shard was unloaded.
-        match self.staged.remove(&token) {
-            None => {}
-            Some(Change::Update { id, next, response }) => {
-                self.apply(&id, *next, response, result, now_ms, &mut effects);
-            }
-            Some(Change::Expire { ids }) => self.finish_expiry(&ids, result),
-        }
-        self.finish(effects)
-    }
-
-    fn apply(
+    pub(super) fn apply(
         &mut self,
         id: &Arc<str>,
         next: Transaction,

@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use strandline_coordinator::{AppendError, CoordinatorRecord, Now, tombstone_batches};
+use strandline_coordinator::{AppendError, CoordinatorRecord, tombstone_batches};
 
 use super::{Change, TimerKey, TransactionShard};
 use crate::decide;
@@ -13,20 +13,6 @@ use crate::reply::Effects;
 use crate::state::TransactionState;
 
 impl TransactionShard {
-    /// Handles all timers that are due.
-    pub fn on_tick(&mut self, now: Now) -> Effects {
-        let now_ms = self.begin(now);
-        let mut effects = Effects::default();
-        while let Some(key) = self.timers.pop_due() {
-            match key {
-                TimerKey::AbortScan => self.abort_timed_out(now_ms, &mut effects),
-                TimerKey::ExpiryScan => self.expire(now_ms, &mut effects),
-                TimerKey::Complete(id) => self.complete(&id, now_ms, &mut effects),
-            }
-        }
-        self.finish(effects)
-    }
-
     /// Schedules the timeout scan if it is not scheduled yet. It runs only while transactions are
     /// ongoing.
     pub(super) fn arm_abort_scan(&mut self) {
@@ -45,7 +31,7 @@ impl TransactionShard {
 
     /// Aborts timed-out transactions (T-50). A transaction with a pending change waits for the next
     /// scan.
-    fn abort_timed_out(&mut self, now_ms: i64, effects: &mut Effects) {
+    pub(super) fn abort_timed_out(&mut self, now_ms: i64, effects: &mut Effects) {
         let has_timed_out = |transaction: &crate::Transaction| {
             let age_ms = now_ms.saturating_sub(transaction.start_ms);
             transaction.state == TransactionState::Ongoing
@@ -67,7 +53,7 @@ impl TransactionShard {
     }
 
     /// Writes tombstones for idle transactional ids (T-51).
-    fn expire(&mut self, now_ms: i64, effects: &mut Effects) {
+    pub(super) fn expire(&mut self, now_ms: i64, effects: &mut Effects) {
         let interval_ms = self.config.expiry_scan_interval_ms;
         self.timers.set(TimerKey::ExpiryScan, interval_ms);
         let expiration_ms = self.config.id_expiration_ms;

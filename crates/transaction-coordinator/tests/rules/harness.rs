@@ -5,7 +5,9 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt::Write as _;
 
 use strandline_coordinator::testing::{self, Period};
-use strandline_coordinator::{Append, AppendError, CoordinatorRecord, Now, Producer, RequestId};
+use strandline_coordinator::{
+    Append, AppendError, CoordinatorRecord, Machine, Now, Producer, RequestId,
+};
 use strandline_transaction_coordinator::{
     AddPartitionsRequest, Effects, EndTxnRequest, InitProducerIdRequest, Loader, Markers, Order,
     Reply, Request, Transaction, TransactionConfig, TransactionError, TransactionShard,

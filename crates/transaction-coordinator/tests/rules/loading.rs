@@ -1,6 +1,6 @@
 //! Tests of loading, unloading and failover of the transaction coordinator.
 
-use strandline_coordinator::{Now, RequestId};
+use strandline_coordinator::{Machine, Now, RequestId};
 use strandline_transaction_coordinator::{
     Loader, RecordKey, Reply, TransactionConfig, TransactionError, TransactionShard,
     TransactionState, encode_key,
