@@ -143,11 +143,6 @@ impl TransactionShard {
         !entry.is_some_and(Entry::is_busy)
     }
 
-    /// Replaces the settings. Existing deadlines do not change.
-    pub fn set_config(&mut self, config: TransactionConfig) {
-        self.config = config;
-    }
-
     /// Returns the next deadline, as in [`Effects::next_deadline_ms`].
     pub fn next_deadline_ms(&self) -> Option<i64> {
         self.timers.next_deadline_ms()
