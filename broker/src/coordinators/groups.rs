@@ -13,7 +13,7 @@ use strandline_env::random_uuid;
 use strandline_group_coordinator::{
     Cluster, ConsumerGroupDescription, ConsumerHeartbeatRequest, FetchedTopic, GroupConfig,
     GroupDescription, GroupError, GroupShard, GroupSummary, ListGroupsFilter, ListedGroup, Loader,
-    OffsetFetchQuery, Reply, Request, ShareGroupDescription,
+    OffsetFetchQuery, Reply, Request,
 };
 use strandline_hosting::Partition;
 use strandline_log::VerificationGuard;
@@ -287,7 +287,7 @@ impl GroupCoordinators {
     pub(crate) fn describe_share_group(
         &self,
         group_id: &str,
-    ) -> Result<ShareGroupDescription, GroupError> {
+    ) -> Result<ConsumerGroupDescription, GroupError> {
         self.shard(group_id)?
             .read(|machine| machine.describe_share_group(group_id))
     }

@@ -61,7 +61,6 @@ pub use request::{
 };
 pub use shard::GroupShard;
 pub use share::{
-    ShareGroupDescription, ShareHeartbeatRequest, ShareMemberDescription, ShareOffsetsChange,
-    ShareOffsetsRequest, StateChange, StateOrder,
+    ShareHeartbeatRequest, ShareOffsetsChange, ShareOffsetsRequest, StateChange, StateOrder,
 };
 pub use subscription::assigned_partitions;

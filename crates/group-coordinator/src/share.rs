@@ -18,8 +18,7 @@ pub(crate) use describe::{describe, describe_as_classic};
 pub(crate) use group::ShareGroup;
 pub(crate) use heartbeat::{check_request, heartbeat};
 pub use messages::{
-    ShareGroupDescription, ShareHeartbeatRequest, ShareMemberDescription, ShareOffsetsChange,
-    ShareOffsetsRequest, StateChange, StateOrder,
+    ShareHeartbeatRequest, ShareOffsetsChange, ShareOffsetsRequest, StateChange, StateOrder,
 };
 pub(crate) use orders::Operation;
 pub(crate) use restore::StoredShareGroup;

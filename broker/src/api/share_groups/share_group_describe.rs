@@ -1,7 +1,7 @@
 //! ShareGroupDescribe (77). Rules: SG-1.
 
 use strandline_group_coordinator::{
-    GroupError, Rejection, ShareGroupDescription, ShareMemberDescription,
+    ConsumerGroupDescription, ConsumerMemberDescription, GroupError, Rejection,
 };
 use strandline_types::AclOperation::Describe;
 use strandline_types::Resource;
@@ -35,7 +35,7 @@ pub(crate) async fn handle(
     ShareGroupDescribeResponse::default().with_groups(groups)
 }
 
-fn describe(context: &RequestContext, id: &str) -> Result<ShareGroupDescription, Failure> {
+fn describe(context: &RequestContext, id: &str) -> Result<ConsumerGroupDescription, Failure> {
     coordinator::require_enabled(&context.broker)?;
     let access = context.require(Describe, Resource::group(id));
     access.map_err(|code| (code, None))?;
@@ -53,7 +53,7 @@ fn describe(context: &RequestContext, id: &str) -> Result<ShareGroupDescription,
     Ok(group)
 }
 
-fn described(out: DescribedGroup, group: ShareGroupDescription) -> DescribedGroup {
+fn described(out: DescribedGroup, group: ConsumerGroupDescription) -> DescribedGroup {
     out.with_group_state(text(group.state.as_str()))
         .with_group_epoch(group.group_epoch)
         .with_assignment_epoch(group.assignment_epoch)
@@ -61,7 +61,7 @@ fn described(out: DescribedGroup, group: ShareGroupDescription) -> DescribedGrou
         .with_members(group.members.into_iter().map(member).collect())
 }
 
-fn member(member: ShareMemberDescription) -> Member {
+fn member(member: ConsumerMemberDescription) -> Member {
     let names = member.topic_names.into_iter().map(|name| text(name).into());
     let topics = member.assignment.into_iter().map(|topic| {
         TopicPartitions::default()

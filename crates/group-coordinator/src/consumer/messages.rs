@@ -99,7 +99,7 @@ impl GroupError {
     }
 }
 
-/// One group in a ConsumerGroupDescribe response.
+/// One group in a ConsumerGroupDescribe or ShareGroupDescribe response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConsumerGroupDescription {
     /// The group state.
@@ -114,8 +114,9 @@ pub struct ConsumerGroupDescription {
     pub members: Vec<ConsumerMemberDescription>,
 }
 
-/// One member of a described consumer group.
-#[derive(Debug, Clone, PartialEq, Eq)]
+/// One member of a described group. For a share group, `instance_id`, `topic_regex` and
+/// `target_assignment` are empty.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ConsumerMemberDescription {
     /// The member id.
     pub member_id: String,

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use strandline_types::TopicId;
 
 use super::{GroupShard, Phase};
+use crate::consumer::ConsumerGroupDescription;
 use crate::error::GroupError;
 use crate::group::{Group, Protocol};
 use crate::offsets::GroupOffsets;
@@ -14,7 +15,7 @@ use crate::query::{
     FetchedTopic, GroupDescription, GroupSummary, ListGroupsFilter, ListedGroup, OffsetFetchQuery,
 };
 use crate::records::PartitionId;
-use crate::share::{self, ShareGroupDescription};
+use crate::share;
 use crate::subscription::CONSUMER_PROTOCOL_TYPE;
 
 impl GroupShard {
@@ -86,7 +87,7 @@ impl GroupShard {
     pub fn describe_share_group(
         &self,
         group_id: &str,
-    ) -> Result<ShareGroupDescription, GroupError> {
+    ) -> Result<ConsumerGroupDescription, GroupError> {
         if group_id.is_empty() {
             return Err(GroupError::InvalidGroupId);
         }

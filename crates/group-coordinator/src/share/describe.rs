@@ -2,15 +2,14 @@
 
 use super::assignor;
 use super::group::ShareGroup;
-use super::messages::{ShareGroupDescription, ShareMemberDescription};
 use crate::cluster::Cluster;
-use crate::consumer::with_names;
+use crate::consumer::{ConsumerGroupDescription, ConsumerMemberDescription, with_names};
 use crate::query::{GroupDescription, MemberDescription};
 use crate::subscription::{CONSUMER_PROTOCOL_TYPE, encode_assignment};
 
-pub(crate) fn describe(group: &ShareGroup, cluster: &dyn Cluster) -> ShareGroupDescription {
+pub(crate) fn describe(group: &ShareGroup, cluster: &dyn Cluster) -> ConsumerGroupDescription {
     let members = group.members.by_id.iter();
-    let members = members.map(|(id, member)| ShareMemberDescription {
+    let members = members.map(|(id, member)| ConsumerMemberDescription {
         member_id: id.to_string(),
         rack_id: member.details.rack_id.clone(),
         member_epoch: member.current.epoch,
@@ -18,8 +17,9 @@ pub(crate) fn describe(group: &ShareGroup, cluster: &dyn Cluster) -> ShareGroupD
         client_host: member.details.client_host.clone(),
         topic_names: member.details.topics.iter().cloned().collect(),
         assignment: with_names(member.current.assigned.iter(), cluster),
+        ..ConsumerMemberDescription::default()
     });
-    ShareGroupDescription {
+    ConsumerGroupDescription {
         state: group.state(),
         group_epoch: group.members.epoch,
         assignment_epoch: group.members.target.epoch,

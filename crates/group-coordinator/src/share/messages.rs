@@ -1,12 +1,9 @@
-//! The requests and responses of share groups, and their orders to the share coordinator.
+//! The requests of share groups, and their orders to the share coordinator.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use strandline_types::{Offset, TopicId};
-
-use crate::consumer::TopicAssignment;
-use crate::query::GroupState;
 
 /// A ShareGroupHeartbeat request. `None` means that a field is unchanged.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -64,38 +61,4 @@ pub enum StateChange {
     Reset(Offset),
     /// Removes the state, if there is any.
     Delete,
-}
-
-/// One group in a ShareGroupDescribe response.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ShareGroupDescription {
-    /// The group state.
-    pub state: GroupState,
-    /// The group epoch.
-    pub group_epoch: i32,
-    /// The group epoch for which the assignor last ran.
-    pub assignment_epoch: i32,
-    /// The name of the assignor.
-    pub assignor: &'static str,
-    /// The members, sorted by id.
-    pub members: Vec<ShareMemberDescription>,
-}
-
-/// One member of a described share group.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ShareMemberDescription {
-    /// The member id.
-    pub member_id: String,
-    /// The member's rack.
-    pub rack_id: Option<String>,
-    /// The member epoch.
-    pub member_epoch: i32,
-    /// The client id.
-    pub client_id: String,
-    /// The host of the member's last heartbeat.
-    pub client_host: String,
-    /// The topics that the member subscribes to.
-    pub topic_names: Vec<String>,
-    /// The partitions that the member was last told to read.
-    pub assignment: Vec<TopicAssignment>,
 }
