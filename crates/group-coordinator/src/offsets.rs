@@ -14,7 +14,7 @@ use strandline_types::ProducerId;
 use crate::query::FetchedOffset;
 use crate::records::{CommittedOffset, RecordKey};
 
-pub(crate) use commit::{CommitPlan, plan, plan_transactional, validate, validate_transactional};
+pub(crate) use commit::{CommitPlan, plan, validate, validate_transactional};
 pub(crate) use expire::expired;
 
 /// The offset state of one partition.

@@ -9,9 +9,7 @@ use crate::group::{Group, Protocol};
 use crate::query::GroupState;
 use crate::records::{CommittedOffset, RecordKey};
 use crate::reply::{OffsetCommitReply, PartitionErrors};
-use crate::request::{
-    OffsetCommitPartition, OffsetCommitRequest, OffsetCommitTopic, TxnOffsetCommitRequest,
-};
+use crate::request::{OffsetCommitRequest, OffsetCommitTopic, TxnOffsetCommitRequest};
 use strandline_coordinator::CoordinatorRecord;
 use strandline_coordinator::RecordError;
 
@@ -133,31 +131,15 @@ pub(crate) struct CommitPlan {
     pub(crate) reply: OffsetCommitReply,
 }
 
-/// Turns a validated request into records.
-pub(crate) fn plan(request: OffsetCommitRequest, config: &GroupConfig, now_ms: i64) -> CommitPlan {
-    let expire_timestamp_ms = request
-        .retention_time_ms
-        .map(|retention_ms| now_ms.saturating_add(retention_ms));
-    let commit = |partition| committed(partition, expire_timestamp_ms, now_ms);
-    plan_topics(&request.group_id, request.topics, config, commit)
-}
-
-/// Turns a validated transactional request into records.
-pub(crate) fn plan_transactional(
-    request: TxnOffsetCommitRequest,
+/// Turns the topics of a validated request into records.
+pub(crate) fn plan(
+    group_id: &str,
+    topics: Vec<OffsetCommitTopic>,
+    retention_time_ms: Option<i64>,
     config: &GroupConfig,
     now_ms: i64,
 ) -> CommitPlan {
-    let commit = |partition| committed(partition, None, now_ms);
-    plan_topics(&request.group_id, request.topics, config, commit)
-}
-
-fn plan_topics(
-    group_id: &str,
-    topics: Vec<OffsetCommitTopic>,
-    config: &GroupConfig,
-    commit: impl Fn(OffsetCommitPartition) -> CommittedOffset,
-) -> CommitPlan {
+    let expire_timestamp_ms = retention_time_ms.map(|ms| now_ms.saturating_add(ms));
     let mut plan = CommitPlan {
         records: Vec::new(),
         offsets: Vec::new(),
@@ -168,8 +150,12 @@ fn plan_topics(
         for partition in topic.partitions {
             let index = partition.partition;
             let offset = CommittedOffset {
+                offset: partition.offset,
+                leader_epoch: partition.leader_epoch,
+                metadata: partition.metadata,
+                commit_timestamp_ms: now_ms,
+                expire_timestamp_ms,
                 topic_id: topic.id,
-                ..commit(partition)
             };
             let error = if offset.metadata.len() > config.offset_metadata_max_bytes {
                 Some(GroupError::OffsetMetadataTooLarge)
@@ -194,21 +180,6 @@ fn plan_topics(
         });
     }
     plan
-}
-
-fn committed(
-    partition: OffsetCommitPartition,
-    expire_timestamp_ms: Option<i64>,
-    now_ms: i64,
-) -> CommittedOffset {
-    CommittedOffset {
-        offset: partition.offset,
-        leader_epoch: partition.leader_epoch,
-        metadata: partition.metadata,
-        commit_timestamp_ms: now_ms,
-        expire_timestamp_ms,
-        topic_id: None,
-    }
 }
 
 fn record(

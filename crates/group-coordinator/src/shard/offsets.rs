@@ -34,13 +34,13 @@ impl GroupShard {
             effects.reply(id, Request::OffsetCommit(request).refusal(error));
             return;
         }
-        let group_id = request.group_id.clone();
-        let member_id = request.member_id.clone();
+        let (group_id, member_id) = (request.group_id, request.member_id);
+        let (topics, retention_ms) = (request.topics, request.retention_time_ms);
         let CommitPlan {
             records,
             offsets,
             reply,
-        } = offsets::plan(request, &self.config, now_ms);
+        } = offsets::plan(&group_id, topics, retention_ms, &self.config, now_ms);
         let group = if records.is_empty() {
             effects.reply(id, Reply::OffsetCommit(reply));
             self.groups.get_mut(&*group_id)

@@ -32,12 +32,12 @@ impl GroupShard {
             effects.reply(id, Request::TxnOffsetCommit(request).refusal(error));
             return;
         }
-        let (group_id, producer) = (request.group_id.clone(), request.producer);
+        let (group_id, producer) = (request.group_id, request.producer);
         let CommitPlan {
             records,
             offsets,
             reply,
-        } = offsets::plan_transactional(request, &self.config, now_ms);
+        } = offsets::plan(&group_id, request.topics, None, &self.config, now_ms);
         if records.is_empty() {
             effects.reply(id, Reply::TxnOffsetCommit(reply));
             return;
