@@ -4,11 +4,12 @@
 
 use std::sync::Arc;
 
+use uuid::Uuid;
+
 use crate::classic::Member;
 use crate::cluster::Cluster;
 use crate::config::GroupConfig;
 use crate::error::GroupError;
-use crate::id_source::IdSource;
 use crate::reply::Effects;
 use crate::reply::{JoinReply, Reply, SyncReply};
 use crate::share::StateOrder;
@@ -24,7 +25,7 @@ pub(crate) struct Context<'a> {
     pub(crate) cluster: &'a dyn Cluster,
     pub(crate) timers: &'a mut Timers,
     pub(crate) staged: &'a mut Staged,
-    pub(crate) ids: &'a mut dyn IdSource,
+    pub(crate) next_id: &'a mut dyn FnMut() -> Uuid,
     pub(crate) effects: &'a mut Effects,
     pub(crate) orders: &'a mut Vec<StateOrder>,
 }

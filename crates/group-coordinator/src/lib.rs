@@ -16,7 +16,6 @@ mod consumer;
 mod context;
 mod error;
 mod group;
-mod id_source;
 mod invariants;
 mod load;
 mod offsets;
@@ -40,7 +39,6 @@ pub use consumer::{
     TopicPartitions, TopicPattern,
 };
 pub use error::GroupError;
-pub use id_source::IdSource;
 pub use invariants::BrokenInvariant;
 pub use load::Loader;
 pub use query::{

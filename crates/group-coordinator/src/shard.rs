@@ -15,6 +15,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use strandline_types::{ProducerId, TopicId};
+use uuid::Uuid;
 
 use crate::classic::{
     ClassicGroup, on_join_timer, on_member_timer, on_sync_timer, prepare_if_too_large,
@@ -25,7 +26,6 @@ use crate::consumer;
 use crate::context::Context;
 use crate::error::GroupError;
 use crate::group::{Group, Groups, Protocol, get_or_insert};
-use crate::id_source::IdSource;
 use crate::load::Loader;
 use crate::query::GroupState;
 use crate::reply::Effects;
@@ -57,7 +57,7 @@ pub struct GroupShard {
     timers: Timers,
     staged: Staged,
     orders: Vec<StateOrder>,
-    ids: Box<dyn IdSource>,
+    next_id: Box<dyn FnMut() -> Uuid + Send>,
     /// For each producer, the groups to which its open transaction has written offsets.
     open_transactions: BTreeMap<ProducerId, BTreeSet<Arc<str>>>,
     /// Topics that were deleted during loading. The loaded state may still contain their offsets
@@ -79,7 +79,9 @@ impl fmt::Debug for GroupShard {
 impl GroupShard {
     /// Creates a shard in the loading phase. Until [`Self::start`], it rejects requests with
     /// COORDINATOR_LOAD_IN_PROGRESS. Only heartbeats succeed (G-40).
-    pub fn new(config: GroupConfig, ids: Box<dyn IdSource>) -> Self {
+    ///
+    /// `next_id` returns the unique part of each new member id (G-3).
+    pub fn new(config: GroupConfig, next_id: Box<dyn FnMut() -> Uuid + Send>) -> Self {
         Self {
             phase: Phase::Loading,
             config,
@@ -88,7 +90,7 @@ impl GroupShard {
             timers: Timers::default(),
             staged: Staged::default(),
             orders: Vec::new(),
-            ids,
+            next_id,
             open_transactions: BTreeMap::new(),
             deleted_while_loading: BTreeSet::new(),
         }
@@ -263,7 +265,7 @@ impl GroupShard {
             cluster: &*self.cluster,
             timers: &mut self.timers,
             staged: &mut self.staged,
-            ids: &mut *self.ids,
+            next_id: &mut *self.next_id,
             orders: &mut self.orders,
             effects,
         };

@@ -80,7 +80,7 @@ fn join_without_id(
         .group_instance_id
         .as_deref()
         .unwrap_or(&request.client_id);
-    let member_id: Arc<str> = format!("{prefix}-{}", context.ids.next_id()).into();
+    let member_id: Arc<str> = format!("{prefix}-{}", (context.next_id)()).into();
     if let Some(instance_id) = &request.group_instance_id {
         if let Some(old_id) = group.static_member(instance_id).cloned() {
             rejoin_static(group, context, &old_id, member_id, id, request);

@@ -36,7 +36,7 @@ pub(crate) fn classic_join(
     let instance_id = request.group_instance_id.as_deref();
     let id: Arc<str> = if request.member_id.is_empty() {
         let prefix = instance_id.unwrap_or(&request.client_id);
-        let id = format!("{prefix}-{}", context.ids.next_id());
+        let id = format!("{prefix}-{}", (context.next_id)());
         if instance_id.is_none() && request.require_known_member_id {
             return Ok(JoinReply::failed(id, GroupError::MemberIdRequired));
         }

@@ -131,7 +131,7 @@ fn join(
     request: &ConsumerHeartbeatRequest,
 ) -> Result<Arc<str>, Rejection> {
     let id: Arc<str> = match &*request.member_id {
-        "" => context.ids.next_id().to_string().into(),
+        "" => (context.next_id)().to_string().into(),
         id => id.into(),
     };
     let instance_id = request.instance_id.as_deref();
