@@ -66,7 +66,8 @@ impl<'a> Reader<'a> {
         self.is_flexible = is_flexible;
     }
 
-    fn take(&mut self, field: &'static str, len: usize) -> Result<&'a [u8], RecordError> {
+    /// Reads `len` bytes.
+    pub fn take(&mut self, field: &'static str, len: usize) -> Result<&'a [u8], RecordError> {
         let (head, rest) = self
             .rest
             .split_at_checked(len)

@@ -19,7 +19,7 @@ pub use group_metadata::{GroupMetadata, MemberMetadata};
 pub use offset_commit::CommittedOffset;
 pub use share_group::ShareGroupKey;
 pub(crate) use share_group::{ShareCurrent, ShareDetails, ShareEpoch, ShareTopic, ShareTopics};
-pub(crate) use value::{MAX_VALUE_BYTES, Value};
+pub(crate) use value::{MAX_VALUE_BYTES, Value, list};
 
 use strandline_coordinator::{Reader, RecordError, Writer};
 

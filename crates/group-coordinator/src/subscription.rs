@@ -7,6 +7,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::{BufMut, Bytes};
+use strandline_coordinator::{Reader, RecordError};
+
+use crate::records::list;
 
 /// The protocol type of consumers.
 pub(crate) const CONSUMER_PROTOCOL_TYPE: &str = "consumer";
@@ -29,19 +32,19 @@ pub(crate) struct ConsumerAssignment {
 }
 
 impl ConsumerAssignment {
-    pub(crate) fn parse(mut assignment: &[u8]) -> Option<Self> {
-        let rest = &mut assignment;
-        let topics = topic_count(rest)?;
+    pub(crate) fn parse(assignment: &[u8]) -> Option<Self> {
+        let mut reader = Reader::new(assignment);
+        read_version(&mut reader)?;
         Some(Self {
-            partitions: partitions(rest, topics)?,
-            has_user_data: count(rest).is_some_and(|len| len > 0),
+            partitions: read_partitions(&mut reader).ok()?,
+            has_user_data: reader.array_len("user data").is_ok_and(|len| len > 0),
         })
     }
 }
 
 /// Encodes an assignment in the version of the member's `subscription`.
-pub(crate) fn encode_assignment(mut subscription: &[u8], topics: Vec<(&str, Vec<i32>)>) -> Bytes {
-    let version = take(&mut subscription).map_or(0, i16::from_be_bytes);
+pub(crate) fn encode_assignment(subscription: &[u8], topics: Vec<(&str, Vec<i32>)>) -> Bytes {
+    let version = Reader::new(subscription).i16("version").unwrap_or(0);
     let mut out = Vec::new();
     out.put_i16(version.clamp(0, NEWEST_VERSION));
     // The names and counts are those of existing topics, so they fit their fields.
@@ -67,69 +70,53 @@ pub(crate) struct ConsumerSubscription {
 
 impl ConsumerSubscription {
     /// Only the topics are required, because some clients omit fields of the version they send.
-    pub(crate) fn parse(mut metadata: &[u8]) -> Option<Self> {
-        let version = i16::from_be_bytes(*metadata.first_chunk()?);
-        let rest = &mut metadata;
-        let topics = (0..topic_count(rest)?).map(|_| string(rest));
+    pub(crate) fn parse(metadata: &[u8]) -> Option<Self> {
+        let mut reader = Reader::new(metadata);
+        let version = read_version(&mut reader)?;
         let mut subscription = Self {
-            topics: topics.collect::<Option<_>>()?,
+            topics: read_topics(&mut reader).ok()?,
             ..Self::default()
         };
-        subscription.read_optional_fields(version, rest);
+        subscription.read_optional_fields(version, &mut reader);
         Some(subscription)
     }
 
-    fn read_optional_fields(&mut self, version: i16, rest: &mut &[u8]) -> Option<()> {
-        let user_data_bytes = count(rest).unwrap_or(0);
-        *rest = rest.get(usize::try_from(user_data_bytes).ok()?..)?;
+    fn read_optional_fields(&mut self, version: i16, reader: &mut Reader<'_>) -> Option<()> {
+        let user_data_bytes = reader.array_len("user data").unwrap_or(0);
+        reader.take("user data", user_data_bytes).ok()?;
         if version >= 1 {
-            let topics = count(rest)?;
-            self.owned = partitions(rest, topics)?;
+            self.owned = read_partitions(reader).ok()?;
         }
         if version >= 3 {
-            let _generation: [u8; 4] = take(rest)?;
-            self.rack_id = string(rest);
+            reader.i32("generation").ok()?;
+            self.rack_id = reader.string("rack id").ok();
         }
         Some(())
     }
 }
 
-fn partitions(rest: &mut &[u8], topics: u32) -> Option<Partitions> {
-    let topic = |_| {
-        let name = string(rest)?;
-        let indexes = (0..count(rest)?).map(|_| take(rest).map(i32::from_be_bytes));
-        Some((name, indexes.collect::<Option<_>>()?))
-    };
-    (0..topics).map(topic).collect()
-}
-
 /// Returns the subscribed topics, or `None` if `metadata` is not a consumer subscription.
-pub(crate) fn subscribed_topics(mut metadata: &[u8]) -> Option<BTreeSet<String>> {
-    let rest = &mut metadata;
-    (0..topic_count(rest)?).map(|_| string(rest)).collect()
+pub(crate) fn subscribed_topics(metadata: &[u8]) -> Option<BTreeSet<String>> {
+    let mut reader = Reader::new(metadata);
+    read_version(&mut reader)?;
+    read_topics(&mut reader).ok()
 }
 
-/// Reads the version and the number of topics, with which both messages start.
-fn topic_count(rest: &mut &[u8]) -> Option<u32> {
-    u16::try_from(i16::from_be_bytes(take(rest)?)).ok()?;
-    count(rest)
+/// Reads the version, with which both messages start.
+fn read_version(reader: &mut Reader<'_>) -> Option<i16> {
+    reader.i16("version").ok().filter(|version| *version >= 0)
 }
 
-fn count(rest: &mut &[u8]) -> Option<u32> {
-    u32::try_from(i32::from_be_bytes(take(rest)?)).ok()
+fn read_topics(reader: &mut Reader<'_>) -> Result<BTreeSet<String>, RecordError> {
+    list(reader, |reader| reader.string("topic"))
 }
 
-fn string(rest: &mut &[u8]) -> Option<String> {
-    let len = usize::try_from(i16::from_be_bytes(take(rest)?)).ok()?;
-    let (text, after) = rest.split_at_checked(len)?;
-    *rest = after;
-    std::str::from_utf8(text).ok().map(str::to_owned)
-}
-
-fn take<const N: usize>(rest: &mut &[u8]) -> Option<[u8; N]> {
-    let (bytes, after) = rest.split_first_chunk()?;
-    *rest = after;
-    Some(*bytes)
+fn read_partitions(reader: &mut Reader<'_>) -> Result<Partitions, RecordError> {
+    list(reader, |reader| {
+        let name = reader.string("topic")?;
+        let indexes: BTreeSet<i32> = list(reader, |reader| reader.i32("partition"))?;
+        Ok((name, indexes))
+    })
 }
 
 #[cfg(test)]

@@ -67,7 +67,7 @@ pub(super) fn write_numbers(writer: &mut Writer, numbers: &[i32]) -> Result<(), 
     Ok(())
 }
 
-pub(super) fn list<'a, T, C: FromIterator<T>>(
+pub(crate) fn list<'a, T, C: FromIterator<T>>(
     reader: &mut Reader<'a>,
     item: impl Fn(&mut Reader<'a>) -> Result<T, RecordError>,
 ) -> Result<C, RecordError> {
