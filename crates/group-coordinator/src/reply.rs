@@ -50,10 +50,7 @@ impl Reply {
             Self::Join(reply) => Self::Join(JoinReply::failed(reply.member_id, error)),
             Self::Sync(_) => Self::Sync(SyncReply::failed(error)),
             Self::Heartbeat(_) => Self::Heartbeat(Err(error)),
-            Self::Leave(_) => Self::Leave(LeaveReply {
-                error: Some(error),
-                members: Vec::new(),
-            }),
+            Self::Leave(_) => Self::Leave(LeaveReply::failed(error)),
             Self::ShareHeartbeat(_) => Self::ShareHeartbeat(Err(error.into())),
             _ => Self::ConsumerHeartbeat(Err(error.into())),
         }
@@ -144,6 +141,16 @@ pub struct LeaveReply {
     pub members: Vec<LeaveReplyMember>,
 }
 
+impl LeaveReply {
+    /// Creates an error response.
+    pub fn failed(error: GroupError) -> Self {
+        Self {
+            error: Some(error),
+            members: Vec::new(),
+        }
+    }
+}
+
 /// One member in a LeaveGroup response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LeaveReplyMember {
@@ -191,4 +198,14 @@ pub struct OffsetDeleteReply {
     pub error: Option<GroupError>,
     /// The results for each topic, in request order.
     pub topics: Vec<PartitionErrors>,
+}
+
+impl OffsetDeleteReply {
+    /// Creates an error response.
+    pub fn failed(error: GroupError) -> Self {
+        Self {
+            error: Some(error),
+            topics: Vec::new(),
+        }
+    }
 }

@@ -66,10 +66,7 @@ impl Request {
             Self::Join(request) => Reply::Join(JoinReply::failed(&*request.member_id, error)),
             Self::Sync(_) => Reply::Sync(SyncReply::failed(error)),
             Self::Heartbeat(_) => Reply::Heartbeat(Err(error)),
-            Self::Leave(_) => Reply::Leave(LeaveReply {
-                error: Some(error),
-                members: Vec::new(),
-            }),
+            Self::Leave(_) => Reply::Leave(LeaveReply::failed(error)),
             Self::ConsumerHeartbeat(_) => Reply::ConsumerHeartbeat(Err(error.into())),
             Self::ShareHeartbeat(_) => Reply::ShareHeartbeat(Err(error.into())),
             Self::ShareOffsets(_) => Reply::ShareOffsets(Err(error.into())),
@@ -77,10 +74,7 @@ impl Request {
             Self::TxnOffsetCommit(request) => {
                 Reply::TxnOffsetCommit(refusal(&request.topics, error))
             }
-            Self::OffsetDelete(_) => Reply::OffsetDelete(OffsetDeleteReply {
-                error: Some(error),
-                topics: Vec::new(),
-            }),
+            Self::OffsetDelete(_) => Reply::OffsetDelete(OffsetDeleteReply::failed(error)),
             Self::DeleteGroup(_) => Reply::DeleteGroup(Err(error)),
         }
     }

@@ -126,10 +126,7 @@ impl Change {
                 reason: Removal::Requested { request, .. },
                 ..
             } => {
-                let reply = OffsetDeleteReply {
-                    error: Some(error.into()),
-                    topics: Vec::new(),
-                };
+                let reply = OffsetDeleteReply::failed(error.into());
                 Some((request.take()?, Reply::OffsetDelete(reply)))
             }
             Self::RemoveGroup { request, .. } => {

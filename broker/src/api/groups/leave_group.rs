@@ -35,14 +35,8 @@ pub(crate) async fn handle(
     };
     let reply = match context.broker.groups.submit(Request::Leave(leave)).await {
         Ok(Reply::Leave(reply)) => reply,
-        Ok(_) => LeaveReply {
-            error: Some(GroupError::UnknownServerError),
-            members: Vec::new(),
-        },
-        Err(e) => LeaveReply {
-            error: Some(e),
-            members: Vec::new(),
-        },
+        Ok(_) => LeaveReply::failed(GroupError::UnknownServerError),
+        Err(e) => LeaveReply::failed(e),
     };
     let code = |e: Option<GroupError>| e.map_or(ErrorCode::None, error_codes::for_group).code();
     if version < 3 {

@@ -37,8 +37,8 @@ pub(crate) async fn handle(
         .await
     {
         Ok(Reply::OffsetDelete(reply)) => reply,
-        Ok(_) => failed(GroupError::UnknownServerError),
-        Err(e) => failed(e),
+        Ok(_) => OffsetDeleteReply::failed(GroupError::UnknownServerError),
+        Err(e) => OffsetDeleteReply::failed(e),
     };
     if let Some(error) = reply.error {
         return OffsetDeleteResponse::default()
@@ -64,11 +64,4 @@ pub(crate) async fn handle(
     });
     let topics = topics.filter(|t| !t.partitions.is_empty());
     OffsetDeleteResponse::default().with_topics(topics.collect())
-}
-
-fn failed(error: GroupError) -> OffsetDeleteReply {
-    OffsetDeleteReply {
-        error: Some(error),
-        topics: Vec::new(),
-    }
 }

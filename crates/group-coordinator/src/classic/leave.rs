@@ -20,11 +20,7 @@ pub(crate) fn leave(
     request: LeaveRequest,
 ) -> LeaveReply {
     if group.state() == GroupState::Dead {
-        let error = Some(GroupError::CoordinatorNotAvailable);
-        return LeaveReply {
-            error,
-            members: Vec::new(),
-        };
+        return LeaveReply::failed(GroupError::CoordinatorNotAvailable);
     }
     let size = group.members.len();
     let mut members = Vec::new();

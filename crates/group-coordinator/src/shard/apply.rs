@@ -200,13 +200,7 @@ impl GroupShard {
             }
             Ok(()) => None,
         };
-        let reply = match error {
-            None => reply,
-            Some(error) => OffsetDeleteReply {
-                error: Some(error),
-                topics: Vec::new(),
-            },
-        };
+        let reply = error.map_or(reply, OffsetDeleteReply::failed);
         effects.reply(request, Reply::OffsetDelete(reply));
     }
 }

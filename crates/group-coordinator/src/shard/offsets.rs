@@ -79,13 +79,9 @@ impl GroupShard {
         now_ms: i64,
         effects: &mut Effects,
     ) {
-        let group = self.groups.get(&*request.group_id);
-        let may_delete = may_delete_offsets(group);
-        let reply = |error, topics| Reply::OffsetDelete(OffsetDeleteReply { error, topics });
-        let (Some(group), Ok(())) = (group, may_delete) else {
-            let error = may_delete.err().unwrap_or(GroupError::GroupIdNotFound);
-            effects.reply(id, reply(Some(error), Vec::new()));
-            return;
+        let group = match check_offset_delete(self.groups.get(&*request.group_id)) {
+            Ok(group) => group,
+            Err(error) => return effects.reply(id, Request::OffsetDelete(request).refusal(error)),
         };
         let mut keys = Vec::new();
         let mut topics = Vec::new();
@@ -106,15 +102,14 @@ impl GroupShard {
         // The request may list a topic more than once.
         keys.sort_unstable();
         keys.dedup();
+        let reply = OffsetDeleteReply {
+            error: None,
+            topics,
+        };
         if keys.is_empty() {
-            effects.reply(id, reply(None, topics));
-            return;
+            return effects.reply(id, Reply::OffsetDelete(reply));
         }
         self.with_group(&request.group_id, now_ms, effects, |group, context| {
-            let reply = OffsetDeleteReply {
-                error: None,
-                topics,
-            };
             let (earlier_keys, last) = stage_earlier_batches(group, context, &keys);
             let reason = Removal::Requested {
                 request: Some(id),
@@ -221,13 +216,13 @@ impl GroupShard {
     }
 }
 
-/// Checks whether the group's state allows OffsetDelete (G-59).
-fn may_delete_offsets(group: Option<&Group>) -> Result<(), GroupError> {
+/// Returns the group if its state allows OffsetDelete (G-59).
+fn check_offset_delete(group: Option<&Group>) -> Result<&Group, GroupError> {
     let group = group.ok_or(GroupError::GroupIdNotFound)?;
     match group.state() {
         GroupState::Dead => Err(GroupError::GroupIdNotFound),
-        GroupState::Empty => Ok(()),
-        _ if group.classic().is_none_or(|classic| classic.is_consumer()) => Ok(()),
+        GroupState::Empty => Ok(group),
+        _ if group.classic().is_none_or(|classic| classic.is_consumer()) => Ok(group),
         _ => Err(GroupError::NonEmptyGroup),
     }
 }
