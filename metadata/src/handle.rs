@@ -41,11 +41,6 @@ use crate::requests::{
 /// A handle to the cluster metadata. Clones share the same state.
 #[derive(Debug, Clone)]
 pub struct Metadata {
-    inner: Arc<Inner>,
-}
-
-#[derive(Debug)]
-struct Inner {
     directory: Arc<Directory>,
     member: Member,
 }
@@ -99,9 +94,7 @@ impl Metadata {
             None => Member::Voter(open_alone(&start).await?),
             Some(cluster) => open_cluster(&start, cluster).await?,
         };
-        let metadata = Self {
-            inner: Arc::new(Inner { directory, member }),
-        };
+        let metadata = Self { directory, member };
         if let Err(error) = metadata.bootstrap(options.bootstrap_features).await {
             metadata.shutdown().await;
             return Err(error);
@@ -111,13 +104,13 @@ impl Metadata {
 
     /// Submits the initial features, and the credentials from `strandline format`.
     async fn bootstrap(&self, features: Vec<(String, i16)>) -> Result<(), OpenError> {
-        let dir = self.inner.directory.path();
+        let dir = self.directory.path();
         let formatted = format::read(dir)?;
         let request = Bootstrap {
             features,
             credentials: formatted.clone().unwrap_or_default(),
         };
-        let decided = self.inner.member.submit_until_decided(request).await;
+        let decided = self.member.submit_until_decided(request).await;
         decided.map_err(|error| OpenError::Raft(error.to_string()))?;
         let Some(credentials) = formatted else {
             return Ok(());
@@ -137,29 +130,29 @@ impl Metadata {
     /// Returns the cluster id, which never changes.
     pub fn cluster_id(&self) -> &str {
         // The id is always set before the quorum is opened.
-        self.inner.directory.cluster_id().unwrap_or_default()
+        self.directory.cluster_id().unwrap_or_default()
     }
 
     /// Returns the `directory.id` of the metadata directory.
     pub fn directory_id(&self) -> &str {
-        self.inner.directory.directory_id()
+        self.directory.directory_id()
     }
 
     /// Returns the latest image without locking or copying it.
     pub fn image(&self) -> Arc<Image> {
-        self.inner.member.image()
+        self.member.image()
     }
 
     /// Subscribes to new images. The receiver may skip intermediate images. Compare two images with
     /// [`ImageChanges::between`](crate::ImageChanges::between).
     pub fn subscribe(&self) -> watch::Receiver<Arc<Image>> {
-        self.inner.member.subscribe()
+        self.member.subscribe()
     }
 
     /// Registers a broker and returns its epoch. After a broker restart, this fences the previous
     /// process and bumps the leader epoch of every partition that the broker leads.
     pub async fn register_broker(&self, request: BrokerRegistration) -> Result<i64, RequestError> {
-        self.inner.member.submit_until_decided(request).await
+        self.member.submit_until_decided(request).await
     }
 
     /// Reports a broker's object storage bucket. `originals` lists the buckets that `bucket` was
@@ -177,18 +170,18 @@ impl Metadata {
             originals,
             url,
         };
-        self.inner.member.submit_until_decided(request).await
+        self.member.submit_until_decided(request).await
     }
 
     /// Sends a broker's heartbeat to the controller. This unfences a fenced broker.
     pub async fn heartbeat(&self, id: BrokerId, epoch: i64) -> Result<(), RequestError> {
-        self.inner.member.submit(Heartbeat { id, epoch }).await
+        self.member.submit(Heartbeat { id, epoch }).await
     }
 
     /// Starts a broker's controlled shutdown. Returns after leadership has moved to other brokers
     /// where possible.
     pub async fn begin_stop(&self, id: BrokerId, epoch: i64) -> Result<(), RequestError> {
-        self.inner.member.submit(BeginStop { id, epoch }).await
+        self.member.submit(BeginStop { id, epoch }).await
     }
 
     /// Proposes ISR changes for partitions that the broker leads. Returns `false` for each rejected
@@ -204,7 +197,7 @@ impl Metadata {
             epoch,
             partitions,
         };
-        self.inner.member.submit(request).await
+        self.member.submit(request).await
     }
 
     /// Reports that these replicas of the broker are no longer reliable because a disk has failed.
@@ -219,7 +212,7 @@ impl Metadata {
             epoch,
             partitions,
         };
-        self.inner.member.submit(request).await
+        self.member.submit(request).await
     }
 
     /// Replaces the registered listeners of a running broker.
@@ -229,8 +222,7 @@ impl Metadata {
         epoch: i64,
         listeners: Vec<Listener>,
     ) -> Result<(), RequestError> {
-        self.inner
-            .member
+        self.member
             .submit(UpdateListeners {
                 id,
                 epoch,
@@ -244,7 +236,7 @@ impl Metadata {
         &self,
         request: Reassign,
     ) -> Result<Vec<Result<(), RequestError>>, RequestError> {
-        self.inner.member.submit(request).await
+        self.member.submit(request).await
     }
 
     /// Elects leaders for the given partitions and returns the results in request order.
@@ -259,7 +251,7 @@ impl Metadata {
             election,
             partitions,
         };
-        self.inner.member.submit(request).await
+        self.member.submit(request).await
     }
 
     /// Reports a broker's log ends for partitions that have no leader because all ISR members may
@@ -276,7 +268,7 @@ impl Metadata {
             ends,
             known: Vec::new(),
         };
-        self.inner.member.submit(request).await
+        self.member.submit(request).await
     }
 
     /// Creates topics. Returns one result per topic, in request order. A top-level error (D-11)
@@ -288,7 +280,7 @@ impl Metadata {
         for topic in request.topics.iter_mut().filter(|topic| topic.id.is_zero()) {
             topic.id = TopicId::random();
         }
-        self.inner.member.submit(request).await
+        self.member.submit(request).await
     }
 
     /// Deletes topics and their configs. Returns one result per topic, in request order.
@@ -296,7 +288,7 @@ impl Metadata {
         &self,
         topics: Vec<TopicRef>,
     ) -> Result<PerTopic<DeletedTopic>, RequestError> {
-        self.inner.member.submit(DeleteTopics { topics }).await
+        self.member.submit(DeleteTopics { topics }).await
     }
 
     /// Adds partitions. Returns one result per topic, in request order.
@@ -309,7 +301,7 @@ impl Metadata {
             topics,
             validate_only,
         };
-        self.inner.member.submit(request).await
+        self.member.submit(request).await
     }
 
     /// Changes configs. Returns one result per resource, in request order.
@@ -317,7 +309,7 @@ impl Metadata {
         &self,
         request: AlterConfigs,
     ) -> Result<Vec<Result<(), RequestError>>, RequestError> {
-        self.inner.member.submit(request).await
+        self.member.submit(request).await
     }
 
     /// Stores ACLs. Returns one result per ACL, in request order.
@@ -325,7 +317,7 @@ impl Metadata {
         &self,
         acls: Vec<Acl>,
     ) -> Result<Vec<Result<(), RequestError>>, RequestError> {
-        self.inner.member.submit(CreateAcls { acls }).await
+        self.member.submit(CreateAcls { acls }).await
     }
 
     /// Deletes ACLs. Returns the ACLs that each filter selected, in request order.
@@ -333,7 +325,7 @@ impl Metadata {
         &self,
         filters: Vec<AclFilter>,
     ) -> Result<Vec<Vec<Acl>>, RequestError> {
-        self.inner.member.submit(DeleteAcls { filters }).await
+        self.member.submit(DeleteAcls { filters }).await
     }
 
     /// Allocates a block of producer ids to a registered broker (T-5). The block starts at or above
@@ -349,7 +341,7 @@ impl Metadata {
             epoch,
             at_least,
         };
-        self.inner.member.submit(request).await
+        self.member.submit(request).await
     }
 
     /// Adds `by` to the leader epoch of every partition that a registered broker leads. Fails if
@@ -360,8 +352,7 @@ impl Metadata {
         epoch: i64,
         by: u32,
     ) -> Result<(), RequestError> {
-        self.inner
-            .member
+        self.member
             .submit(RaiseLeaderEpochs { id, epoch, by })
             .await
     }
@@ -375,7 +366,7 @@ impl Metadata {
         by: u32,
     ) -> Result<(), RequestError> {
         let request = RaiseLeaderEpochs { id, epoch, by };
-        self.inner.member.submit_until_decided(request).await
+        self.member.submit_until_decided(request).await
     }
 
     /// Stores or removes SCRAM credentials. Returns one result per change, in request order.
@@ -383,7 +374,7 @@ impl Metadata {
         &self,
         changes: Vec<UserScramCredentialRecord>,
     ) -> Result<Vec<Result<(), RequestError>>, RequestError> {
-        self.inner.member.submit(AlterScram { changes }).await
+        self.member.submit(AlterScram { changes }).await
     }
 
     /// Sets or removes client quotas. Returns one result per entry, in request order.
@@ -391,7 +382,7 @@ impl Metadata {
         &self,
         request: AlterQuotas,
     ) -> Result<Vec<Result<(), RequestError>>, RequestError> {
-        self.inner.member.submit(request).await
+        self.member.submit(request).await
     }
 
     /// Finalizes feature levels atomically (D-61).
@@ -404,23 +395,23 @@ impl Metadata {
             updates,
             validate_only,
         };
-        self.inner.member.submit(request).await
+        self.member.submit(request).await
     }
 
     /// Returns `true` if this node leads the quorum.
     pub fn is_controller(&self) -> bool {
-        self.inner.member.is_controller()
+        self.member.is_controller()
     }
 
     /// Returns the number of unclean elections that this node has decided since its start.
     pub fn unclean_elections(&self) -> u64 {
-        self.inner.member.unclean_elections()
+        self.member.unclean_elections()
     }
 
     /// Returns the voters, the leader and each voter's log position. Queries the leader, which has
     /// the most accurate view.
     pub async fn describe_quorum(&self) -> QuorumState {
-        self.inner.member.describe().await
+        self.member.describe().await
     }
 
     /// Waits until the local raft node stops and returns the reason, such as a failed log write or
@@ -428,19 +419,19 @@ impl Metadata {
     ///
     /// The last image stays readable, but it is not updated until the node restarts.
     pub async fn stopped(&self) -> String {
-        self.inner.member.stopped().await
+        self.member.stopped().await
     }
 
     /// Transfers the quorum leadership to another voter if this node is the leader. Call this
     /// before the node stops serving other nodes.
     pub async fn hand_over(&self) {
-        self.inner.member.hand_over().await;
+        self.member.hand_over().await;
     }
 
     /// Waits for the request in progress and stops the quorum. Then syncs and closes the log and
     /// unlocks the directory. Later requests fail with `Unavailable`.
     pub async fn shutdown(&self) {
-        self.inner.member.shutdown().await;
-        self.inner.directory.unlock();
+        self.member.shutdown().await;
+        self.directory.unlock();
     }
 }

@@ -18,7 +18,7 @@ use crate::requests::{AnyReply, AnyRequest, Request};
 type PendingReply<'a> = BoxFuture<'a, Result<AnyReply, RequestError>>;
 
 /// This node's role in the quorum.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) enum Member {
     /// The node votes and can become the leader.
     Voter(Arc<Quorum>),

@@ -17,17 +17,17 @@ const STATUS_TIMEOUT: Duration = Duration::from_secs(1);
 impl Metadata {
     /// Reports a broker's health. The controller moves the affected partitions in the same step.
     pub async fn report_health(&self, report: BrokerHealthRecord) -> Result<(), RequestError> {
-        self.inner.member.submit(report).await
+        self.member.submit(report).await
     }
 
     /// Moves one leadership. Returns `false` if the successor cannot take it.
     pub async fn hand_over_partition(&self, request: HandOver) -> Result<bool, RequestError> {
-        self.inner.member.submit(request).await
+        self.member.submit(request).await
     }
 
     /// Returns the other voters that are waiting for their disks. They still respond to heartbeats.
     pub async fn stalled_voters(&self) -> Vec<BrokerId> {
-        let (peers, own) = (self.inner.member.peers(), self.inner.directory.node_id());
+        let (peers, own) = (self.member.peers(), self.directory.node_id());
         let others = peers.voters.iter().filter(|voter| voter.node_id != own);
         let statuses =
             join_all(others.map(|it| fetch_status(peers, &it.address, STATUS_TIMEOUT))).await;
@@ -37,6 +37,6 @@ impl Metadata {
 
     /// Returns `true` if this voter has been unable to write its metadata log for several seconds.
     pub fn is_log_hanging(&self) -> bool {
-        matches!(&self.inner.member, Member::Voter(quorum) if quorum.node.stall.is_hanging())
+        matches!(&self.member, Member::Voter(quorum) if quorum.node.stall.is_hanging())
     }
 }

@@ -25,23 +25,23 @@ impl Metadata {
             broker_id,
             retention,
         };
-        self.inner.member.submit(request).await
+        self.member.submit(request).await
     }
 
     /// Hides, restores or purges records in their undo window.
     pub async fn undo(&self, request: Undo) -> Result<(), RequestError> {
-        self.inner.member.submit(request).await
+        self.member.submit(request).await
     }
 
     /// Changes the import. Returns why some of its topics cannot be created.
     pub async fn change_import(&self, request: ChangeImport) -> Result<Vec<String>, RequestError> {
-        self.inner.member.submit(request).await
+        self.member.submit(request).await
     }
 
     /// Returns a time that a majority of `voters` has reached, in ms since the Unix epoch. Returns
     /// `None` if too few of them report their time.
     pub async fn voters_time_ms(&self, voters: &[VoterAddress]) -> Option<i64> {
-        let (peers, own) = (self.inner.member.peers(), self.inner.directory.node_id());
+        let (peers, own) = (self.member.peers(), self.directory.node_id());
         let times = voters.iter().map(async |voter| match voter.node_id == own {
             true => Some(peers.clock.now_ms()),
             false => {

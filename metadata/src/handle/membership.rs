@@ -16,22 +16,19 @@ impl Metadata {
     pub async fn set_draining(&self, id: BrokerId, is_draining: bool) -> Result<(), RequestError> {
         self.check_balancer_level()?;
         let request = SetDraining { id, is_draining };
-        self.inner.member.submit(request).await
+        self.member.submit(request).await
     }
 
     /// Requests that the balancer run until the cluster is balanced, or withdraws the request.
     pub async fn set_balancing(&self, is_requested: bool) -> Result<(), RequestError> {
         self.check_balancer_level()?;
-        self.inner
-            .member
-            .submit(SetBalancing { is_requested })
-            .await
+        self.member.submit(SetBalancing { is_requested }).await
     }
 
     /// Starts the balancer's next moves. Returns `false` for each move that is outdated.
     pub async fn balancer_step(&self, step: BalancerStep) -> Result<Vec<bool>, RequestError> {
         self.check_balancer_level()?;
-        self.inner.member.submit(step).await
+        self.member.submit(step).await
     }
 
     /// Fails while the controller may be too old to decode the balancer's requests.
@@ -46,11 +43,11 @@ impl Metadata {
     /// Removes a voter from the quorum. Fails if no voter has this `node.id` and raft id, or if it
     /// is the last voter.
     pub async fn remove_voter(&self, id: BrokerId, raft_id: u64) -> Result<(), RequestError> {
-        self.inner.member.remove_voter(id, raft_id).await
+        self.member.remove_voter(id, raft_id).await
     }
 
     /// Unregisters a broker that is permanently gone. Fails if it still holds replicas.
     pub async fn unregister_broker(&self, id: BrokerId) -> Result<(), RequestError> {
-        self.inner.member.submit(UnregisterBroker { id }).await
+        self.member.submit(UnregisterBroker { id }).await
     }
 }
