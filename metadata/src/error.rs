@@ -243,6 +243,10 @@ impl OpenError {
         }
     }
 
+    pub(crate) fn raft(error: impl std::fmt::Display) -> Self {
+        Self::Raft(error.to_string())
+    }
+
     pub(crate) fn corrupt(path: &Path, position: u64, reason: impl Into<String>) -> Self {
         Self::Corrupt {
             path: path.to_path_buf(),

@@ -80,7 +80,7 @@ impl Metadata {
         let open = move || Directory::open(&dir, node_id, cluster_id)?.with_settings(is_kafkas);
         let directory = tokio::task::spawn_blocking(open)
             .await
-            .map_err(|error| OpenError::Raft(error.to_string()))??;
+            .map_err(OpenError::raft)??;
         let directory = Arc::new(directory);
         let start = StartOptions {
             directory: Arc::clone(&directory),
@@ -111,7 +111,7 @@ impl Metadata {
             credentials: formatted.clone().unwrap_or_default(),
         };
         let decided = self.member.submit_until_decided(request).await;
-        decided.map_err(|error| OpenError::Raft(error.to_string()))?;
+        decided.map_err(OpenError::raft)?;
         let Some(credentials) = formatted else {
             return Ok(());
         };

@@ -75,9 +75,7 @@ impl Observer {
             directory.join(cluster_id.clone())?;
             ImageStore::open(directory.path(), &cluster_id)
         });
-        let (store, image) = opened
-            .await
-            .map_err(|error| OpenError::Raft(error.to_string()))??;
+        let (store, image) = opened.await.map_err(OpenError::raft)??;
         let observer = Arc::new(Self {
             peers,
             voters,
@@ -91,7 +89,7 @@ impl Observer {
             until.run_until(puller.pull()).await;
         });
         let caught_up = observer.submit_until_decided(CatchUp.into_any()).await;
-        caught_up.map_err(|error| OpenError::Raft(error.to_string()))?;
+        caught_up.map_err(OpenError::raft)?;
         let voters = observer.describe().await.voters;
         if voters.iter().any(|voter| voter.node_id == Some(own)) {
             tracing::warn!(

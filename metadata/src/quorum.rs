@@ -52,7 +52,7 @@ const RETRY_BACKOFF: Duration = Duration::from_millis(50);
 /// How long to keep waiting for a response after the leader has changed.
 const LATE_RESPONSE_TIMEOUT: Duration = Duration::from_millis(100);
 
-/// Timeout for removing a voter.
+/// Timeout for removing a voter while this node leads.
 const REMOVE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How long shutdown waits for the request in progress.
@@ -353,16 +353,12 @@ pub(crate) async fn remove_voter_at(
     id: BrokerId,
     raft_id: u64,
 ) -> Result<(), RequestError> {
-    let unavailable = |error: &dyn std::fmt::Display| RequestError::Unavailable(error.to_string());
     let call = Call::RemoveVoter {
         node_id: id.0,
         raft_id,
     };
-    let call = encode(&call).map_err(|error| unavailable(&error))?;
-    let response = peers.client(address).call(call, REMOVE_TIMEOUT).await;
-    let response = response.map_err(|error| unavailable(&error))?;
-    let response: Answer<()> = decode_json(&response).map_err(|error| unavailable(&error))?;
-    response.result
+    let response = calls::call_voter::<Answer<()>>(peers, address, &call).await;
+    response.map_err(RequestError::Unavailable)?.result
 }
 
 /// Fetches the quorum state from `address`. Returns `None` if that node is unreachable or is not

@@ -54,7 +54,7 @@ pub async fn create_from_image(
     offset: u64,
 ) -> Result<(), OpenError> {
     // A node with a broken image could never write a snapshot.
-    invariants::check(image).map_err(|error| OpenError::Raft(error.to_string()))?;
+    invariants::check(image).map_err(OpenError::raft)?;
     let directory = Directory::open(dir, node_id, Some(image.cluster_id().to_owned()))?;
     let directory = directory.with_settings(image.features().level(SETTINGS_VERSION) > 0)?;
     raft::begin_with(dir, image, offset, directory.raft_id().id).await

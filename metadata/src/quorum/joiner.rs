@@ -80,7 +80,7 @@ impl Joiner<'_> {
                     let directory = Arc::clone(&self.options.directory);
                     tokio::task::spawn_blocking(move || directory.renew())
                         .await
-                        .map_err(|error| OpenError::Raft(error.to_string()))??;
+                        .map_err(OpenError::raft)??;
                 }
                 Next::Retry(why) => {
                     wait_logger.log(why);
@@ -221,7 +221,7 @@ impl Joiner<'_> {
         let directory = Arc::clone(&self.options.directory);
         tokio::task::spawn_blocking(move || directory.join(cluster_id))
             .await
-            .map_err(|error| OpenError::Raft(error.to_string()))?
+            .map_err(OpenError::raft)?
     }
 
     /// Sends the cluster id to all voters. Initializes the log once they are all ready to replicate

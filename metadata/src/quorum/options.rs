@@ -29,9 +29,7 @@ impl StartOptions {
         let directory = Arc::clone(&self.directory);
         let found =
             tokio::task::spawn_blocking(move || directory.ensure_cluster_id().map(str::to_owned));
-        let cluster_id = found
-            .await
-            .map_err(|error| OpenError::Raft(error.to_string()))??;
+        let cluster_id = found.await.map_err(OpenError::raft)??;
         let node = RaftNode::open(RaftNodeOptions {
             dir: self.directory.path().to_path_buf(),
             id: self.directory.raft_id().id,
@@ -54,6 +52,6 @@ impl StartOptions {
         let accept = move || directory.set_raft_id(directory.raft_id().accepted());
         tokio::task::spawn_blocking(accept)
             .await
-            .map_err(|error| OpenError::Raft(error.to_string()))?
+            .map_err(OpenError::raft)?
     }
 }

@@ -76,7 +76,7 @@ impl ControllerService {
 
     /// Returns this node's status.
     pub(crate) fn status(&self) -> Status {
-        let quorum = self.0.quorum.borrow().clone();
+        let quorum = self.quorum();
         let leader = quorum.as_ref().and_then(|q| match q.node.leadership() {
             Leadership::Here(_) => Some(self.0.own.address.clone()),
             Leadership::At(address) => Some(address),
@@ -98,6 +98,10 @@ impl ControllerService {
         }
     }
 
+    fn quorum(&self) -> Option<Arc<Quorum>> {
+        self.0.quorum.borrow().clone()
+    }
+
     fn is_opening(&self) -> bool {
         self.0.directory.cluster_id().is_some() && self.0.quorum.borrow().is_none()
     }
@@ -107,13 +111,10 @@ impl ControllerService {
             return Vec::new();
         };
         match *kind {
-            RAFT => {
-                let quorum = self.0.quorum.borrow().clone();
-                match quorum.filter(|_| self.is_raft_enabled()) {
-                    Some(quorum) => quorum.node.receive(request.slice_ref(body)).await,
-                    None => refuse("this node does not vote yet"),
-                }
-            }
+            RAFT => match self.quorum().filter(|_| self.is_raft_enabled()) {
+                Some(quorum) => quorum.node.receive(request.slice_ref(body)).await,
+                None => refuse("this node does not vote yet"),
+            },
             CONTROL => match decode_json::<Call>(body) {
                 Ok(call) => self.control(call).await,
                 Err(error) => {
@@ -121,17 +122,14 @@ impl ControllerService {
                     Vec::new()
                 }
             },
-            PULL => {
-                let quorum = self.0.quorum.borrow().clone();
-                match quorum {
-                    Some(quorum) => quorum
-                        .node
-                        .handle_pull(request.slice(1..))
-                        .await
-                        .unwrap_or_default(),
-                    None => Vec::new(),
-                }
-            }
+            PULL => match self.quorum() {
+                Some(quorum) => quorum
+                    .node
+                    .handle_pull(request.slice(1..))
+                    .await
+                    .unwrap_or_default(),
+                None => Vec::new(),
+            },
             // Pings and unknown message types from newer versions get an empty response.
             _ => Vec::new(),
         }
@@ -150,27 +148,22 @@ impl ControllerService {
                 last_entry,
             } => encode_response(&self.join(raft_id, voter, last_entry).await),
             Call::RemoveVoter { node_id, raft_id } => {
-                let quorum = self.0.quorum.borrow().clone();
-                let result = match quorum {
+                let result = match self.quorum() {
                     Some(quorum) => quorum.node.remove_voter(node_id, raft_id).await,
                     None => Err(RequestError::NotController),
                 };
                 encode_response(&Answer { offset: -1, result })
             }
             Call::Describe => {
-                let quorum = self.0.quorum.borrow().clone();
-                encode_response(&quorum.and_then(|quorum| quorum.state_as_leader()))
+                encode_response(&self.quorum().and_then(|quorum| quorum.state_as_leader()))
             }
-            Call::Ask(request) => {
-                let quorum = self.0.quorum.borrow().clone();
-                match quorum {
-                    Some(quorum) => quorum.handle_request(request).await,
-                    None => encode_response(&Answer::<()> {
-                        offset: -1,
-                        result: Err(RequestError::NotController),
-                    }),
-                }
-            }
+            Call::Ask(request) => match self.quorum() {
+                Some(quorum) => quorum.handle_request(request).await,
+                None => encode_response(&Answer::<()> {
+                    offset: -1,
+                    result: Err(RequestError::NotController),
+                }),
+            },
         }
     }
 
@@ -197,8 +190,9 @@ impl ControllerService {
     }
 
     async fn join(&self, raft_id: u64, voter: String, last_entry: Option<u64>) -> Joined {
-        let quorum = self.0.quorum.borrow().clone();
-        let Some(quorum) = quorum.filter(|q| matches!(q.node.leadership(), Leadership::Here(_)))
+        let Some(quorum) = self
+            .quorum()
+            .filter(|q| matches!(q.node.leadership(), Leadership::Here(_)))
         else {
             return Joined::NotLeader;
         };

@@ -163,7 +163,7 @@ async fn open_voter(
     });
     if let Err(error) = quorum.catch_up().await {
         quorum.node.shutdown().await;
-        return Err(OpenError::Raft(error.to_string()));
+        return Err(OpenError::raft(error));
     }
     let (voter, address) = (Arc::clone(&quorum), joiner.own.to_string());
     tasks.spawn("correct the address of this voter", async move {

@@ -56,7 +56,7 @@ pub(super) async fn find(
             .as_fd()
             .try_clone_to_owned()
             .and_then(|it| TcpListener::from_std(it.into()));
-        let copy = copy.map_err(|error| OpenError::Raft(error.to_string()))?;
+        let copy = copy.map_err(OpenError::raft)?;
         PeerServer::start(
             copy,
             peer_options.clone(),

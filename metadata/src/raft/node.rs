@@ -92,8 +92,7 @@ impl RaftNode {
             let dir = options.dir.join("snapshots");
             let cluster_id = options.cluster_id.clone();
             let opened = tokio::task::spawn_blocking(move || open_files(&options)).await;
-            let (store, state_machine) =
-                opened.map_err(|error| OpenError::Raft(error.to_string()))??;
+            let (store, state_machine) = opened.map_err(OpenError::raft)??;
             let published = state_machine.published();
             let last = store.last_index().max(state_machine.last_index());
             let raft = Raft::new(
@@ -104,12 +103,12 @@ impl RaftNode {
                 state_machine,
             )
             .await
-            .map_err(failed)?;
+            .map_err(OpenError::raft)?;
             // Wait for openraft's first metrics. Until then, a voter would appear to have no log.
             let runs = raft.wait(Some(START_TIMEOUT));
             runs.metrics(|m| m.last_log_index >= last, "the node runs")
                 .await
-                .map_err(failed)?;
+                .map_err(OpenError::raft)?;
             Ok(Self {
                 receiver: Receiver::new(raft.clone(), id, &cluster_id, &dir, peers.clock.clone()),
                 raft,
@@ -125,7 +124,7 @@ impl RaftNode {
 
     /// Returns `true` if the log contains a membership: the node belongs to a quorum.
     pub(crate) fn is_initialized(&self) -> BoxFuture<'_, Result<bool, OpenError>> {
-        Box::pin(async { self.raft.is_initialized().await.map_err(failed) })
+        Box::pin(async { self.raft.is_initialized().await.map_err(OpenError::raft) })
     }
 
     /// Forms a new quorum. `voters` maps each raft id to a [`VoterAddress`](crate::VoterAddress)
@@ -137,7 +136,7 @@ impl RaftNode {
         Box::pin(async move {
             let node = |(id, address)| (id, BasicNode::new(address));
             let members: BTreeMap<_, _> = voters.into_iter().map(node).collect();
-            self.raft.initialize(members).await.map_err(failed)
+            self.raft.initialize(members).await.map_err(OpenError::raft)
         })
     }
 
@@ -157,17 +156,21 @@ impl RaftNode {
     pub(crate) fn lead_alone(&self) -> BoxFuture<'_, Result<(), OpenError>> {
         Box::pin(async {
             // There is no other candidate, so skip the election timeout.
-            self.raft.trigger().elect(false).await.map_err(failed)?;
+            self.raft
+                .trigger()
+                .elect(false)
+                .await
+                .map_err(OpenError::raft)?;
             let wait = self.raft.wait(Some(START_TIMEOUT));
             let leads = wait
                 .metrics(|m| m.state == ServerState::Leader, "this node leads")
                 .await;
-            leads.map_err(failed)?;
+            leads.map_err(OpenError::raft)?;
             // Reapply all entries committed before the restart before allowing reads.
             self.raft
                 .wait_for_recovery(Some(START_TIMEOUT))
                 .await
-                .map_err(failed)?;
+                .map_err(OpenError::raft)?;
             Ok(())
         })
     }
@@ -417,11 +420,7 @@ fn config(snapshot_entries: u64) -> Result<Arc<Config>, OpenError> {
         purge_batch_size: 256.min(snapshot_entries),
         ..Config::default()
     };
-    Ok(Arc::new(config.validate().map_err(failed)?))
-}
-
-pub(super) fn failed(error: impl std::fmt::Display) -> OpenError {
-    OpenError::Raft(error.to_string())
+    Ok(Arc::new(config.validate().map_err(OpenError::raft)?))
 }
 
 #[cfg(test)]

@@ -52,7 +52,7 @@ pub(crate) async fn recover(
     let generation = image.generation() + 1;
     let record = Record::Generation(GenerationRecord { generation });
     let image = image.after(&[record]);
-    let image = image.map_err(|error| OpenError::Raft(error.to_string()))?;
+    let image = image.map_err(OpenError::raft)?;
     let id = LogId {
         leader_id: LeaderId {
             term: last.leader_id.term + 1,
@@ -100,8 +100,7 @@ fn write_snapshot(
     let raft_id = id.leader_id.node_id;
     let alone = BTreeMap::from([(raft_id, BasicNode::default())]);
     let voters = vec![BTreeSet::from([raft_id])];
-    let membership =
-        Membership::new(voters, alone).map_err(|error| OpenError::Raft(error.to_string()))?;
+    let membership = Membership::new(voters, alone).map_err(OpenError::raft)?;
     let meta = SnapshotMeta {
         last_log_id: Some(id),
         last_membership: StoredMembership::new(Some(id), membership),
