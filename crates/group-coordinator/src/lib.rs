@@ -3,8 +3,9 @@
 //!
 //! A [`GroupShard`] takes requests and the current time. It returns [`Effects`]: responses to send,
 //! records to append and the next deadline. The caller appends the records and reports the result
-//! with [`GroupShard::on_append_result`]. That call returns the responses that were waiting for the
-//! append. After a failover, a [`Loader`] rebuilds the state from the partition.
+//! with [`on_append_result`](strandline_coordinator::Machine::on_append_result). That call returns
+//! the responses that were waiting for the append. After a failover, a [`Loader`] rebuilds the
+//! state from the partition.
 //!
 //! Rules: G-1…G-82, N-1…N-30, SG-1…SG-12, T-20…T-23, T-43.
 
@@ -15,10 +16,8 @@ mod consumer;
 mod context;
 mod error;
 mod group;
-mod id_source;
 mod invariants;
 mod load;
-mod machine;
 mod offsets;
 mod query;
 mod records;
@@ -40,7 +39,6 @@ pub use consumer::{
     TopicPartitions, TopicPattern,
 };
 pub use error::GroupError;
-pub use id_source::IdSource;
 pub use invariants::BrokenInvariant;
 pub use load::Loader;
 pub use query::{
@@ -61,7 +59,6 @@ pub use request::{
 };
 pub use shard::GroupShard;
 pub use share::{
-    ShareGroupDescription, ShareHeartbeatRequest, ShareMemberDescription, ShareOffsetsChange,
-    ShareOffsetsRequest, StateChange, StateOrder,
+    ShareHeartbeatRequest, ShareOffsetsChange, ShareOffsetsRequest, StateChange, StateOrder,
 };
 pub use subscription::assigned_partitions;

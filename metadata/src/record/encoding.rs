@@ -153,73 +153,69 @@ fn encode_fields(record: &Record, out: &mut Writer) {
 }
 
 fn decode_fields(kind: &Kind, version: u64, from: &mut Reader<'_>) -> Result<Record, DecodeError> {
-    Ok(match kind.id {
-        id if id == REGISTER_BROKER.id => Record::RegisterBroker(decode_broker(from)?),
-        id if id == BROKER_CHANGE.id => Record::BrokerRegistrationChange(decode_change(from)?),
-        id if id == BROKER_LEADERSHIPS.id => Record::BrokerLeaderships(BrokerLeadershipsRecord {
+    Ok(match *kind {
+        REGISTER_BROKER => Record::RegisterBroker(decode_broker(from)?),
+        BROKER_CHANGE => Record::BrokerRegistrationChange(decode_change(from)?),
+        BROKER_LEADERSHIPS => Record::BrokerLeaderships(BrokerLeadershipsRecord {
             broker_id: BrokerId(from.i32()?),
         }),
-        id if id == ACL.id => Record::AccessControlEntry(acl::decode(from)?),
-        id if id == REMOVE_ACL.id => Record::RemoveAccessControlEntry(acl::decode(from)?),
-        id if id == TOPIC.id => Record::Topic(TopicRecord {
+        ACL => Record::AccessControlEntry(acl::decode(from)?),
+        REMOVE_ACL => Record::RemoveAccessControlEntry(acl::decode(from)?),
+        TOPIC => Record::Topic(TopicRecord {
             name: TopicName::new(from.str()?).map_err(|_| DecodeError::TopicName)?,
             topic_id: TopicId(from.uuid()?),
         }),
-        id if id == PARTITION.id => Record::Partition(partition::decode(version, from)?),
-        id if id == PARTITION_CHANGE.id => {
-            Record::PartitionChange(partition::decode_change(version, from)?)
-        }
-        id if id == REMOVE_TOPIC.id => Record::RemoveTopic(RemoveTopicRecord {
+        PARTITION => Record::Partition(partition::decode(version, from)?),
+        PARTITION_CHANGE => Record::PartitionChange(partition::decode_change(version, from)?),
+        REMOVE_TOPIC => Record::RemoveTopic(RemoveTopicRecord {
             topic_id: TopicId(from.uuid()?),
         }),
-        id if id == CONFIG.id => Record::Config(ConfigRecord {
+        CONFIG => Record::Config(ConfigRecord {
             resource: ConfigResource {
-                kind: decode_resource_type(from)?,
-                name: from.str()?.to_owned(),
+                kind: from.by_id("a config resource type", ConfigResourceType::from_id)?,
+                name: from.string()?,
             },
-            name: from.str()?.to_owned(),
-            value: from.opt_str()?.map(str::to_owned),
+            name: from.string()?,
+            value: from.option(Reader::string)?,
         }),
-        id if id == CLIENT_QUOTA.id => Record::ClientQuota(quota::decode(from)?),
-        id if id == FEATURE_LEVEL.id => Record::FeatureLevel(FeatureLevelRecord {
-            name: from.str()?.to_owned(),
+        CLIENT_QUOTA => Record::ClientQuota(quota::decode(from)?),
+        FEATURE_LEVEL => Record::FeatureLevel(FeatureLevelRecord {
+            name: from.string()?,
             level: from.i16()?,
         }),
-        id if id == UNREGISTER_BROKER.id => Record::UnregisterBroker(UnregisterBrokerRecord {
+        UNREGISTER_BROKER => Record::UnregisterBroker(UnregisterBrokerRecord {
             broker_id: BrokerId(from.i32()?),
             broker_epoch: from.varint()?,
         }),
-        id if id == BUCKET.id => Record::Bucket(BucketRecord {
+        BUCKET => Record::Bucket(BucketRecord {
             id: from.uuid()?,
-            url: from.str()?.to_owned(),
+            url: from.string()?,
         }),
-        id if id == GENERATION.id => Record::Generation(GenerationRecord {
+        GENERATION => Record::Generation(GenerationRecord {
             generation: from.uvarint()?,
         }),
-        id if id == PRODUCER_IDS.id => Record::ProducerIds(ProducerIdsRecord {
+        PRODUCER_IDS => Record::ProducerIds(ProducerIdsRecord {
             broker_id: BrokerId(from.i32()?),
             broker_epoch: from.varint()?,
             next_producer_id: from.varint()?,
         }),
-        id if id == BROKER_HEALTH.id => Record::BrokerHealth(Box::new(health::decode(from)?)),
-        id if id == BROKER_RETENTION.id => Record::BrokerRetention(history::decode_default(from)?),
-        id if id == KEPT_TOPIC.id => Record::KeptTopic(history::decode_topic(from)?.into()),
-        id if id == RETENTION_HOLD.id => Record::RetentionHold(history::decode_hold(from)?),
-        id if id == HIDE_RECORDS.id => Record::HideRecords(history::decode_hide(from)?),
-        id if id == IMPORT.id => Record::Import(import::decode(from)?),
-        id if id == TOPIC_IMPORT.id => {
-            Record::TopicImport(TopicId(from.uuid()?), import::decode_topic(from)?)
-        }
-        id if id == END_UNDO.id => Record::EndUndo(history::decode_key(from)?),
-        id if id == USER_SCRAM_CREDENTIAL.id => Record::UserScramCredential(scram::decode(from)?),
-        id if id == BROKER_DRAIN.id => Record::BrokerDrain(BrokerDrainRecord {
+        BROKER_HEALTH => Record::BrokerHealth(Box::new(health::decode(from)?)),
+        BROKER_RETENTION => Record::BrokerRetention(history::decode_default(from)?),
+        KEPT_TOPIC => Record::KeptTopic(history::decode_topic(from)?.into()),
+        RETENTION_HOLD => Record::RetentionHold(history::decode_hold(from)?),
+        HIDE_RECORDS => Record::HideRecords(history::decode_hide(from)?),
+        IMPORT => Record::Import(import::decode(from)?),
+        TOPIC_IMPORT => Record::TopicImport(TopicId(from.uuid()?), import::decode_topic(from)?),
+        END_UNDO => Record::EndUndo(history::decode_key(from)?),
+        USER_SCRAM_CREDENTIAL => Record::UserScramCredential(scram::decode(from)?),
+        BROKER_DRAIN => Record::BrokerDrain(BrokerDrainRecord {
             broker_id: BrokerId(from.i32()?),
             is_draining: from.bool()?,
         }),
-        id if id == BALANCE.id => Record::Balance(BalanceRecord {
+        BALANCE => Record::Balance(BalanceRecord {
             request: Some(from.varint()?).filter(|id| *id >= 0),
         }),
-        kind => return Err(DecodeError::UnknownRecord { kind }),
+        _ => return Err(DecodeError::UnknownRecord { kind: kind.id }),
     })
 }
 
@@ -227,69 +223,51 @@ fn encode_broker(it: &RegisterBrokerRecord, out: &mut Writer) {
     out.varint(it.broker_id.0.into());
     out.varint(it.broker_epoch);
     out.uuid(it.incarnation_id);
-    out.len(it.listeners.len());
-    for listener in &it.listeners {
+    out.list(it.listeners.iter(), |listener, out| {
         out.str(&listener.name);
         out.str(&listener.host);
         out.uvarint(listener.port.into());
         out.varint(listener.security_protocol.id().into());
-    }
+    });
     out.opt_str(it.rack.as_deref());
     out.bool(it.fenced);
-    out.len(it.log_dirs.len());
-    for dir in &it.log_dirs {
-        out.uuid(*dir);
-    }
-    out.len(it.features.len());
-    for feature in &it.features {
+    out.list(it.log_dirs.iter(), |dir, out| out.uuid(*dir));
+    out.list(it.features.iter(), |feature, out| {
         out.str(&feature.name);
         out.varint(feature.min.into());
         out.varint(feature.max.into());
-    }
+    });
 }
 
 fn decode_broker(from: &mut Reader<'_>) -> Result<RegisterBrokerRecord, DecodeError> {
-    let broker_id = BrokerId(from.i32()?);
-    let broker_epoch = from.varint()?;
-    let incarnation_id = from.uuid()?;
-    let mut listeners = Vec::new();
-    for _ in 0..from.count()? {
-        listeners.push(Listener {
-            name: from.str()?.to_owned(),
-            host: from.str()?.to_owned(),
-            port: u16::try_from(from.uvarint()?).map_err(|_| DecodeError::Overflow)?,
-            security_protocol: {
-                let id = from.i16()?;
-                SecurityProtocol::from_id(id).ok_or(DecodeError::Value {
-                    what: "a security protocol",
-                    value: u64::from(id.cast_unsigned()),
-                })?
-            },
-        });
-    }
-    let rack = from.opt_str()?.map(str::to_owned);
-    let fenced = from.bool()?;
-    let mut log_dirs = Vec::new();
-    for _ in 0..from.count()? {
-        log_dirs.push(from.uuid()?);
-    }
-    let mut features = Vec::new();
-    for _ in 0..from.count()? {
-        features.push(SupportedFeature {
-            name: from.str()?.to_owned(),
-            min: from.i16()?,
-            max: from.i16()?,
-        });
-    }
     Ok(RegisterBrokerRecord {
-        broker_id,
-        broker_epoch,
-        incarnation_id,
-        listeners,
-        rack,
-        fenced,
-        log_dirs,
-        features,
+        broker_id: BrokerId(from.i32()?),
+        broker_epoch: from.varint()?,
+        incarnation_id: from.uuid()?,
+        listeners: from.list(decode_listener)?,
+        rack: from.option(Reader::string)?,
+        fenced: from.bool()?,
+        log_dirs: from.list(Reader::uuid)?,
+        features: from.list(|from| {
+            Ok(SupportedFeature {
+                name: from.string()?,
+                min: from.i16()?,
+                max: from.i16()?,
+            })
+        })?,
+    })
+}
+
+fn decode_listener(from: &mut Reader<'_>) -> Result<Listener, DecodeError> {
+    Ok(Listener {
+        name: from.string()?,
+        host: from.string()?,
+        port: u16::try_from(from.uvarint()?).map_err(|_| DecodeError::Overflow)?,
+        security_protocol: {
+            let id = from.i16()?;
+            let unknown = DecodeError::value("a security protocol", id.cast_unsigned());
+            SecurityProtocol::from_id(id).ok_or(unknown)?
+        },
     })
 }
 
@@ -315,19 +293,8 @@ fn from_tri_state(value: u8) -> Result<Option<bool>, DecodeError> {
         0 => Ok(None),
         1 => Ok(Some(false)),
         2 => Ok(Some(true)),
-        value => Err(DecodeError::Value {
-            what: "an optional boolean",
-            value: value.into(),
-        }),
+        value => Err(DecodeError::value("an optional boolean", value)),
     }
-}
-
-fn decode_resource_type(from: &mut Reader<'_>) -> Result<ConfigResourceType, DecodeError> {
-    let id = from.u8()?;
-    ConfigResourceType::from_id(id.cast_signed()).ok_or(DecodeError::Value {
-        what: "a config resource type",
-        value: id.into(),
-    })
 }
 
 #[cfg(test)]
