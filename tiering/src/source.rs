@@ -3,20 +3,11 @@
 use std::io;
 
 use bytes::Bytes;
-use strandline_log::{EpochEntry, LogRange};
+use strandline_log::LogRange;
 use strandline_types::Offset;
 
 use crate::segment_object::{AbortedTransaction, EpochStart};
 use crate::upload::source::SegmentSource;
-
-impl From<&EpochEntry> for EpochStart {
-    fn from(entry: &EpochEntry) -> Self {
-        Self {
-            epoch: entry.epoch,
-            start_offset: entry.start_offset,
-        }
-    }
-}
 
 impl SegmentSource for LogRange {
     fn base_offset(&self) -> Offset {
@@ -32,22 +23,11 @@ impl SegmentSource for LogRange {
     }
 
     fn leader_epochs(&self) -> Vec<EpochStart> {
-        self.leader_epochs
-            .entries()
-            .iter()
-            .map(EpochStart::from)
-            .collect()
+        self.leader_epochs.entries().to_vec()
     }
 
     fn aborted_transactions(&self) -> io::Result<Vec<AbortedTransaction>> {
-        let aborted = Self::aborted_transactions(self).map_err(io::Error::other)?;
-        let convert = |a: &strandline_log::AbortedTransaction| AbortedTransaction {
-            producer_id: a.producer_id,
-            first_offset: a.first_offset,
-            last_offset: a.last_offset,
-            last_stable_offset: a.last_stable_offset,
-        };
-        Ok(aborted.iter().map(convert).collect())
+        Self::aborted_transactions(self).map_err(io::Error::other)
     }
 
     fn producer_snapshot(&self) -> io::Result<Bytes> {

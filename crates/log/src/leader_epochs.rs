@@ -11,8 +11,8 @@ use crate::error::LogError;
 pub(crate) const FILE_NAME: &str = "leader-epoch-checkpoint";
 
 /// A leader epoch and its start offset. The epoch may have no records.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct EpochEntry {
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
+pub struct EpochStart {
     /// The leader epoch.
     pub epoch: LeaderEpoch,
     /// First offset of the epoch (inclusive).
@@ -31,12 +31,12 @@ pub struct EpochEnd {
 /// Epochs in ascending order; start offsets ascend too.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct LeaderEpochs {
-    entries: Vec<EpochEntry>,
+    entries: Vec<EpochStart>,
 }
 
 impl LeaderEpochs {
     /// Returns all entries, oldest first.
-    pub fn entries(&self) -> &[EpochEntry] {
+    pub fn entries(&self) -> &[EpochStart] {
         &self.entries
     }
 
@@ -54,7 +54,7 @@ impl LeaderEpochs {
         while self.entries.last().is_some_and(|e| e.start_offset >= start) {
             self.entries.pop();
         }
-        self.entries.push(EpochEntry {
+        self.entries.push(EpochStart {
             epoch,
             start_offset: start,
         });
@@ -75,7 +75,7 @@ impl LeaderEpochs {
             }
         }
         let first = self.entries.first().copied();
-        let is_before = |entry: &&EpochEntry| {
+        let is_before = |entry: &&EpochStart| {
             first.is_none_or(|f| entry.epoch < f.epoch && entry.start_offset < f.start_offset)
         };
         let missing: Vec<_> = older.entries.iter().filter(is_before).copied().collect();
@@ -190,10 +190,10 @@ impl LeaderEpochs {
             return None;
         }
         let count: usize = lines.next()?.trim().parse().ok()?;
-        let mut entries: Vec<EpochEntry> = Vec::new();
+        let mut entries: Vec<EpochStart> = Vec::new();
         for line in lines.filter(|l| !l.trim().is_empty()) {
             let (epoch, start) = line.split_once(' ')?;
-            let entry = EpochEntry {
+            let entry = EpochStart {
                 epoch: epoch.parse().ok()?,
                 start_offset: start.trim().parse().ok()?,
             };
@@ -291,7 +291,7 @@ mod tests {
         assert!(e.truncate_from_start(12));
         assert_eq!(
             e.entries(),
-            [EpochEntry {
+            [EpochStart {
                 epoch: 4,
                 start_offset: 12
             }]

@@ -63,7 +63,7 @@ pub use dir::OnOffline;
 pub use disk_watch::DiskWatch;
 pub use error::{AppendError, LogError, StorageFault};
 pub use fetch::{FetchPart, FileSlice, LogRead};
-pub use leader_epochs::{EpochEnd, EpochEntry, LeaderEpochs};
+pub use leader_epochs::{EpochEnd, EpochStart, LeaderEpochs};
 pub use log::{
     Appended, Log, LogSuffix, OnWritten, RetentionOutcome, SegmentStatus, TimestampedOffset,
 };

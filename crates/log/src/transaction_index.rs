@@ -13,7 +13,7 @@ use crate::sys;
 const ENTRY_BYTES: usize = 34;
 
 /// One aborted transaction.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct AbortedTransaction {
     /// The producer.
     pub producer_id: ProducerId,

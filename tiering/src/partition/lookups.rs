@@ -1,11 +1,12 @@
 //! Looks up timestamps, aborted transactions and producer state in a partition's cold tier.
 
 use bytes::Bytes;
+use strandline_log::TimestampedOffset;
 use strandline_types::Offset;
 
 use super::RemotePartition;
 use crate::error::TieringError;
-use crate::read::lookup::{self, TimestampedOffset};
+use crate::read::lookup;
 use crate::segment_object::{AbortedTransaction, EpochStart};
 
 impl RemotePartition {

@@ -1,11 +1,12 @@
 //! Finds records by timestamp in the cold tier. Rules: O-5, O-9, S-16.
 
 use bytes::Bytes;
+use strandline_log::TimestampedOffset;
 use strandline_records::{
     Batch, BatchError, BatchHeader, Compression, MAX_LOOKUP_BYTES, RecordPosition,
     first_record_at_or_after, max_timestamp_record,
 };
-use strandline_types::{LeaderEpoch, NO_TIMESTAMP, Offset};
+use strandline_types::{NO_TIMESTAMP, Offset};
 
 use super::cutoff::Cutoff;
 use super::fetcher::Fetcher;
@@ -16,17 +17,6 @@ use super::segment::SegmentRef;
 use crate::error::TieringError;
 use crate::key::PartitionKeys;
 use crate::manifest::{ManifestView, SegmentEntry};
-
-/// A record found by time.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct TimestampedOffset {
-    /// Its offset.
-    pub offset: Offset,
-    /// Its timestamp in ms.
-    pub timestamp: i64,
-    /// Epoch of the leader that appended it.
-    pub leader_epoch: LeaderEpoch,
-}
 
 /// Returns the first record at or after offset `from` with a timestamp at or above `timestamp`, if
 /// any.

@@ -5,7 +5,7 @@ use std::ops::Range;
 use futures::future::join_all;
 use strandline_metadata::HandOver;
 use strandline_partition::tiering as plan;
-use strandline_tiering::{EpochStart, RemotePartition, TieringError};
+use strandline_tiering::{RemotePartition, TieringError};
 use strandline_types::{LeaderEpoch, Offset};
 
 use crate::health::{Answer, AskError, Question};
@@ -124,7 +124,7 @@ pub(super) async fn record(
         .log
         .leader_epochs()
         .between(offsets.start, offsets.end);
-    let starts = epochs.entries().iter().map(EpochStart::from).collect();
+    let starts = epochs.entries().to_vec();
     remote
         .record_gap(offsets, starts, epoch, partition.clock.now_ms())
         .await
