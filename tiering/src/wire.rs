@@ -2,12 +2,15 @@
 //! are checked before use.
 
 use bytes::{BufMut, Bytes, BytesMut};
+use strandline_log::EpochStart;
 use uuid::Uuid;
 
 /// The format version that this program writes, unless a chain is compacted.
 pub(crate) const VERSION: u16 = 2;
 /// The newest format version that this program reads.
 pub(crate) const NEWEST_VERSION: u16 = 3;
+/// The size of an encoded [`EpochStart`].
+pub(crate) const EPOCH_BYTES: usize = 12;
 
 /// Optional fields. This program preserves unknown ones when it writes the object's successor.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -111,11 +114,26 @@ impl<'a> Reader<'a> {
         Self { rest: bytes }
     }
 
-    integers!(u8: u8, u16: u16, u32: u32, u64: u64, i32: i32, i64: i64);
-
-    pub(crate) fn remaining(&self) -> usize {
-        self.rest.len()
+    /// Checks the magic, the version and the checksum of a manifest or a sealed list. Returns a
+    /// reader for the bytes after the version. `what` names the kind of object.
+    pub(crate) fn open(
+        bytes: &'a [u8],
+        magic: &[u8; 8],
+        what: &str,
+    ) -> Result<(Self, FormatVersion), DecodeError> {
+        // Check the version first, because a newer format may store its checksum elsewhere.
+        let mut r = Self::new(bytes);
+        if r.take(8, "the magic")? != magic {
+            return Err(DecodeError::Invalid(format!("it is not {what}")));
+        }
+        r.version()?;
+        let mut r = Self::new(verify_checksum(bytes)?);
+        r.take(8, "the magic")?;
+        let version = r.version()?;
+        Ok((r, version))
     }
+
+    integers!(u8: u8, u16: u16, u32: u32, u64: u64, i32: i32, i64: i64);
 
     pub(crate) fn take(&mut self, len: usize, what: &'static str) -> Result<&'a [u8], DecodeError> {
         let (head, rest) = self
@@ -138,22 +156,34 @@ impl<'a> Reader<'a> {
             .map_err(|_| DecodeError::Invalid(format!("{what} is not UTF-8")))
     }
 
-    /// Reads a count of items that take at least `item_bytes` each. Fails if they cannot fit in the
-    /// remaining bytes, so that a corrupt count cannot cause a huge allocation.
-    pub(crate) fn count(
+    pub(crate) fn epoch(&mut self) -> Result<EpochStart, DecodeError> {
+        Ok(EpochStart {
+            epoch: self.i32("an epoch")?,
+            start_offset: self.i64("an epoch")?,
+        })
+    }
+
+    /// Reads a count, and then that many items of at least `item_bytes` each. Fails if they cannot
+    /// fit in the remaining bytes, so that a corrupt count cannot cause a huge allocation.
+    pub(crate) fn list<T>(
         &mut self,
         item_bytes: usize,
         what: &'static str,
-    ) -> Result<usize, DecodeError> {
+        item: impl Fn(&mut Self) -> Result<T, DecodeError>,
+    ) -> Result<Vec<T>, DecodeError> {
         let count = self.u32(what)? as usize;
         if count > self.rest.len() / item_bytes.max(1) {
             return Err(DecodeError::Short(what));
         }
-        Ok(count)
+        let mut items = Vec::with_capacity(count);
+        for _ in 0..count {
+            items.push(item(self)?);
+        }
+        Ok(items)
     }
 
     /// Reads and checks the version of a manifest or a sealed list.
-    pub(crate) fn version(&mut self) -> Result<FormatVersion, DecodeError> {
+    fn version(&mut self) -> Result<FormatVersion, DecodeError> {
         let written_by = self.u16("the version")?;
         let oldest_reader = match written_by {
             1 => 1,
@@ -175,6 +205,13 @@ impl<'a> Reader<'a> {
             0 => Ok(()),
             left => Err(DecodeError::Invalid(format!("{left} trailing bytes"))),
         }
+    }
+}
+
+pub(crate) fn put_epochs(out: &mut BytesMut, epochs: &[EpochStart]) {
+    for start in epochs {
+        out.put_i32(start.epoch);
+        out.put_i64(start.start_offset);
     }
 }
 

@@ -3,12 +3,12 @@
 use bytes::{BufMut, Bytes, BytesMut};
 use strandline_types::TopicId;
 
-use super::entry::{EPOCH_BYTES, decode_epoch, encode_epoch};
 use super::{Manifest, PendingDelete, SealedPointer, SegmentEntry, Superseded};
 use crate::error::TieringError;
 use crate::invariants;
 use crate::wire::{
-    DecodeError, Reader, TaggedFields, VERSION, append_checksum, put_string, verify_checksum,
+    DecodeError, EPOCH_BYTES, Reader, TaggedFields, VERSION, append_checksum, put_epochs,
+    put_string,
 };
 
 /// Minimum format version that a reader must support to read newly written manifests.
@@ -35,9 +35,7 @@ impl Manifest {
         out.put_i32(self.partition);
         out.put_i64(self.log_start_offset);
         out.put_u32(self.epochs.len() as u32);
-        self.epochs
-            .iter()
-            .for_each(|start| encode_epoch(start, &mut out));
+        put_epochs(&mut out, &self.epochs);
         out.put_u32(self.sealed.len() as u32);
         self.sealed.iter().for_each(|list| list.encode(&mut out));
         out.put_u32(self.inline.len() as u32);
@@ -65,15 +63,7 @@ impl Manifest {
     }
 
     fn parse(bytes: &[u8]) -> Result<Self, DecodeError> {
-        // Check the version first, because a newer format may store its checksum elsewhere.
-        let mut r = Reader::new(bytes);
-        if r.take(8, "the magic")? != MAGIC {
-            return Err(DecodeError::Invalid("it is not a manifest".into()));
-        }
-        r.version()?;
-        let mut r = Reader::new(verify_checksum(bytes)?);
-        r.take(8, "the magic")?;
-        let version = r.version()?;
+        let (mut r, version) = Reader::open(bytes, MAGIC, "a manifest")?;
         let flags = r.u16("the flags")?;
         let mut manifest = Self {
             deleted: flags & DELETED != 0,
@@ -87,39 +77,28 @@ impl Manifest {
             topic: r.string("the topic")?,
             partition: r.i32("the partition")?,
             log_start_offset: r.i64("the log start offset")?,
-            epochs: Vec::new(),
-            sealed: Vec::new(),
-            inline: Vec::new(),
-            pending_deletes: Vec::new(),
-            superseded: Vec::new(),
+            epochs: r.list(EPOCH_BYTES, "the epochs", Reader::epoch)?,
+            sealed: r.list(SealedPointer::MIN_BYTES, "the sealed lists", |r| {
+                SealedPointer::decode(r, version)
+            })?,
+            inline: r.list(SegmentEntry::MIN_BYTES, "the segments", |r| {
+                SegmentEntry::decode(r, version)
+            })?,
+            pending_deletes: r.list(10, "the pending deletes", |r| {
+                Ok(PendingDelete {
+                    due_ms: r.i64("a pending delete")?,
+                    relative: r.string("a pending delete")?,
+                })
+            })?,
+            superseded: r.list(16, "the old manifests", |r| {
+                Ok(Superseded {
+                    number: r.u64("an old manifest")?,
+                    at_ms: r.i64("an old manifest")?,
+                })
+            })?,
             oldest_reader: version.oldest_reader.max(OLDEST_READER),
             tagged: TaggedFields::default(),
         };
-        for _ in 0..r.count(EPOCH_BYTES, "the epochs")? {
-            manifest.epochs.push(decode_epoch(&mut r)?);
-        }
-        for _ in 0..r.count(SealedPointer::MIN_BYTES, "the sealed lists")? {
-            manifest
-                .sealed
-                .push(SealedPointer::decode(&mut r, version)?);
-        }
-        for _ in 0..r.count(SegmentEntry::MIN_BYTES, "the segments")? {
-            manifest.inline.push(SegmentEntry::decode(&mut r, version)?);
-        }
-        for _ in 0..r.count(10, "the pending deletes")? {
-            let due_ms = r.i64("a pending delete")?;
-            let relative = r.string("a pending delete")?;
-            manifest
-                .pending_deletes
-                .push(PendingDelete { relative, due_ms });
-        }
-        for _ in 0..r.count(16, "the old manifests")? {
-            let number = r.u64("an old manifest")?;
-            manifest.superseded.push(Superseded {
-                number,
-                at_ms: r.i64("an old manifest")?,
-            });
-        }
         if version.has_tagged_fields() {
             manifest.tagged = TaggedFields::decode(&mut r)?;
         }

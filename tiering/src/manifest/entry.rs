@@ -6,7 +6,7 @@ use uuid::Uuid;
 
 use crate::key::names::SegmentName;
 use crate::segment_object::EpochStart;
-use crate::wire::{DecodeError, FormatVersion, Reader, TaggedFields, put_string};
+use crate::wire::{DecodeError, FormatVersion, Reader, TaggedFields, put_epochs, put_string};
 
 const HAS_ABORTED: u8 = 1;
 const CONTIGUOUS: u8 = 2;
@@ -174,9 +174,7 @@ impl SegmentEntry {
         out.put_u8(aborted | if self.contiguous { CONTIGUOUS } else { 0 });
         let epochs = self.epochs.len().min(usize::from(u16::MAX));
         out.put_u16(epochs as u16);
-        for start in self.epochs.iter().take(epochs) {
-            encode_epoch(start, out);
-        }
+        put_epochs(out, &self.epochs[..epochs]);
         out.put_u8(self.encoding as u8);
         out.put_u64(self.logical_bytes);
         out.put_i64(self.records.map_or(-1, |n| i64::try_from(n).unwrap_or(-1)));
@@ -212,7 +210,7 @@ impl SegmentEntry {
         entry.has_aborted = flags & HAS_ABORTED != 0;
         entry.contiguous = flags & CONTIGUOUS != 0;
         for _ in 0..r.u16(what)? {
-            entry.epochs.push(decode_epoch(r)?);
+            entry.epochs.push(r.epoch()?);
         }
         entry.logical_bytes = entry.log_bytes;
         if version.has_tagged_fields() {
@@ -228,20 +226,6 @@ impl SegmentEntry {
         }
         Ok(entry)
     }
-}
-
-pub(super) const EPOCH_BYTES: usize = 12;
-
-pub(super) fn encode_epoch(start: &EpochStart, out: &mut BytesMut) {
-    out.put_i32(start.epoch);
-    out.put_i64(start.start_offset);
-}
-
-pub(super) fn decode_epoch(r: &mut Reader<'_>) -> Result<EpochStart, DecodeError> {
-    Ok(EpochStart {
-        epoch: r.i32("an epoch")?,
-        start_offset: r.i64("an epoch")?,
-    })
 }
 
 /// A reference to a sealed list, which is an immutable object that lists older segments. Expired

@@ -14,9 +14,7 @@ use super::{Manifest, SealedPointer, SegmentEntry};
 use crate::error::TieringError;
 use crate::invariants;
 use crate::key::PartitionKeys;
-use crate::wire::{
-    DecodeError, NEWEST_VERSION, Reader, TaggedFields, VERSION, append_checksum, verify_checksum,
-};
+use crate::wire::{DecodeError, Reader, TaggedFields, VERSION, append_checksum};
 
 const MAGIC: &[u8; 8] = b"SLSEALED";
 /// Estimated memory per segment entry, in bytes.
@@ -72,20 +70,11 @@ pub(crate) fn decode_sealed(
     pointer: &SealedPointer,
     bytes: &[u8],
 ) -> Result<Vec<SegmentEntry>, DecodeError> {
-    let mut r = Reader::new(bytes);
-    if r.take(8, "the magic")? != MAGIC {
-        return Err(DecodeError::Invalid("it is not a list of segments".into()));
-    }
-    r.version()?;
-    let mut r = Reader::new(verify_checksum(bytes)?);
-    r.take(8, "the magic")?;
-    let version = r.version()?;
+    let (mut r, version) = Reader::open(bytes, MAGIC, "a list of segments")?;
     r.take(2 + 16 + 4, "the head")?;
-    let count = r.count(SegmentEntry::MIN_BYTES, "the segments")?;
-    let mut entries = Vec::with_capacity(count);
-    for _ in 0..count {
-        entries.push(SegmentEntry::decode(&mut r, version)?);
-    }
+    let entries = r.list(SegmentEntry::MIN_BYTES, "the segments", |r| {
+        SegmentEntry::decode(r, version)
+    })?;
     // These fields describe only this list, so a replacement does not keep them.
     if !r.is_at_end() {
         TaggedFields::decode(&mut r)?;
@@ -253,12 +242,8 @@ impl SealedLists {
             };
             match decode_sealed(pointer, &bytes) {
                 Ok(entries) => return Ok(Arc::new(entries)),
-                Err(DecodeError::Version(version)) => {
-                    return Err(TieringError::Version {
-                        key,
-                        version,
-                        known: NEWEST_VERSION,
-                    });
+                Err(error @ DecodeError::Version(_)) => {
+                    return Err(TieringError::undecodable(&key, error));
                 }
                 Err(error) => last = Some(error),
             }

@@ -8,7 +8,6 @@ use crate::wire::{
 };
 
 pub(super) const ABORTED_BYTES: usize = 32;
-pub(super) const EPOCH_BYTES: usize = 12;
 pub(super) const INDEX_ENTRY_BYTES: usize = 16;
 
 /// Size of the trailer, which holds the footer length, the version, the oldest reader version and
@@ -134,17 +133,16 @@ impl Footer {
             block_bytes: r.u32("the block size")?,
             log_bytes: r.u64("the batches' length")?,
             log_crc: r.u32("the batches' checksum")?,
-            sections: Vec::new(),
+            sections: r.list(14, "the sections", |r| {
+                Ok(Section {
+                    kind: r.u16("a section")?,
+                    length: r.u64("a section")?,
+                    crc: r.u32("a section")?,
+                })
+            })?,
             records: None,
             tagged: TaggedFields::default(),
         };
-        for _ in 0..r.count(14, "the sections")? {
-            footer.sections.push(Section {
-                kind: r.u16("a section")?,
-                length: r.u64("a section")?,
-                crc: r.u32("a section")?,
-            });
-        }
         if version.has_tagged_fields() {
             footer.records = u64::try_from(r.i64("the records")?).ok();
             footer.tagged = TaggedFields::decode(&mut r)?;

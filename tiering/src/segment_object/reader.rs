@@ -5,8 +5,8 @@ use strandline_types::Offset;
 
 use super::footer::{Footer, SectionKind};
 use super::{AbortedTransaction, EpochStart};
-use crate::segment_object::footer::{ABORTED_BYTES, EPOCH_BYTES, INDEX_ENTRY_BYTES};
-use crate::wire::{DecodeError, Reader};
+use crate::segment_object::footer::{ABORTED_BYTES, INDEX_ENTRY_BYTES};
+use crate::wire::{DecodeError, EPOCH_BYTES, Reader};
 
 /// Everything after the batches of a segment object.
 #[derive(Debug, Clone)]
@@ -79,7 +79,9 @@ impl SegmentTail {
             self.aborted = decode_aborted(&bytes)?;
         } else if kind == SectionKind::LeaderEpochs as u16 {
             whole(EPOCH_BYTES)?;
-            self.epochs = decode_epochs(&bytes)?;
+            let mut r = Reader::new(&bytes);
+            let epochs = (0..bytes.len() / EPOCH_BYTES).map(|_| r.epoch());
+            self.epochs = epochs.collect::<Result<_, _>>()?;
         } else if kind == SectionKind::ProducerSnapshot as u16 {
             self.producer_snapshot = bytes;
         } else if kind == SectionKind::BlockChecksums as u16 {
@@ -172,24 +174,12 @@ fn last_position(index: &[u8], passes: impl Fn(u64) -> bool) -> u64 {
 fn decode_aborted(bytes: &[u8]) -> Result<Vec<AbortedTransaction>, DecodeError> {
     let mut r = Reader::new(bytes);
     let mut out = Vec::with_capacity(bytes.len() / ABORTED_BYTES);
-    while r.remaining() > 0 {
+    while !r.is_at_end() {
         out.push(AbortedTransaction {
             producer_id: r.i64("an aborted transaction")?,
             first_offset: r.i64("an aborted transaction")?,
             last_offset: r.i64("an aborted transaction")?,
             last_stable_offset: r.i64("an aborted transaction")?,
-        });
-    }
-    Ok(out)
-}
-
-fn decode_epochs(bytes: &[u8]) -> Result<Vec<EpochStart>, DecodeError> {
-    let mut r = Reader::new(bytes);
-    let mut out = Vec::with_capacity(bytes.len() / EPOCH_BYTES);
-    while r.remaining() > 0 {
-        out.push(EpochStart {
-            epoch: r.i32("an epoch")?,
-            start_offset: r.i64("an epoch")?,
         });
     }
     Ok(out)

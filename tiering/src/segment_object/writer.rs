@@ -8,8 +8,8 @@ use super::footer::{Footer, Section, SectionKind};
 use super::seek_hints::SeekHints;
 use super::walker::{BatchWalker, ValidatedBatch};
 use super::{AbortedTransaction, EpochStart};
-use crate::segment_object::footer::{ABORTED_BYTES, EPOCH_BYTES};
-use crate::wire::TaggedFields;
+use crate::segment_object::footer::ABORTED_BYTES;
+use crate::wire::{TaggedFields, put_epochs};
 
 /// Larger segments get sparser indexes, because a reader downloads and caches them whole.
 const MAX_INDEX_ENTRIES: u64 = 4096;
@@ -135,11 +135,11 @@ impl SegmentObjectWriter {
         };
         add(SectionKind::OffsetIndex, &self.index.offsets);
         add(SectionKind::TimeIndex, &self.index.times);
-        add(
-            SectionKind::AbortedTransactions,
-            &encode_aborted(&extras.aborted),
-        );
-        add(SectionKind::LeaderEpochs, &encode_epochs(&epochs));
+        let encoded_aborts = encode_aborted(&extras.aborted);
+        add(SectionKind::AbortedTransactions, &encoded_aborts);
+        let mut encoded_epochs = BytesMut::new();
+        put_epochs(&mut encoded_epochs, &epochs);
+        add(SectionKind::LeaderEpochs, &encoded_epochs);
         add(SectionKind::ProducerSnapshot, &extras.producer_snapshot);
         add(SectionKind::BlockChecksums, &self.blocks.finish());
         let footer = Footer {
@@ -291,15 +291,6 @@ fn encode_aborted(aborted: &[AbortedTransaction]) -> BytesMut {
         out.put_i64(transaction.first_offset);
         out.put_i64(transaction.last_offset);
         out.put_i64(transaction.last_stable_offset);
-    }
-    out
-}
-
-fn encode_epochs(epochs: &[EpochStart]) -> BytesMut {
-    let mut out = BytesMut::with_capacity(epochs.len() * EPOCH_BYTES);
-    for start in epochs {
-        out.put_i32(start.epoch);
-        out.put_i64(start.start_offset);
     }
     out
 }
