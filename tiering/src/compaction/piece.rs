@@ -7,7 +7,7 @@ use strandline_records::{Attributes, Batch, BatchHeader};
 use strandline_types::Offset;
 
 use crate::manifest::SegmentEntry;
-use crate::segment_object::{AbortedTransaction, EpochStart};
+use crate::segment_object::{AbortedTransaction, EpochStart, SegmentTail};
 use crate::upload::source::SegmentSource;
 
 #[derive(Debug, Default)]
@@ -39,6 +39,18 @@ impl Piece {
         self.max_timestamp = self.max_timestamp.max(Some(header.max_timestamp));
         self.aborted
             .extend(aborted.filter(|it| it.last_offset == header.base_offset));
+    }
+
+    /// Adds the batches of a whole segment object, which must begin where the piece ends.
+    pub(crate) fn push_segment(&mut self, batches: &[u8], tail: SegmentTail) {
+        self.bytes.extend_from_slice(batches);
+        self.next_offset = tail.footer.last_offset + 1;
+        self.max_timestamp = self.max_timestamp.max(Some(tail.footer.max_timestamp));
+        self.aborted.extend(tail.aborted);
+        self.epochs.extend(tail.epochs);
+        self.epochs
+            .dedup_by(|later, earlier| later.epoch <= earlier.epoch);
+        self.producer_snapshot = tail.producer_snapshot;
     }
 
     /// Adds an empty batch in place of `last` if that was removed, so that consumers reach the end.

@@ -5,21 +5,20 @@
 //! then, the merged object is an orphan. **Consistency**: the commit does nothing if one of the
 //! small segments has left the manifest.
 
-use std::io;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
-use strandline_types::{LeaderEpoch, Offset};
+use strandline_types::LeaderEpoch;
 
 use super::RemotePartition;
 use super::uploading::check_not_swept;
+use crate::compaction::piece::Piece;
 use crate::error::TieringError;
 use crate::manifest::chain::Verdict;
 use crate::manifest::{Manifest, PendingDelete, SegmentEntry};
-use crate::segment_object::{AbortedTransaction, EpochStart, SegmentTail};
+use crate::segment_object::SegmentTail;
 use crate::upload::Written;
-use crate::upload::source::SegmentSource;
 
 /// Only smaller objects are merged.
 const SMALL_BYTES: u64 = 1 << 20;
@@ -107,11 +106,12 @@ impl RemotePartition {
         self.chain.check_leader(epoch)?;
         let _upload = self.uploads.read().await;
         let downloads: Vec<_> = parts.iter().map(|part| self.download(part)).collect();
-        let downloaded = stream::iter(downloads)
-            .buffered(PARALLEL_READS)
-            .try_collect()
-            .await?;
-        let source = Arc::new(Concatenated(downloaded));
+        let mut downloads = stream::iter(downloads).buffered(PARALLEL_READS);
+        let mut piece = Piece::at(parts.first().map_or(0, |part| part.base_offset));
+        while let Some((batches, tail)) = downloads.try_next().await? {
+            piece.push_segment(&batches, tail);
+        }
+        let source = Arc::new(piece);
         let (mut entry, summary) = self.uploader().write(source, epoch, now_ms).await?;
         entry.tagged.set(MERGED_TAG, Bytes::new());
         let due_ms = now_ms.saturating_add(self.shared.delete_grace_ms);
@@ -164,69 +164,4 @@ fn replace(
         .pending_deletes
         .extend(names.map(|relative| PendingDelete { relative, due_ms }));
     Ok(Verdict::Write)
-}
-
-/// The batches and indexes of adjacent segments.
-struct Concatenated(Vec<(Bytes, SegmentTail)>);
-
-impl Concatenated {
-    fn tails(&self) -> impl DoubleEndedIterator<Item = &SegmentTail> {
-        self.0.iter().map(|(_, tail)| tail)
-    }
-}
-
-impl SegmentSource for Concatenated {
-    fn base_offset(&self) -> Offset {
-        self.tails()
-            .next()
-            .map_or(0, |tail| tail.footer.base_offset)
-    }
-
-    fn next_offset(&self) -> Offset {
-        self.tails()
-            .next_back()
-            .map_or(0, |tail| tail.footer.last_offset + 1)
-    }
-
-    fn size_in_bytes(&self) -> u64 {
-        self.0.iter().map(|(batches, _)| batches.len() as u64).sum()
-    }
-
-    fn leader_epochs(&self) -> Vec<EpochStart> {
-        let mut epochs: Vec<_> = self
-            .tails()
-            .flat_map(|tail| &tail.epochs)
-            .copied()
-            .collect();
-        epochs.dedup_by(|later, earlier| later.epoch <= earlier.epoch);
-        epochs
-    }
-
-    fn aborted_transactions(&self) -> io::Result<Vec<AbortedTransaction>> {
-        Ok(self
-            .tails()
-            .flat_map(|tail| &tail.aborted)
-            .copied()
-            .collect())
-    }
-
-    fn producer_snapshot(&self) -> io::Result<Bytes> {
-        let last = self.tails().next_back();
-        Ok(last
-            .map(|tail| tail.producer_snapshot.clone())
-            .unwrap_or_default())
-    }
-
-    fn read_at(&self, position: u64, into: &mut [u8]) -> io::Result<()> {
-        let mut skip = usize::try_from(position).map_err(io::Error::other)?;
-        let mut filled = 0;
-        for (batches, _) in &self.0 {
-            let mut rest = batches.get(skip..).unwrap_or_default();
-            filled += io::Read::read(&mut rest, &mut into[filled..])?;
-            skip = skip.saturating_sub(batches.len());
-        }
-        (filled == into.len())
-            .then_some(())
-            .ok_or(io::ErrorKind::UnexpectedEof.into())
-    }
 }
