@@ -251,3 +251,14 @@ impl TieringError {
         }
     }
 }
+
+/// Calls `read` a second time if its data is corrupt, because the damage may have happened in transit.
+pub(crate) async fn retry_corrupt<T, F>(read: impl Fn() -> F) -> Result<T, TieringError>
+where
+    F: Future<Output = Result<T, TieringError>>,
+{
+    match read().await {
+        Err(error) if error.is_corruption() => read().await,
+        other => other,
+    }
+}

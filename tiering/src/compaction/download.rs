@@ -6,7 +6,7 @@ use bytes::Bytes;
 use strandline_bucket::Bucket;
 use strandline_records::Batch;
 
-use crate::error::TieringError;
+use crate::error::{TieringError, retry_corrupt};
 use crate::key::PartitionKeys;
 use crate::manifest::SegmentEntry;
 use crate::read::segment::SegmentRef;
@@ -70,16 +70,14 @@ async fn read<T>(
     range: Range<u64>,
     check: impl Fn(Bytes) -> Result<T, DecodeError>,
 ) -> Result<T, TieringError> {
-    let mut may_repeat = true;
-    loop {
+    retry_corrupt(|| async {
         let checked = segment.read(bucket, range.clone()).await?.and_then(|read| {
             match range.start + read.bytes.len() as u64 == range.end {
                 true => check(read.bytes),
                 false => Err(segment.wrong_size(read.object_size)),
             }
         });
-        if checked.is_ok() || !std::mem::take(&mut may_repeat) {
-            return checked.map_err(|error| TieringError::undecodable(&segment.key, error));
-        }
-    }
+        checked.map_err(|error| TieringError::undecodable(&segment.key, error))
+    })
+    .await
 }

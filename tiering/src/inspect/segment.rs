@@ -10,8 +10,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use strandline_bucket::Bucket;
 use tokio::sync::Semaphore;
 
-use super::snapshot::retry_corrupt;
-use crate::error::TieringError;
+use crate::error::{TieringError, retry_corrupt};
 use crate::read::budget::ByteBudget;
 use crate::read::plan::Part;
 use crate::read::segment::SegmentRef;

@@ -9,7 +9,7 @@ use futures::{StreamExt, stream};
 use strandline_bucket::Bucket;
 
 use super::finding::{Finding, InspectError};
-use crate::error::TieringError;
+use crate::error::{TieringError, retry_corrupt};
 use crate::key::PartitionKeys;
 use crate::manifest::{Manifest, SealedPointer, SegmentEntry, decode_sealed};
 
@@ -150,15 +150,4 @@ async fn read_list(
         list.map_err(|error| TieringError::undecodable(&key, error))
     })
     .await
-}
-
-/// Calls `read` a second time if its data is corrupt.
-pub(super) async fn retry_corrupt<T, F>(read: impl Fn() -> F) -> Result<T, TieringError>
-where
-    F: Future<Output = Result<T, TieringError>>,
-{
-    match read().await {
-        Err(error) if error.is_corruption() => read().await,
-        other => other,
-    }
 }

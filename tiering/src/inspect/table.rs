@@ -11,8 +11,8 @@ use futures::{StreamExt, stream};
 use strandline_bucket::{Bucket, ObjectInfo};
 
 use super::finding::{Finding, FindingKind, InspectError};
-use super::snapshot::{PARALLEL_READS, newest_manifest, retry_corrupt};
-use crate::error::TieringError;
+use super::snapshot::{PARALLEL_READS, newest_manifest};
+use crate::error::{TieringError, retry_corrupt};
 use crate::key::{PartitionKeys, TABLES};
 use crate::table::{TableFile, TableKeys, TableState};
 

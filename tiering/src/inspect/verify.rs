@@ -12,10 +12,10 @@ use super::discover::discover;
 use super::finding::{Finding, FindingKind, Findings, InspectError};
 use super::partition::{Checked, PartitionCheck, VerifyProgress};
 use super::segment::SegmentChecker;
-use super::snapshot::retry_corrupt;
 use super::table::TableCheck;
 use super::unfinished;
 use crate::bucket_id::{self, BucketId};
+use crate::error::retry_corrupt;
 use crate::key;
 
 /// Each of these partitions keeps its listing and its segment entries in memory.

@@ -7,7 +7,7 @@ use strandline_bucket::ObjectInfo;
 use strandline_types::NO_PARTITION_LEADER_EPOCH;
 
 use super::{Chain, ChainIdentity, Head};
-use crate::error::TieringError;
+use crate::error::{TieringError, retry_corrupt};
 use crate::manifest::Manifest;
 use crate::manifest::codec::OLDEST_READER;
 use crate::wire::TaggedFields;
@@ -42,12 +42,7 @@ impl Chain {
             if head.certain && number == head.manifest.number {
                 return Ok(());
             }
-            let read = match self.read(&listed, number).await {
-                // Read again, in case the data was corrupted in transit.
-                Err(error) if error.is_corruption() => self.read(&listed, number).await,
-                read => read,
-            };
-            if let Some(manifest) = read? {
+            if let Some(manifest) = retry_corrupt(|| self.read(&listed, number)).await? {
                 self.publish(head, Arc::new(manifest));
                 return Ok(());
             }
