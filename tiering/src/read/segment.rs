@@ -92,61 +92,48 @@ impl SegmentRef {
         if read.bytes.len() as u64 != want || read.object_size != self.entry.object_bytes {
             return Err(self.wrong_size(read.object_size));
         }
-        check(&self.entry, part, range.start, read.bytes, outline)
+        let bytes = read.bytes;
+        match (part, outline) {
+            (Part::Chunk(_), Some(outline)) => outline.verify(range.start, &bytes)?,
+            (Part::Chunk(_), None) => return Err(DecodeError::Short("the indexes")),
+            (Part::Tail, _) => {
+                self.parse_tail(&bytes)?;
+            }
+            (Part::Whole, _) => {
+                let tail = self.parse_tail(&bytes)?;
+                let log = usize::try_from(self.entry.log_bytes).unwrap_or(usize::MAX);
+                tail.verify(
+                    0,
+                    bytes.get(..log).ok_or(DecodeError::Short("the batches"))?,
+                )?;
+            }
+        }
+        Ok(bytes)
     }
 
+    /// Parses the tail and checks it against the manifest entry.
     pub(crate) fn parse_tail(&self, end: &Bytes) -> Result<SegmentTail, DecodeError> {
-        parse_tail(&self.entry, end)
+        let tail = SegmentTail::parse(end)?;
+        let (entry, footer) = (&self.entry, &tail.footer);
+        let same = footer.base_offset == entry.base_offset
+            && footer.last_offset == entry.last_offset
+            && footer.log_bytes == entry.log_bytes
+            && footer.log_crc == entry.log_crc
+            && footer.block_bytes == entry.block_bytes
+            // This also covers the topic id and the partition.
+            && tail.footer_crc == entry.footer_crc;
+        if same {
+            Ok(tail)
+        } else {
+            Err(DecodeError::Invalid(
+                "its footer does not match the manifest".into(),
+            ))
+        }
     }
 
     /// Returns the error for an object whose size differs from its manifest entry.
     pub(crate) fn wrong_size(&self, size: u64) -> DecodeError {
         let expected = self.entry.object_bytes;
         DecodeError::Invalid(format!("it has {size} bytes, {expected} are expected"))
-    }
-}
-
-fn check(
-    entry: &SegmentEntry,
-    part: Part,
-    start: u64,
-    bytes: Bytes,
-    outline: Option<&SegmentOutline>,
-) -> Result<Bytes, DecodeError> {
-    match (part, outline) {
-        (Part::Chunk(_), Some(outline)) => outline.verify(start, &bytes)?,
-        (Part::Chunk(_), None) => return Err(DecodeError::Short("the indexes")),
-        (Part::Tail, _) => {
-            parse_tail(entry, &bytes)?;
-        }
-        (Part::Whole, _) => {
-            let tail = parse_tail(entry, &bytes)?;
-            let log = usize::try_from(entry.log_bytes).unwrap_or(usize::MAX);
-            tail.verify(
-                0,
-                bytes.get(..log).ok_or(DecodeError::Short("the batches"))?,
-            )?;
-        }
-    }
-    Ok(bytes)
-}
-
-/// Parses the tail and checks it against the manifest entry.
-fn parse_tail(entry: &SegmentEntry, end: &Bytes) -> Result<SegmentTail, DecodeError> {
-    let tail = SegmentTail::parse(end)?;
-    let footer = &tail.footer;
-    let same = footer.base_offset == entry.base_offset
-        && footer.last_offset == entry.last_offset
-        && footer.log_bytes == entry.log_bytes
-        && footer.log_crc == entry.log_crc
-        && footer.block_bytes == entry.block_bytes
-        // This also covers the topic id and the partition.
-        && tail.footer_crc == entry.footer_crc;
-    if same {
-        Ok(tail)
-    } else {
-        Err(DecodeError::Invalid(
-            "its footer does not match the manifest".into(),
-        ))
     }
 }
