@@ -1,7 +1,6 @@
 //! The queue of the janitor's tasks, ordered by their due times.
 
-use std::cmp::Reverse;
-use std::collections::BinaryHeap;
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Weak;
 use std::time::Instant;
@@ -35,35 +34,10 @@ pub(crate) struct Janitor {
 
 #[derive(Debug, Default)]
 struct TaskQueue {
-    due: BinaryHeap<Reverse<Due>>,
+    /// The tasks by due time, and then in the order in which they were added.
+    due: BTreeMap<(Instant, u64), Task>,
     count: u64,
     is_stopped: bool,
-}
-
-#[derive(Debug)]
-struct Due {
-    at: Instant,
-    number: u64,
-    task: Task,
-}
-
-impl PartialEq for Due {
-    fn eq(&self, other: &Self) -> bool {
-        self.number == other.number
-    }
-}
-
-impl Eq for Due {}
-impl PartialOrd for Due {
-    fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
-        Some(self.cmp(other))
-    }
-}
-
-impl Ord for Due {
-    fn cmp(&self, other: &Self) -> std::cmp::Ordering {
-        (self.at, self.number).cmp(&(other.at, other.number))
-    }
 }
 
 impl Janitor {
@@ -96,20 +70,22 @@ impl Janitor {
         }
         inner.count += 1;
         let number = inner.count;
-        inner.due.push(Reverse(Due { at, number, task }));
+        inner.due.insert((at, number), task);
         self.ready.notify_one();
     }
 
     /// Runs all delayed removals on the calling thread, to free disk space.
     pub(crate) fn remove_now(&self) {
         let mut inner = self.inner.lock();
-        let is_removal =
-            |due: &Reverse<Due>| matches!(due.0.task, Task::RemoveFiles(_) | Task::RemoveFolder(_));
-        let (removals, others): (Vec<_>, Vec<_>) = inner.due.drain().partition(is_removal);
-        inner.due = others.into();
+        let removals: Vec<_> = inner
+            .due
+            .extract_if(.., |_, task| {
+                matches!(task, Task::RemoveFiles(_) | Task::RemoveFolder(_))
+            })
+            .collect();
         drop(inner);
-        for Reverse(due) in removals {
-            match due.task {
+        for (_, task) in removals {
+            match task {
                 Task::RemoveFiles(paths) => remove_files(&paths),
                 Task::RemoveFolder(path) => remove_folder(&path),
                 Task::FlushRolled(..) | Task::FlushDue(_) => {}
@@ -130,12 +106,12 @@ impl Janitor {
             if inner.is_stopped {
                 return None;
             }
-            let Some(at) = inner.due.peek().map(|Reverse(due)| due.at) else {
+            let Some(&(at, _)) = inner.due.keys().next() else {
                 self.ready.wait(&mut inner);
                 continue;
             };
             if at <= self.clock.instant() {
-                return inner.due.pop().map(|Reverse(due)| due.task);
+                return inner.due.pop_first().map(|(_, task)| task);
             }
             self.clock.wait_until(&self.ready, &mut inner, at);
         }
