@@ -43,7 +43,7 @@ use crate::tombstones::Tombstones;
 
 pub use append::Appended;
 pub(crate) use append::jitter;
-pub(crate) use cleaning::{ProducerPosition, SealedView};
+pub(crate) use cleaning::ProducerPosition;
 pub(crate) use file_names::DirEntries;
 pub(crate) use folder_use::FolderGuard;
 pub(crate) use lifecycle::{MAX_FILE_NAME, marked_name};

@@ -4,6 +4,7 @@
 use strandline_types::Offset;
 
 use crate::config::LogConfig;
+use crate::segment::SegmentId;
 
 /// The cleaner's view of a segment.
 #[derive(Debug, Clone, Copy)]
@@ -137,14 +138,15 @@ pub(crate) struct GroupFacts {
     pub(crate) time_entries: u32,
 }
 
-/// An uncleaned segment that might be merged into the group.
+/// A sealed segment that the cleaner reads.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct NextFacts {
-    /// End offset (exclusive).
+pub(crate) struct SealedView {
+    pub(crate) id: SegmentId,
     pub(crate) next_offset: Offset,
     pub(crate) size: u64,
     pub(crate) offset_entries: u32,
     pub(crate) time_entries: u32,
+    pub(crate) modified_ms: i64,
 }
 
 /// Returns true if `next` can be merged into the segment being written (`group`), assuming that all
@@ -152,7 +154,7 @@ pub(crate) struct NextFacts {
 ///
 /// The size limits do not apply while `group` is empty. The result is then no larger than `next`.
 /// Merging also avoids an empty segment, which could not be uploaded.
-pub(crate) fn can_merge(group: &GroupFacts, next: &NextFacts, config: &LogConfig) -> bool {
+pub(crate) fn can_merge(group: &GroupFacts, next: &SealedView, config: &LogConfig) -> bool {
     let index_bytes = u64::from(config.segment_index_bytes);
     let fits =
         |a: u32, b: u32, entry: u64| (u64::from(a) + u64::from(b) + 1) * entry <= index_bytes;
@@ -296,17 +298,26 @@ mod tests {
             offset_entries: 19,
             time_entries: 9,
         };
-        let next = NextFacts {
+        let next = SealedView {
+            id: SegmentId {
+                base_offset: 900,
+                incarnation: 0,
+            },
+            modified_ms: 0,
             next_offset: 1000,
             size: 40,
             offset_entries: 10,
             time_entries: 10,
         };
         assert!(can_merge(&group, &next, &config));
-        assert!(!can_merge(&group, &NextFacts { size: 41, ..next }, &config));
         assert!(!can_merge(
             &group,
-            &NextFacts {
+            &SealedView { size: 41, ..next },
+            &config
+        ));
+        assert!(!can_merge(
+            &group,
+            &SealedView {
                 offset_entries: 11,
                 ..next
             },
@@ -314,13 +325,13 @@ mod tests {
         ));
         assert!(!can_merge(
             &group,
-            &NextFacts {
+            &SealedView {
                 time_entries: 11,
                 ..next
             },
             &config
         ));
-        let at = |next_offset| NextFacts {
+        let at = |next_offset| SealedView {
             next_offset,
             ..next
         };

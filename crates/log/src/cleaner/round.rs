@@ -12,7 +12,7 @@ use strandline_types::{Offset, ProducerId, TopicPartition};
 
 use super::offset_map::OffsetMap;
 use super::output::CleanedSegment;
-use super::plan::{CleanPlan, NextFacts, can_merge};
+use super::plan::{CleanPlan, SealedView, can_merge};
 use super::retention::{BatchFacts, decide_batch, keeps_record};
 use super::source::SegmentSource;
 use super::throttle::Throttle;
@@ -20,7 +20,7 @@ use super::transactions::CleanedTransactions;
 use crate::cleaner::options::CleanerOptions;
 use crate::config::LogConfig;
 use crate::error::LogError;
-use crate::log::{FolderGuard, Log, ProducerPosition, SealedView};
+use crate::log::{FolderGuard, Log, ProducerPosition};
 use crate::segment::SegmentId;
 use crate::transaction_index::AbortedTransaction;
 
@@ -73,13 +73,6 @@ struct Group {
     modified_ms: i64,
     /// At least one batch was rewritten or removed.
     is_changed: bool,
-}
-
-/// The result of cleaning one batch.
-enum Output {
-    Unchanged,
-    Rewritten(Batch),
-    Removed,
 }
 
 impl<'r> Round<'r> {
@@ -219,14 +212,8 @@ impl<'r> Round<'r> {
     ) -> Result<(), RoundError> {
         let mut group: Option<Group> = None;
         for segment in segments.iter().take_while(|s| s.id.base_offset < end) {
-            let next = NextFacts {
-                next_offset: segment.next_offset,
-                size: segment.size,
-                offset_entries: segment.offset_entries,
-                time_entries: segment.time_entries,
-            };
             if let Some(full) =
-                group.take_if(|g| !can_merge(&g.output.facts(), &next, &self.config))
+                group.take_if(|g| !can_merge(&g.output.facts(), segment, &self.config))
             {
                 self.close(full, &pass)?;
             }
@@ -307,12 +294,12 @@ impl<'r> Round<'r> {
         while let Some(batch) = self.read(&mut source)? {
             let (output, aborted) = self.clean_batch(&batch, pass)?;
             let written = match output {
-                Output::Unchanged => batch,
-                Output::Rewritten(batch) => {
+                Compacted::Unchanged => batch,
+                Compacted::Rewritten(batch) => {
                     group.is_changed = true;
                     batch
                 }
-                Output::Removed => {
+                Compacted::Nothing => {
                     group.is_changed = true;
                     continue;
                 }
@@ -337,7 +324,7 @@ impl<'r> Round<'r> {
         &self,
         batch: &Batch,
         pass: &mut Pass<'_>,
-    ) -> Result<(Output, Option<AbortedTransaction>), RoundError> {
+    ) -> Result<(Compacted, Option<AbortedTransaction>), RoundError> {
         let header = batch.header();
         let is_control = header.attributes.is_control();
         let (is_discardable, aborted) = if is_control {
@@ -364,7 +351,7 @@ impl<'r> Round<'r> {
             let horizon = header.delete_horizon_ms().is_none().then_some(horizon);
             let Some(open) = self.open(batch.clone())? else {
                 pass.has_oversized = true;
-                return Ok((Output::Unchanged, aborted));
+                return Ok((Compacted::Unchanged, aborted));
             };
             let (map, latest) = (pass.map, pass.map.latest());
             let compacted = open.compact(
@@ -378,11 +365,11 @@ impl<'r> Round<'r> {
             pass.removed_end = header.next_offset();
         }
         let output = match compacted {
-            Compacted::Unchanged => Output::Unchanged,
-            Compacted::Rewritten(batch) => Output::Rewritten(batch),
-            Compacted::Nothing if !decision.keeps_if_empty => Output::Removed,
-            Compacted::Nothing if header.record_count == 0 => Output::Unchanged,
-            Compacted::Nothing => Output::Rewritten(batch.emptied()),
+            Compacted::Nothing if decision.keeps_if_empty => match header.record_count {
+                0 => Compacted::Unchanged,
+                _ => Compacted::Rewritten(batch.emptied()),
+            },
+            other => other,
         };
         Ok((output, aborted))
     }

@@ -8,8 +8,9 @@ use bytes::{Bytes, BytesMut};
 use strandline_records::{BATCH_HEAD_BYTES, Batch, BatchHeader};
 use strandline_types::Offset;
 
+use super::plan::SealedView;
 use crate::error::LogError;
-use crate::log::{Log, SealedView};
+use crate::log::Log;
 use crate::segment::SegmentFile;
 use crate::sys;
 

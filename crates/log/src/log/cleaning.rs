@@ -6,20 +6,9 @@ use std::sync::{Arc, Weak};
 use strandline_types::{Offset, ProducerEpoch, ProducerId};
 
 use super::{Log, Status};
-use crate::cleaner::plan::{LogFacts, SegmentFacts};
+use crate::cleaner::plan::{LogFacts, SealedView, SegmentFacts};
 use crate::error::LogError;
-use crate::segment::{Segment, SegmentId};
-
-/// A sealed segment that the cleaner reads.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct SealedView {
-    pub(crate) id: SegmentId,
-    pub(crate) next_offset: Offset,
-    pub(crate) size: u64,
-    pub(crate) offset_entries: u32,
-    pub(crate) time_entries: u32,
-    pub(crate) modified_ms: i64,
-}
+use crate::segment::Segment;
 
 /// The last position of an unexpired producer (L-42).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
