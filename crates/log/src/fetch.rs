@@ -10,7 +10,7 @@ use strandline_records::{Batch, BatchError, BatchHeader};
 use strandline_types::Offset;
 
 use crate::error::LogError;
-use crate::scan::{BatchWalk, WalkError};
+use crate::scan::BatchWalk;
 use crate::tail::TailRead;
 
 /// One read has several small batches, and little of a large one.
@@ -41,11 +41,8 @@ impl FileSlice {
         let end = self.position + self.len as u64;
         let mut walk = BatchWalk::new(&self.file, self.position, end, HEADER_WINDOW_BYTES);
         let batches = std::iter::from_fn(|| walk.next().transpose());
-        let headers = batches.map(|batch| match batch {
-            Ok(batch) => Ok(batch.header),
-            Err(WalkError::Io(error)) => Err(LogError::io("read", "segment", error)),
-            Err(damage) => Err(LogError::corrupt("segment", damage.to_string())),
-        });
+        let headers =
+            batches.map(|batch| batch.map(|it| it.header).map_err(|e| e.in_file("segment")));
         headers.collect()
     }
 }

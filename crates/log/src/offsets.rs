@@ -4,6 +4,8 @@ use std::sync::atomic::{AtomicI64, Ordering};
 
 use strandline_types::Offset;
 
+use crate::error::LogError;
+
 /// A consistent view of a log's offsets:
 /// `log_start <= local_log_start`, `log_start <= last_stable <= high_watermark <= log_end`,
 /// `written_end <= log_end`.
@@ -21,6 +23,17 @@ pub struct LogOffsets {
     pub written_end: Offset,
     /// Offset of the next record. Moved by appends.
     pub log_end: Offset,
+}
+
+impl LogOffsets {
+    pub(crate) fn out_of_range(self, requested: Offset) -> LogError {
+        LogError::OffsetOutOfRange {
+            requested,
+            log_start_offset: self.log_start,
+            local_log_start_offset: self.local_log_start,
+            log_end_offset: self.log_end,
+        }
+    }
 }
 
 /// The live offsets. Updates require the log's lock, but reads do not. Only [`Offsets::truncated`]

@@ -11,7 +11,7 @@ use crate::index::{IndexEntry, search_file};
 use crate::offset_index::OffsetEntry;
 use crate::producer_snapshot;
 use crate::producer_state::ProducerState;
-use crate::scan::{BatchWalk, FileBatch, WalkError};
+use crate::scan::{BatchWalk, FileBatch};
 use crate::segment::{Segment, SegmentFile};
 use crate::sys;
 use crate::transaction_index::AbortedTransaction;
@@ -53,13 +53,7 @@ pub(crate) fn walk_from(
         let file = sys::open(&path, false).map_err(|e| LogError::io("open", path.clone(), e))?;
         let begin = index_position(folder, extent, from, &file);
         let mut walk = BatchWalk::new(&file, begin, extent.size, WINDOW_BYTES);
-        loop {
-            let batch = match walk.next() {
-                Ok(Some(batch)) => batch,
-                Ok(None) => break,
-                Err(WalkError::Io(e)) => return Err(LogError::io("read", path, e)),
-                Err(damaged) => return Err(LogError::corrupt(path, damaged.to_string())),
-            };
+        while let Some(batch) = walk.next().map_err(|e| e.in_file(&path))? {
             if batch.header.last_offset() >= from {
                 visit(&walk, &batch).map_err(|e| LogError::io("read", path.clone(), e))?;
             }

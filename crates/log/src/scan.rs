@@ -2,9 +2,11 @@
 
 use std::fs::File;
 use std::io;
+use std::path::PathBuf;
 
 use strandline_records::{BATCH_HEAD_BYTES, Batch, BatchError, BatchHeader};
 
+use crate::error::LogError;
 use crate::sys;
 
 /// Position within a batch of the first byte that the checksum covers.
@@ -33,6 +35,14 @@ pub(crate) enum WalkError {
 }
 
 impl WalkError {
+    /// Returns the log's error for a walk through the file at `path`.
+    pub(crate) fn in_file(self, path: impl Into<PathBuf>) -> LogError {
+        match self {
+            Self::Io(error) => LogError::io("read", path, error),
+            damaged => LogError::corrupt(path, damaged.to_string()),
+        }
+    }
+
     fn damaged(position: u64, reason: impl ToString) -> Self {
         Self::Damaged {
             position,

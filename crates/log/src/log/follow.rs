@@ -20,7 +20,7 @@ use super::{Log, LogParts, Status};
 use crate::error::{AppendError, LogError};
 use crate::loader::{self, LoadRequest};
 use crate::replay::{self, Extent};
-use crate::scan::{BatchWalk, WalkError};
+use crate::scan::BatchWalk;
 use crate::segment::SegmentFile;
 use crate::stop_summary::StopSummary;
 use crate::sys;
@@ -103,12 +103,7 @@ impl Log {
                 return Ok(offsets.log_end);
             }
             if offset < offsets.local_log_start {
-                return Err(LogError::OffsetOutOfRange {
-                    requested: offset,
-                    log_start_offset: offsets.log_start,
-                    local_log_start_offset: offsets.local_log_start,
-                    log_end_offset: offsets.log_end,
-                });
+                return Err(offsets.out_of_range(offset));
             }
             self.wait_until(&mut state, |s| {
                 let is_idle = s.queue.is_done();
@@ -206,8 +201,7 @@ impl Log {
             ));
         };
         let path = SegmentFile::Log.path(&self.folder(), extent.base);
-        let fail = |e| LogError::io("read", path.clone(), e);
-        let file = sys::open(&path, false).map_err(fail)?;
+        let file = sys::open(&path, false).map_err(|e| LogError::io("read", &path, e))?;
         let begin = replay::index_position(&self.folder(), extent, offset, &file);
         let mut walk = BatchWalk::new(&file, begin, extent.size, WINDOW_BYTES);
         let position = loop {
@@ -215,8 +209,7 @@ impl Log {
                 Ok(Some(batch)) if batch.header.last_offset() < offset => {}
                 Ok(Some(batch)) => break batch.position,
                 Ok(None) => break extent.size,
-                Err(WalkError::Io(error)) => return Err(fail(error)),
-                Err(damaged) => return Err(LogError::corrupt(&*path, damaged.to_string())),
+                Err(error) => return Err(error.in_file(path)),
             }
         };
         Ok(TruncationPoint {

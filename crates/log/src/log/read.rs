@@ -197,12 +197,7 @@ impl Log {
         self.check_open(&self.state.lock())?;
         let offsets = self.offsets.view();
         if start < offsets.local_log_start || start > offsets.log_end {
-            return Err(LogError::OffsetOutOfRange {
-                requested: start,
-                log_start_offset: offsets.log_start,
-                local_log_start_offset: offsets.local_log_start,
-                log_end_offset: offsets.log_end,
-            });
+            return Err(offsets.out_of_range(start));
         }
         Ok(offsets.log_end)
     }
@@ -388,10 +383,7 @@ impl Log {
         walk: &mut BatchWalk<'_>,
     ) -> Result<Option<FileBatch>, LogError> {
         let path = || SegmentFile::Log.path(&self.folder(), view.base);
-        let batch = walk.next().map_err(|e| match e {
-            WalkError::Io(e) => LogError::io("read", path(), e),
-            damaged @ WalkError::Damaged { .. } => LogError::corrupt(path(), damaged.to_string()),
-        })?;
+        let batch = walk.next().map_err(|e| e.in_file(path()))?;
         match batch {
             Some(batch) if batch.header.next_offset() > view.end_offset => {
                 let reason = format!(

@@ -70,12 +70,7 @@ impl Log {
     pub fn delete_records_to(&self, offset: Offset) -> Result<Offset, LogError> {
         let offsets = self.offsets.view();
         if offset > offsets.high_watermark || offset < 0 {
-            return Err(LogError::OffsetOutOfRange {
-                requested: offset,
-                log_start_offset: offsets.log_start,
-                local_log_start_offset: offsets.local_log_start,
-                log_end_offset: offsets.log_end,
-            });
+            return Err(offsets.out_of_range(offset));
         }
         self.set_log_start_offset(offset)
     }
