@@ -1,12 +1,12 @@
 //! The leader epoch cache and its file, `leader-epoch-checkpoint` (O-21, R-9, L-23).
 
 use std::fmt::Write;
-use std::fs;
 use std::path::Path;
 
 use strandline_types::{LeaderEpoch, Offset};
 
 use crate::error::LogError;
+use crate::sys;
 
 pub(crate) const FILE_NAME: &str = "leader-epoch-checkpoint";
 
@@ -211,22 +211,18 @@ impl LeaderEpochs {
     /// Reads the checkpoint in a partition directory. Returns `Ok(None)` if it is missing or
     /// malformed. The caller must then rebuild it from the batches.
     pub(crate) fn read(folder: &Path) -> Result<Option<Self>, LogError> {
-        let path = folder.join(FILE_NAME);
-        match fs::read(&path) {
-            Ok(bytes) => {
-                let text = std::str::from_utf8(&bytes).ok();
-                // A power loss may have truncated the file in the middle of a number.
-                let whole = text.filter(|text| text.ends_with('\n'));
-                Ok(whole.and_then(Self::decode))
-            }
-            Err(e) if e.kind() == std::io::ErrorKind::NotFound => Ok(None),
-            Err(e) => Err(LogError::io("read", path, e)),
-        }
+        let bytes = sys::read_if_exists(&folder.join(FILE_NAME))?;
+        let text = bytes.and_then(|bytes| String::from_utf8(bytes).ok());
+        // A power loss may have truncated the file in the middle of a number.
+        let whole = text.filter(|text| text.ends_with('\n'));
+        Ok(whole.as_deref().and_then(Self::decode))
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
 
     // S-13, O-22, O-23: tiered epochs are restored from the bucket. An epoch that spans both tiers

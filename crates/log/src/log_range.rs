@@ -252,11 +252,10 @@ impl Log {
         let _same_folder = self.hold_paths();
         let folder = &self.folder();
         let path = SegmentFile::ProducerSnapshot.path(folder, offset);
-        match std::fs::read(&path) {
-            Ok(bytes) if producer_snapshot::decode(&bytes).is_some() => return Ok(bytes.into()),
-            Ok(_) => {}
-            Err(e) if e.kind() == io::ErrorKind::NotFound => {}
-            Err(e) => return Err(LogError::io("read", path, e)),
+        if let Some(bytes) = sys::read_if_exists(&path)?
+            && producer_snapshot::decode(&bytes).is_some()
+        {
+            return Ok(bytes.into());
         }
         let producers = replay::producers_before(folder, &self.extents(), offset)?;
         Ok(producer_snapshot::encode(&producers))

@@ -76,12 +76,7 @@ pub(crate) fn claim(dir: &Path, cluster_id: &str, node_id: i32) -> Result<String
 /// Returns true if the directory was closed cleanly. Removes the marker, so that a later crash is
 /// detected.
 pub(crate) fn take_clean_marker(dir: &Path) -> Result<bool, LogError> {
-    let path = dir.join(CLEAN_MARKER);
-    match sys::remove_file(&path) {
-        Ok(()) => sys::sync_parent(&path).map(|()| true),
-        Err(e) if e.kind() == std::io::ErrorKind::NotFound => Ok(false),
-        Err(e) => Err(LogError::io("remove", path, e)),
-    }
+    take_marker(&dir.join(CLEAN_MARKER))
 }
 
 /// Records that the directory was closed cleanly.
@@ -115,10 +110,14 @@ pub(crate) fn note_boot(dir: &Path, was_clean: bool) -> Result<bool, LogError> {
 
 /// Clears the power loss marker once the lost records are identified or restored.
 pub(crate) fn forget_power_loss(dir: &Path) -> Result<(), LogError> {
-    let path = dir.join(POWER_LOST);
-    match sys::remove_file(&path) {
-        Ok(()) => sys::sync_parent(&path),
-        Err(e) if e.kind() == std::io::ErrorKind::NotFound => Ok(()),
+    take_marker(&dir.join(POWER_LOST)).map(drop)
+}
+
+/// Durably removes a marker file. Returns true if it existed.
+fn take_marker(path: &Path) -> Result<bool, LogError> {
+    match sys::remove_file(path) {
+        Ok(()) => sys::sync_parent(path).map(|()| true),
+        Err(e) if e.kind() == std::io::ErrorKind::NotFound => Ok(false),
         Err(e) => Err(LogError::io("remove", path, e)),
     }
 }

@@ -161,9 +161,6 @@ pub(crate) fn read_snapshot(
     offset: Offset,
 ) -> Result<(PathBuf, Option<ProducerState>), LogError> {
     let path = SegmentFile::ProducerSnapshot.path(folder, offset);
-    match std::fs::read(&path) {
-        Ok(bytes) => Ok((path, producer_snapshot::decode(&bytes))),
-        Err(e) if e.kind() == io::ErrorKind::NotFound => Ok((path, None)),
-        Err(e) => Err(LogError::io("read", path, e)),
-    }
+    let state = sys::read_if_exists(&path)?.and_then(|bytes| producer_snapshot::decode(&bytes));
+    Ok((path, state))
 }

@@ -290,3 +290,12 @@ pub(crate) fn remove_if_exists(path: &Path) -> Result<(), LogError> {
         _ => Ok(()),
     }
 }
+
+/// Reads a whole file. Returns `None` if it does not exist.
+pub(crate) fn read_if_exists(path: &Path) -> Result<Option<Vec<u8>>, LogError> {
+    match fs::read(path) {
+        Ok(bytes) => Ok(Some(bytes)),
+        Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(None),
+        Err(e) => Err(LogError::io("read", path, e)),
+    }
+}

@@ -1,7 +1,6 @@
 //! `.txnindex`: the aborted transactions of a segment (F-31).
 
 use std::fs::File;
-use std::io;
 use std::path::{Path, PathBuf};
 
 use strandline_types::{Offset, ProducerId};
@@ -60,11 +59,7 @@ impl AbortedTransaction {
 
 /// Reads a whole file's entries; a missing file has none.
 pub(crate) fn read(path: &Path) -> Result<Vec<AbortedTransaction>, LogError> {
-    let bytes = match std::fs::read(path) {
-        Ok(bytes) => bytes,
-        Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
-        Err(e) => return Err(LogError::io("read", path, e)),
-    };
+    let bytes = sys::read_if_exists(path)?.unwrap_or_default();
     decode_transaction_index(&bytes)
         .ok_or_else(|| LogError::corrupt(path, "an entry cannot be read"))
 }

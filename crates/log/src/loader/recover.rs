@@ -2,7 +2,6 @@
 //! (L-20, L-21).
 
 use std::fs::{self, File, Metadata};
-use std::io;
 use std::path::Path;
 
 use strandline_types::{NO_TIMESTAMP, Offset};
@@ -47,12 +46,8 @@ fn read_entries<E: IndexEntry>(
     base: Offset,
     kind: SegmentFile,
 ) -> Result<Option<Vec<E>>, LogError> {
-    let path = kind.path(folder, base);
-    match fs::read(&path) {
-        Ok(bytes) => Ok(index::decode_all(&bytes)),
-        Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(None),
-        Err(e) => Err(LogError::io("read", path, e)),
-    }
+    let bytes = sys::read_if_exists(&kind.path(folder, base))?;
+    Ok(bytes.and_then(|bytes| index::decode_all(&bytes)))
 }
 
 /// Creates an empty segment with the creation and modification times of its file.

@@ -1,6 +1,6 @@
 //! Flushing, closing and deleting a log, and handling a failed log directory (L-27, S-24).
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -259,11 +259,7 @@ impl Log {
         // (P-60). A new snapshot file can wait for the final flush.
         let files = &self.dir().files;
         let old = if base == end {
-            files.with_eviction(|| match fs::read(&path) {
-                Ok(old) => Ok(Some(old)),
-                Err(e) if e.kind() == std::io::ErrorKind::NotFound => Ok(None),
-                Err(e) => Err(LogError::io("read", &path, e)),
-            })?
+            files.with_eviction(|| sys::read_if_exists(&path))?
         } else {
             None
         };
