@@ -96,13 +96,9 @@ pub(crate) fn decode(mut bytes: &[u8]) -> Option<ProducerState> {
 }
 
 /// Returns the first offset of the transactions that are open in a snapshot, if it is valid and has any.
-pub fn first_open_offset(snapshot: &[u8]) -> Option<strandline_types::Offset> {
-    let state = decode(snapshot)?;
-    let firsts = state
-        .entries()
-        .values()
-        .map(|it| it.current_txn_first_offset);
-    firsts.filter(|it| *it >= 0).min()
+pub fn first_open_offset(snapshot: &[u8]) -> Option<Offset> {
+    let open = OpenTransactions::in_snapshot(snapshot)?;
+    open.into_iter().map(|(_, first)| first).min()
 }
 
 #[cfg(test)]

@@ -16,7 +16,6 @@ use crate::error::LogError;
 use crate::{meta_properties, sys};
 
 const LAST_RUN: &str = "last-run";
-const STANDING: &str = "standing";
 
 /// The contents of the `last-run` file.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -61,14 +60,6 @@ pub(crate) fn begin_run(dir: &Path, broker_epoch: i64, vouches: bool) -> Result<
 /// failed.
 pub(crate) fn revoke(dir: &Path) -> Result<(), LogError> {
     sys::remove_if_exists(&dir.join(LAST_RUN))
-}
-
-pub(crate) fn standing(dir: &Path) -> Option<String> {
-    fs::read_to_string(dir.join(STANDING)).ok()
-}
-
-pub(crate) fn set_standing(dir: &Path, text: &str) -> Result<(), LogError> {
-    sys::replace_file(&dir.join(STANDING), text.as_bytes(), true)
 }
 
 /// Returns a fingerprint of the directory that changes when it is copied.

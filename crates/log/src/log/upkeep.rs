@@ -1,9 +1,8 @@
 //! Segment rolling, DeleteRecords and local retention (L-5, L-30…L-33, S-20).
 
-use std::path::PathBuf;
-
 use strandline_types::Offset;
 
+use super::replace::DELETED;
 use super::{Log, LogState, Status};
 use crate::error::LogError;
 use crate::janitor::Task;
@@ -372,7 +371,7 @@ impl Log {
         for segment in segments {
             for kind in SegmentFile::ALL {
                 let path = kind.path(&self.folder(), segment.base_offset);
-                let target = deleted_path(path.clone());
+                let target = kind.path_with_suffix(&self.folder(), segment.base_offset, DELETED);
                 match sys::rename(&path, &target) {
                     Ok(()) => paths.push(target),
                     Err(e) if e.kind() == std::io::ErrorKind::NotFound => {
@@ -398,12 +397,6 @@ impl Log {
         self.dir().janitor.add(Task::RemoveFiles(paths), delay_ms);
         Ok(())
     }
-}
-
-fn deleted_path(path: PathBuf) -> PathBuf {
-    let mut name = path.into_os_string();
-    name.push(".deleted");
-    name.into()
 }
 
 #[cfg(test)]
@@ -598,14 +591,14 @@ mod tests {
         };
         log.delete_records_to(1).unwrap();
         // A directory at the target path makes only the time index's rename fail.
-        let path = SegmentFile::TimeIndex.path(&log.folder(), 0);
-        std::fs::create_dir(deleted_path(path.clone())).unwrap();
+        let path = SegmentFile::TimeIndex.path_with_suffix(&log.folder(), 0, DELETED);
+        std::fs::create_dir(&path).unwrap();
         assert!(log.apply_retention(0, None).is_err());
         assert_eq!(log.local_log_start_offset(), 1);
         log.delete_records_to(2).unwrap();
         assert!(log.apply_retention_to_sealed(0, None).is_err());
         assert!(files() > 0 && !log.lock_state().removed.not_durable.is_empty());
-        std::fs::remove_dir(deleted_path(path)).unwrap();
+        std::fs::remove_dir(path).unwrap();
         let outcome = log.apply_retention_to_sealed(0, None).unwrap();
         assert_eq!(outcome.deleted_segments, 2);
         assert_eq!(log.lock_state().removed.not_durable.len(), 0);

@@ -2,17 +2,19 @@
 
 use crate::error::LogError;
 use crate::log_dir::LogDir;
-use crate::vouching;
+use crate::sys;
+
+const FILE_NAME: &str = "standing";
 
 impl LogDir {
     /// Returns the text of [`LogDir::set_standing`], if there is one. Blocks.
     pub fn standing(&self) -> Option<String> {
-        vouching::standing(self.path())
+        std::fs::read_to_string(self.path().join(FILE_NAME)).ok()
     }
 
     /// Durably stores what the broker must still check before it trusts these logs. Blocks.
     pub fn set_standing(&self, text: &str) -> Result<(), LogError> {
         self.shared.check_running()?;
-        vouching::set_standing(self.path(), text)
+        sys::replace_file(&self.path().join(FILE_NAME), text.as_bytes(), true)
     }
 }
