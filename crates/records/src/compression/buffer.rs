@@ -30,21 +30,6 @@ impl Buffer {
         }
     }
 
-    /// Creates an empty buffer without reusing an allocation.
-    #[cfg(test)]
-    pub(crate) fn fresh() -> Self {
-        Self {
-            bytes: Vec::new(),
-            begin: 0,
-            end: 0,
-        }
-    }
-
-    #[cfg(test)]
-    pub(crate) fn capacity(&self) -> usize {
-        self.bytes.capacity()
-    }
-
     /// Returns the unread output.
     #[inline]
     pub(crate) fn unread(&self) -> &[u8] {
@@ -93,6 +78,21 @@ impl Drop for Buffer {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    impl Buffer {
+        /// Creates an empty buffer without reusing an allocation.
+        pub(crate) fn fresh() -> Self {
+            Self {
+                bytes: Vec::new(),
+                begin: 0,
+                end: 0,
+            }
+        }
+
+        pub(crate) fn capacity(&self) -> usize {
+            self.bytes.capacity()
+        }
+    }
 
     #[test]
     fn buffer_returns_exactly_the_unread_output() {
