@@ -33,7 +33,7 @@ pub struct Progress {
 }
 
 /// A leader's handle to the table of its partition. A partition must have only one per leader epoch.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct PartitionTable {
     converter: Converter,
     findings: Findings,
@@ -41,24 +41,11 @@ pub struct PartitionTable {
     is_swept: bool,
     /// Whether the table was enabled before any record was tiered.
     has_no_history: bool,
-    /// Cleared from a failed merge until all other work is done, so that it cannot stop the
+    /// Set from a failed merge until all other work is done, so that it cannot stop the
     /// conversion.
-    may_merge: bool,
+    must_skip_merges: bool,
     /// Checks and repairs alternate with the other work, so that neither can stop the other.
     has_mended_last: bool,
-}
-
-impl Default for PartitionTable {
-    fn default() -> Self {
-        Self {
-            converter: Converter::default(),
-            findings: Findings::default(),
-            is_swept: false,
-            has_no_history: false,
-            may_merge: true,
-            has_mended_last: false,
-        }
-    }
 }
 
 impl PartitionTable {
@@ -110,7 +97,7 @@ impl PartitionTable {
             return Ok(progress);
         }
         self.findings.retain(&state);
-        let may_merge = |file: &TableFile| self.may_merge && !self.findings.has(file);
+        let may_merge = |file: &TableFile| !self.must_skip_merges && !self.findings.has(file);
         let step = situation.next_step(&state, may_merge, now_ms);
         let turn = Turn {
             topic,
@@ -134,7 +121,7 @@ impl PartitionTable {
             (None, Some(step)) => {
                 progress.history_bytes = self.execute(&turn, step, transactions).await?
             }
-            (None, None) => progress.is_idle = std::mem::replace(&mut self.may_merge, true),
+            (None, None) => progress.is_idle = !std::mem::take(&mut self.must_skip_merges),
         }
         self.is_swept = was_swept;
         Ok(progress)
@@ -250,14 +237,14 @@ impl PartitionTable {
                 turn.note_skipped(situation.lost_offsets(state), why);
             }
             Step::Merge { parts, is_last } => {
-                self.may_merge = false;
+                self.must_skip_merges = true;
                 self.merge(turn, &state.files[parts], is_last).await?;
-                self.may_merge = true;
+                self.must_skip_merges = false;
             }
             Step::Close(positions) => {
-                self.may_merge = false;
+                self.must_skip_merges = true;
                 self.close(turn, positions).await?;
-                self.may_merge = true;
+                self.must_skip_merges = false;
             }
             Step::Reopen(positions) => turn.commit(&reopened(state, positions)).await?,
             Step::Convert(offsets) => {
@@ -287,14 +274,7 @@ impl PartitionTable {
     ) -> Result<(), LakeError> {
         let (mut file, content) = turn.merge(parts, self.read(turn, parts).await?).await?;
         file.is_small &= !is_last;
-        turn.replace(parts, vec![(file, content)]).await?;
-        turn.topic
-            .lake
-            .metrics
-            .merges
-            .get_or_create(&turn.label)
-            .inc();
-        Ok(())
+        turn.replace(parts, vec![(file, content)]).await
     }
 
     /// The copies get new names, so the retirement of the originals also removes the objects that
@@ -309,14 +289,7 @@ impl PartitionTable {
             ..it.clone()
         };
         let copies = files.iter().map(closed).zip(contents).collect();
-        turn.replace(&files, copies).await?;
-        turn.topic
-            .lake
-            .metrics
-            .merges
-            .get_or_create(&turn.label)
-            .inc();
-        Ok(())
+        turn.replace(&files, copies).await
     }
 
     async fn read(

@@ -134,13 +134,7 @@ impl Converter {
             return Ok(false);
         }
         let segment = turn.remote.view().segment_for_offset(start).await?;
-        let newest_ms = segment.map_or(turn.now_ms, |it| {
-            if it.max_timestamp < 0 {
-                it.created_ms
-            } else {
-                it.max_timestamp
-            }
-        });
+        let newest_ms = segment.map_or(turn.now_ms, |it| it.retention_timestamp());
         let share = (situation.stable_end - start) as f64
             / (situation.stable_end - situation.log_start_offset).max(1) as f64;
         let is_large = retention.bytes >= 0

@@ -49,7 +49,7 @@ impl Turn<'_> {
         Ok(staged)
     }
 
-    /// Stages `new`, and commits it in the place of `old`.
+    /// Stages `new`, and commits it in the place of `old`. Counts as one merge.
     pub(super) async fn replace(
         &self,
         old: &[TableFile],
@@ -58,7 +58,10 @@ impl Turn<'_> {
         let mut next = self.state.successor();
         next.retire(|file| old.contains(file));
         next.add(self.stage(new).await?);
-        self.commit(&next).await
+        self.commit(&next).await?;
+        let merges = &self.topic.lake.metrics.merges;
+        merges.get_or_create(&self.label).inc();
+        Ok(())
     }
 
     /// Returns one file with the rows of `parts` and the table's columns.
