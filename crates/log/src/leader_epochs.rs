@@ -1,18 +1,18 @@
 //! The leader epoch cache and its file, `leader-epoch-checkpoint` (O-21, R-9, L-23).
 
 use std::fmt::Write;
-use std::fs;
 use std::path::Path;
 
 use strandline_types::{LeaderEpoch, Offset};
 
 use crate::error::LogError;
+use crate::sys;
 
 pub(crate) const FILE_NAME: &str = "leader-epoch-checkpoint";
 
 /// A leader epoch and its start offset. The epoch may have no records.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct EpochEntry {
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
+pub struct EpochStart {
     /// The leader epoch.
     pub epoch: LeaderEpoch,
     /// First offset of the epoch (inclusive).
@@ -31,12 +31,12 @@ pub struct EpochEnd {
 /// Epochs in ascending order; start offsets ascend too.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct LeaderEpochs {
-    entries: Vec<EpochEntry>,
+    entries: Vec<EpochStart>,
 }
 
 impl LeaderEpochs {
     /// Returns all entries, oldest first.
-    pub fn entries(&self) -> &[EpochEntry] {
+    pub fn entries(&self) -> &[EpochStart] {
         &self.entries
     }
 
@@ -54,7 +54,7 @@ impl LeaderEpochs {
         while self.entries.last().is_some_and(|e| e.start_offset >= start) {
             self.entries.pop();
         }
-        self.entries.push(EpochEntry {
+        self.entries.push(EpochStart {
             epoch,
             start_offset: start,
         });
@@ -75,7 +75,7 @@ impl LeaderEpochs {
             }
         }
         let first = self.entries.first().copied();
-        let is_before = |entry: &&EpochEntry| {
+        let is_before = |entry: &&EpochStart| {
             first.is_none_or(|f| entry.epoch < f.epoch && entry.start_offset < f.start_offset)
         };
         let missing: Vec<_> = older.entries.iter().filter(is_before).copied().collect();
@@ -190,10 +190,10 @@ impl LeaderEpochs {
             return None;
         }
         let count: usize = lines.next()?.trim().parse().ok()?;
-        let mut entries: Vec<EpochEntry> = Vec::new();
+        let mut entries: Vec<EpochStart> = Vec::new();
         for line in lines.filter(|l| !l.trim().is_empty()) {
             let (epoch, start) = line.split_once(' ')?;
-            let entry = EpochEntry {
+            let entry = EpochStart {
                 epoch: epoch.parse().ok()?,
                 start_offset: start.trim().parse().ok()?,
             };
@@ -211,22 +211,18 @@ impl LeaderEpochs {
     /// Reads the checkpoint in a partition directory. Returns `Ok(None)` if it is missing or
     /// malformed. The caller must then rebuild it from the batches.
     pub(crate) fn read(folder: &Path) -> Result<Option<Self>, LogError> {
-        let path = folder.join(FILE_NAME);
-        match fs::read(&path) {
-            Ok(bytes) => {
-                let text = std::str::from_utf8(&bytes).ok();
-                // A power loss may have truncated the file in the middle of a number.
-                let whole = text.filter(|text| text.ends_with('\n'));
-                Ok(whole.and_then(Self::decode))
-            }
-            Err(e) if e.kind() == std::io::ErrorKind::NotFound => Ok(None),
-            Err(e) => Err(LogError::io("read", path, e)),
-        }
+        let bytes = sys::read_if_exists(&folder.join(FILE_NAME))?;
+        let text = bytes.and_then(|bytes| String::from_utf8(bytes).ok());
+        // A power loss may have truncated the file in the middle of a number.
+        let whole = text.filter(|text| text.ends_with('\n'));
+        Ok(whole.as_deref().and_then(Self::decode))
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
 
     // S-13, O-22, O-23: tiered epochs are restored from the bucket. An epoch that spans both tiers
@@ -291,7 +287,7 @@ mod tests {
         assert!(e.truncate_from_start(12));
         assert_eq!(
             e.entries(),
-            [EpochEntry {
+            [EpochStart {
                 epoch: 4,
                 start_offset: 12
             }]

@@ -1,9 +1,8 @@
 //! Segment rolling, DeleteRecords and local retention (L-5, L-30…L-33, S-20).
 
-use std::path::PathBuf;
-
 use strandline_types::Offset;
 
+use super::replace::DELETED;
 use super::{Log, LogState, Status};
 use crate::error::LogError;
 use crate::janitor::Task;
@@ -70,12 +69,7 @@ impl Log {
     pub fn delete_records_to(&self, offset: Offset) -> Result<Offset, LogError> {
         let offsets = self.offsets.view();
         if offset > offsets.high_watermark || offset < 0 {
-            return Err(LogError::OffsetOutOfRange {
-                requested: offset,
-                log_start_offset: offsets.log_start,
-                local_log_start_offset: offsets.local_log_start,
-                log_end_offset: offsets.log_end,
-            });
+            return Err(offsets.out_of_range(offset));
         }
         self.set_log_start_offset(offset)
     }
@@ -377,7 +371,7 @@ impl Log {
         for segment in segments {
             for kind in SegmentFile::ALL {
                 let path = kind.path(&self.folder(), segment.base_offset);
-                let target = deleted_path(path.clone());
+                let target = kind.path_with_suffix(&self.folder(), segment.base_offset, DELETED);
                 match sys::rename(&path, &target) {
                     Ok(()) => paths.push(target),
                     Err(e) if e.kind() == std::io::ErrorKind::NotFound => {
@@ -403,12 +397,6 @@ impl Log {
         self.dir().janitor.add(Task::RemoveFiles(paths), delay_ms);
         Ok(())
     }
-}
-
-fn deleted_path(path: PathBuf) -> PathBuf {
-    let mut name = path.into_os_string();
-    name.push(".deleted");
-    name.into()
 }
 
 #[cfg(test)]
@@ -603,14 +591,14 @@ mod tests {
         };
         log.delete_records_to(1).unwrap();
         // A directory at the target path makes only the time index's rename fail.
-        let path = SegmentFile::TimeIndex.path(&log.folder(), 0);
-        std::fs::create_dir(deleted_path(path.clone())).unwrap();
+        let path = SegmentFile::TimeIndex.path_with_suffix(&log.folder(), 0, DELETED);
+        std::fs::create_dir(&path).unwrap();
         assert!(log.apply_retention(0, None).is_err());
         assert_eq!(log.local_log_start_offset(), 1);
         log.delete_records_to(2).unwrap();
         assert!(log.apply_retention_to_sealed(0, None).is_err());
         assert!(files() > 0 && !log.lock_state().removed.not_durable.is_empty());
-        std::fs::remove_dir(deleted_path(path)).unwrap();
+        std::fs::remove_dir(path).unwrap();
         let outcome = log.apply_retention_to_sealed(0, None).unwrap();
         assert_eq!(outcome.deleted_segments, 2);
         assert_eq!(log.lock_state().removed.not_durable.len(), 0);
