@@ -77,8 +77,8 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 34] = [
     (
         "node",
         &[
-            "bucket", "config", "env", "metadata", "records", "recovery", "schemas", "security",
-            "types", "wire",
+            "balancer", "bucket", "config", "env", "metadata", "records", "recovery", "schemas",
+            "security", "types", "wire",
         ],
     ),
     (
