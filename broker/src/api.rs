@@ -1,9 +1,10 @@
 //! Dispatches each request to the handler of its API.
 
 mod admin;
+mod calls;
 mod cluster;
 mod context;
-mod delegated;
+pub(crate) mod delegated;
 mod groups;
 mod once;
 mod read_only;
@@ -19,8 +20,10 @@ use std::time::Instant;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use strandline_console::{CallFailure, Caller};
 use strandline_net::{ClientConnection, Outcome, Service, Slot};
+use strandline_node::call::adapter::{Incoming, Raw};
+use strandline_node::call::{Refusal, unavailable};
+use strandline_wire::messages as m;
 use strandline_wire::{Api, ErrorCode, RequestHeader, WireError, decode_fetch, decode_request};
 
 use crate::api::admin::{
@@ -33,6 +36,7 @@ use crate::api::cluster::{
     remove_raft_voter, unregister_broker, unregister_controller, update_features,
 };
 use crate::api::context::{RequestContext, respond};
+use crate::api::delegated::Delegate;
 use crate::api::groups::{
     consumer_group_describe, consumer_group_heartbeat, delete_groups, describe_groups, heartbeat,
     join_group, leave_group, list_groups, offset_commit, offset_delete, offset_fetch, sync_group,
@@ -57,7 +61,6 @@ use crate::api::transactions::{
     init_producer_id, list_transactions, txn_offset_commit, write_txn_markers,
 };
 use crate::broker::Broker;
-use crate::cluster::envelope;
 use crate::security::quotas::{Meter, QuotaSession};
 
 /// The state that the handlers keep for each connection.
@@ -87,6 +90,7 @@ impl Service for Broker {
                 .quotas
                 .meter(&self.quotas, &client.principal, &header),
             header,
+            call: None,
             shared: Arc::clone(&session.shared),
         };
         let slot = match context.meter.clone() {
@@ -128,21 +132,22 @@ impl Service for Broker {
     }
 }
 
-/// Executes a request of the console as its user. Neither frame has a length prefix.
-pub(crate) fn execute_as(
-    broker: &Arc<Broker>,
-    caller: Caller,
-    frame: Bytes,
-) -> BoxFuture<'_, Result<Bytes, CallFailure>> {
-    Box::pin(async move {
-        let (context, body) = delegated::prepare(broker, caller, frame)?;
-        let session = &mut ProduceSession::default();
-        let slot = match context.meter.clone() {
-            None => start(context, session, body).await,
-            Some(meter) => start_metered(meter, context, session, body).await,
-        };
-        delegated::collect(broker, slot.map_err(envelope::failure)?.outcome().await).await
-    })
+impl Broker {
+    /// Executes a request of the console as its user.
+    pub(crate) fn execute_as(
+        self: &Arc<Self>,
+        call: Delegate,
+    ) -> BoxFuture<'_, Result<Raw, Refusal>> {
+        Box::pin(async move {
+            let (context, body) = delegated::prepare(self, call.0)?;
+            let session = &mut ProduceSession::default();
+            let slot = match context.meter.clone() {
+                None => start(context, session, body).await,
+                Some(meter) => start_metered(meter, context, session, body).await,
+            };
+            delegated::collect(self, slot.map_err(unavailable)?.outcome().await).await
+        })
+    }
 }
 
 /// Starts a request to which a quota applies.
@@ -163,10 +168,10 @@ async fn start_metered(
     })
 }
 
-/// Decodes a request, and runs its handler if the request passes its [`Gate`].
+/// Runs a handler if the request passes its [`Gate`].
 macro_rules! pending {
-    ($context:ident, $body:ident, $handler:path $(, $audited:ident)?) => {{
-        let request = decode_request(&$context.header, $body)?;
+    ($context:ident, $request:expr, $handler:path $(, $audited:ident)?) => {{
+        let request = $request;
         Slot::pending(async move {
             $(let mut $audited = Audited::begin(&$context, &request);)?
             let response = match Gate::denial(&request, &$context) {
@@ -189,7 +194,17 @@ async fn start(
     body: Bytes,
 ) -> Result<Slot, WireError> {
     macro_rules! serve {
-        ($($arguments:tt)*) => { pending!(context, body, $($arguments)*) };
+        ($($arguments:tt)*) => { pending!(context, decode_request(&context.header, body)?, $($arguments)*) };
+    }
+    // These requests may carry a call instead.
+    macro_rules! carrier {
+        ($type:ident, $($arguments:tt)*) => {{
+            let mut request: m::$type = decode_request(&context.header, body)?;
+            match Incoming::take::<m::$type>(&mut request.unknown_tagged_fields) {
+                Some(incoming) => calls::start::<m::$type>(context, incoming),
+                None => pending!(context, request, $($arguments)*),
+            }
+        }};
     }
     if context.broker.replay().is_some()
         && let Some(refusal) = read_only::refusal(&context, &body)?
@@ -220,7 +235,7 @@ async fn start(
         Api::DescribeProducers => serve!(describe_producers::handle),
         Api::DescribeTransactions => serve!(describe_transactions::handle),
         Api::ListTransactions => serve!(list_transactions::handle),
-        Api::CreateTopics => serve!(create_topics::handle, audited),
+        Api::CreateTopics => carrier!(CreateTopicsRequest, create_topics::handle, audited),
         Api::DeleteTopics => serve!(delete_topics::handle, audited),
         Api::CreatePartitions => serve!(create_partitions::handle, audited),
         Api::DeleteRecords => serve!(delete_records::handle, audited),
@@ -250,9 +265,16 @@ async fn start(
         Api::AddRaftVoter => serve!(add_raft_voter::handle, audited),
         Api::RemoveRaftVoter => serve!(remove_raft_voter::handle, audited),
         Api::ElectLeaders => serve!(elect_leaders::handle, audited),
-        Api::AlterPartitionReassignments => serve!(alter_partition_reassignments::handle, audited),
-        Api::ListPartitionReassignments => serve!(list_partition_reassignments::handle),
-        Api::DescribeLogDirs => describe_log_dirs::start(context, body, execute_as)?,
+        Api::AlterPartitionReassignments => carrier!(
+            AlterPartitionReassignmentsRequest,
+            alter_partition_reassignments::handle,
+            audited
+        ),
+        Api::ListPartitionReassignments => carrier!(
+            ListPartitionReassignmentsRequest,
+            list_partition_reassignments::handle
+        ),
+        Api::DescribeLogDirs => carrier!(DescribeLogDirsRequest, describe_log_dirs::handle),
         Api::DescribeTopicPartitions => serve!(describe_topic_partitions::handle),
         Api::FindCoordinator => serve!(find_coordinator::handle),
         Api::JoinGroup => serve!(join_group::handle),

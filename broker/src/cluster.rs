@@ -3,10 +3,10 @@
 
 pub(crate) mod auto_create;
 pub(crate) mod balancer;
+pub(crate) mod calls;
 pub(crate) mod configs;
 pub(crate) mod contacts;
 pub(crate) mod departures;
-pub(crate) mod envelope;
 pub(crate) mod heartbeat;
 pub(crate) mod leader_balance;
 pub(crate) mod peers;

@@ -7,18 +7,17 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
-use strandline_console::{
-    Backend, CallFailure, Caller, Console, GroupLag, Node, Recovery, TopicLag,
-};
+use strandline_console::{Backend, Caller, Console, GroupLag, Node, Recovery, TopicLag};
 use strandline_env::Shutdown;
 use strandline_metadata::{Image, Requester};
+use strandline_node::call::adapter::{Raw, UserRequest};
+use strandline_node::call::{Call, Refusal, unavailable};
 use strandline_security::SaslContext;
 use strandline_types::{AclOperation, BrokerId, Operations, Resource, ResourceType};
 
-use crate::api;
+use crate::api::delegated::{AskConsole, Delegate};
 use crate::broker::Broker;
 use crate::cluster::configs;
-use crate::cluster::envelope::Envelope;
 use crate::cluster::peers::Peers;
 use crate::observability::scrape::lag::LagReader;
 
@@ -51,12 +50,16 @@ pub(crate) fn start(broker: &Arc<Broker>, shutdown: &Shutdown) -> Arc<Console> {
 }
 
 impl BrokerBackend {
-    async fn call(&self, id: BrokerId, envelope: Envelope) -> Result<Bytes, CallFailure> {
+    async fn call(&self, id: BrokerId, call: impl Call<Reply = Raw>) -> Result<Bytes, Refusal> {
         let reused = self.idle.lock().extract_if(.., |it| it.0 == id).next();
         let peers = reused.map_or_else(|| self.broker.peers(), |it| it.1);
-        let reply = envelope.send(&peers, id, CALL_TIMEOUT).await;
+        let reply = match peers.ask(id, &call, CALL_TIMEOUT).await {
+            Ok(Raw(reply)) => Ok(reply),
+            Err(pause @ Refusal::Throttled(_)) => Err(pause),
+            Err(why) => Err(unavailable(format_args!("broker {id}: {why}"))),
+        };
         let mut idle = self.idle.lock();
-        if !matches!(reply, Err(CallFailure::Unavailable(_)))
+        if !matches!(reply, Err(Refusal::Unavailable(_)))
             && idle.iter().filter(|it| it.0 == id).count() < MAX_IDLE_PER_BROKER
         {
             idle.push((id, peers));
@@ -71,15 +74,16 @@ impl Backend for BrokerBackend {
         id: BrokerId,
         caller: &'a Caller,
         frame: Bytes,
-    ) -> BoxFuture<'a, Result<Bytes, CallFailure>> {
+    ) -> BoxFuture<'a, Result<Bytes, Refusal>> {
+        let call = Delegate(UserRequest(caller.principal.clone(), caller.peer, frame));
         match id == self.broker.node_id {
-            true => api::execute_as(&self.broker, caller.clone(), frame),
-            false => Box::pin(self.call(id, Envelope::Request(caller.clone(), frame))),
+            true => Box::pin(async { Ok(self.broker.execute_as(call).await?.0) }),
+            false => Box::pin(self.call(id, call)),
         }
     }
 
-    fn ask(&self, id: BrokerId, question: Bytes) -> BoxFuture<'_, Result<Bytes, CallFailure>> {
-        Box::pin(self.call(id, Envelope::Question(question)))
+    fn ask(&self, id: BrokerId, question: Bytes) -> BoxFuture<'_, Result<Bytes, Refusal>> {
+        Box::pin(self.call(id, AskConsole(Raw(question))))
     }
 
     fn operations(&self, image: &Image, caller: &Caller, resource: Resource<'_>) -> Operations {

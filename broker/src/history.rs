@@ -8,6 +8,6 @@ pub(crate) mod listing;
 pub(crate) mod repair_table;
 mod tasks;
 pub(crate) mod upload;
-mod waiting;
+pub(crate) mod waiting;
 
 pub(crate) use tasks::start;

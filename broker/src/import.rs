@@ -5,22 +5,31 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::{BoxFuture, join_all};
-use serde_json::Value;
 use strandline_env::Shutdown;
 use strandline_group_coordinator::{
     FetchedOffset, GroupError, OffsetCommitPartition, OffsetCommitRequest, OffsetCommitTopic,
     OffsetFetchQuery, Reply, Request,
 };
-use strandline_import::{Backend, Committed, GroupOffsets, Importer, Node};
+use strandline_import::{Backend, Commits, Committed, GroupOffsets, Importer, Node, Progress};
 use strandline_metadata::Image;
-use strandline_node::history_messages::Refusal;
+use strandline_node::call::{Refusal, unavailable};
+use strandline_node::import_messages::{Command, Report};
 use strandline_telemetry::MetricsRegistry;
 use strandline_types::{BrokerId, CONSUMER_OFFSETS_TOPIC};
 
 use crate::broker::Broker;
 use crate::cluster::auto_create;
+use crate::cluster::calls::TIMEOUT;
 use crate::cluster::peers::Peers;
-use crate::history::calls::{self, Call};
+
+strandline_node::calls! {
+    /// Makes the exporter execute an operator's command.
+    pub(crate) ExecuteImport(Box<Command>) -> Report, Peer "import" "command";
+    /// Applies the newest metadata and this share of the rate limit.
+    pub(crate) ImportProgress(Option<u64>) -> Progress, Peer "import" "progress";
+    /// Commits copied offsets for groups that the broker coordinates.
+    pub(crate) CommitImported(Vec<GroupOffsets>) -> Commits, Peer "import" "commit";
+}
 
 /// A commit waits this long for a coordinator that is being elected or loaded.
 const LOAD_TIME: Duration = Duration::from_secs(3);
@@ -47,34 +56,41 @@ pub(crate) fn start(broker: &Arc<Broker>, registry: &MetricsRegistry, shutdown: 
         .get_or_init(|| Arc::downgrade(&Importer::start(node, registry, shutdown)));
 }
 
+pub(crate) async fn commit_all(broker: &Broker, groups: &[GroupOffsets]) -> Commits {
+    let (clock, deadline) = (&broker.clock, broker.clock.after(LOAD_TIME));
+    let commits = groups.iter().map(|group| async move {
+        loop {
+            match commit(broker, group).await {
+                Err(GroupError::NotCoordinator | GroupError::CoordinatorLoadInProgress)
+                    if clock.instant() < deadline =>
+                {
+                    clock.sleep(BACKOFF).await
+                }
+                result => return result.map_err(|it| it.to_string()),
+            }
+        }
+    });
+    join_all(commits).await
+}
+
+pub(crate) fn importer(broker: &Broker) -> Result<Arc<Importer>, Refusal> {
+    let importer = broker.importer.get().and_then(|it| it.upgrade());
+    importer.ok_or_else(|| unavailable("the broker is starting or stopping"))
+}
+
 impl Backend for BrokerBackend {
-    fn call(
-        &self,
-        id: BrokerId,
-        call: strandline_import::Call,
-    ) -> BoxFuture<'_, Result<Value, Refusal>> {
-        Box::pin(calls::ask(
-            &self.broker,
-            &self.peers,
-            id,
-            Call::Import(call),
-        ))
+    fn progress(&self, id: BrokerId, share: u64) -> BoxFuture<'_, Result<Progress, Refusal>> {
+        let call = ImportProgress(Some(share));
+        Box::pin(self.broker.ask(&self.peers, id, call, TIMEOUT))
     }
 
-    fn commit(&self, group: GroupOffsets) -> BoxFuture<'_, Result<Committed, String>> {
-        let (clock, deadline) = (&self.broker.clock, self.broker.clock.after(LOAD_TIME));
-        Box::pin(async move {
-            loop {
-                match commit(&self.broker, &group).await {
-                    Err(GroupError::NotCoordinator | GroupError::CoordinatorLoadInProgress)
-                        if clock.instant() < deadline =>
-                    {
-                        clock.sleep(BACKOFF).await
-                    }
-                    result => return result.map_err(|it| it.to_string()),
-                }
-            }
-        })
+    fn commit(
+        &self,
+        id: BrokerId,
+        groups: &[GroupOffsets],
+    ) -> BoxFuture<'_, Result<Commits, Refusal>> {
+        let call = CommitImported(groups.to_vec());
+        Box::pin(self.broker.ask(&self.peers, id, call, TIMEOUT))
     }
 
     fn create_offsets_topic(&self) -> BoxFuture<'_, Result<(), String>> {

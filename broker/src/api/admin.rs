@@ -10,7 +10,6 @@ pub(crate) mod describe_configs;
 pub(crate) mod describe_log_dirs;
 pub(crate) mod describe_topic_partitions;
 pub(crate) mod elect_leaders;
-mod history;
 pub(crate) mod list_config_resources;
 pub(crate) mod list_partition_reassignments;
 mod loggers;

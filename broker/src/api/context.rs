@@ -24,6 +24,8 @@ pub(crate) struct RequestContext {
     pub(crate) broker: Arc<Broker>,
     pub(crate) client: ClientConnection,
     pub(crate) header: RequestHeader,
+    /// The name of the call that the request carries.
+    pub(super) call: Option<&'static str>,
     /// `None` if no quota applies to the request.
     pub(crate) meter: Option<Arc<Meter>>,
     pub(super) shared: Arc<ConnectionState>,

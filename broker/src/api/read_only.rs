@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use strandline_net::Outcome;
-use strandline_node::history_messages::{HISTORY_TAG, Refusal};
+use strandline_node::call::Refusal;
+use strandline_node::call::adapter::Incoming;
 use strandline_replay::ReplayedPartition;
 use strandline_telemetry::Throttle;
 use strandline_types::TopicId;
 use strandline_wire::messages::{
-    CreateTopicsRequest, CreateTopicsResponse, FindCoordinatorRequest, InitProducerIdRequest,
-    ProduceRequest,
+    CreateTopicsRequest, FindCoordinatorRequest, InitProducerIdRequest, ProduceRequest,
 };
 use strandline_wire::{Api, ErrorCode, WireError, decode_request};
 
@@ -39,23 +39,18 @@ pub(super) fn refusal(
     if let Some(suppressed) = LINES.pass(context.broker.clock.monotonic_ms()) {
         tracing::info!(api = header.api.name, client_id = context.client_id(), peer = %context.client.peer, suppressed, "refused a request, because {why}");
     }
+    if header.api.api == Api::CreateTopics {
+        let mut request: CreateTopicsRequest = decode_request(header, body.clone())?;
+        if let Some(call) =
+            Incoming::take::<CreateTopicsRequest>(&mut request.unknown_tagged_fields)
+        {
+            let response = call.response::<CreateTopicsRequest>(Err(Refusal::Invalid(WHY.into())));
+            return Ok(Some(respond(context, response)));
+        }
+    }
     Ok(Some(match header.api.api {
         Api::Produce if decode_request::<ProduceRequest>(header, body.clone())?.acks == 0 => {
             Outcome::Close(WHY)
-        }
-        Api::CreateTopics
-            if decode_request::<CreateTopicsRequest>(header, body.clone())?
-                .unknown_tagged_fields
-                .contains_key(&HISTORY_TAG) =>
-        {
-            // This type always encodes.
-            let field = serde_json::to_vec(&Err::<(), _>(Refusal::Invalid(WHY.to_owned())))
-                .unwrap_or_default();
-            respond(
-                context,
-                CreateTopicsResponse::default()
-                    .with_unknown_tagged_field(HISTORY_TAG, field.into()),
-            )
         }
         _ => Outcome::frame(refusals::frame(header, body.clone(), code, why)?),
     }))

@@ -11,4 +11,4 @@ mod rounds;
 mod snapshot;
 mod usage;
 
-pub(crate) use planning::Balancer;
+pub(crate) use planning::{AskUsage, Balancer};

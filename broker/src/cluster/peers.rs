@@ -10,21 +10,19 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use serde::de::DeserializeOwned;
 use strandline_config::{BrokerConfig, LiveConfig};
 use strandline_env::Clock;
 use strandline_hosting::Controller;
 use strandline_metadata::{BrokerImage, Image, Listener, Metadata};
 use strandline_net::{BrokerClient, CallError};
+use strandline_node::call::adapter::{Carrier, Form};
+use strandline_node::call::{Call, Refusal, RequestOf, unavailable};
 use strandline_security::{NodeLogin, TlsContext, TlsContexts};
 use strandline_types::{BrokerId, SecurityProtocol};
 use strandline_wire::Request;
-use strandline_wire::messages::DescribeLogDirsRequest;
 
 pub(crate) use bundle::Bundles;
 pub(crate) use sender::{RequestOrder, SENDER_TAG, Sender};
-
-const DESCRIBE_LOG_DIRS_VERSION: i16 = 4;
 
 /// One connection to each other broker.
 ///
@@ -115,28 +113,22 @@ impl Peers {
         }
     }
 
-    /// Sends a tagged field of DescribeLogDirs, and decodes the JSON result in the response's field.
-    pub(crate) async fn call_tagged<T: DeserializeOwned>(
+    /// Sends a call to another broker.
+    pub(crate) async fn ask<C: Call>(
         &self,
         broker: BrokerId,
-        tag: i32,
-        field: Bytes,
+        call: &C,
         limit: Duration,
-    ) -> Result<T, String> {
-        let request = DescribeLogDirsRequest::default()
-            .with_topics(Some(Vec::new()))
-            .with_unknown_tagged_field(SENDER_TAG, self.stamp())
-            .with_unknown_tagged_field(tag, field);
-        let response = self
-            .call(broker, DESCRIBE_LOG_DIRS_VERSION, &request, limit)
-            .await;
-        let fields = response
-            .map_err(|error| error.to_string())?
-            .unknown_tagged_fields;
-        let field = fields
-            .get(&tag)
-            .ok_or("the other broker denies ClusterAction")?;
-        serde_json::from_slice(field).map_err(|error| error.to_string())?
+    ) -> Result<C::Reply, Refusal> {
+        let mut fields = call.write();
+        fields.extend(C::Form::HAS_SENDER.then(|| (SENDER_TAG, self.stamp())));
+        let request = RequestOf::<C>::carry(fields);
+        let response = self.call(broker, C::VERSION, &request, limit).await;
+        C::reply(response.map_err(unavailable)?).map_err(|refusal| match refusal {
+            // A command must not take this for a denial of its own user.
+            Refusal::Denied(_) => Refusal::Invalid(format!("broker {broker} denies ClusterAction")),
+            other => other,
+        })
     }
 
     fn client(&self, id: BrokerId) -> Result<Arc<BrokerClient>, CallError> {

@@ -1,5 +1,4 @@
-//! Carries a broker's questions about the others' health. They travel as JSON in a tagged field of
-//! DescribeLogDirs; see `docs/formats/broker-requests.md`.
+//! Carries a broker's questions about the others' health.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,16 +6,17 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use strandline_hosting::health::{Answer, AskError, Question, Siblings};
 use strandline_metadata::{HandOver, Metadata, RequestError};
+use strandline_node::call::Refusal;
 use strandline_types::BrokerId;
-use strandline_wire::messages::DescribeLogDirsRequest;
 
 use crate::cluster::contacts::Contacts;
-use crate::cluster::peers::{Peers, SENDER_TAG};
+use crate::cluster::peers::Peers;
 
-/// The field's tag, in requests and in responses.
-pub(crate) const HEALTH_TAG: i32 = 21_362;
+strandline_node::calls! {
+    /// Asks a broker about its health.
+    pub(crate) AskHealth(Question) -> Answer, Health;
+}
 
-const DESCRIBE_LOG_DIRS_VERSION: i16 = 4;
 const TIMEOUT: Duration = Duration::from_secs(2);
 /// The other broker tests the store for up to 10 s.
 const STORE_TIMEOUT: Duration = Duration::from_secs(12);
@@ -47,21 +47,12 @@ impl Siblings for Questions {
                 | Question::TieredEnd { .. }
                 | Question::CallBack(_) => (&self.quick, TIMEOUT),
             };
-            let field = serde_json::to_vec(&question).map_err(|_| AskError::Unsupported)?;
-            let request = DescribeLogDirsRequest::default()
-                .with_topics(Some(Vec::new()))
-                .with_unknown_tagged_field(SENDER_TAG, peers.stamp())
-                .with_unknown_tagged_field(HEALTH_TAG, field.into());
-            let response = peers.call(broker, DESCRIBE_LOG_DIRS_VERSION, &request, timeout);
-            let response = response.await.map_err(|_| AskError::Silent)?;
-            let field = response.unknown_tagged_fields.get(&HEALTH_TAG);
-            let answer = serde_json::from_slice::<Result<Answer, String>>(
-                field.ok_or(AskError::Unsupported)?,
-            );
-            // A broker refuses the question until it has learned of this broker's registration.
-            answer
-                .map_err(|_| AskError::Unsupported)?
-                .map_err(|_| AskError::Silent)
+            let answer = peers.ask(broker, &AskHealth(question), timeout).await;
+            answer.map_err(|refusal| match refusal {
+                // A broker also refuses the question until it has learned of this broker's registration.
+                Refusal::Unavailable(_) => AskError::Silent,
+                _ => AskError::Unsupported,
+            })
         })
     }
 

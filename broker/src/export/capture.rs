@@ -10,13 +10,11 @@ use std::time::Duration;
 use futures::future::join_all;
 use strandline_metadata::{Image, Metadata};
 use strandline_types::BrokerId;
-use strandline_wire::messages::DescribeLogDirsRequest;
 
-use crate::cluster::peers::{Peers, SENDER_TAG};
-use crate::export::messages::{self, EXPORT_TAG, Reply, Request, Response, Step};
+use crate::cluster::peers::Peers;
+use crate::export::messages::{self, ExportStep, Reply, Request, Response, Step};
 use crate::export::participant::{MAX_ATTEMPT, Participant};
 
-const DESCRIBE_LOG_DIRS_VERSION: i16 = 4;
 const STEP_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The exporter's connections to all brokers.
@@ -118,20 +116,10 @@ impl Attempt<'_> {
         if broker == self.brokers.node_id {
             return self.brokers.own.handle(request).await;
         }
-        let field = serde_json::to_vec(&request).map_err(|error| error.to_string())?;
-        let request = DescribeLogDirsRequest::default()
-            .with_topics(Some(Vec::new()))
-            .with_unknown_tagged_field(SENDER_TAG, self.brokers.peers.stamp())
-            .with_unknown_tagged_field(EXPORT_TAG, field.into());
         let timeout = if is_long { MAX_ATTEMPT } else { STEP_TIMEOUT };
-        let call = self
-            .brokers
-            .peers
-            .call(broker, DESCRIBE_LOG_DIRS_VERSION, &request, timeout);
-        let response = call.await.map_err(|error| error.to_string())?;
-        let field = response.unknown_tagged_fields.get(&EXPORT_TAG);
-        let field = field.ok_or("it is too old to export, or denies ClusterAction")?;
-        serde_json::from_slice(field).map_err(|error| error.to_string())?
+        let peers = &self.brokers.peers;
+        let reply = peers.ask(broker, &ExportStep(request), timeout).await;
+        reply.map_err(|refusal| refusal.to_string())
     }
 }
 

@@ -1,12 +1,13 @@
-//! The exporter's requests to the brokers. They travel as JSON in a tagged field of DescribeLogDirs;
-//! see `docs/formats/broker-requests.md`.
+//! The exporter's requests to the brokers.
 
 use serde::{Deserialize, Serialize};
 use strandline_recovery::{Resume, StoredObject, Update};
 use strandline_types::{LeaderEpoch, TopicId};
 
-/// The field's tag, in requests and in responses.
-pub(crate) const EXPORT_TAG: i32 = 21_360;
+strandline_node::calls! {
+    /// Executes a step.
+    pub(crate) ExportStep(Request) -> Reply, Export;
+}
 
 /// One step of an attempt to take a cut.
 #[derive(Debug, Clone, Serialize, Deserialize)]

@@ -11,7 +11,8 @@ use parking_lot::Mutex;
 use strandline_console::Recovery;
 use strandline_env::{Background, Task};
 use strandline_hosting::{Captured, CommitHold, ExportSource, Host, LedPartition, health};
-use strandline_node::history_messages::{Refusal, TakenCut};
+use strandline_node::call::Refusal;
+use strandline_node::history_messages::TakenCut;
 use strandline_recovery::{Catalogue, KeptCuts, Packer, RecoveryError, Resume};
 use strandline_telemetry::MetricsRegistry;
 use strandline_types::{

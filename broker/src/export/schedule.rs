@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use strandline_config::BrokerConfig;
 use strandline_metadata::{BucketRecord, Metadata};
-use strandline_node::history_messages::{Refusal, TakenCut};
+use strandline_node::call::Refusal;
+use strandline_node::history_messages::TakenCut;
 use strandline_node::place;
 use strandline_recovery::{Catalogue, Heartbeat, Writer};
 use strandline_telemetry::Throttle;

@@ -14,7 +14,7 @@ pub(crate) fn has_deadline(broker: &Broker, overrides: &Overrides) -> bool {
 }
 
 /// Returns `true` if a partition of the topic that this broker leads is known to have files of a table.
-pub(super) fn has_table_files(broker: &Broker, topic_id: TopicId) -> bool {
+pub(crate) fn has_table_files(broker: &Broker, topic_id: TopicId) -> bool {
     let led = broker.replicas.led().into_iter();
     let mut chains = led
         .filter(|it| it.log.topic_id() == topic_id)

@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use futures::{StreamExt, TryStreamExt, stream};
 use strandline_metadata::{Image, UndoKey};
-use strandline_node::history_messages::{Cause, KeptCut, Refusal, Undoable};
+use strandline_node::call::{Refusal, unavailable};
+use strandline_node::history_messages::{Cause, KeptCut, Undoable};
 use strandline_recovery::{Cut, KeptCuts};
 use strandline_tiering::{Leadership, RemotePartitionId};
 use strandline_types::{Offset, TopicId};
 
 use crate::broker::Broker;
-use crate::history::calls::unavailable;
 
 /// How long a listing waits for the bucket.
 const MAX_WAIT: Duration = Duration::from_secs(15);

@@ -4,11 +4,10 @@ use std::collections::BTreeSet;
 
 use strandline_hosting::{LedPartition, RepairRequest, TableScheduler};
 use strandline_lake::RepairOptions;
-use strandline_node::history_messages::Refusal;
+use strandline_node::call::{Refusal, unavailable};
 use strandline_node::table_messages::{LostFile, RepairTable, Repairing};
 
 use crate::broker::Broker;
-use crate::history::calls::unavailable;
 
 /// Maximum number of lost files in one reply.
 const MAX_LISTED: usize = 1000;

@@ -13,8 +13,9 @@ use strandline_telemetry::data_log;
 use strandline_types::{BrokerId, Offset, Retention};
 
 use crate::broker::Broker;
+use crate::cluster::calls::TIMEOUT;
 use crate::cluster::peers::Peers;
-use crate::history::calls::{self, Call};
+use crate::history::calls::ReplicaStarts;
 
 const SUMMARY_INTERVAL: Duration = Duration::from_secs(10);
 const RETRY_DELAY: Duration = Duration::from_secs(1);
@@ -154,9 +155,10 @@ async fn starts_of_others(
         }
     }
     let replies = wanted.iter().map(async |(id, keys)| {
-        let call = Call::Starts(keys.iter().map(|it| it.1).collect());
+        let call = ReplicaStarts(keys.iter().map(|it| it.1).collect());
         match image.cluster().is_alive(*id) {
-            true => calls::ask::<Vec<Starts>>(broker, peers, *id, call)
+            true => broker
+                .ask(peers, *id, call, TIMEOUT)
                 .await
                 .unwrap_or_default(),
             false => Vec::new(),

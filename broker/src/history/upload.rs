@@ -1,10 +1,10 @@
 //! The leader's part of `strandline topics upload`.
 
 use strandline_hosting::LedPartition;
-use strandline_node::history_messages::{Refusal, Upload, Uploading};
+use strandline_node::call::{Refusal, unavailable};
+use strandline_node::history_messages::{Upload, Uploading};
 
 use crate::broker::Broker;
-use crate::history::calls::unavailable;
 
 /// Demands the uploads, and returns without waiting for them.
 pub(crate) fn start(broker: &Broker, upload: &Upload) -> Result<Vec<Uploading>, Refusal> {

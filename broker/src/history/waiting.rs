@@ -11,7 +11,7 @@ use crate::broker::Broker;
 
 const CUT_WAIT: Duration = Duration::from_secs(3);
 
-pub(super) async fn list(broker: &Broker) -> Vec<Waiting> {
+pub(crate) async fn list(broker: &Broker) -> Vec<Waiting> {
     let all = broker.replicas.waiting_for_restore();
     let cut = match all.iter().any(|it| it.1 == Obstacle::Consent) {
         true => broker

@@ -162,6 +162,7 @@ impl NodeAccess {
             principal: Some(principal),
             peer,
             listener: &self.listener,
+            call: None,
         };
         let authorization = &self.authorization;
         authorization.record_denial(actor, "Controller", ClusterAction, Resource::CLUSTER);

@@ -1,5 +1,4 @@
-//! Sends requests to the share coordinators of all brokers. They travel as JSON in a tagged field
-//! of DescribeLogDirs; see `docs/formats/broker-requests.md`.
+//! Sends requests to the share coordinators of all brokers.
 //!
 //! **Retries**: a request is repeated for a few seconds while its coordinator is unavailable.
 
@@ -15,8 +14,10 @@ use strandline_types::{BrokerId, CONSUMER_OFFSETS_TOPIC, SHARE_GROUP_STATE_TOPIC
 use crate::cluster::peers::{Bundles, Peers, RequestOrder, Sender};
 use crate::coordinators::ShareCoordinators;
 
-/// The field's tag, in requests and in responses.
-pub(crate) const SHARE_STATE_TAG: i32 = 21_390;
+strandline_node::calls! {
+    /// Executes requests on their coordinators, and returns the replies in order.
+    pub(crate) ShareRequests(Vec<Routed>) -> Vec<StateReply>, ShareState;
+}
 
 const RETRY_FOR: Duration = Duration::from_secs(4);
 const MAX_PAUSE: Duration = Duration::from_millis(200);
@@ -81,13 +82,12 @@ impl ShareStates {
     }
 
     /// Executes another broker's requests.
-    pub(crate) async fn serve(&self, sender: &Sender, requests: Vec<Routed>) -> Vec<StateReply> {
-        join_all(
-            requests
-                .into_iter()
-                .map(|it| self.execute(Some(sender), it)),
-        )
-        .await
+    pub(crate) async fn serve(
+        &self,
+        sender: Option<&Sender>,
+        requests: Vec<Routed>,
+    ) -> Vec<StateReply> {
+        join_all(requests.into_iter().map(|it| self.execute(sender, it))).await
     }
 
     /// Executes a request of another broker, or of this one.
@@ -143,14 +143,10 @@ impl ShareStates {
 
     /// Returns no replies if the call fails.
     async fn send(&self, broker: BrokerId, requests: Vec<Routed>) -> Vec<StateReply> {
-        // These types always encode.
-        let field = serde_json::to_vec(&requests).unwrap_or_default().into();
-        let replies = self
-            .peers
-            .call_tagged(broker, SHARE_STATE_TAG, field, CALL_TIMEOUT)
-            .await;
+        let call = ShareRequests(requests);
+        let replies = self.peers.ask(broker, &call, CALL_TIMEOUT).await;
         replies.unwrap_or_else(|error| {
-            tracing::debug!(%broker, error, "cannot reach a share coordinator");
+            tracing::debug!(%broker, %error, "cannot reach a share coordinator");
             Vec::new()
         })
     }

@@ -11,6 +11,8 @@ use serde::{Deserialize, Serialize};
 use strandline_config::HTTP_LISTENER;
 use strandline_hosting::Host;
 use strandline_metadata::{Image, Metadata};
+use strandline_node::call::Refusal;
+pub(crate) use strandline_node::call::Refusal as CallFailure;
 use strandline_security::{Actor, AuditLog, SaslContext};
 use strandline_types::{AclOperation, BrokerId, Operations, Principal, Resource};
 
@@ -37,10 +39,10 @@ pub trait Backend: Debug + Send + Sync {
         broker: BrokerId,
         caller: &'a Caller,
         frame: Bytes,
-    ) -> BoxFuture<'a, Result<Bytes, CallFailure>>;
+    ) -> BoxFuture<'a, Result<Bytes, Refusal>>;
 
     /// Passes a question to [`crate::Console::answer`] on another broker.
-    fn ask(&self, broker: BrokerId, question: Bytes) -> BoxFuture<'_, Result<Bytes, CallFailure>>;
+    fn ask(&self, broker: BrokerId, question: Bytes) -> BoxFuture<'_, Result<Bytes, Refusal>>;
 
     /// Returns what the ACLs allow.
     fn operations(&self, image: &Image, caller: &Caller, resource: Resource<'_>) -> Operations;
@@ -92,18 +94,9 @@ impl Caller {
             principal: Some(&self.principal),
             peer: self.peer,
             listener: HTTP_LISTENER,
+            call: None,
         }
     }
-}
-
-/// Why a broker has returned no response.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum CallFailure {
-    /// The request did not run, because a quota pauses the caller for this many ms.
-    Throttled(u64),
-    /// The request may have run.
-    Unavailable(String),
 }
 
 /// A group, as its coordinator sees it.

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use strandline_env::Shutdown;
+use strandline_node::call::{self, Refusal};
 use strandline_node::features::CONSOLE_VERSION;
 use strandline_schemas::Registry;
 use strandline_security::HttpLogin;
@@ -14,7 +15,7 @@ use tokio::sync::Semaphore;
 
 use crate::access::logins::Login;
 use crate::access::policy::{self, Cluster, Policy, is_loopback};
-use crate::backend::{CallFailure, Node};
+use crate::backend::Node;
 use crate::error::{ApiError, ErrorKind};
 use crate::reports::messages::Question;
 use crate::reports::overview::Overview;
@@ -93,13 +94,12 @@ impl Console {
     ///
     /// # Errors
     /// Fails if the question is unknown, or if the answer needs an unavailable bucket.
-    pub async fn answer(&self, question: &[u8]) -> Result<Bytes, CallFailure> {
-        let question = serde_json::from_slice(question)
-            .map_err(|it| CallFailure::Unavailable(it.to_string()))?;
+    pub async fn answer(&self, question: &[u8]) -> Result<Bytes, Refusal> {
+        let question = serde_json::from_slice(question).map_err(call::unavailable)?;
         self.reporter
             .answer(question)
             .await
-            .map_err(|it| CallFailure::Unavailable(it.message))
+            .map_err(|it| Refusal::Unavailable(it.message))
     }
 
     /// Listeners can change at any time, so each request asks again.

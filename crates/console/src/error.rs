@@ -5,10 +5,9 @@ use std::time::Duration;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
+use strandline_node::call::Refusal;
 use strandline_node::text::printable;
 use strandline_wire::ErrorCode;
-
-use crate::backend::CallFailure;
 
 pub(crate) type Result<T> = std::result::Result<T, ApiError>;
 
@@ -122,11 +121,13 @@ impl ApiError {
     }
 }
 
-impl From<CallFailure> for ApiError {
-    fn from(failure: CallFailure) -> Self {
-        match failure {
-            CallFailure::Throttled(ms) => throttled(Duration::from_millis(ms)),
-            CallFailure::Unavailable(why) => ErrorKind::Unavailable.with(why),
+impl From<Refusal> for ApiError {
+    fn from(refusal: Refusal) -> Self {
+        match refusal {
+            Refusal::Throttled(ms) => throttled(Duration::from_millis(ms)),
+            Refusal::Denied(why) => ErrorKind::Denied.with(why),
+            Refusal::Invalid(why) => ErrorKind::Invalid.with(why),
+            Refusal::Unavailable(_) | Refusal::TooOld | Refusal::Coded(..) => unavailable(refusal),
         }
     }
 }

@@ -5,13 +5,10 @@ use std::fmt::Debug;
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 use strandline_hosting::Host;
 use strandline_metadata::Metadata;
-use strandline_node::history_messages::Refusal;
-use strandline_node::import_messages::Command;
+use strandline_node::call::Refusal;
 use strandline_types::{BrokerId, LeaderEpoch, Offset, ProducerId, TopicId};
 
 /// The broker that runs an importer. Cheap to clone.
@@ -27,28 +24,17 @@ pub struct Node {
     pub backend: Arc<dyn Backend>,
 }
 
-impl Node {
-    pub(crate) async fn call<T: DeserializeOwned>(
-        &self,
-        broker: BrokerId,
-        call: Call,
-    ) -> Result<T, String> {
-        match self.backend.call(broker, call).await {
-            Ok(reply) => serde_json::from_value(reply).map_err(|it| it.to_string()),
-            Err(Refusal::Denied(why) | Refusal::Invalid(why) | Refusal::Unavailable(why)) => {
-                Err(why)
-            }
-        }
-    }
-}
-
 /// The parts of a broker that are defined above this crate.
 pub trait Backend: Debug + Send + Sync {
-    /// Passes a call to [`crate::Importer::serve`] on any broker.
-    fn call(&self, broker: BrokerId, call: Call) -> BoxFuture<'_, Result<Value, Refusal>>;
+    /// Calls [`crate::Importer::progress`] on any broker.
+    fn progress(&self, broker: BrokerId, share: u64) -> BoxFuture<'_, Result<Progress, Refusal>>;
 
-    /// Commits copied offsets for a group that this broker coordinates (I-5).
-    fn commit(&self, group: GroupOffsets) -> BoxFuture<'_, Result<Committed, String>>;
+    /// Commits copied offsets for groups that the broker coordinates (I-5).
+    fn commit(
+        &self,
+        broker: BrokerId,
+        groups: &[GroupOffsets],
+    ) -> BoxFuture<'_, Result<Commits, Refusal>>;
 
     /// Creates `__consumer_offsets` unless it exists.
     fn create_offsets_topic(&self) -> BoxFuture<'_, Result<(), String>>;
@@ -57,20 +43,11 @@ pub trait Backend: Debug + Send + Sync {
     fn default_replication_factor(&self) -> i16;
 }
 
-/// A call between brokers. Each variant names the type of its reply.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Call {
-    /// Executes an operator's command: `Report`.
-    Command(Box<Command>),
-    /// Applies the newest metadata and this share of the rate limit: `Progress`.
-    Progress(Option<u64>),
-    /// Commits offsets: `Vec<Result<Committed, String>>`.
-    Commit(Vec<GroupOffsets>),
-}
-
 /// A group's name, and its offsets by topic.
 pub type GroupOffsets = (String, BTreeMap<String, Vec<GroupOffset>>);
+
+/// The result for each group.
+pub type Commits = Vec<Result<Committed, String>>;
 
 /// A committed offset.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -96,15 +73,15 @@ pub enum Committed {
 }
 
 /// The copies that one broker leads.
-#[derive(Serialize, Deserialize)]
-pub(crate) struct Progress {
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Progress {
     pub(crate) bytes_per_second: u64,
     /// Whether it would copy faster without the rate limit.
     pub(crate) is_limited: bool,
     pub(crate) partitions: Vec<((TopicId, i32), PartitionProgress)>,
 }
 
-#[derive(Serialize, Deserialize)]
+#[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct PartitionProgress {
     /// From the log start offset to the high watermark.
     pub(crate) offsets: std::ops::Range<Offset>,

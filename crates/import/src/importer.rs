@@ -3,14 +3,14 @@
 use std::fmt;
 use std::sync::Arc;
 
-use futures::future::{BoxFuture, join_all};
-use serde_json::{Value, json};
+use futures::future::BoxFuture;
 use strandline_env::Shutdown;
 use strandline_metadata::ImportRecord;
-use strandline_node::history_messages::Refusal;
+use strandline_node::call::{Refusal, unavailable};
+use strandline_node::import_messages::{Command, Report};
 use strandline_telemetry::MetricsRegistry;
 
-use crate::backend::{Call, Node};
+use crate::backend::{Node, Progress};
 use crate::copy::copier::Copier;
 use crate::manage::manager::Manager;
 
@@ -40,25 +40,23 @@ impl Importer {
         importer
     }
 
-    /// Executes a call on this broker.
+    /// Executes an operator's command.
     ///
     /// # Errors
-    /// Fails if a command is invalid, or if the controller does not respond.
-    pub fn serve(&self, call: Call) -> BoxFuture<'_, Result<Value, Refusal>> {
-        Box::pin(async move {
-            Ok(match call {
-                Call::Command(command) => json!(self.manager.execute(*command).await?),
-                Call::Progress(_) if !self.node.host.controller.has_newest_metadata().await => {
-                    return Err(Refusal::Unavailable(
-                        "the controller does not respond".to_owned(),
-                    ));
-                }
-                Call::Progress(share) => json!(self.copier.progress(share)),
-                Call::Commit(groups) => {
-                    json!(join_all(groups.into_iter().map(|it| self.node.backend.commit(it))).await)
-                }
-            })
-        })
+    /// Fails if the command is invalid, or if the controller does not respond.
+    pub fn execute(&self, command: Command) -> BoxFuture<'_, Result<Report, Refusal>> {
+        Box::pin(self.manager.execute(command))
+    }
+
+    /// Applies the newest metadata and this share of the rate limit, and reports the copies.
+    ///
+    /// # Errors
+    /// Fails if the controller does not respond.
+    pub async fn progress(&self, share: Option<u64>) -> Result<Progress, Refusal> {
+        match self.node.host.controller.has_newest_metadata().await {
+            true => Ok(self.copier.progress(share)),
+            false => Err(unavailable("the controller does not respond")),
+        }
     }
 
     async fn run(&self) {

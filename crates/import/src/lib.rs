@@ -13,5 +13,5 @@ mod importer;
 mod manage;
 mod source;
 
-pub use backend::{Backend, Call, Committed, GroupOffset, GroupOffsets, Node};
+pub use backend::{Backend, Commits, Committed, GroupOffset, GroupOffsets, Node, Progress};
 pub use importer::Importer;

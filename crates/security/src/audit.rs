@@ -68,6 +68,8 @@ pub struct Actor<'a> {
     pub peer: SocketAddr,
     /// The listener that accepted the connection.
     pub listener: &'a str,
+    /// The name of the call that the client's request carries.
+    pub call: Option<&'static str>,
 }
 
 /// The node's audit log. Clones share it. The default value records nothing.
@@ -162,6 +164,9 @@ impl AuditLog {
                 "address": actor.peer.to_string(),
                 "listener": actor.listener,
             });
+            if let Some(call) = actor.call {
+                line["call"] = call.into();
+            }
             if let (Value::Object(line), Value::Object(details)) = (&mut line, shortened(details()))
             {
                 line.extend(details);
@@ -186,6 +191,7 @@ impl AuditLog {
             principal: session.principal(),
             peer,
             listener: session.context().listener(),
+            call: None,
         };
         self.record_attempt(actor, session.mechanism(), error.map(LoginError::reason));
     }
@@ -206,6 +212,7 @@ impl AuditLog {
             principal: result.ok(),
             peer,
             listener: context.listener(),
+            call: None,
         };
         self.record_attempt(actor, Some("SSL"), reason);
     }

@@ -22,7 +22,7 @@ use crate::api::context::{RequestContext, some_text};
 use crate::api::security::access::{DENIED, message_of};
 use crate::cluster::configs::Validator;
 use crate::error_codes::{Failure, failure};
-use crate::history::calls::{self, Call};
+use crate::history::calls::{HasTableFiles, OnlyInBucket};
 use crate::history::erasure;
 use crate::history::lines;
 
@@ -186,7 +186,7 @@ async fn check_bucket(
     if erasure::has_deadline(broker, &wanted)
         && !previous.is_some_and(|it| erasure::has_deadline(broker, it))
     {
-        let answers = calls::ask_all::<bool>(broker, Call::HasTableFiles(topic.id())).await;
+        let answers = broker.ask_all(HasTableFiles(topic.id())).await;
         if answers.into_iter().flatten().any(|it| it) {
             let why = "the files of the topic's table would keep erased values beyond max.compaction.lag.ms: \
                 wait until they have expired, or copy the records to a new topic";
@@ -197,7 +197,7 @@ async fn check_bucket(
     if had_ended || !TopicConfig::ends_tiering(&wanted) || TopicConfig::confirms_deletion(&wanted) {
         return Ok(());
     }
-    let counts = calls::ask_all::<i64>(broker, Call::OnlyInBucket(topic.id())).await;
+    let counts = broker.ask_all(OnlyInBucket(topic.id())).await;
     match counts.into_iter().flatten().sum::<i64>() {
         0 => Ok(()),
         count => Err((

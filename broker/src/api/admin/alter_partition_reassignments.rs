@@ -1,11 +1,8 @@
 //! AlterPartitionReassignments (45): starts or cancels moving replicas to other brokers. Rules:
 //!
-//!
-//! A tagged field carries a command for the balancer instead.
 
 use std::time::Duration;
 
-use strandline_balancer::messages::{self, Command};
 use strandline_metadata::{NewReplicas, Reassign, RequestError};
 use strandline_types::{BrokerId, TopicName, millis_or_zero};
 use strandline_wire::ErrorCode;
@@ -27,16 +24,7 @@ pub(crate) async fn handle(
     let response = AlterPartitionReassignmentsResponse::default()
         .with_allow_replication_factor_change(may_change_factor);
     let timeout = millis_or_zero(request.timeout_ms);
-    let (response, results) = match messages::read(&request.unknown_tagged_fields) {
-        None => (response, reassign(context, &request, timeout).await),
-        Some(command) => (
-            response.with_unknown_tagged_fields(messages::tagged(&())),
-            execute(context, command, timeout)
-                .await
-                .map(|()| Vec::new()),
-        ),
-    };
-    let mut results = match results {
+    let mut results = match reassign(context, &request, timeout).await {
         Ok(results) => results.into_iter(),
         Err(error) => {
             let code = error_codes::for_metadata(&error).code();
@@ -79,25 +67,6 @@ async fn reassign(
         .into_iter()
         .map(|it| it.and_then(|()| next()))
         .collect())
-}
-
-async fn execute(
-    context: &RequestContext,
-    command: serde_json::Result<Command>,
-    timeout: Duration,
-) -> Result<(), RequestError> {
-    let unknown = |_| RequestError::InvalidRequest("this broker does not know the command".into());
-    let (command, metadata) = (command.map_err(unknown)?, &context.broker.metadata);
-    let done = async {
-        match command {
-            Command::Drain(id) => metadata.set_draining(id, true).await,
-            Command::Undrain(id) => metadata.set_draining(id, false).await,
-            Command::Balance => metadata.set_balancing(true).await,
-            Command::CancelBalance => metadata.set_balancing(false).await,
-        }
-    };
-    let done = context.broker.clock.timeout(timeout, done).await;
-    done.unwrap_or(Err(RequestError::Timeout))
 }
 
 pub(crate) fn failed(

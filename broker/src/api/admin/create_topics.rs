@@ -3,7 +3,6 @@
 use std::collections::HashMap;
 
 use strandline_metadata::{CreateTopics, CreatedTopic, NewTopic, RequestError};
-use strandline_node::history_messages::HISTORY_TAG;
 use strandline_types::AclOperation::{Create, DescribeConfigs};
 use strandline_types::{BrokerId, Resource, TopicId, millis_or_zero};
 use strandline_wire::ErrorCode;
@@ -13,7 +12,6 @@ use strandline_wire::messages::create_topics_response::{
     CreatableTopicConfigs, CreatableTopicResult, CreateTopicsResponse,
 };
 
-use crate::api::admin::history;
 use crate::api::admin::mutations::within_quota;
 use crate::api::context::{RequestContext, some_text, text};
 use crate::api::security::access::DENIED;
@@ -25,9 +23,6 @@ pub(crate) async fn handle(
     context: &RequestContext,
     request: CreateTopicsRequest,
 ) -> CreateTopicsResponse {
-    if let Some(field) = request.unknown_tagged_fields.get(&HISTORY_TAG) {
-        return history::handle(context, field).await;
-    }
     let broker = &context.broker;
     // A duplicate name gets a single result with an error.
     let mut counts: HashMap<&str, usize> = HashMap::new();

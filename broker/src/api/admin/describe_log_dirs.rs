@@ -2,121 +2,25 @@
 
 use std::collections::{BTreeMap, HashSet};
 
-use bytes::Bytes;
-use serde::de::DeserializeOwned;
-use strandline_balancer::messages::{self, BALANCER_TAG};
-use strandline_hosting::health;
 use strandline_hosting::tiering::lag;
 use strandline_log::LogDir;
-use strandline_net::Slot;
 use strandline_types::TopicPartition;
+use strandline_wire::ErrorCode;
 use strandline_wire::messages::DescribeLogDirsRequest;
 use strandline_wire::messages::describe_log_dirs_response::{
     DescribeLogDirsPartition, DescribeLogDirsResponse, DescribeLogDirsResult, DescribeLogDirsTopic,
 };
-use strandline_wire::{ErrorCode, WireError, decode_request};
 
-use crate::api::context::{RequestContext, respond, text};
-use crate::api::delegated::{self, Execute};
-use crate::api::security::gates::Gate;
-use crate::cluster::envelope::ENVELOPE_TAG;
-use crate::cluster::siblings::HEALTH_TAG;
-use crate::export::messages::EXPORT_TAG;
-use crate::history::calls::{self, CALL_TAG};
+use crate::api::context::{RequestContext, text};
 use crate::observability::gauges::signed;
-use crate::share::dead_letters::topic::{self as dead_letter_topic, DEAD_LETTER_TAG};
-use crate::share::states::SHARE_STATE_TAG;
 
 /// The name under which the tiered bytes are listed.
 const REMOTE_DIR: &str = "remote://bucket";
 
-pub(crate) fn start(
-    context: RequestContext,
-    body: Bytes,
-    execute: Execute,
-) -> Result<Slot, WireError> {
-    let request: DescribeLogDirsRequest = decode_request(&context.header, body)?;
-    Ok(Slot::pending(async move {
-        let response = match request.denial(&context) {
-            Some(denial) => denial,
-            None if request.unknown_tagged_fields.contains_key(&ENVELOPE_TAG) => {
-                delegated::serve(&context, &request, execute).await
-            }
-            None => handle(&context, request).await,
-        };
-        respond(&context, response)
-    }))
-}
-
-/// Executes another broker's message, if the request carries one.
-async fn serve_broker(
-    context: &RequestContext,
-    request: &DescribeLogDirsRequest,
-) -> Option<DescribeLogDirsResponse> {
-    let fields = &request.unknown_tagged_fields;
-    let (tag, field) = [
-        EXPORT_TAG,
-        CALL_TAG,
-        HEALTH_TAG,
-        SHARE_STATE_TAG,
-        DEAD_LETTER_TAG,
-    ]
-    .iter()
-    .find_map(|tag| fields.get_key_value(tag))?;
-    let sender = context.sender(fields).ok().flatten();
-    let sender = sender
-        .as_ref()
-        .ok_or("the sender is not a registered broker");
-    let field = sender.map(|_| field);
-    let encoded = match *tag {
-        EXPORT_TAG => serde_json::to_vec(&match decode(field) {
-            Ok(step) => context.broker.export.handle(step).await,
-            Err(why) => Err(why),
-        }),
-        SHARE_STATE_TAG => {
-            serde_json::to_vec(&match decode(field).and_then(|it| Ok((sender?, it))) {
-                Ok((sender, requests)) => {
-                    Ok(context.broker.share_states.serve(sender, requests).await)
-                }
-                Err(why) => Err(why),
-            })
-        }
-        DEAD_LETTER_TAG => serde_json::to_vec(&match field {
-            Ok(field) => dead_letter_topic::append(&context.broker, field.clone()).await,
-            Err(why) => Err(why.to_owned()),
-        }),
-        HEALTH_TAG => serde_json::to_vec(&match decode(field) {
-            Ok(question) => Ok(health::answer(&context.broker.host(), question).await),
-            Err(why) => Err(why),
-        }),
-        _ => serde_json::to_vec(&match decode(field) {
-            Ok(call) => calls::serve(&context.broker, call).await,
-            Err(why) => Err(calls::unavailable(why)),
-        }),
-    };
-    // These types always encode. The sender would reject an empty field.
-    Some(
-        DescribeLogDirsResponse::default()
-            .with_unknown_tagged_field(*tag, encoded.unwrap_or_default().into()),
-    )
-}
-
-fn decode<T: DeserializeOwned>(field: Result<&Bytes, &str>) -> Result<T, String> {
-    serde_json::from_slice(field?).map_err(|error| error.to_string())
-}
-
-async fn handle(
+pub(crate) async fn handle(
     context: &RequestContext,
     request: DescribeLogDirsRequest,
 ) -> DescribeLogDirsResponse {
-    if request.unknown_tagged_fields.contains_key(&BALANCER_TAG) {
-        let usage = context.broker.balancer.own_usage().await;
-        let fields = usage.as_ref().map(messages::tagged).unwrap_or_default();
-        return DescribeLogDirsResponse::default().with_unknown_tagged_fields(fields);
-    }
-    if let Some(response) = serve_broker(context, &request).await {
-        return response;
-    }
     let requested: Option<HashSet<(&str, i32)>> = request.topics.as_ref().map(|topics| {
         let of = topics.iter().map(|t| (t.topic.as_str(), &t.partitions));
         of.flat_map(|(topic, partitions)| partitions.iter().map(move |p| (topic, *p)))

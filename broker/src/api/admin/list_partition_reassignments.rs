@@ -1,10 +1,7 @@
 //! ListPartitionReassignments (46): the reassignments in progress. Rules: R-18.
-//!
-//! A tagged field requests the balancer's plan instead.
 
 use std::collections::HashSet;
 
-use strandline_balancer::messages::{self, Query};
 use strandline_metadata::PartitionImage;
 use strandline_types::{BrokerId, millis_or_zero};
 use strandline_wire::ErrorCode;
@@ -33,23 +30,6 @@ pub(crate) async fn handle(
         return response
             .with_error_code(ErrorCode::RequestTimedOut.code())
             .with_error_message(some_text("the controller did not respond"));
-    }
-    if let Some(query) = messages::read::<Query>(&request.unknown_tagged_fields) {
-        let (code, why) = match query {
-            Err(_) => (
-                ErrorCode::InvalidRequest,
-                "this broker does not know the query",
-            ),
-            Ok(query) => match broker.balancer.report(query).await {
-                Some(report) => {
-                    return response.with_unknown_tagged_fields(messages::tagged(&report));
-                }
-                None => (ErrorCode::RequestTimedOut, "the broker is stopping"),
-            },
-        };
-        return response
-            .with_error_code(code.code())
-            .with_error_message(some_text(why));
     }
     let image = broker.metadata.image();
     let requested: Option<HashSet<_>> = request.topics.as_ref().map(|topics| {

@@ -113,6 +113,7 @@ impl RequestContext {
             principal: Some(&self.client.principal),
             peer: self.client.peer,
             listener: &self.client.listener,
+            call: self.call,
         }
     }
 

@@ -34,16 +34,11 @@ impl<'a, R: Change> Audited<'a, R> {
         self.record(Some(response));
     }
 
-    /// Writes one line for a request that was denied as a whole. Its response may have no error
-    /// code, for example if it lists no partitions.
+    /// Writes one line for a denied request. Its response may have no error code, for example if
+    /// it lists no partitions.
     pub(crate) fn deny(&mut self) {
         self.request = None;
-        write(
-            self.context,
-            AuditEvent::FailedChange,
-            Value::Null,
-            "denied",
-        );
+        record_denial(self.context);
     }
 
     fn record(&mut self, response: Option<&R::Response>) {
@@ -70,6 +65,11 @@ pub(crate) fn record(context: &RequestContext, target: Value, code: Option<i16>)
         Some(code) => (AuditEvent::FailedChange, format!("{code:?}")),
     };
     write(context, event, target, &result);
+}
+
+/// Writes the line for a change that was denied as a whole.
+pub(crate) fn record_denial(context: &RequestContext) {
+    write(context, AuditEvent::FailedChange, Value::Null, "denied");
 }
 
 fn write(context: &RequestContext, event: AuditEvent, target: Value, result: &str) {

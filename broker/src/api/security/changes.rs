@@ -6,7 +6,6 @@ use std::collections::HashMap;
 use std::hash::Hash;
 
 use serde_json::{Value, json};
-use strandline_balancer::messages::{self, Command};
 use strandline_security::short_name;
 use strandline_types::{Acl, TopicId};
 use strandline_wire::messages as m;
@@ -189,9 +188,6 @@ changes! {
         }
     }
     AlterPartitionReassignmentsRequest {
-        if let Some(command) = messages::read::<Command>(&request.unknown_tagged_fields) {
-            return line(json!({"command": command.ok()}), response.map(|r| r.error_code));
-        }
         for (topic, t) in request.topics.iter().enumerate() {
             for (at, p) in t.partitions.iter().enumerate() {
                 let own = response.and_then(|r| Some(r.responses.get(topic)?.partitions.get(at)?.error_code));

@@ -2,8 +2,8 @@
 //!
 //! A request type without a [`Gate`] cannot be dispatched. Handlers check the permissions whose
 //! denial affects only a part of the response. `tests/lib/access_table.py` lists both kinds.
+//! The permissions of calls are in `api/calls/table.rs`.
 
-use strandline_balancer::messages::BALANCER_TAG;
 use strandline_types::AclOperation::{
     Alter, AlterConfigs, ClusterAction, Delete, Describe, DescribeConfigs, IdempotentWrite, Read,
     Write,
@@ -15,9 +15,6 @@ use strandline_wire::{ErrorCode, Request};
 use crate::api::context::RequestContext;
 use crate::api::refusals::Refusal;
 use crate::api::security::access::DENIED;
-use crate::cluster::envelope::ENVELOPE_TAG;
-use crate::export::messages::EXPORT_TAG;
-use crate::history::calls::CALL_TAG;
 
 const CLUSTER: Resource<'_> = Resource::CLUSTER;
 
@@ -108,7 +105,7 @@ gates! {
     DescribeClientQuotasRequest: context.require(DescribeConfigs, CLUSTER);
     AlterClientQuotasRequest: context.require(AlterConfigs, CLUSTER);
 
-    DescribeLogDirsRequest: describe_log_dirs(context, request);
+    DescribeLogDirsRequest: context.require(Describe, CLUSTER);
     ElectLeadersRequest: context.require(Alter, CLUSTER);
     AlterPartitionReassignmentsRequest: context.require(Alter, CLUSTER);
     ListPartitionReassignmentsRequest: context.require(Describe, CLUSTER);
@@ -152,18 +149,6 @@ fn add_partitions(
 fn add_offsets(context: &RequestContext, id: &str, group: &str) -> Result<(), ErrorCode> {
     context.require(Write, Resource::transactional_id(id))?;
     context.require(Read, Resource::group(group))
-}
-
-/// Only brokers ask for the disk usage that the balancer needs, for a step of a cut, about history, or for the console.
-fn describe_log_dirs(
-    context: &RequestContext,
-    request: &m::DescribeLogDirsRequest,
-) -> Result<(), ErrorCode> {
-    let has = |tag| request.unknown_tagged_fields.contains_key(tag);
-    match has(&BALANCER_TAG) || has(&EXPORT_TAG) || has(&CALL_TAG) || has(&ENVELOPE_TAG) {
-        true => context.require(ClusterAction, CLUSTER),
-        false => context.require(Describe, CLUSTER),
-    }
 }
 
 /// As in Kafka, an administrator may abort a hanging transaction without ClusterAction.

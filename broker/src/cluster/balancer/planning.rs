@@ -5,13 +5,14 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures::future::join_all;
-use strandline_balancer::messages::{self, Query, Report, Usage};
+use strandline_balancer::messages::{Report, Usage};
 use strandline_balancer::{Options, Plan};
 use strandline_hosting::Host;
 use strandline_metadata::{Image, Metadata, NewReplicas, RequestError};
+use strandline_node::call::adapter::BALANCER_TIMEOUT_MS;
+use strandline_node::call::{Refusal, unavailable};
 use strandline_security::TlsContexts;
-use strandline_types::BrokerId;
-use strandline_wire::messages::DescribeLogDirsRequest;
+use strandline_types::{BrokerId, millis_or_zero};
 use tokio::sync::Mutex;
 use tokio::task::spawn_blocking;
 
@@ -19,7 +20,11 @@ use crate::cluster::balancer::snapshot::{self, Snapshot};
 use crate::cluster::balancer::usage;
 use crate::cluster::peers::Peers;
 
-const DESCRIBE_LOG_DIRS_VERSION: i16 = 4;
+strandline_node::calls! {
+    /// Returns a broker's disk usage.
+    pub(crate) AskUsage(()) -> Usage, BalancerUsage;
+}
+
 /// How long a plan waits for a broker's report.
 const USAGE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The object store counts as down if a test takes longer.
@@ -54,21 +59,30 @@ impl Balancer {
         })
     }
 
-    /// Returns the current plan, or `None` if the broker is stopping.
-    pub(crate) async fn report(&self, query: Query) -> Option<Report> {
+    /// Returns the plan for the current drains, which can also balance the cluster.
+    pub(crate) async fn report(&self, must_balance: bool) -> Result<Report, Refusal> {
+        // A command takes an empty plan for a finished drain, so the metadata must not be stale.
+        let (host, timeout) = (&self.host, millis_or_zero(BALANCER_TIMEOUT_MS));
+        let is_newest = host
+            .clock
+            .timeout(timeout, host.controller.has_newest_image());
+        if !matches!(is_newest.await, Ok(true)) {
+            return Err(unavailable("the controller did not respond"));
+        }
         let _reporting = self.reporting.lock().await;
         let image = self.metadata.image();
-        let plan = self.plan(&image, query == Query::Balance, MAX_REPORTED_MOVES);
-        Some(Report {
-            plan: plan.await?,
+        let plan = self.plan(&image, must_balance, MAX_REPORTED_MOVES).await;
+        Ok(Report {
+            plan: plan.ok_or_else(|| unavailable("the broker is stopping"))?,
             is_requested: image.balance_request().is_some(),
         })
     }
 
-    /// Returns this broker's disk usage, or `None` if the broker is stopping.
-    pub(crate) async fn own_usage(&self) -> Option<Usage> {
+    /// Returns this broker's disk usage. Fails if the broker is stopping.
+    pub(crate) async fn own_usage(&self) -> Result<Usage, Refusal> {
         let host = self.host.clone();
-        self.host.io.run(move || usage::measure(&host)).await.ok()
+        let usage = self.host.io.run(move || usage::measure(&host));
+        usage.await.map_err(unavailable)
     }
 
     /// Returns an error for each of an operator's moves that would fill a disk. Uses at most
@@ -147,18 +161,13 @@ impl Balancer {
     async fn usage_of(&self, id: BrokerId, timeout: Duration) -> Option<Usage> {
         if id == self.node_id {
             let usage = self.host.clock.timeout(timeout, self.own_usage());
-            return usage.await.ok()?;
+            return usage.await.ok()?.ok();
         }
-        let request = DescribeLogDirsRequest::default()
-            .with_topics(Some(Vec::new()))
-            .with_unknown_tagged_fields(messages::tagged(&()));
-        let response = self
-            .peers
-            .call(id, DESCRIBE_LOG_DIRS_VERSION, &request, timeout);
-        let response = response.await.inspect_err(|error| {
+        let usage = self.peers.ask(id, &AskUsage(()), timeout).await;
+        let usage = usage.inspect_err(|error| {
             tracing::debug!(broker = %id, %error, "a broker did not report its disk usage");
         });
-        messages::read(&response.ok()?.unknown_tagged_fields)?.ok()
+        usage.ok()
     }
 
     async fn is_store_down(&self) -> bool {

@@ -54,6 +54,7 @@ impl Access {
                 principal: None,
                 peer,
                 listener: HTTP_LISTENER,
+                call: None,
             };
             let details = || json!({"mechanism": "HTTP", "reason": "credentials"});
             audit.record(AuditEvent::FailedLogin, actor, details);

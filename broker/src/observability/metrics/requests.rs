@@ -1,10 +1,11 @@
-//! Counts requests: their durations by API, and their errors by API and code.
+//! Counts requests: their durations by API, their errors by API and code, and the calls in them.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use prometheus_client::encoding::EncodeLabelSet;
+use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use strandline_telemetry::{Latencies, LatencyCounts, MetricsRegistry};
 use strandline_wire::{ErrorCode, ServedApi, served_apis};
@@ -20,6 +21,7 @@ pub(crate) struct RequestMetrics {
     /// Indexed like the table of APIs, so that the lookup needs no lock.
     durations: Vec<Latencies>,
     errors: Mutex<BTreeMap<(&'static str, i16), u64>>,
+    calls: Family<[(&'static str, &'static str); 2], Counter>,
 }
 
 impl RequestMetrics {
@@ -33,6 +35,11 @@ impl RequestMetrics {
         Self {
             durations: served_apis().iter().map(of).collect(),
             errors: Mutex::default(),
+            calls: registry.register(
+                "strandline_calls_total",
+                "Calls from commands and from other brokers",
+                Family::default(),
+            ),
         }
     }
 
@@ -49,6 +56,18 @@ impl RequestMetrics {
         if code != ErrorCode::None.code() {
             *self.errors.lock().entry((api.name, code)).or_default() += 1;
         }
+    }
+
+    /// Counts a call, with the code of its refusal.
+    pub(crate) fn count_call(&self, name: &'static str, code: ErrorCode) {
+        let result = match code {
+            ErrorCode::None => "success",
+            ErrorCode::ClusterAuthorizationFailed => "denied",
+            ErrorCode::RequestTimedOut | ErrorCode::NotController => "unavailable",
+            _ => "invalid",
+        };
+        let labels = [("call", name), ("result", result)];
+        self.calls.get_or_create(&labels).inc();
     }
 
     /// Returns the durations in the order of the table of APIs.

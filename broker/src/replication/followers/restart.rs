@@ -8,7 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use strandline_hosting::{Follower, FollowerPosition, LeaderOffsets, Partition, remote_start};
 use strandline_log::{AppendError, LeaderEpochs, RemoteStart};
-use strandline_node::history_messages::Refusal;
+use strandline_node::call::Refusal;
 use strandline_types::{BrokerId, LeaderEpoch, Offset};
 use strandline_wire::messages::list_offsets_request::{
     ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
@@ -16,8 +16,9 @@ use strandline_wire::messages::list_offsets_request::{
 use strandline_wire::{ErrorCode, StrBytes, messages as m};
 
 use crate::broker::Broker;
+use crate::cluster::calls;
 use crate::cluster::peers::SENDER_TAG;
-use crate::history::calls::{self, Call};
+use crate::history::calls::Producers;
 
 /// The ListOffsets timestamp that selects the first offset on the leader's disk.
 const EARLIEST_LOCAL: i64 = -4;
@@ -173,15 +174,15 @@ async fn producers_on_leader(
     leader: BrokerId,
     offset: Offset,
 ) -> Result<Bytes, String> {
-    let call = Call::Producers(partition.log.topic_id(), partition.id.partition, offset);
-    match calls::ask::<Vec<u8>>(broker, &broker.peers(), leader, call).await {
+    let call = Producers((partition.log.topic_id(), partition.id.partition, offset));
+    match broker.ask(&broker.peers(), leader, call, calls::TIMEOUT).await {
         Ok(snapshot) => Ok(snapshot.into()),
         // Release 0.4.0 lacks the call, and a rolling upgrade waits for this replica.
-        Err(refusal) if calls::is_unknown(&refusal) => {
+        Err(Refusal::TooOld) => {
             tracing::error!(partition = %partition.id, "the state of the producers is lost: this replica may store retries twice, and serve aborted records; empty its disk after the leader's upgrade");
             Ok(Bytes::new())
         }
-        Err(Refusal::Denied(why) | Refusal::Invalid(why) | Refusal::Unavailable(why)) => Err(why),
+        Err(refusal) => Err(refusal.to_string()),
     }
 }
 

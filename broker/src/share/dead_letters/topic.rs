@@ -9,6 +9,7 @@ use bytes::{Buf, Bytes};
 use strandline_config::{Overrides, TopicConfig, TopicKind};
 use strandline_hosting::Appender;
 use strandline_metadata::{NewTopic, RequestError};
+use strandline_node::call::adapter::Raw;
 use strandline_records::{Batch, validate_produce};
 use strandline_types::{BrokerId, RequiredAcks, TopicId, TopicName, TopicPartition, size_or_zero};
 use uuid::Uuid;
@@ -16,8 +17,11 @@ use uuid::Uuid;
 use crate::broker::Broker;
 use crate::cluster::auto_create;
 
-/// The tag of a topic id, a partition index and a batch; see `docs/formats/broker-requests.md`.
-pub(crate) const DEAD_LETTER_TAG: i32 = 21_391;
+strandline_node::calls! {
+    /// Appends like a produce request with `acks=all`. Has a topic id, a partition index and a batch.
+    pub(crate) AppendLetters(Raw) -> (), DeadLetter;
+}
+
 const ENABLE: &str = "errors.deadletterqueue.group.enable";
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -115,19 +119,15 @@ impl<'a> Target<'a> {
         ]
         .concat()
         .into();
-        let result = if self.leader == broker.node_id {
-            append(broker, field).await
-        } else {
-            let peers = broker.dead_letter_peers.get_or_init(|| broker.peers());
-            peers
-                .call_tagged(self.leader, DEAD_LETTER_TAG, field, COMMIT_TIMEOUT * 2)
-                .await
-        };
-        result.map_err(|why| TopicError::Failed(self.name.clone(), why))
+        let peers = broker.dead_letter_peers.get_or_init(|| broker.peers());
+        let call = AppendLetters(Raw(field));
+        let result = broker
+            .ask(peers, self.leader, call, COMMIT_TIMEOUT * 2)
+            .await;
+        result.map_err(|why| TopicError::Failed(self.name.clone(), why.to_string()))
     }
 }
 
-/// Appends the content of [`DEAD_LETTER_TAG`] like a produce request with `acks=all`.
 pub(crate) async fn append(broker: &Broker, mut field: Bytes) -> Result<(), String> {
     let (Ok(topic_id), Ok(index)) = (field.try_get_u128(), field.try_get_i32()) else {
         return Err("the request is too short".to_owned());

@@ -30,7 +30,7 @@ async fn a_late_deletion_or_reset_leaves_newer_state_alone() {
         };
         let mut replies = broker
             .share_states
-            .serve(&sender, vec![(0, key, request)])
+            .serve(Some(&sender), vec![(0, key, request)])
             .await;
         replies.remove(0).map(|it| it.start_offset)
     };

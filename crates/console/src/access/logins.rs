@@ -92,6 +92,7 @@ impl Logins {
                 principal,
                 peer,
                 listener: HTTP_LISTENER,
+                call: None,
             };
             match &result {
                 Ok(grant) => audit.record_attempt(actor, Some(grant.mechanism()), None),

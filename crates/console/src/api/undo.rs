@@ -1,12 +1,11 @@
 //! Lists and undoes deletions and lowered retentions, with the requests of `strandline undelete`.
 
 use axum::response::Response;
-use serde::de::DeserializeOwned;
-use strandline_node::history_messages::{Cause, HISTORY_TAG, Refusal, Request, Undoable};
-use strandline_wire::messages::CreateTopicsRequest;
+use strandline_node::call::commands::{ListUndo, Undelete, Undo};
+use strandline_node::history_messages::{Cause, Undoable};
 
 use crate::api::call::{Call, done};
-use crate::error::{ErrorKind, Result, json, unavailable};
+use crate::error::{ErrorKind, Result, json};
 use crate::model::topics::{UndoCause, UndoEntry, UndoRequest};
 
 /// Lists the changes that can be undone.
@@ -58,15 +57,9 @@ pub(super) async fn undo_change(call: Call) -> Result<Response> {
             ErrorKind::Conflict.with(format!("topic {name} already exists: choose another name"))
         );
     }
-    send(
-        &call,
-        &Request::Undo {
-            key: entry.key,
-            name,
-        },
-    )
-    .await
-    .map(|()| done())
+    let key = entry.key;
+    send(&call, Undelete(Undo { key, name })).await?;
+    Ok(done())
 }
 
 fn id_of(entry: &Undoable) -> String {
@@ -83,24 +76,13 @@ async fn entries(call: &Call) -> Result<Vec<Undoable>> {
     if call.image.undo().windows().next().is_none() {
         return Ok(Vec::new());
     }
-    let mut entries: Vec<Undoable> = send(call, &Request::ListUndo(None)).await?;
+    let mut entries = send(call, ListUndo(None)).await?;
     entries.retain(|it| !it.is_purging);
     Ok(entries)
 }
 
-async fn send<T: DeserializeOwned>(call: &Call, request: &Request) -> Result<T> {
-    let field = serde_json::to_vec(request).map_err(unavailable)?;
-    let request =
-        CreateTopicsRequest::default().with_unknown_tagged_field(HISTORY_TAG, field.into());
-    let mut response = call.client.send(call.client.node.id, 7, &request).await?;
-    let field = response
-        .unknown_tagged_fields
-        .remove(&HISTORY_TAG)
-        .unwrap_or_default();
-    match serde_json::from_slice(&field).map_err(unavailable)? {
-        Ok(reply) => Ok(reply),
-        Err(Refusal::Denied(why)) => Err(ErrorKind::Denied.with(why)),
-        Err(Refusal::Invalid(why)) => Err(ErrorKind::Invalid.with(why)),
-        Err(Refusal::Unavailable(why)) => Err(unavailable(why)),
-    }
+async fn send<C: strandline_node::call::Call>(call: &Call, command: C) -> Result<C::Reply> {
+    let (client, request) = (&call.client, command.request());
+    let response = client.send(client.node.id, C::VERSION, &request).await?;
+    Ok(C::reply(response)?)
 }

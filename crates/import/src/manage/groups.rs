@@ -6,7 +6,7 @@ use strandline_coordinator::partition_for_key;
 use strandline_node::import_messages::Report;
 use strandline_types::CONSUMER_OFFSETS_TOPIC;
 
-use crate::backend::{Call, Committed, GroupOffsets, Node};
+use crate::backend::{Committed, GroupOffsets, Node};
 use crate::manage::progress::Partitions;
 
 const GROUPS_PER_CALL: usize = 500;
@@ -68,9 +68,7 @@ pub(super) async fn commit(
     }
     for (id, groups) in by_coordinator {
         for some in groups.chunks(GROUPS_PER_CALL) {
-            let results = node
-                .call::<Vec<Result<Committed, String>>>(id, Call::Commit(some.to_vec()))
-                .await;
+            let results = node.backend.commit(id, some).await;
             let results = results.inspect_err(|why| {
                 problems.push(format!("cannot copy the groups' offsets: {why}"))
             });

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use strandline_node::history_messages::Refusal;
+use strandline_node::call::Refusal;
 use strandline_node::import_messages::{Command, Report};
 use strandline_telemetry::Throttle;
 use tokio::sync::Mutex;

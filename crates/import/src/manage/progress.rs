@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, HashMap, VecDeque};
 use futures::future::join_all;
 use strandline_types::{BrokerId, TopicId};
 
-use crate::backend::{Call, Node, PartitionProgress, Progress};
+use crate::backend::{Node, PartitionProgress};
 
 const WINDOW_MS: i64 = 60_000;
 
@@ -31,10 +31,10 @@ impl Tracker {
             .iter()
             .map(|id| (*id, self.rates.get(id).copied().unwrap_or((0, true))))
             .collect();
-        let calls =
-            Vec::from_iter(ids.iter().map(|id| {
-                node.call::<Progress>(*id, Call::Progress(Some(self.share(*id, limit))))
-            }));
+        let calls = Vec::from_iter(
+            ids.iter()
+                .map(|id| node.backend.progress(*id, self.share(*id, limit))),
+        );
         let mut all = Partitions::new();
         for (id, progress) in ids.into_iter().zip(join_all(calls).await) {
             if let Ok(it) = progress {

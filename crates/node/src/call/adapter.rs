@@ -299,3 +299,6 @@ carriers! {
         it.with_error_code(code).with_error_message(why.or(Some(StrBytes::default()))),
         (it.error_code, it.error_message);
 }
+
+#[cfg(test)]
+mod tests;

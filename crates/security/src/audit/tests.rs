@@ -15,6 +15,7 @@ fn record_as(log: &AuditLog, event: AuditEvent, user: &str, details: Value) {
         principal: Some(&Principal::user(user)),
         peer: SocketAddr::from(([127, 0, 0, 1], 1)),
         listener: "A",
+        call: None,
     };
     log.record(event, actor, || details);
 }

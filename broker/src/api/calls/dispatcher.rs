@@ -1,0 +1,152 @@
+//! Checks a call's permission, runs its handler, and counts and audits the result.
+//!
+//! **Cancellation**: a change may be committed after its client has disconnected. Its audit line then
+//! has an unknown result.
+
+use futures::future::BoxFuture;
+use serde_json::{Value, json};
+use strandline_metadata::UndoKey;
+use strandline_node::call::adapter::{Fields, Incoming, write_reply};
+use strandline_node::call::{Call, Refusal, unavailable};
+use strandline_types::{AclOperation, Resource};
+use strandline_wire::ErrorCode;
+
+use crate::api::calls::commands::{find, require};
+use crate::api::context::RequestContext;
+use crate::api::security::access::DENIED;
+use crate::api::security::audit;
+use crate::cluster::peers::Sender;
+
+/// A call with its row of the table.
+pub(super) trait Operation: Call + Send + Sync + 'static {
+    /// Returns the name in the audit log and in the metric. It must never change.
+    fn name(&self) -> &'static str;
+
+    fn permission(&self) -> Permission<'_>;
+
+    /// Returns what the audit log records, without credentials, or `None` if the call changes nothing.
+    fn change(&self) -> Option<Value> {
+        None
+    }
+
+    /// Returns `true` if the reply reports that the change was rejected.
+    fn is_rejected(_reply: &Self::Reply) -> bool {
+        false
+    }
+
+    /// `sender` is set for [`Permission::Broker`].
+    fn handle(
+        self,
+        context: &RequestContext,
+        sender: Option<Sender>,
+    ) -> impl Future<Output = Result<Self::Reply, Refusal>> + Send;
+}
+
+/// What a call needs. With the last three, the handler also sees the controller's newest metadata.
+#[derive(Clone, Copy)]
+pub(super) enum Permission<'a> {
+    /// ClusterAction on the cluster, and a registered broker as sender.
+    Broker,
+    /// An operation on the cluster. A denial looks like that of a Kafka request.
+    Gate(AclOperation),
+    /// An operation on a resource that need not exist.
+    On(AclOperation, Resource<'a>),
+    /// An operation on the topic of an entry of the undo window.
+    OnEntry(AclOperation, UndoKey),
+    /// The handler lists only the topics that the client may describe.
+    Filtered,
+}
+
+pub(super) type Serving<'a> = BoxFuture<'a, Result<Fields, Refusal>>;
+
+pub(super) fn serve<'a, C: Operation>(
+    context: &'a mut RequestContext,
+    incoming: &'a Incoming,
+    call: C,
+) -> Serving<'a> {
+    context.call = Some(call.name());
+    Box::pin(async move {
+        let mut record = Record::begin(context, call.change());
+        let result = match record.admit(call.permission(), incoming).await {
+            Ok(sender) => call.handle(record.context, sender).await,
+            Err(refusal) => Err(refusal),
+        };
+        record.code = match &result {
+            Ok(reply) if C::is_rejected(reply) => ErrorCode::InvalidRequest,
+            Ok(_) => ErrorCode::None,
+            Err(refusal) => refusal.code(),
+        };
+        result.map(|reply| write_reply::<C::Form>(&reply))
+    })
+}
+
+/// Refuses a call that is malformed, or comes from a newer version.
+pub(super) fn refuse(context: &RequestContext) -> Serving<'_> {
+    Record::begin(context, None).code = Refusal::TooOld.code();
+    Box::pin(async { Err(Refusal::TooOld) })
+}
+
+/// Counts and audits a call when it is dropped.
+struct Record<'a> {
+    context: &'a RequestContext,
+    change: Option<Value>,
+    code: ErrorCode,
+}
+
+impl<'a> Record<'a> {
+    fn begin(context: &'a RequestContext, change: Option<Value>) -> Self {
+        Self {
+            context,
+            change,
+            code: ErrorCode::RequestTimedOut,
+        }
+    }
+
+    async fn admit(
+        &mut self,
+        permission: Permission<'_>,
+        incoming: &Incoming,
+    ) -> Result<Option<Sender>, Refusal> {
+        let context = self.context;
+        match permission {
+            Permission::Broker => {
+                self.gate(AclOperation::ClusterAction)?;
+                let sender = context.sender(&incoming.fields).ok().flatten();
+                let unknown = || unavailable("the sender is not a registered broker");
+                return sender.ok_or_else(unknown).map(Some);
+            }
+            Permission::Gate(operation) => return self.gate(operation).map(|()| None),
+            Permission::On(operation, resource) => require(context, operation, resource, "")?,
+            Permission::OnEntry(..) | Permission::Filtered => {}
+        }
+        if !Box::pin(context.broker.controller.has_newest_metadata()).await {
+            return Err(unavailable("the controller does not respond"));
+        }
+        if let Permission::OnEntry(operation, key) = permission {
+            let topic = find(context, key)?.topic;
+            require(context, operation, Resource::topic(&topic), "'s old name")?;
+        }
+        Ok(None)
+    }
+
+    fn gate(&mut self, operation: AclOperation) -> Result<(), Refusal> {
+        if self.context.may(operation, Resource::CLUSTER) {
+            return Ok(());
+        }
+        if self.change.take().is_some() {
+            audit::record_denial(self.context);
+        }
+        Err(Refusal::Denied(DENIED.to_owned()))
+    }
+}
+
+impl Drop for Record<'_> {
+    fn drop(&mut self) {
+        let (context, code) = (self.context, self.code);
+        let name = context.call.unwrap_or("unknown");
+        context.broker.metrics.requests.count_call(name, code);
+        if let Some(change) = self.change.take() {
+            audit::record(context, json!({"command": change}), Some(code.code()));
+        }
+    }
+}

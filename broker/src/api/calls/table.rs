@@ -1,0 +1,132 @@
+//! The name, the permission and the handler of every call. A call without a row is not served.
+//! `docs/reference/calls.md` lists the rows.
+#![allow(
+    unused_variables,
+    reason = "each row uses only some of the macro's variables"
+)]
+
+use serde_json::{Value, json};
+use strandline_hosting::health;
+use strandline_node::call::adapter::Incoming;
+use strandline_node::call::{Call, Refusal, commands as cli};
+use strandline_node::import_messages::Report;
+use strandline_types::AclOperation::{Alter, ClusterAction, Delete, Describe, Read};
+use strandline_types::Resource;
+
+use crate::api::calls::commands;
+use crate::api::calls::dispatcher::Permission::{Broker, Filtered, Gate, On, OnEntry};
+use crate::api::calls::dispatcher::{self, Operation, Permission, Serving};
+use crate::api::context::RequestContext;
+use crate::api::delegated::{self, AskConsole, Delegate};
+use crate::broker;
+use crate::cluster::balancer::AskUsage;
+use crate::cluster::calls::{LONG_TIMEOUT, Local};
+use crate::cluster::peers::Sender;
+use crate::cluster::siblings::AskHealth;
+use crate::export::messages::ExportStep;
+use crate::history::{calls as history, erasure, listing, repair_table, upload, waiting};
+use crate::import::{self, CommitImported, ExecuteImport, ImportProgress};
+use crate::share::dead_letters::topic::{self as letters, AppendLetters};
+use crate::share::states::ShareRequests;
+
+const CLUSTER: Resource<'_> = Resource::CLUSTER;
+
+/// Implements [`Operation`] for each row. A broker can also send the calls with `as Local` to itself.
+macro_rules! table {
+    (|$call:ident, $context:ident, $broker:ident, $sender:ident| $(
+        $type:ty $(as $local:ident)?: $name:expr, $permission:expr, $handler:expr $(, audit $change:expr)? $(, rejects ($rejected:pat))?;
+    )*) => {
+        $(impl Operation for $type {
+            fn name(&self) -> &'static str {
+                let $call = self;
+                $name
+            }
+            fn permission(&self) -> Permission<'_> {
+                let $call = self;
+                $permission
+            }
+            $(fn change(&self) -> Option<Value> {
+                let $call = self;
+                $change.into()
+            })?
+            $(fn is_rejected(reply: &Self::Reply) -> bool {
+                matches!(reply, $rejected)
+            })?
+            async fn handle(self, $context: &RequestContext, $sender: Option<Sender>) -> Result<Self::Reply, Refusal> {
+                let ($call, $broker) = (self, &$context.broker);
+                $handler
+            }
+        }
+        $(impl $local for $type {
+            async fn run(self, $broker: &broker::Broker) -> Result<Self::Reply, Refusal> {
+                let $call = self;
+                $handler
+            }
+        })?)*
+
+        pub(super) fn dispatch<'a>(context: &'a mut RequestContext, incoming: &'a Incoming) -> Serving<'a> {
+            $(if incoming.is::<<$type as Call>::Form>() && let Some(call) = <$type>::read(&incoming.fields) {
+                return dispatcher::serve(context, incoming, call);
+            })*
+            dispatcher::refuse(context)
+        }
+    };
+}
+
+table! {
+    |call, context, broker, sender|
+
+    ShareRequests: "share_state", Broker, Ok(broker.share_states.serve(sender.as_ref(), call.0).await);
+    AppendLetters as Local: "dead_letters", Broker, letters::append(broker, call.0.0).await.map_err(Refusal::Unavailable);
+    AskHealth: "health", Broker, Ok(health::answer(&broker.host(), call.0).await);
+    ExportStep: "export_step", Broker, broker.export.handle(call.0).await.map_err(Refusal::Unavailable);
+    AskUsage: "disk_usage", Gate(ClusterAction), broker.balancer.own_usage().await;
+    AskConsole: "console_question", Broker, delegated::answer(broker, call).await;
+    Delegate: "console_request", Broker, broker.execute_as(call).await;
+    history::Waiting as Local: "waiting_partitions", Broker, Ok(waiting::list(broker).await);
+    history::GiveConsent as Local: "restore_consent", Broker, history::consent(broker, call.0).await;
+    history::DemandCut as Local: "exporter_cut", Broker, broker.export.demand_cut().await;
+    history::RemoveCut as Local: "exporter_purge_cut", Broker, history::purge_cut(broker, call.0).await;
+    history::ReplicaStarts as Local: "replica_starts", Broker, Ok(history::starts(broker, &call.0));
+    history::OnlyInBucket as Local: "only_in_bucket", Broker, Ok(history::only_in_bucket(broker, call.0));
+    history::HasTableFiles as Local: "has_table_files", Broker, Ok(erasure::has_table_files(broker, call.0));
+    history::Producers as Local: "producer_snapshot", Broker, history::producers(broker, call.0).await;
+    ExecuteImport as Local: "exporter_import", Broker, import::importer(broker)?.execute(*call.0).await;
+    ImportProgress as Local: "import_progress", Broker, import::importer(broker)?.progress(call.0).await;
+    CommitImported as Local: "import_commit", Broker, Ok(import::commit_all(broker, &call.0).await);
+
+    cli::ListUndo: "undelete_list", Filtered, Ok(commands::list_undoable(context, call.0.as_deref()).await);
+    cli::Undelete: "undelete", OnEntry(Read, call.0.key), commands::undo(context, call.0).await,
+        audit json!({"undo": call.0});
+    cli::Purge: "purge", OnEntry(Delete, call.0), commands::purge(context, call.0).await,
+        audit json!({"purge": call.0});
+    cli::ListWaiting: "restore_list", On(Describe, CLUSTER), commands::list_waiting(broker).await;
+    cli::Restore: "restore", On(Alter, CLUSTER), commands::restore(context, call.0).await,
+        audit json!({"restore": call.0});
+    cli::TakeCut: "cut", On(Alter, CLUSTER), broker.ask_exporter(history::DemandCut, LONG_TIMEOUT).await,
+        audit json!("take_cut");
+    cli::ListKeptCuts: "cut_list", On(Describe, CLUSTER), listing::kept_cuts(broker).await;
+    cli::PurgeCut: "cut_purge", On(Alter, CLUSTER), commands::purge_cut(context, call.0).await,
+        audit json!({"purge_cut": call.0});
+    cli::StartUpload: "upload", On(Alter, Resource::topic(&call.0.topic)), upload::start(broker, &call.0),
+        audit json!({"upload": {"topic": call.0.topic}});
+    cli::DescribeUpload: "upload_status", On(Describe, Resource::topic(&call.0.topic)), upload::describe(broker, &call.0);
+    cli::StartRepair: "repair_table", On(Alter, Resource::topic(&call.0.topic)), repair_table::start(broker, &call.0),
+        audit json!({"repair_table": {
+            "topic": call.0.topic, "rewrite": call.0.must_rewrite, "recreate": call.0.must_recreate, "accept_loss": call.0.accepts_loss
+        }});
+    cli::DescribeRepair: "repair_table_status", On(Alter, Resource::topic(&call.0.topic)), repair_table::describe(broker, &call.0);
+    cli::Import: commands::import_name(&call.0), On(Alter, CLUSTER), broker.ask_exporter(ExecuteImport(call.0), LONG_TIMEOUT).await,
+        audit commands::import_change(&call.0), rejects (Report { is_applied: false, .. });
+
+    cli::Drain: "drain", Gate(Alter), commands::decide(broker, broker.metadata.set_draining(call.0, true)).await,
+        audit json!({"drain": call.0});
+    cli::Undrain: "undrain", Gate(Alter), commands::decide(broker, broker.metadata.set_draining(call.0, false)).await,
+        audit json!({"undrain": call.0});
+    cli::Balance: "balance", Gate(Alter), commands::decide(broker, broker.metadata.set_balancing(true)).await,
+        audit json!("balance");
+    cli::CancelBalance: "balance_cancel", Gate(Alter), commands::decide(broker, broker.metadata.set_balancing(false)).await,
+        audit json!("cancel_balance");
+    cli::PlanDrain: "drain_plan", Gate(Describe), broker.balancer.report(false).await;
+    cli::PlanBalance: "balance_plan", Gate(Describe), broker.balancer.report(true).await;
+}
