@@ -35,14 +35,7 @@ pub(crate) fn start(broker: &Arc<Broker>, shutdown: &Shutdown) {
 /// Waits until a group has a quota, and returns when none has one.
 async fn track(broker: &Broker) {
     broker.quotas.has_groups.notified().await;
-    let (config, tls) = (&broker.config, &broker.network.tls);
-    let peers = Peers::new(
-        config,
-        &broker.controller,
-        &broker.metadata,
-        tls,
-        &broker.clock,
-    );
+    let peers = broker.peers();
     loop {
         let groups = broker.quotas.begin_tracking_round();
         if groups.is_empty() {

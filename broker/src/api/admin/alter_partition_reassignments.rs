@@ -20,9 +20,8 @@ pub(crate) async fn handle(
     context: &RequestContext,
     request: AlterPartitionReassignmentsRequest,
 ) -> AlterPartitionReassignmentsResponse {
-    let may_change_factor = request.allow_replication_factor_change;
     let response = AlterPartitionReassignmentsResponse::default()
-        .with_allow_replication_factor_change(may_change_factor);
+        .with_allow_replication_factor_change(request.allow_replication_factor_change);
     let timeout = millis_or_zero(request.timeout_ms);
     let mut results = match reassign(context, &request, timeout).await {
         Ok(results) => results.into_iter(),

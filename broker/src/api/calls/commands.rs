@@ -19,7 +19,7 @@ use crate::error_codes;
 use crate::history::calls::{self, DemandCut, GiveConsent, RemoveCut};
 use crate::history::listing;
 
-/// Checks a permission. The refusal ends with `detail`, and has no name that the client may not know.
+/// Checks a permission. The refusal names only the type of the resource, followed by `detail`.
 pub(super) fn require(
     context: &RequestContext,
     operation: AclOperation,

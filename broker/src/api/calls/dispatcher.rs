@@ -124,7 +124,12 @@ impl<'a> Record<'a> {
         }
         if let Permission::OnEntry(operation, key) = permission {
             let topic = find(context, key)?.topic;
-            require(context, operation, Resource::topic(&topic), "'s old name")?;
+            let detail = if operation == AclOperation::Read {
+                "'s old name"
+            } else {
+                ""
+            };
+            require(context, operation, Resource::topic(&topic), detail)?;
         }
         Ok(None)
     }

@@ -61,15 +61,8 @@ pub(crate) struct LagReader {
 
 impl LagReader {
     pub(crate) fn new(broker: &Broker) -> Self {
-        let (config, tls) = (&broker.config, &broker.network.tls);
         Self {
-            peers: Peers::new(
-                config,
-                &broker.controller,
-                &broker.metadata,
-                tls,
-                &broker.clock,
-            ),
+            peers: broker.peers(),
             reports: HashMap::new(),
         }
     }

@@ -175,7 +175,10 @@ async fn producers_on_leader(
     offset: Offset,
 ) -> Result<Bytes, String> {
     let call = Producers((partition.log.topic_id(), partition.id.partition, offset));
-    match broker.ask(&broker.peers(), leader, call, calls::TIMEOUT).await {
+    match broker
+        .ask(&broker.peers(), leader, call, calls::TIMEOUT)
+        .await
+    {
         Ok(snapshot) => Ok(snapshot.into()),
         // Release 0.4.0 lacks the call, and a rolling upgrade waits for this replica.
         Err(Refusal::TooOld) => {
