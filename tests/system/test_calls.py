@@ -1,0 +1,286 @@
+"""Every call of commands and brokers, in the bytes of release 0.4.0: its permission, its audit lines and its metric."""
+
+import json
+import re
+from typing import NamedTuple
+
+import pytest
+
+import access
+import wire
+from broker import ROOT, free_ports
+from operated import eventually
+from releases import last_release
+
+CREATE_TOPICS, LOG_DIRS, ALTER_MOVES, LIST_MOVES = (
+    "CreateTopics",
+    "DescribeLogDirs",
+    "AlterPartitionReassignments",
+    "ListPartitionReassignments",
+)
+# The key, the version, and the body before the tagged fields.
+CARRIERS = {
+    CREATE_TOPICS: (19, 7, b"\x01\0\0\xea\x60\0"),
+    LOG_DIRS: (35, 4, b"\x01"),
+    ALTER_MOVES: (45, 0, b"\0\0\x27\x10\x01"),
+    LIST_MOVES: (46, 0, b"\0\0\x27\x10\x01"),
+}
+COMMAND, BALANCER, EXPORT, PEER, HEALTH, CONSOLE, CALLER, FAILURE, SHARE, LETTERS = (
+    21370,
+    21335,
+    21360,
+    21361,
+    21362,
+    21380,
+    21381,
+    21382,
+    21390,
+    21391,
+)
+ID = "00000000-0000-0000-0000-000000000001"
+NO_BROKER = "the sender is not a registered broker"
+DENIED = "the principal is not authorized for this operation"
+BROKER = "ClusterAction Cluster"
+
+
+def text(value):
+    return value if isinstance(value, bytes) else json.dumps(value, separators=(",", ":")).encode()
+
+
+def tagged(fields):
+    return wire.uvarint(len(fields)) + b"".join(wire.uvarint(tag) + sized(text(it)) for tag, it in fields.items())
+
+
+def sized(data):
+    return wire.uvarint(len(data)) + data
+
+
+class Row(NamedTuple):
+    api: str
+    fields: dict
+    acl: str
+    change: object = None
+    """The `command` of its audit line."""
+
+    def send(self, connection):
+        key, version, body = CARRIERS[self.api]
+        response = connection.ask(key, version, body + tagged(self.fields))
+        return bytes(response.data[response.at :])
+
+    def denial(self):
+        if self.api == LOG_DIRS:
+            return b"\0\0\0\0\0\x1f\x01\0"
+        if self.api != CREATE_TOPICS:
+            return b"\0\0\0\0\0\x1f" + wire.compact(DENIED) + b"\x01\0"
+        operation, kind, *_ = self.acl.split()
+        return command_response({"Err": {"denied": f"the principal lacks {operation.upper()} on the {kind.lower()}"}})
+
+
+def command_response(result):
+    return b"\0\0\0\0\x01" + tagged({COMMAND: result})
+
+
+def peer(tag, value):
+    return Row(LOG_DIRS, {tag: value}, BROKER)
+
+
+def command(value, acl="Alter Cluster", change=None):
+    return Row(CREATE_TOPICS, {COMMAND: value}, acl, change)
+
+
+def change(value):
+    return command(value, change=value)
+
+
+def move(value):
+    return Row(ALTER_MOVES, {BALANCER: value}, "Alter Cluster", value)
+
+
+UPLOAD = {"topic": "t", "ends": {"0": 0}}
+REPAIR = {"topic": "t", "partitions": [0], "id": 1} | dict.fromkeys(
+    ("has_files", "must_rewrite", "must_recreate", "accepts_loss"), False
+)
+REPAIRED = {"topic": "t"} | dict.fromkeys(("rewrite", "recreate", "accept_loss"), False)
+# The invalid pattern ends the command before it connects.
+START = {"servers": "127.0.0.1:1", "access": None, "topics": "(", "exclude": None, "copies_acls": False}
+PROMOTE = {"topics": None, "ends": None, "allows_consumers": False, "is_forced": True}
+BETWEEN_BROKERS = {
+    "share_state": peer(SHARE, [[0, {"group_id": "g", "topic_id": ID, "partition": 0}, "Describe"]]),
+    "dead_letters": peer(LETTERS, bytes(20)),
+    "health": peer(HEALTH, "ping"),
+    "export_step": peer(EXPORT, {"attempt": 1, "step": "begin"}),
+    "console_question": peer(CONSOLE, "status"),
+    "console_request": Row(LOG_DIRS, {CONSOLE: b"frame", CALLER: b"127.0.0.1:1 alice"}, BROKER),
+    "waiting_partitions": peer(PEER, "waiting"),
+    "restore_consent": peer(PEER, {"consent": {"accepts_loss": False}}),
+    "exporter_cut": peer(PEER, "take_cut"),
+    "exporter_purge_cut": peer(PEER, {"purge_cut": 7}),
+    "replica_starts": peer(PEER, {"starts": [[ID, 0]]}),
+    "only_in_bucket": peer(PEER, {"only_in_bucket": ID}),
+    "has_table_files": peer(PEER, {"has_table_files": ID}),
+    "producer_snapshot": peer(PEER, {"producers": [ID, 0, 5]}),
+    "exporter_import": peer(PEER, {"import": {"command": "status"}}),
+    "import_progress": peer(PEER, {"import": {"progress": 0}}),
+    "import_commit": peer(PEER, {"import": {"commit": [["g", {"t": [{"partition": 0, "offset": 1, "metadata": ""}]}]]}}),
+}
+# Each row has the result in the metric, once the user has the permission.
+OF_COMMANDS = {
+    "disk_usage": (peer(BALANCER, None), "success"),
+    "restore_list": (command("list_waiting", "Describe Cluster"), "success"),
+    "restore": (change({"restore": {"accepts_loss": False}}), "success"),
+    "cut": (change("take_cut"), "success"),
+    "cut_list": (command("list_kept_cuts", "Describe Cluster"), "success"),
+    "cut_purge": (change({"purge_cut": 7}), "invalid"),
+    "upload": (command({"upload": UPLOAD}, "Alter Topic t", {"upload": {"topic": "t"}}), "success"),
+    "upload_status": (command({"describe_upload": UPLOAD}, "Describe Topic t"), "success"),
+    "repair_table": (command({"repair_table": REPAIR}, "Alter Topic t", {"repair_table": REPAIRED}), "success"),
+    "repair_table_status": (command({"describe_repair": REPAIR}, "Alter Topic t"), "success"),
+    "import_plan": (command({"import": {"plan": START}}), "invalid"),
+    "import_start": (
+        command({"import": {"start": START}}, change={"import_start": {"source": "127.0.0.1:1", "topics": "(", "acls": False}}),
+        "invalid",
+    ),
+    "import_status": (command({"import": "status"}), "success"),
+    "import_promote": (
+        command({"import": {"promote": PROMOTE}}, change={"import_promote": {"topics": None, "force": True}}),
+        "invalid",
+    ),
+    "import_cancel": (command({"import": {"cancel": None}}, change={"import_cancel": {"topics": None}}), "invalid"),
+    "drain": (move({"drain": 9}), "invalid"),
+    "undrain": (move({"undrain": 1}), "success"),
+    "balance": (move("balance"), "success"),
+    "balance_cancel": (move("cancel_balance"), "success"),
+    "drain_plan": (Row(LIST_MOVES, {BALANCER: "drain"}, "Describe Cluster"), "success"),
+    "balance_plan": (Row(LIST_MOVES, {BALANCER: "balance"}, "Describe Cluster"), "success"),
+}
+OF_THE_UNDO_WINDOW = ("undelete_list", "undelete", "purge")
+
+
+class Secured:
+    """One broker. Alice has no ACLs at first."""
+
+    def __init__(self, site, is_old):
+        [port], self.site, self.node, self.is_old = free_ports(1), site, site.nodes[1], is_old
+        self.node.settings["listeners"] += f",SASL_PLAINTEXT://127.0.0.1:{port}"
+        self.node.program = last_release() if is_old else None
+        site.start().create("t")
+        self.alice = access.log_in(f"127.0.0.1:{port}", "alice")
+
+    def allow_only(self, *acls):
+        access.revoke(self.site.bootstrap, "alice")
+        access.grant(self.site.bootstrap, "alice", *acls)
+
+    def expect_count(self, name, result, count=1):
+        assert self.is_old or self.node.metric("strandline_calls_total", call=name, result=result) == count, (name, result)
+
+    def expect_line(self, name, **fields):
+        """The last release writes the same lines without the name."""
+        wanted = {"principal": "User:alice", "call": None if self.is_old else name, **fields}
+
+        def lines():
+            return map(json.loads, (self.node.dir / "audit.log").read_text().split("\n")[:-1])
+
+        eventually(
+            lambda: any(all(it.get(key) == value for key, value in wanted.items()) for it in lines()), f"the line {wanted}"
+        )
+
+    def expect_denial(self, name, row):
+        operation, kind, *_ = row.acl.split()
+        self.expect_count(name, "denied")
+        self.expect_line(name, event="denial", api=row.api, operation=operation, resource_type=kind)
+        if row.change:
+            target, result = (
+                (None, "denied") if row.api == ALTER_MOVES else ({"command": row.change}, "ClusterAuthorizationFailed")
+            )
+            self.expect_line(name, event="failed_change", api=row.api, target=target, result=result)
+
+
+@pytest.fixture(params=["current", pytest.param("last_release", marks=[pytest.mark.long, pytest.mark.timeout(3600)])])
+def secured(request, operate):
+    """The last release confirms that the expected bytes are its own."""
+    settings = {
+        **access.authorizer("ANONYMOUS"),
+        "strandline.audit.log.file": "audit.log",
+        "sasl.enabled.mechanisms": "PLAIN",
+        "listener.name.sasl_plaintext.plain.sasl.jaas.config": access.jaas(["alice"]),
+    }
+    secured = Secured(operate(1, settings), request.param == "last_release")
+    with secured.alice:
+        yield secured
+
+
+def test_a_call_between_brokers_needs_cluster_action_and_a_registered_sender(secured):
+    secured.allow_only("Alter Cluster")
+    for name, row in BETWEEN_BROKERS.items():
+        # Release 0.4.0 accepts Describe for these.
+        if not (secured.is_old and name in ("health", "share_state", "dead_letters")):
+            assert row.send(secured.alice) == row.denial(), name
+            secured.expect_denial(name, row)
+    secured.allow_only(BROKER, *["Describe Cluster"] * secured.is_old)
+    refusals = {PEER: {PEER: {"Err": {"unavailable": NO_BROKER}}}, CONSOLE: {FAILURE: {"unavailable": NO_BROKER}}}
+    for name, row in BETWEEN_BROKERS.items():
+        tag = min(row.fields)
+        assert row.send(secured.alice) == b"\0\0\0\0\0\0\x01" + tagged(refusals.get(tag, {tag: {"Err": NO_BROKER}})), name
+        secured.expect_count(name, "unavailable")
+
+
+def test_a_command_needs_its_permission_and_is_audited_under_its_name(secured):
+    for name, (row, _) in OF_COMMANDS.items():
+        secured.allow_only("Describe Cluster" if "Describe" not in row.acl else "Read Group g", "Alter Topic other")
+        assert row.send(secured.alice) == row.denial(), name
+        secured.expect_denial(name, row)
+    for name, (row, result) in OF_COMMANDS.items():
+        secured.allow_only(row.acl)
+        assert row.send(secured.alice) != row.denial(), name
+        secured.expect_count(name, result)
+        if row.change:
+            event = "change" if result == "success" else "failed_change"
+            code = {"drain": "BrokerIdNotRegistered"}.get(name, "success" if result == "success" else "InvalidRequest")
+            secured.expect_line(name, event=event, api=row.api, target={"command": row.change}, result=code)
+
+
+def test_replies_keep_their_bytes(secured):
+    secured.allow_only("Alter Cluster", "Alter Topic t")
+    uploading = {"is_requested": False, "obstacle": None, "partition": 0, "remaining_offsets": 0}
+    for name, result in {"restore": None, "restore_list": [], "upload_status": [uploading]}.items():
+        assert OF_COMMANDS[name][0].send(secured.alice) == command_response({"Ok": result})
+    assert OF_COMMANDS["balance"][0].send(secured.alice) == b"\0\0\0\0\0\0\0\x01" + tagged({BALANCER: None})
+    assert re.fullmatch(rb"\0\0\0\0\0\x66.+\x01\x01\xd7\xa6\x01\x04null", OF_COMMANDS["drain"][0].send(secured.alice), re.DOTALL)
+    assert OF_COMMANDS["drain_plan"][0].send(secured.alice).startswith(b"\0\0\0\0\0\0\x01\x01\x01\xd7\xa6\x01")
+    unknown = command_response({"Err": {"invalid": "the broker does not know this request"}})
+    for value in ("invented", {"purge_cut": "seven"}, b"{"):
+        assert command(value).send(secured.alice) == unknown
+    secured.expect_count("unknown", "invalid", 3)
+
+
+def test_the_undo_window_needs_permissions_on_the_topic(secured):
+    def ask(value):
+        response = command(value).send(secured.alice)
+        return json.loads(response[response.index(b'{"', 8) :])
+
+    for topic in ("back", "gone"):
+        secured.site.history(topic)
+        secured.site.delete(topic)
+    assert ask({"list_undo": None}) == {"Ok": []}
+    secured.allow_only("Describe Topic *")
+    keys = {each["topic"]: each["key"] for each in ask({"list_undo": None})["Ok"]}
+    secured.expect_count("undelete_list", "success", 2)
+    undo, purge = {"undo": {"key": keys["back"], "name": "new"}}, {"purge": keys["gone"]}
+    for name, value, acl in (("undelete", undo, "Read Topic back"), ("purge", purge, "Delete Topic gone")):
+        assert acl.split()[0].upper() in ask(value)["Err"]["denied"]
+        secured.expect_denial(name, command(value, acl, value))
+    secured.allow_only("Read Topic back")
+    assert ask(undo) == {"Err": {"denied": "the principal lacks CREATE on the topic's new name"}}
+    secured.allow_only("Read Topic back", "Create Topic new", "Delete Topic gone")
+    for name, value in (("undelete", undo), ("purge", purge)):
+        assert ask(value) == {"Ok": None}
+        secured.expect_count(name, "success")
+        secured.expect_line(name, event="change", api=CREATE_TOPICS, target={"command": value}, result="success")
+
+
+def test_every_call_is_documented_and_tested():
+    source = ROOT / "broker/src/api/calls"
+    served = re.findall(r'^    \S+(?: as Local)?: "(\w+)"', (source / "table.rs").read_text(), re.MULTILINE)
+    served += re.findall(r'=> "(import_\w+)"', (source / "commands.rs").read_text())
+    documented = re.findall(r"^\| `(\w+)` \|", (ROOT / "docs/reference/calls.md").read_text(), re.MULTILINE)
+    assert sorted(served) == sorted(documented) == sorted([*BETWEEN_BROKERS, *OF_COMMANDS, *OF_THE_UNDO_WINDOW])
