@@ -10,7 +10,9 @@ from broker import ROOT
 from checks import equal
 from cluster import Cluster, Node
 
-LAST_RELEASE = "0.3.3"
+LAST_RELEASE = "0.4.0"
+LOWER_LEVELS_RELEASE = "0.3.3"
+"""The newest release whose clusters have lower feature levels than a new cluster of this version."""
 
 
 def build_release(version: str) -> str:
@@ -29,6 +31,12 @@ def build_release(version: str) -> str:
 def last_release() -> str:
     """Returns the binary that STRANDLINE_OLD_BIN names, or builds one."""
     return os.path.abspath(os.environ.get("STRANDLINE_OLD_BIN") or build_release(LAST_RELEASE))
+
+
+@functools.cache
+def lower_levels_release() -> str:
+    """Returns the binary that STRANDLINE_LOWER_LEVELS_BIN names, or builds one."""
+    return os.path.abspath(os.environ.get("STRANDLINE_LOWER_LEVELS_BIN") or build_release(LOWER_LEVELS_RELEASE))
 
 
 def restart_with(cluster: Cluster, number: int, program: str) -> None:

@@ -1,4 +1,4 @@
-"""A quorum in which some nodes run the last release. STRANDLINE_OLD_BIN names its binary; otherwise the test builds it."""
+"""A quorum in which some nodes run the last release, and the settings of a cluster that release 0.3.3 has formed."""
 
 import shutil
 
@@ -10,7 +10,7 @@ from checks import wait_until
 from cluster import EXPECTED_AFTER_FAULTS
 from flight_topic import FlightTopic
 from operated import EXPECTED_AFTER_LOST_LOGS, eventually, numbered
-from releases import last_release
+from releases import last_release, lower_levels_release
 from strandline import binary
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(3600)]
@@ -22,6 +22,11 @@ SNAPSHOT_ENTRIES = 5200
 @pytest.fixture(scope="module")
 def programs():
     return {"old": last_release(), "new": binary()}
+
+
+@pytest.fixture(scope="module")
+def across_levels():
+    return {"old": lower_levels_release(), "new": binary()}
 
 
 def controller(cluster):
@@ -36,7 +41,7 @@ def controller(cluster):
 @pytest.mark.expected_lines(*EXPECTED_AFTER_FAULTS)
 @pytest.mark.parametrize(("before", "after"), [("old", "new"), ("new", "old")])
 def test_two_versions_elect_replicate_and_send_snapshots(cluster, programs, before, after):
-    # The old version forms the cluster, because it cannot read a new cluster's feature level.
+    # The old version forms the cluster, because it may be unable to read a new cluster's feature level.
     for node in cluster.brokers.values():
         node.program = programs["old"]
     for node in cluster.start().brokers.values():
@@ -80,10 +85,10 @@ IGNORED_BY_OLD = {
 
 @pytest.mark.expected_lines("zookeeper.connect", "has stopped", "rebuilding the cluster", *EXPECTED_AFTER_LOST_LOGS)
 @pytest.mark.parametrize("variables", IGNORED_BY_OLD)
-def test_an_upgraded_cluster_keeps_its_paths_and_settings_on_empty_disks(operate, programs, variables):
+def test_an_upgraded_cluster_keeps_its_paths_and_settings_on_empty_disks(operate, across_levels, variables):
     site = operate(4, roles={**dict.fromkeys((1, 2, 3), "broker,controller"), 4: "broker"})
     for number, node in site.nodes.items():
-        node.program = programs["old"]
+        node.program = across_levels["old"]
         node.env |= IGNORED_BY_OLD[variables]
         if variables != "nothing":
             node.settings |= {"strandline.data.dir": None, "log.dirs": site.disk(number, "log")}
@@ -98,7 +103,7 @@ def test_an_upgraded_cluster_keeps_its_paths_and_settings_on_empty_disks(operate
 
     for number, node in site.nodes.items():
         site.stop(number)
-        node.program = programs["new"]
+        node.program = across_levels["new"]
         node.settings["strandline.instance.disks.enable"] = "true"
         if number in (1, 4):
             site.empty(number)
@@ -118,16 +123,16 @@ def test_an_upgraded_cluster_keeps_its_paths_and_settings_on_empty_disks(operate
     assert_unchanged()
 
 
-def test_a_compacted_topic_of_the_last_release_enters_the_bucket_only_on_request(operate, programs):
+def test_a_compacted_topic_of_an_older_release_enters_the_bucket_only_on_request(operate, across_levels):
     site, tiered = operate(), {"remote.storage.enable": "true", "local.retention.ms": 1}
     for node in site.nodes.values():
-        node.program = programs["old"]
+        node.program = across_levels["old"]
     site.start().create(TOPIC, {**EAGER, "segment.ms": 100})
     log = Changelog(site)
     log.write([*numbered("kept"), (b"gone", b"value"), (b"gone", None)])
     eventually(lambda: log.write(numbered("more", 1)) or 21 not in site.read(TOPIC), "the local cleaner")
     for node in site.nodes.values():
-        node.program = programs["new"]
+        node.program = across_levels["new"]
     site.edit_files({})
     for settings in (tiered, {"strandline.cold.compression": "zstd"}):
         assert "strandline.metadata.version" in site.try_alter(TOPIC, settings)

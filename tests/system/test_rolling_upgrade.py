@@ -1,4 +1,4 @@
-"""A busy cluster of the last release through an upgrade, a rollback, raised feature levels and a rebuild."""
+"""A busy cluster of an earlier release through an upgrade, a rollback, raised feature levels and a rebuild."""
 
 import contextlib
 import json
@@ -20,7 +20,7 @@ from failover import Committed, Source
 from flight_topic import FlightTopic
 from histories.workload import PARTITIONS, TOPIC, Workload
 from operated import EXPECTED_AFTER_LOST_LOGS, SHORT_WAITS, eventually
-from releases import last_release, refusal_of, restart_with
+from releases import last_release, lower_levels_release, refusal_of, restart_with
 from share_queue import Queue
 from strandline import EXPORTING, binary
 from table_services import apache_catalog
@@ -120,10 +120,10 @@ class Group:
 
 
 class BusyCluster:
-    def __init__(self, site, catalog):
-        self.site, self.cluster, self.users = site, site.cluster, Users(site)
+    def __init__(self, site, catalog, old):
+        self.site, self.cluster, self.users, self.old = site, site.cluster, Users(site), old
         for node in site.nodes.values():
-            node.program = last_release()
+            node.program = old
         self.history = FlightTopic(site.start().cluster, "history", 3).send(2).make_cold()
         self.table = TableTopic(self.cluster, "orders", catalog)
         site.alter("orders", {"strandline.tier.max.delay.ms": 3000, "local.retention.ms": 3000})
@@ -190,9 +190,10 @@ class BusyCluster:
 
 
 @pytest.fixture
-def busy(operate):
+def busy(request, operate):
+    """The parameter returns the binary that forms the cluster."""
     with apache_catalog() as url:
-        busy = BusyCluster(operate(3, {**SETTINGS, "strandline.table.catalog.url": url}), url)
+        busy = BusyCluster(operate(3, {**SETTINGS, "strandline.table.catalog.url": url}), url, request.param())
         yield busy
         busy.stop_clients()
         busy.site.kill()
@@ -213,8 +214,21 @@ def try_raise(site, name, level):
     return response["ErrorMessage"] if response["ErrorCode"] else None
 
 
+@pytest.mark.parametrize("busy", [last_release], indirect=True)
+def test_a_busy_cluster_of_the_last_release_upgrades_and_rolls_back(busy):
+    busy.await_progress()
+    for program in (binary(), busy.old, binary()):
+        busy.roll(program)
+        rebuilding.await_cut(busy.site.nodes[1])
+        BucketCommands.directory(busy.cluster.bucket).expect()
+    assert busy.cluster.logged("may lack records") == []
+    busy.finish_load()
+    busy.verify()
+
+
+@pytest.mark.parametrize("busy", [lower_levels_release], indirect=True)
 def test_a_busy_cluster_upgrades_and_rolls_back_until_its_levels_rise(busy):
-    site, old, new = busy.site, last_release(), binary()
+    site, old, new = busy.site, busy.old, binary()
     busy.await_progress()
     busy.roll(new, 1, 2)
     levels = higher_levels(site)
@@ -253,9 +267,10 @@ def test_a_busy_cluster_upgrades_and_rolls_back_until_its_levels_rise(busy):
     assert not higher_levels(site)
 
 
-def test_this_version_rebuilds_from_the_catalogue_of_the_last_release(busy):
+@pytest.mark.parametrize(("busy", "has_lower_levels"), [(last_release, False), (lower_levels_release, True)], indirect=["busy"])
+def test_this_version_rebuilds_from_the_catalogue_of_an_earlier_release(busy, has_lower_levels):
     for _ in range(2):
         busy.await_progress()
     busy.finish_load()
     busy.rebuild()
-    assert "strandline.metadata.version" in higher_levels(busy.site)
+    assert ("strandline.metadata.version" in higher_levels(busy.site)) == has_lower_levels

@@ -1,4 +1,4 @@
-"""A table of release 0.3.3 through an upgrade, a rollback and a raised feature level. STRANDLINE_OLD_BIN names its binary."""
+"""A table of release 0.3.3 through an upgrade, a rollback and a raised feature level."""
 
 import pytest
 
@@ -6,7 +6,7 @@ import spark
 import wire
 from checks import wait_until
 from kafka_tools import tool
-from releases import last_release
+from releases import lower_levels_release
 from s3_server import S3Server
 from strandline import Strandline
 from table_services import apache_catalog
@@ -17,7 +17,7 @@ pytestmark = [pytest.mark.long, pytest.mark.timeout(3600)]
 
 @pytest.mark.parametrize("loses_schema", [False, True])
 def test_table_keeps_its_columns_and_rows(loses_schema):
-    old = last_release()
+    old = lower_levels_release()
     with apache_catalog() as url:
         broker = Strandline(catalog_settings(url), S3Server.environment())
         broker.program = old
