@@ -1,24 +1,26 @@
 //! The commands that talk to a running cluster.
 //!
-//! `manage` and `records` use Kafka's APIs through `kafka`. The other commands store a request in
-//! the cluster and then only watch, so interrupting them is safe.
+//! `manage` and `records` use Kafka's APIs. The other commands store one of the `requests` in the
+//! cluster and then only watch, so interrupting them is safe.
 
-mod client;
+mod connect;
 mod cut;
+mod error;
 mod import;
-mod kafka;
 mod manage;
+mod offsets;
 mod options;
 mod records;
 mod replicas;
+mod requests;
 mod restore;
 mod session;
 mod status;
 mod text;
 mod undelete;
 
-pub(crate) use client::AdminError;
 pub(crate) use cut::cut;
+pub(crate) use error::AdminError;
 pub(crate) use import::{ImportOptions, import};
 pub(crate) use manage::acls::{AclsOptions, acls};
 pub(crate) use manage::cluster::{ClusterOptions, cluster};

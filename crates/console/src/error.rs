@@ -5,6 +5,7 @@ use std::time::Duration;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
+use strandline_client::Error;
 use strandline_node::text::printable;
 use strandline_wire::ErrorCode;
 
@@ -75,50 +76,61 @@ pub(crate) fn throttled(pause: Duration) -> ApiError {
     }
 }
 
-/// Fails unless Kafka's error code is 0.
+/// Fails unless Kafka's error code is 0. An unknown topic is final.
 pub(crate) fn check(subject: &str, code: i16, message: Option<&str>) -> Result<()> {
-    use ErrorCode as Code;
-    let code = Code::from_code(code).unwrap_or(Code::UnknownServerError);
-    let (kind, why) = match code {
-        Code::None => return Ok(()),
-        Code::TopicAuthorizationFailed
-        | Code::GroupAuthorizationFailed
-        | Code::ClusterAuthorizationFailed => {
-            (ErrorKind::Denied, Some("the ACLs do not allow this"))
+    strandline_client::check(subject, code, message).map_err(|it| match it.code() {
+        Some(ErrorCode::UnknownTopicOrPartition | ErrorCode::UnknownTopicId) => {
+            ErrorKind::NotFound.with(format!("{subject}: it does not exist"))
         }
-        Code::UnknownTopicOrPartition | Code::UnknownTopicId | Code::GroupIdNotFound => {
-            (ErrorKind::NotFound, Some("it does not exist"))
-        }
-        Code::TopicAlreadyExists => (ErrorKind::Conflict, Some("it already exists")),
-        Code::NonEmptyGroup
-        | Code::UnknownMemberId
-        | Code::RebalanceInProgress
-        | Code::IllegalGeneration => (
-            ErrorKind::Conflict,
-            Some("it has active members: stop them first"),
-        ),
-        Code::ThrottlingQuotaExceeded => (
-            ErrorKind::Busy,
-            Some("the quota for new and deleted partitions is used up"),
-        ),
-        Code::RequestTimedOut | Code::NotController => (
-            ErrorKind::Unavailable,
-            Some("the cluster did not respond in time, and may still complete the request"),
-        ),
-        _ if code.is_retriable() || code == Code::UnknownServerError => {
-            (ErrorKind::Unavailable, message)
-        }
-        _ => (ErrorKind::Invalid, message),
-    };
-    Err(kind.with(match why.filter(|it| !it.is_empty()) {
-        Some(why) => format!("{subject}: {why}"),
-        None => format!("{subject}: the broker responded with {code:?}"),
-    }))
+        _ => it.into(),
+    })
 }
 
 impl ApiError {
     pub(crate) fn is_retriable(&self) -> bool {
         matches!(self.error, ErrorKind::Busy | ErrorKind::Unavailable)
+    }
+}
+
+impl From<Error> for ApiError {
+    fn from(error: Error) -> Self {
+        use ErrorCode as Code;
+        let (kind, hint) = match (error.code(), &error) {
+            (_, Error::Throttled(pause)) => return throttled(*pause),
+            (_, Error::Missing(_)) | (Some(Code::GroupIdNotFound), _) => (ErrorKind::NotFound, ""),
+            (
+                Some(
+                    Code::TopicAuthorizationFailed
+                    | Code::GroupAuthorizationFailed
+                    | Code::ClusterAuthorizationFailed,
+                ),
+                _,
+            ) => (ErrorKind::Denied, ""),
+            (
+                Some(
+                    Code::TopicAlreadyExists
+                    | Code::NonEmptyGroup
+                    | Code::UnknownMemberId
+                    | Code::RebalanceInProgress
+                    | Code::IllegalGeneration,
+                ),
+                _,
+            ) => (ErrorKind::Conflict, ""),
+            (Some(Code::ThrottlingQuotaExceeded), _) => (
+                ErrorKind::Busy,
+                "; the quota for new and deleted partitions is used up",
+            ),
+            (Some(Code::RequestTimedOut | Code::NotController), _) => (
+                ErrorKind::Unavailable,
+                "; the cluster did not respond in time, and may still complete the request",
+            ),
+            (Some(Code::UnknownServerError) | None, Error::Code { .. }) => {
+                (ErrorKind::Unavailable, "")
+            }
+            _ if error.is_retriable() => (ErrorKind::Unavailable, ""),
+            _ => (ErrorKind::Invalid, ""),
+        };
+        kind.with(format!("{error}{hint}"))
     }
 }
 

@@ -1,5 +1,4 @@
 //! Sends Kafka requests as the caller, so that the brokers' handlers apply ACLs, quotas and auditing.
 
 pub(crate) mod client;
-pub(crate) mod group;
 pub(crate) mod partitions;

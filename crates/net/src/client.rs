@@ -50,7 +50,7 @@ pub struct BrokerClient {
     /// `None` for a plain listener.
     tls: Option<Tls>,
     /// `None` for a listener without SASL.
-    login: Option<NodeLogin>,
+    login: Option<Arc<NodeLogin>>,
     /// The cluster id and node id of the broker that must respond at the address.
     node: Option<(String, i32)>,
     clock: Clock,
@@ -74,7 +74,7 @@ impl BrokerClient {
             port,
             client_id,
             tls: tls.map(Tls::Node),
-            login,
+            login: login.map(Arc::new),
             node: None,
             clock,
             last_id: AtomicI32::new(0),
@@ -82,10 +82,14 @@ impl BrokerClient {
         }
     }
 
-    /// Uses the certificates of a command instead of those of a node.
+    /// Uses the certificates and the login of a client instead of those of a node.
     #[must_use]
-    pub fn with_client_tls(mut self, tls: Option<ClientTls>) -> Self {
-        self.tls = tls.map(Tls::Command);
+    pub fn with_client_security(
+        mut self,
+        tls: Option<ClientTls>,
+        login: Option<Arc<NodeLogin>>,
+    ) -> Self {
+        (self.tls, self.login) = (tls.map(Tls::Command), login);
         self
     }
 

@@ -2,17 +2,19 @@
 
 use strandline_node::history_messages::{KeptCut, Request, TakenCut};
 
-use crate::admin::client::AdminError;
+use crate::admin::connect::with_router;
+use crate::admin::error::AdminError;
 use crate::admin::options::CutOptions;
-use crate::admin::session::{output, with_client};
+use crate::admin::requests;
+use crate::admin::session::output;
 use crate::exit::Output;
 use crate::progress::{size, time};
 
 /// Takes a cut, lists the kept cuts, or removes one of them.
 pub(crate) fn cut(options: &CutOptions) -> Result<Output, AdminError> {
-    with_client(&options.connect, async |client| {
+    with_router(&options.connect, async |router| {
         if let Some(number) = options.purge {
-            client.history::<()>(&Request::PurgeCut(number)).await?;
+            requests::history::<()>(router, &Request::PurgeCut(number)).await?;
             let text = format!("cut {number} is removed: the next sweep deletes its objects");
             return output(
                 &options.connect,
@@ -22,10 +24,10 @@ pub(crate) fn cut(options: &CutOptions) -> Result<Output, AdminError> {
             );
         }
         if options.list {
-            let kept: Vec<KeptCut> = client.history(&Request::ListKeptCuts).await?;
+            let kept: Vec<KeptCut> = requests::history(router, &Request::ListKeptCuts).await?;
             return output(&options.connect, &kept, list(&kept), false);
         }
-        let taken: TakenCut = client.history(&Request::TakeCut).await?;
+        let taken: TakenCut = requests::history(router, &Request::TakeCut).await?;
         let mut text = format!(
             "cut {} has everything that was acknowledged before {}",
             taken.number,

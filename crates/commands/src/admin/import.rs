@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
+use strandline_client::Router;
 use strandline_config::HostPort;
 use strandline_env::Clock;
 use strandline_metadata::SourceAccess;
@@ -14,9 +15,12 @@ use strandline_node::import_messages::{Command, Promote, Report, Start, State};
 use strandline_node::text::setting;
 use strandline_security::PortableClient;
 
-use crate::admin::client::{AdminError, Client, client_config};
+use crate::admin::connect::client_config;
+use crate::admin::connect::with_router;
+use crate::admin::error::AdminError;
 use crate::admin::options::{ConnectOptions, address};
-use crate::admin::session::{output, show, with_client};
+use crate::admin::requests;
+use crate::admin::session::{output, show};
 use crate::exit::Output;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -110,14 +114,14 @@ struct PromoteOptions {
 }
 
 pub(crate) fn import(options: &ImportOptions) -> Result<Output, AdminError> {
-    with_client(&options.connect, async |client| {
+    with_router(&options.connect, async |router| {
         let report = match &options.action {
-            Action::Plan(it) => ask(client, Command::Plan(it.request()?)).await?,
-            Action::Start(it) => ask(client, Command::Start(it.request()?)).await?,
-            Action::Status { wait: false, .. } => ask(client, Command::Status).await?,
-            Action::Status { timeout, .. } => wait(client, timeout.unwrap_or(u64::MAX)).await?,
-            Action::Promote(it) => promote(client, it).await?,
-            Action::Cancel { topics } => ask(client, Command::Cancel(topics.clone())).await?,
+            Action::Plan(it) => ask(router, Command::Plan(it.request()?)).await?,
+            Action::Start(it) => ask(router, Command::Start(it.request()?)).await?,
+            Action::Status { wait: false, .. } => ask(router, Command::Status).await?,
+            Action::Status { timeout, .. } => wait(router, timeout.unwrap_or(u64::MAX)).await?,
+            Action::Promote(it) => promote(router, it).await?,
+            Action::Cancel { topics } => ask(router, Command::Cancel(topics.clone())).await?,
         };
         let outcome = match (&options.action, report.is_applied) {
             (Action::Plan(_), _) => "this is a plan: nothing was changed",
@@ -165,14 +169,18 @@ impl StartOptions {
     }
 }
 
-async fn ask(client: &Client, command: Command) -> Result<Report, AdminError> {
-    Box::pin(client.history(&Request::Import(Box::new(command)))).await
+async fn ask(router: &Router, command: Command) -> Result<Report, AdminError> {
+    Ok(Box::pin(requests::history(
+        router,
+        &Request::Import(Box::new(command)),
+    ))
+    .await?)
 }
 
-async fn wait(client: &Client, seconds: u64) -> Result<Report, AdminError> {
+async fn wait(router: &Router, seconds: u64) -> Result<Report, AdminError> {
     let mut polls = Polls::new(seconds);
     loop {
-        let mut report = ask(client, Command::Status).await?;
+        let mut report = ask(router, Command::Status).await?;
         if report.source.is_none() {
             report
                 .problems
@@ -191,7 +199,7 @@ async fn wait(client: &Client, seconds: u64) -> Result<Report, AdminError> {
     }
 }
 
-async fn promote(client: &Client, options: &PromoteOptions) -> Result<Report, AdminError> {
+async fn promote(router: &Router, options: &PromoteOptions) -> Result<Report, AdminError> {
     let mut request = Promote {
         topics: options.topics.clone(),
         ends: None,
@@ -201,7 +209,7 @@ async fn promote(client: &Client, options: &PromoteOptions) -> Result<Report, Ad
     let (mut polls, mut ends, mut writing) = (Polls::new(options.timeout), None, Vec::new());
     let mut quiet_since = polls.clock.instant();
     loop {
-        let mut report = ask(client, Command::Promote(request.clone())).await?;
+        let mut report = ask(router, Command::Promote(request.clone())).await?;
         if report.is_applied || report.has(State::Stopped) {
             return Ok(report);
         }

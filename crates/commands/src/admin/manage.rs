@@ -3,8 +3,6 @@
 pub(super) mod acls;
 pub(super) mod cluster;
 pub(super) mod configs;
-mod group_offsets;
-mod group_state;
 pub(super) mod groups;
 mod listing;
 mod repair_table;

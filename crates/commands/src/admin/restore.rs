@@ -5,9 +5,11 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 use strandline_node::history_messages::{Request, Waiting};
 
-use crate::admin::client::AdminError;
+use crate::admin::connect::with_router;
+use crate::admin::error::AdminError;
 use crate::admin::options::RestoreOptions;
-use crate::admin::session::{output, watch, with_client};
+use crate::admin::requests;
+use crate::admin::session::{output, watch};
 use crate::admin::status::Status;
 use crate::exit::Output;
 use crate::progress::{count, time};
@@ -93,10 +95,9 @@ impl Status for RestoreStatus {
 
 /// Lets the waiting partitions continue from the bucket, or only lists them.
 pub(crate) fn restore(options: &RestoreOptions) -> Result<Output, AdminError> {
-    with_client(&options.connect, async |client| {
+    with_router(&options.connect, async |router| {
         let query = async || {
-            client
-                .history(&Request::ListWaiting)
+            requests::history(router, &Request::ListWaiting)
                 .await
                 .map(RestoreStatus::of)
         };
@@ -109,11 +110,13 @@ pub(crate) fn restore(options: &RestoreOptions) -> Result<Output, AdminError> {
                 false,
             );
         }
-        client
-            .history::<()>(&Request::Restore {
+        requests::history::<()>(
+            router,
+            &Request::Restore {
                 accepts_loss: options.accept_loss,
-            })
-            .await?;
+            },
+        )
+        .await?;
         let status = watch(query, (!options.wait.no_wait).then_some(&options.wait)).await?;
         let text = match (status.partitions.is_empty(), before.partitions.len()) {
             (true, restored @ 1..) => format!(

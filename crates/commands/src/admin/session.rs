@@ -1,13 +1,14 @@
-//! Runs a command against the cluster, shows its progress, and formats its result.
+//! Shows a command's progress, and formats its result.
 
 use std::io::Write;
 use std::time::Duration;
 
 use serde::Serialize;
+use strandline_client::Error;
 use strandline_env::Clock;
 use strandline_node::text::printable;
 
-use crate::admin::client::{AdminError, Client};
+use crate::admin::error::AdminError;
 use crate::admin::options::{ConnectOptions, WaitOptions};
 use crate::admin::status::Status;
 use crate::exit::Output;
@@ -17,18 +18,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Minimum interval between progress lines, unless the reasons for waiting change.
 const LINE_INTERVAL: Duration = Duration::from_secs(2);
 
-pub(super) fn with_client(
-    options: &ConnectOptions,
-    command: impl AsyncFnOnce(&Client) -> Result<Output, AdminError>,
-) -> Result<Output, AdminError> {
-    let client = Client::new(options)?;
-    let mut runtime = tokio::runtime::Builder::new_current_thread();
-    runtime.enable_all().build()?.block_on(command(&client))
-}
-
 /// Returns the status. With `wait`, it first shows the progress until the work or the timeout ends.
 pub(super) async fn watch<S: Status>(
-    query: impl AsyncFn() -> Result<S, AdminError>,
+    query: impl AsyncFn() -> Result<S, Error>,
     wait: Option<&WaitOptions>,
 ) -> Result<S, AdminError> {
     let clock = Clock::system();

@@ -1,10 +1,13 @@
 //! The `strandline undelete` command.
 
+use strandline_client::Router;
 use strandline_node::history_messages::{Cause, Request, Undoable};
 
-use crate::admin::client::{AdminError, Client};
+use crate::admin::connect::with_router;
+use crate::admin::error::AdminError;
 use crate::admin::options::UndeleteOptions;
-use crate::admin::session::{output, with_client};
+use crate::admin::requests;
+use crate::admin::session::output;
 use crate::exit::Output;
 use crate::progress::time;
 
@@ -13,10 +16,9 @@ const MAX_PARTITIONS: usize = 8;
 
 /// Lists, restores or purges what the undo window keeps.
 pub(crate) fn undelete(options: &UndeleteOptions) -> Result<Output, AdminError> {
-    with_client(&options.connect, async |client| {
-        let mut entries: Vec<Undoable> = client
-            .history(&Request::ListUndo(options.topic.clone()))
-            .await?;
+    with_router(&options.connect, async |router| {
+        let mut entries: Vec<Undoable> =
+            requests::history(router, &Request::ListUndo(options.topic.clone())).await?;
         let named = entries.clone();
         entries.retain(|it| {
             options
@@ -44,7 +46,7 @@ pub(crate) fn undelete(options: &UndeleteOptions) -> Result<Output, AdminError> 
             [entry] => output(
                 &options.connect,
                 entry,
-                change(client, options, entry).await?,
+                change(router, options, entry).await?,
                 false,
             ),
             _ => Err(AdminError::Refused(format!(
@@ -66,13 +68,13 @@ fn nothing(options: &UndeleteOptions) -> String {
 }
 
 async fn change(
-    client: &Client,
+    router: &Router,
     options: &UndeleteOptions,
     entry: &Undoable,
 ) -> Result<String, AdminError> {
     let (key, topic) = (entry.key, &entry.topic);
     if options.purge {
-        client.history::<()>(&Request::Purge(key)).await?;
+        requests::history::<()>(router, &Request::Purge(key)).await?;
         return Ok(format!(
             "the kept records of topic {topic} are being deleted from the bucket"
         ));
@@ -83,12 +85,14 @@ async fn change(
             "these records can only return to topic {topic}: leave out --as"
         )));
     }
-    client
-        .history::<()>(&Request::Undo {
+    requests::history::<()>(
+        router,
+        &Request::Undo {
             key,
             name: name.clone(),
-        })
-        .await?;
+        },
+    )
+    .await?;
     let offsets = offsets(entry);
     Ok(match entry.cause {
         Cause::LoweredRetention if has_no_records(entry) => format!(

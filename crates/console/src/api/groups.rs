@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 
 use axum::response::Response;
 use futures::future::join_all;
+use strandline_client::groups::{Group as GroupState, GroupType};
+use strandline_security::short_name;
 use strandline_types::AclOperation::{Describe, Read};
 use strandline_types::{Offset, Resource};
 
@@ -11,8 +13,9 @@ use crate::api::call::Call;
 use crate::api::paging::{self, MAX_ROWS};
 use crate::backend::{GroupLag, TopicLag};
 use crate::error::{ErrorKind, Result, json};
-use crate::kafka::group::GroupState;
-use crate::model::groups::{Group, GroupDetail, GroupList, GroupQuery, LagSample, Position};
+use crate::model::groups::{
+    Group, GroupDetail, GroupList, GroupQuery, LagSample, Member, Position,
+};
 use crate::model::lists::{ListQuery, Sort};
 use crate::reports::lag_history::catch_up_ms;
 use crate::reports::messages::Question;
@@ -91,18 +94,14 @@ pub(super) async fn get_group(call: Call) -> Result<Response> {
     let query: GroupQuery = call.query()?;
     let (name, overview) = (&query.name, &call.console.overview);
     call.require(Describe, Resource::group(name))?;
-    let mut state = GroupState::read(&call.client, name).await?;
-    let mut positions = Vec::from_iter(
-        state
-            .positions
-            .into_values()
-            .filter(|it| call.may_see(&it.topic)),
-    );
-    add_lag(&call, &mut positions, state.is_share).await;
+    let state = read(&call, name).await?;
+    let (is_share, mut positions) = (state.kind == GroupType::Share, positions(&state));
+    positions.retain(|it| call.may_see(&it.topic));
+    add_lag(&call, &mut positions, is_share).await;
     let committed = positions.iter().filter(|it| it.is_started);
     let total = TopicLag::total(committed.clone().map(|it| (it.lag, it.lag_ms)));
     let group = row(
-        (name, state.is_share, &state.state, state.members.len()),
+        (name, is_share, &state.state, state.members.len()),
         committed.map(|it| &*it.topic).collect(),
         total,
     );
@@ -121,9 +120,14 @@ pub(super) async fn get_group(call: Call) -> Result<Response> {
         lag_ms: group.lag_ms,
     });
     let (partitions, paging) = paging::page(positions.into_iter(), query.page, query.page_size)?;
-    state.members.truncate(MAX_ROWS);
+    let members = state.members.iter().take(MAX_ROWS).map(|it| Member {
+        id: short_name(&it.member).to_owned(),
+        client_id: short_name(&it.client).to_owned(),
+        host: short_name(&it.host).to_owned(),
+        partitions: it.assignment.values().map(|it| it.len()).sum(),
+    });
     Ok(json(&GroupDetail {
-        members: state.members,
+        members: members.collect(),
         partitions: partitions.collect(),
         catch_up_ms: catch_up_ms(&history),
         may_reset: call.may_change(Read, Resource::group(name)),
@@ -131,6 +135,35 @@ pub(super) async fn get_group(call: Call) -> Result<Response> {
         paging,
         history,
     }))
+}
+
+/// Reads a group that must exist.
+pub(super) async fn read(call: &Call, name: &str) -> Result<GroupState> {
+    let group = Some(GroupState::read(&call.client, name).await?).filter(GroupState::exists);
+    group.ok_or_else(|| ErrorKind::NotFound.with(format!("group {name} does not exist")))
+}
+
+/// Returns the partitions that have an offset or a member. Only a share group's have their lag.
+fn positions(group: &GroupState) -> Vec<Position> {
+    let mut all = Vec::new();
+    for (topic, partitions) in group.partitions() {
+        for (partition, readers) in partitions {
+            let progress = group.progress_in(&topic, partition);
+            let owner = readers.last().filter(|_| group.kind != GroupType::Share);
+            all.push(Position {
+                topic: topic.clone(),
+                partition,
+                offset: progress.and_then(|it| it.offset),
+                end: None,
+                lag: progress.and_then(|it| it.share_lag),
+                lag_ms: None,
+                client_id: owner.map(|it| short_name(&it.client).to_owned()),
+                members: readers.len(),
+                is_started: progress.is_some(),
+            });
+        }
+    }
+    all
 }
 
 fn row(

@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
+use strandline_client::only;
 use strandline_node::cursor::Cursor;
 use strandline_types::{AclOperation, Offset};
 
 use crate::api::call::{Call, done};
 use crate::api::paging;
 use crate::error::{ErrorKind, Result, json};
-use crate::kafka::client::only;
 use crate::kafka::partitions::Partitions;
 use crate::model::messages::{Message, ScanQuery};
 use crate::scan::export::Export;

@@ -5,28 +5,21 @@ use std::sync::Arc;
 
 use axum::response::Response;
 use serde_json::json;
+use strandline_client::group_offsets::{self, ByTopic};
+use strandline_client::groups::{Group, GroupType};
+use strandline_client::worst;
 use strandline_security::AuditEvent;
 use strandline_types::AclOperation::{self, Describe, Read};
 use strandline_types::Resource;
-use strandline_wire::messages::alter_share_group_offsets_request::{
-    AlterShareGroupOffsetsRequestPartition, AlterShareGroupOffsetsRequestTopic,
-};
-use strandline_wire::messages::offset_commit_request::{
-    OffsetCommitRequestPartition, OffsetCommitRequestTopic,
-};
-use strandline_wire::messages::{AlterShareGroupOffsetsRequest, OffsetCommitRequest};
 
 use crate::api::call::{Call, done};
-use crate::error::{ErrorKind, Result, check, json};
-use crate::kafka::client::string;
-use crate::kafka::group::GroupState;
+use crate::api::groups;
+use crate::error::{ApiError, ErrorKind, Result, json};
 use crate::kafka::partitions::Partitions;
 use crate::model::groups::{Move, NewOffsets, ReplayPreview, ReplayQuery};
 use crate::scan::range;
 
 const MAX_PARTITIONS: usize = 5000;
-
-type ByTopic = BTreeMap<String, BTreeMap<i32, i64>>;
 
 /// Shows the offsets from which a group would replay.
 #[cfg_attr(test, utoipa::path(
@@ -38,20 +31,14 @@ pub(super) async fn preview_replay(call: Call) -> Result<Response> {
     let query: ReplayQuery = call.query()?;
     call.require(Describe, Resource::group(&query.name))?;
     let from = range::position("from", &query.from, call.now_ms())?;
-    let group = GroupState::read(&call.client, &query.name).await?;
-    let mut topics = match &query.topic {
+    let group = groups::read(&call, &query.name).await?;
+    let topics = match &query.topic {
         Some(topic) => vec![topic],
         None if query.partitions.is_some() => {
             return Err(ErrorKind::Invalid.with("partitions needs a topic"));
         }
-        None => group
-            .positions
-            .values()
-            .filter(|it| it.is_started)
-            .map(|it| &it.topic)
-            .collect(),
+        None => group.progress.keys().collect(),
     };
-    topics.dedup();
     if topics.is_empty() {
         return Err(ErrorKind::Invalid.with("the group has no offsets: name a topic"));
     }
@@ -73,10 +60,7 @@ pub(super) async fn preview_replay(call: Call) -> Result<Response> {
             .into_iter()
             .zip(bounds)
         {
-            let old_offset = group
-                .positions
-                .get(&(topic.clone(), it.index))
-                .and_then(|it| it.offset);
+            let old_offset = group.progress_in(topic, it.index).and_then(|it| it.offset);
             let change = old_offset.map_or(0, |old| new_offset - old.clamp(it.start, it.end));
             preview.repeated += (-change).max(0);
             preview.skipped += change.max(0);
@@ -103,66 +87,27 @@ pub(super) async fn set_offsets(call: Call) -> Result<Response> {
     let new: NewOffsets = call.json()?;
     call.require(Read, Resource::group(&new.name))?;
     let offsets = checked(&call, &new).await?;
-    let group = GroupState::read(&call.client, &new.name).await?;
-    match group.is_share {
-        true => set_starts(&call, &group, &new.name, offsets).await?,
-        false => commit(&call, &group, &new, offsets).await?,
+    let group = groups::read(&call, &new.name).await?;
+    match group.kind {
+        GroupType::Share => group_offsets::set_starts(&call.client, &new.name, &offsets).await?,
+        _ => commit(&call, &group, &new, &offsets).await?,
     }
     Ok(done())
 }
 
-async fn set_starts(call: &Call, group: &GroupState, name: &str, offsets: ByTopic) -> Result<()> {
-    let mut request = AlterShareGroupOffsetsRequest::default().with_group_id(string(name).into());
-    for (name, offsets) in offsets {
-        let partitions = offsets.into_iter().map(|(index, offset)| {
-            AlterShareGroupOffsetsRequestPartition::default()
-                .with_partition_index(index)
-                .with_start_offset(offset)
-        });
-        let topic =
-            AlterShareGroupOffsetsRequestTopic::default().with_topic_name(string(&name).into());
-        request
-            .topics
-            .push(topic.with_partitions(partitions.collect()));
-    }
-    let response = call.client.send(group.coordinator, 0, &request).await?;
-    let title = format!("group {name}");
-    check(
-        &title,
-        response.error_code,
-        response.error_message.as_deref(),
-    )?;
-    let mut results = response.responses.iter().flat_map(|it| &it.partitions);
-    results.try_for_each(|it| check(&title, it.error_code, it.error_message.as_deref()))
-}
-
-async fn commit(call: &Call, group: &GroupState, new: &NewOffsets, offsets: ByTopic) -> Result<()> {
-    let mut request = OffsetCommitRequest::default().with_group_id(string(&new.name).into());
-    for (name, offsets) in offsets {
-        let partitions = offsets.into_iter().map(|(index, offset)| {
-            OffsetCommitRequestPartition::default()
-                .with_partition_index(index)
-                .with_committed_offset(offset)
-        });
-        let topic = OffsetCommitRequestTopic::default().with_name(string(&name).into());
-        request
-            .topics
-            .push(topic.with_partitions(partitions.collect()));
-    }
-    let title = format!("group {}", new.name);
-    let response = call.client.send(group.coordinator, 8, &request).await;
-    let mut results = BTreeMap::new();
-    for topic in response.iter().flat_map(|it| &it.topics) {
-        results.extend(topic.partitions.iter().map(|it| {
-            (
-                (topic.name.as_str(), it.partition_index),
-                check(&title, it.error_code, None),
-            )
-        }));
-    }
+async fn commit(
+    call: &Call,
+    group: &Group,
+    new: &NewOffsets,
+    offsets: &ByTopic<i64>,
+) -> Result<()> {
+    let results = group_offsets::commit(&call.client, &new.name, offsets).await;
     // Kafka's handler does not audit commits, because consumers send them all the time.
     for it in &new.offsets {
-        let (event, result) = match results.get(&(&it.topic, it.partition)) {
+        let found = results
+            .iter()
+            .find_map(|all| all.get(&it.topic)?.get(&it.partition));
+        let (event, result) = match found.map(|it| it.clone().map_err(ApiError::from)) {
             Some(Ok(())) => (AuditEvent::Change, json!("success")),
             Some(Err(error)) if !error.is_retriable() => {
                 (AuditEvent::FailedChange, json!(error.error))
@@ -170,17 +115,18 @@ async fn commit(call: &Call, group: &GroupState, new: &NewOffsets, offsets: ByTo
             _ => (AuditEvent::Change, json!("unknown")),
         };
         call.client.node.audit.record(event, call.client.caller.actor(), || {
-            let old = group.positions.get(&(it.topic.clone(), it.partition)).and_then(|it| it.offset);
+            let old = group.progress_in(&it.topic, it.partition).and_then(|it| it.offset);
             let target = json!({"group": new.name, "topic": it.topic, "partition": it.partition, "old_offset": old, "offset": it.offset});
             json!({"api": "OffsetCommit", "target": target, "result": result})
         });
     }
-    results.into_values().collect::<Result<()>>()?;
-    response.map(drop)
+    Ok(worst(
+        results?.into_values().flat_map(BTreeMap::into_values),
+    )?)
 }
 
 /// Checks all partitions first, so that a mistake in one changes none.
-async fn checked(call: &Call, new: &NewOffsets) -> Result<ByTopic> {
+async fn checked(call: &Call, new: &NewOffsets) -> Result<ByTopic<i64>> {
     check_count(new.offsets.len())?;
     let mut by_topic = ByTopic::new();
     for it in &new.offsets {

@@ -1,6 +1,7 @@
 //! Reads and changes a topic's settings. A change that removes records needs a confirmation.
 
 use axum::response::Response;
+use strandline_client::{Client, To, only, string};
 use strandline_config::TopicConfig;
 use strandline_metadata::TopicImage;
 use strandline_node::text::setting;
@@ -14,7 +15,6 @@ use strandline_wire::messages::{DescribeConfigsRequest, IncrementalAlterConfigsR
 use crate::api::call::Call;
 use crate::api::topic_rows;
 use crate::error::{ErrorKind, Result, check, json, unavailable};
-use crate::kafka::client::{only, string};
 use crate::model::topics::{Removal, Setting, SettingsChange, SettingsEffect, Source};
 use crate::reports::messages::{Limits, Question};
 
@@ -35,12 +35,7 @@ pub(super) async fn get_settings(call: Call) -> Result<Response> {
     let request = DescribeConfigsRequest::default()
         .with_include_documentation(true)
         .with_resources(vec![resource]);
-    let result = only(
-        call.client
-            .send(call.client.node.id, 4, &request)
-            .await?
-            .results,
-    )?;
+    let result = only(call.client.send(To::Any, &request).await?.results)?;
     check(
         &format!("topic {name}"),
         result.error_code,
@@ -113,12 +108,7 @@ pub(super) async fn change_settings(call: Call) -> Result<Response> {
     let request = IncrementalAlterConfigsRequest::default()
         .with_resources(vec![resource])
         .with_validate_only(is_dry_run || is_refused);
-    let it = only(
-        call.client
-            .send(call.client.node.id, 1, &request)
-            .await?
-            .responses,
-    )?;
+    let it = only(call.client.send(To::Any, &request).await?.responses)?;
     check(
         &format!("topic {}", topic.name()),
         it.error_code,

@@ -1,6 +1,7 @@
 //! Lists, describes, creates, grows and deletes topics.
 
 use axum::response::Response;
+use strandline_client::{CONTROLLER_TIMEOUT_MS, Client, Terms, To, only, string};
 use strandline_types::AclOperation::{
     Alter, AlterConfigs, Delete, Describe, DescribeConfigs, Read,
 };
@@ -16,7 +17,6 @@ use crate::api::call::{Call, done};
 use crate::api::topic_rows::{self, TopicRows};
 use crate::api::{paging, settings};
 use crate::error::{ErrorKind, Result, check, json};
-use crate::kafka::client::{TIMEOUT_MS, only, string};
 use crate::model::lists::{ListQuery, PageQuery};
 use crate::model::topics::{
     DeleteQuery, NewTopic, Partition, PartitionCount, TopicDetail, TopicList, TopicRights,
@@ -113,14 +113,9 @@ pub(super) async fn create_topic(call: Call) -> Result<Response> {
         );
     }
     let request = CreateTopicsRequest::default()
-        .with_timeout_ms(TIMEOUT_MS)
+        .with_timeout_ms(CONTROLLER_TIMEOUT_MS)
         .with_topics(vec![topic]);
-    let it = only(
-        call.client
-            .send(call.client.node.id, 7, &request)
-            .await?
-            .topics,
-    )?;
+    let it = only(call.client.send(To::Any, &request).await?.topics)?;
     check(
         &format!("topic {}", new.name),
         it.error_code,
@@ -144,14 +139,9 @@ pub(super) async fn add_partitions(call: Call) -> Result<Response> {
         .with_count(count.partitions)
         .with_assignments(None);
     let request = CreatePartitionsRequest::default()
-        .with_timeout_ms(TIMEOUT_MS)
+        .with_timeout_ms(CONTROLLER_TIMEOUT_MS)
         .with_topics(vec![topic]);
-    let it = only(
-        call.client
-            .send(call.client.node.id, 3, &request)
-            .await?
-            .results,
-    )?;
+    let it = only(call.client.send(To::Any, &request).await?.results)?;
     check(
         &format!("topic {name}"),
         it.error_code,
@@ -182,14 +172,13 @@ pub(super) async fn delete_topic(call: Call) -> Result<Response> {
         .with_name(None)
         .with_topic_id(id.0);
     let request = DeleteTopicsRequest::default()
-        .with_timeout_ms(TIMEOUT_MS)
+        .with_timeout_ms(CONTROLLER_TIMEOUT_MS)
         .with_topics(vec![topic]);
-    let it = only(
-        call.client
-            .send(call.client.node.id, 6, &request)
-            .await?
-            .responses,
-    )?;
+    let terms = Terms {
+        has_topic_ids: true,
+        ..Terms::default()
+    };
+    let it = only(call.client.call(To::Any, &request, terms).await?.responses)?;
     check(
         &format!("topic {name}"),
         it.error_code,

@@ -2,6 +2,7 @@
 
 use axum::response::Response;
 use serde::de::DeserializeOwned;
+use strandline_client::{Client, To};
 use strandline_node::history_messages::{Cause, HISTORY_TAG, Refusal, Request, Undoable};
 use strandline_wire::messages::CreateTopicsRequest;
 
@@ -92,7 +93,7 @@ async fn send<T: DeserializeOwned>(call: &Call, request: &Request) -> Result<T> 
     let field = serde_json::to_vec(request).map_err(unavailable)?;
     let request =
         CreateTopicsRequest::default().with_unknown_tagged_field(HISTORY_TAG, field.into());
-    let mut response = call.client.send(call.client.node.id, 7, &request).await?;
+    let mut response = call.client.send(To::Any, &request).await?;
     let field = response
         .unknown_tagged_fields
         .remove(&HISTORY_TAG)

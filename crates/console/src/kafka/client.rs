@@ -1,27 +1,25 @@
-//! Encodes a request, and has a broker execute it.
+//! Routes a request with this broker's metadata, and has a broker execute it.
 //!
-//! **Retries**: a request is repeated here only if it has not run. Reads use [`Retry`].
+//! **Retries**: a request is repeated here only if it has not run.
 
-use std::time::{Duration, Instant};
+use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
+use strandline_client::{Call, Error, Result, Terms, To, versions};
+use strandline_coordinator::partition_for_key;
 use strandline_env::Clock;
-use strandline_types::BrokerId;
-use strandline_wire::{Request, StrBytes, decode_response, encode_request};
+use strandline_node::features;
+use strandline_types::{BrokerId, CONSUMER_OFFSETS_TOPIC};
+use strandline_wire::{Api, decode_response, encode_request};
 
 use crate::backend::{CallFailure, Caller, Node};
-use crate::error::{ApiError, ErrorKind, Result, unavailable};
 
 /// The client id of the console's requests, for quotas and metrics.
 pub const CLIENT_ID: &str = "strandline-console";
-/// How long a change may wait for the controller.
-pub(crate) const TIMEOUT_MS: i32 = 10_000;
 /// A request waits out a shorter pause of its quota.
 pub(crate) const MAX_PAUSE: Duration = Duration::from_secs(1);
-/// This outlasts the failover of a broker that has vanished.
-const RETRY_TIME: Duration = Duration::from_secs(20);
-const BACKOFF: Duration = Duration::from_millis(100);
 
 #[derive(Clone)]
 pub(crate) struct Client {
@@ -29,70 +27,82 @@ pub(crate) struct Client {
     pub(crate) caller: Caller,
 }
 
-impl Client {
-    pub(crate) async fn send<R: Request>(
-        &self,
-        broker: BrokerId,
-        version: i16,
-        request: &R,
-    ) -> Result<R::Response> {
-        let frame = encode_request(version, 0, CLIENT_ID, request)
-            .map_err(|it| ErrorKind::Invalid.with(it.to_string()))?;
-        decode_response::<R>(version, self.execute(broker, frame.slice(4..)).await?)
-            .map_err(unavailable)
+impl strandline_client::Client for Client {
+    /// This outlasts the failover of a broker that has vanished.
+    const RETRY_TIME: Duration = Duration::from_secs(20);
+
+    fn clock(&self) -> &Clock {
+        &self.node.host.clock
     }
 
-    fn execute(&self, broker: BrokerId, frame: Bytes) -> BoxFuture<'_, Result<Bytes>> {
+    fn call<'a, R: Call>(
+        &'a self,
+        to: To<'a>,
+        request: &'a R,
+        terms: Terms,
+    ) -> BoxFuture<'a, Result<R::Response>> {
         Box::pin(async move {
-            let mut paused = Duration::ZERO;
-            loop {
-                match self
-                    .node
-                    .backend
-                    .execute(broker, &self.caller, frame.clone())
-                    .await
-                {
-                    Err(CallFailure::Throttled(ms))
-                        if paused + Duration::from_millis(ms) <= MAX_PAUSE =>
-                    {
-                        paused += Duration::from_millis(ms + 1);
-                        self.node
-                            .host
-                            .clock
-                            .sleep(Duration::from_millis(ms + 1))
-                            .await;
-                    }
-                    result => return Ok(result?),
-                }
-            }
+            let version = self.version(R::KEY, terms)?;
+            let frame = encode_request(version, 0, CLIENT_ID, request)
+                .map_err(|it| Error::Refused(it.to_string()))?;
+            let response = self.execute(self.find(to)?, frame.slice(4..)).await?;
+            decode_response::<R>(version, response).map_err(|it| Error::MaybeDone(it.to_string()))
         })
     }
-}
 
-/// The time since the first of consecutive failures.
-#[derive(Default)]
-pub(crate) struct Retry(Option<Instant>);
-
-impl Retry {
-    /// Waits before the next attempt, or returns the error if there should be none.
-    pub(crate) async fn after(&mut self, error: ApiError, clock: &Clock) -> Result<()> {
-        let since = *self.0.get_or_insert(clock.instant());
-        if !error.is_retriable() || clock.since(since) > RETRY_TIME {
-            return Err(error);
-        }
-        clock.sleep(BACKOFF).await;
-        Ok(())
+    fn leaders<'a>(&'a self, topic: &'a str) -> BoxFuture<'a, Result<Arc<[i32]>>> {
+        let image = self.node.metadata.image();
+        let leaders = image.topics().by_name(topic).map(|it| {
+            it.partitions()
+                .iter()
+                .map(|it| it.leader.map_or(-1, |id| id.0))
+                .collect()
+        });
+        Box::pin(async move { leaders.ok_or_else(|| Error::Missing(format!("topic {topic}"))) })
     }
 }
 
-pub(crate) fn string(text: &str) -> StrBytes {
-    StrBytes::from_string(text.to_owned())
-}
+impl Client {
+    fn version(&self, key: i16, terms: Terms) -> Result<i16> {
+        let ((api, range), image) = (versions::usable(key, terms)?, self.node.metadata.image());
+        // The coordinator may be too old for the request.
+        if api.api == Api::ShareGroupDescribe && features::require_share_groups(&image).is_err() {
+            return Err(Error::Unsupported(api.name));
+        }
+        Ok(*range.end())
+    }
 
-/// Returns the result of a request with one subject.
-pub(crate) fn only<T>(results: Vec<T>) -> Result<T> {
-    results
-        .into_iter()
-        .next()
-        .ok_or_else(|| unavailable("the broker's response is incomplete"))
+    fn find(&self, to: To<'_>) -> Result<BrokerId> {
+        match to {
+            To::Any | To::Controller => Ok(self.node.id),
+            To::Broker(..0) => Err(Error::NoLeader("a partition".to_owned())),
+            To::Broker(id) => Ok(BrokerId(id)),
+            To::Coordinator(name) => {
+                let (title, image) = (format!("group {name}"), self.node.metadata.image());
+                let topic = image.topics().by_name(CONSUMER_OFFSETS_TOPIC);
+                let topic = topic.ok_or_else(|| Error::Missing(title.clone()))?;
+                let index = partition_for_key(name, topic.partitions().len() as i32);
+                let leader = topic.partition(index).and_then(|it| it.leader);
+                leader.ok_or_else(|| Error::Unavailable(format!("{title} has no coordinator")))
+            }
+        }
+    }
+
+    async fn execute(&self, broker: BrokerId, frame: Bytes) -> Result<Bytes> {
+        let (Self { node, caller }, mut paused) = (self, Duration::ZERO);
+        loop {
+            let pause = match node.backend.execute(broker, caller, frame.clone()).await {
+                Ok(response) => return Ok(response),
+                Err(CallFailure::Unavailable(why)) => return Err(Error::MaybeDone(why)),
+                Err(CallFailure::Throttled(ms)) => Duration::from_millis(ms),
+            };
+            if paused + pause > MAX_PAUSE {
+                return Err(Error::Throttled(pause));
+            }
+            // The broker rounds the pause down.
+            let pause = pause + Duration::from_millis(1);
+            paused += pause;
+            node.host.clock.sleep(pause).await;
+        }
+    }
 }

@@ -1,24 +1,16 @@
 //! Reads offsets and records from the leaders of one topic.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::try_join_all;
+use strandline_client::partitions::{EARLIEST, EARLIEST_LOCAL, Fetch, LATEST, Lookup};
 use strandline_metadata::TopicImage;
 use strandline_node::text::position::Position;
 use strandline_types::{BrokerId, Offset};
-use strandline_wire::messages::fetch_request::{FetchPartition, FetchTopic};
 use strandline_wire::messages::fetch_response::PartitionData;
-use strandline_wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
-use strandline_wire::messages::{FetchRequest, ListOffsetsRequest};
 
-use crate::error::{ErrorKind, Result, check, throttled, unavailable};
-use crate::kafka::client::{Client, Retry, string};
-
-pub(crate) const LATEST: i64 = -1;
-pub(crate) const EARLIEST: i64 = -2;
-const EARLIEST_LOCAL: i64 = -4;
+use crate::error::{ErrorKind, Result, throttled, unavailable};
+use crate::kafka::client::Client;
 
 pub(crate) struct Partitions {
     pub(crate) client: Client,
@@ -120,52 +112,19 @@ impl Partitions {
             .collect())
     }
 
-    /// Returns one offset for each index, or -1 if no record has reached the timestamp.
+    /// Returns one offset for each of the sorted indexes, or -1 if no record has reached the timestamp.
     pub(crate) async fn list(&self, indexes: &[i32], timestamp: i64) -> Result<Vec<Offset>> {
-        let mut retry = Retry::default();
-        loop {
-            match Box::pin(self.list_once(indexes, timestamp)).await {
-                Err(error) => retry.after(error, &self.client.node.host.clock).await?,
-                found => return found,
-            }
-        }
+        let found = self.lookup(indexes).list(timestamp).await;
+        // The request has only the name, which may belong to a new topic.
+        self.current()?;
+        Ok(found?.into_values().collect())
     }
 
-    pub(crate) async fn list_once(&self, indexes: &[i32], timestamp: i64) -> Result<Vec<Offset>> {
-        let mut by_leader = BTreeMap::<_, Vec<_>>::new();
-        for &index in indexes {
-            by_leader
-                .entry(self.leader(index)?)
-                .or_default()
-                .push(index);
+    pub(crate) fn lookup<'a>(&'a self, indexes: &'a [i32]) -> Lookup<'a, Client> {
+        Lookup {
+            is_committed: self.is_committed,
+            ..Lookup::new(&self.client, self.topic.name(), indexes)
         }
-        let calls = by_leader.into_iter().map(|(leader, indexes)| async move {
-            let each = indexes.into_iter().map(|it| {
-                ListOffsetsPartition::default()
-                    .with_partition_index(it)
-                    .with_timestamp(timestamp)
-            });
-            let topic = ListOffsetsTopic::default()
-                .with_name(string(self.topic.name()).into())
-                .with_partitions(each.collect());
-            let request = ListOffsetsRequest::default()
-                .with_replica_id((-1).into())
-                .with_isolation_level(self.is_committed.into())
-                .with_topics(vec![topic]);
-            self.client.send(leader, 8, &request).await
-        });
-        let mut found = BTreeMap::new();
-        for it in try_join_all(calls)
-            .await?
-            .iter()
-            .flat_map(|it| &it.topics)
-            .flat_map(|it| &it.partitions)
-        {
-            self.check(it.partition_index, it.error_code)?;
-            found.insert(it.partition_index, it.offset);
-        }
-        let ordered: Option<_> = indexes.iter().map(|it| found.get(it).copied()).collect();
-        ordered.ok_or_else(|| unavailable("the broker's response is incomplete"))
     }
 
     pub(crate) async fn fetch(
@@ -175,23 +134,11 @@ impl Partitions {
         max_bytes: i32,
         wait_ms: i32,
     ) -> Result<Vec<PartitionData>> {
-        let each = from.iter().map(|&(index, offset)| {
-            FetchPartition::default()
-                .with_partition(index)
-                .with_fetch_offset(offset)
-                .with_partition_max_bytes(max_bytes)
-        });
-        let topic = FetchTopic::default()
-            .with_topic_id(self.topic.id().0)
-            .with_partitions(each.collect());
-        let request = FetchRequest::default()
-            .with_max_wait_ms(wait_ms)
-            .with_min_bytes(1)
-            .with_max_bytes(max_bytes)
-            .with_isolation_level(self.is_committed.into())
-            .with_topics(vec![topic]);
-        let response = Box::pin(self.client.send(leader, 13, &request)).await?;
-        check(&format!("broker {leader}"), response.error_code, None)?;
+        let mut fetch = Fetch::new(wait_ms, max_bytes, max_bytes, self.is_committed);
+        for &(index, offset) in from {
+            fetch.add((self.topic.name(), self.topic.id()), index, -1, offset);
+        }
+        let response = fetch.send(&self.client, leader.0).await?;
         if response.throttle_time_ms > 0 {
             return Err(throttled(Duration::from_millis(
                 response.throttle_time_ms.unsigned_abs().into(),
@@ -202,13 +149,5 @@ impl Partitions {
             .into_iter()
             .flat_map(|it| it.partitions)
             .collect())
-    }
-
-    /// A leader may learn of a partition later than this broker, so that error is retriable.
-    pub(crate) fn check(&self, index: i32, code: i16) -> Result<()> {
-        check(&self.title(index), code, None).map_err(|it| match it.error {
-            ErrorKind::NotFound => unavailable(it.message),
-            _ => it,
-        })
     }
 }

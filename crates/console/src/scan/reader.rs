@@ -6,6 +6,8 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use strandline_client::partitions::EARLIEST;
+use strandline_client::{Client as _, Retry, check, only};
 use strandline_node::cursor::Cursor;
 use strandline_records::Record;
 use strandline_schemas::Texts;
@@ -13,8 +15,8 @@ use strandline_wire::ErrorCode;
 use strandline_wire::messages::fetch_response::PartitionData;
 
 use crate::error::{ApiError, ErrorKind, Result, unavailable};
-use crate::kafka::client::{Retry, only};
-use crate::kafka::partitions::{EARLIEST, Partitions};
+use crate::kafka::client::Client;
+use crate::kafka::partitions::Partitions;
 use crate::scan::decoding::Decoding;
 use crate::scan::filter::Filter;
 use crate::scan::output::Output;
@@ -106,9 +108,12 @@ impl Reader {
         if error.error == ErrorKind::Busy {
             *retry = Retry::default();
         }
-        retry
-            .after(error, &self.output.console.node.host.clock)
-            .await
+        let clock = self.partitions.client.clock();
+        let pause = retry.next_pause(clock.instant(), Client::RETRY_TIME);
+        clock
+            .sleep(pause.filter(|_| error.is_retriable()).ok_or(error)?)
+            .await;
+        Ok(())
     }
 
     pub(crate) fn check_limits(&self) -> Result<()> {
@@ -127,7 +132,12 @@ impl Reader {
         if data.error_code == ErrorCode::OffsetOutOfRange.code() {
             return Ok(());
         }
-        self.partitions.check(data.partition_index, data.error_code)
+        // A leader may learn of a partition later than this broker, so an unknown one is retriable.
+        Ok(check(
+            &self.partitions.title(data.partition_index),
+            data.error_code,
+            None,
+        )?)
     }
 
     pub(crate) async fn decode(

@@ -5,13 +5,13 @@ use std::ops::ControlFlow;
 
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
+use strandline_client::partitions::{LATEST, Offsets};
 use strandline_node::cursor::Cursor;
 use strandline_records::Record;
 use strandline_schemas::Texts;
 use strandline_types::Offset;
 
-use crate::error::{Result, json_line};
-use crate::kafka::partitions::LATEST;
+use crate::error::{ApiError, Result, json_line};
 use crate::model::messages::{Event, Message};
 use crate::scan::merge::{Merge, Step};
 use crate::scan::preview::{self, PREVIEW_BYTES};
@@ -81,10 +81,14 @@ impl Search {
         let Reader {
             output, partitions, ..
         } = &self.reader;
-        let probe = Box::pin(partitions.list_once(&self.selection.indexes, LATEST)).await;
-        output.progress.lock().waiting = probe
-            .err()
-            .map(|it| format!("{}; you can select other partitions", it.message));
+        let lookup = partitions.lookup(&self.selection.indexes);
+        let probe = Box::pin(lookup.fill_once(LATEST, &mut Offsets::new())).await;
+        output.progress.lock().waiting = probe.err().map(|it| {
+            format!(
+                "{}; you can select other partitions",
+                ApiError::from(it).message
+            )
+        });
         let (parts, later) = self.selection.resolve(partitions).await?;
         output.progress.lock().total_offsets = range::count(&parts);
         if later > 0 {

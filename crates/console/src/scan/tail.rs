@@ -6,12 +6,12 @@ use std::time::Duration;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use parking_lot::Mutex;
+use strandline_client::Retry;
+use strandline_client::partitions::LATEST;
 use strandline_node::cursor::Cursor;
 use strandline_types::{BrokerId, Offset};
 
 use crate::error::{Result, json_line};
-use crate::kafka::client::Retry;
-use crate::kafka::partitions::LATEST;
 use crate::model::messages::Event;
 use crate::scan::reader::{FETCH_BYTES, Reader};
 use crate::scan::search::Matches;

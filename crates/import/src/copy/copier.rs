@@ -9,6 +9,7 @@ use futures::stream::FuturesUnordered;
 use parking_lot::Mutex;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;
+use strandline_client::partitions::Route;
 use strandline_hosting::Partition;
 use strandline_log::Log;
 use strandline_metadata::{ChangeImport, ImportRecord, TopicImport};
@@ -21,11 +22,13 @@ use crate::copy::pace::Pace;
 use crate::copy::partition::{PartitionCopy, Stage};
 use crate::copy::rules::Fault;
 use crate::source::connections::Source;
-use crate::source::topics::{self, INCOMPLETE, Route, SourceTopic};
+use crate::source::topics::{self, INCOMPLETE, SourceTopic};
 
 const TICK: Duration = Duration::from_millis(100);
 /// The longest pause between two requests for the source's metadata, while a partition waits.
 const MAX_BACKOFF: Duration = Duration::from_secs(2);
+/// How often the routes that cause no errors are compared with the metadata.
+const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 const MIN_FETCH_BYTES: u64 = 256 << 10;
 const MAX_FETCH_BYTES: u64 = 4 << 20;
 /// All fetches together use this fraction of the broker's memory.
@@ -86,6 +89,7 @@ impl Copier {
             Ok(source) => drop(tokio::join!(
                 upkeep,
                 self.find_routes(source),
+                self.check_routes(source),
                 self.fetch(source)
             )),
             // The status reports the same error.
@@ -243,27 +247,55 @@ impl Copier {
                 pause = TICK.max(pause / 2);
                 continue;
             }
-            if pause == MAX_BACKOFF {
-                source.choose_again();
-            }
             pause = MAX_BACKOFF.min(pause * 3 / 2);
-            let mut names = Vec::from_iter(lost.iter().map(|it| it.partition.id.topic.to_string()));
-            names.dedup();
-            let found = source.metadata(Some(&names), false).await.map(topics::of);
-            for copy in lost {
-                let topic = found
-                    .as_ref()
-                    .map(|all| all.get(copy.partition.id.topic.as_str()));
-                match topic
-                    .and_then(|it| it.map(Result::as_ref).transpose())
-                    .map_err(|it| Fault::Wait(it.clone()))
-                    .and_then(|it| self.route(&copy, it))
-                {
+            for (copy, route) in lost.iter().zip(self.routes(source, &lost).await) {
+                match route {
                     Ok(route) => copy.state.lock().route = Some(route),
                     Err(fault) => copy.state.lock().fail(fault),
                 }
             }
         }
+    }
+
+    /// A leader that is cut off from its cluster still responds without errors.
+    async fn check_routes(&self, source: &Source) {
+        loop {
+            self.node.host.clock.sleep(CHECK_INTERVAL).await;
+            let all = Vec::from_iter(self.copies.lock().values().cloned());
+            if all.is_empty() {
+                continue;
+            }
+            source.router.refresh();
+            for (copy, new) in all.iter().zip(self.routes(source, &all).await) {
+                let mut state = copy.state.lock();
+                let both = state.route.zip(new.ok());
+                state.has_old_route |= both.is_some_and(|(old, new)| old.epoch < new.epoch);
+            }
+        }
+    }
+
+    async fn routes(
+        &self,
+        source: &Source,
+        copies: &[Arc<PartitionCopy>],
+    ) -> Vec<Result<Route, Fault>> {
+        let mut names = Vec::from_iter(copies.iter().map(|it| it.partition.id.topic.to_string()));
+        names.dedup();
+        let found = source.metadata(Some(&names), false).await.map(topics::of);
+        let each = copies.iter().map(|copy| {
+            let topic = found
+                .as_ref()
+                .map_err(String::clone)?
+                .get(copy.partition.id.topic.as_str());
+            self.route(
+                copy,
+                topic
+                    .map(Result::as_ref)
+                    .transpose()
+                    .map_err(String::clone)?,
+            )
+        });
+        each.collect()
     }
 
     fn route(&self, copy: &PartitionCopy, topic: Option<&SourceTopic>) -> Result<Route, Fault> {
@@ -288,6 +320,9 @@ impl Copier {
             let mut idle = BTreeMap::<_, Vec<_>>::new();
             for copy in self.copies.lock().values() {
                 let mut state = copy.state.lock();
+                if state.has_old_route && !state.is_busy {
+                    state.fail("its leader at the source has changed".to_owned().into());
+                }
                 if let Some(route) = state.route.filter(|it| {
                     !state.is_busy && !busy.contains(&it.broker) && copy.obstacle().is_none()
                 }) {

@@ -7,24 +7,22 @@ use std::time::Duration;
 use futures::future::join_all;
 use parking_lot::Mutex;
 use prometheus_client::metrics::counter::Counter;
+use strandline_client::partitions::{self, EARLIEST, LATEST, Route};
 use strandline_hosting::Appender;
-use strandline_types::TopicId;
-use strandline_wire::messages::fetch_request::{FetchPartition, FetchTopic};
-use strandline_wire::messages::{FetchRequest, FetchResponse};
+use strandline_types::{LeaderEpoch, Offset, TopicId};
+use strandline_wire::messages::FetchResponse;
 
 use crate::backend::Node;
 use crate::copy::pace::Pace;
 use crate::copy::partition::{PartitionCopy, Stage};
 use crate::copy::rules::Fault;
-use crate::source::connections::{Source, check, string};
-use crate::source::topics::{self, EARLIEST, LATEST, Route};
+use crate::source::connections::{Source, explain};
+use crate::source::topics;
 
 const IDLE_WAIT: Duration = Duration::from_millis(250);
 /// Each request lists all its partitions, so small responses must not follow each other at once.
 const SMALL_PAUSE: Duration = Duration::from_millis(10);
 const SMALL_BYTES: u64 = 64 << 10;
-/// The first version that names topics by their id.
-const BY_ID: i16 = 13;
 
 pub(super) struct Fetch<'a> {
     pub(super) node: &'a Node,
@@ -36,8 +34,8 @@ pub(super) struct Fetch<'a> {
     pub(super) copies: Vec<(Arc<PartitionCopy>, Route)>,
 }
 
-/// A partition in a request, with its topic's id at the source.
-type Wanted<'a> = (&'a PartitionCopy, TopicId, FetchPartition);
+/// A partition in a request, with its topic's id at the source, the leader's epoch and the offset.
+type Wanted<'a> = (&'a PartitionCopy, TopicId, LeaderEpoch, Offset);
 
 impl Fetch<'_> {
     pub(super) async fn run(&self) {
@@ -67,7 +65,7 @@ impl Fetch<'_> {
         );
         let places = Vec::from_iter(new.iter().map(|(it, route)| {
             (
-                it.partition.id.topic.to_string(),
+                it.partition.id.topic.as_str(),
                 it.partition.id.partition,
                 *route,
             )
@@ -107,11 +105,7 @@ impl Fetch<'_> {
                 .filter(|_| stage != Stage::Bounds && partition.log.high_watermark() >= must_commit)
             {
                 let offset = copy.next() - i64::from(stage == Stage::LastBatch);
-                let request = FetchPartition::default()
-                    .with_partition(partition.id.partition)
-                    .with_current_leader_epoch(route.epoch)
-                    .with_fetch_offset(offset);
-                wanted.push((&**copy, import.source_id, request));
+                wanted.push((&**copy, import.source_id, route.epoch, offset));
             }
         }
         // The first partitions can fill the response, so they take turns.
@@ -122,45 +116,26 @@ impl Fetch<'_> {
 
     async fn send(&self, wanted: &[Wanted<'_>]) -> Result<FetchResponse, String> {
         let max_bytes = self.pace.lock().fetch_bytes(self.max_bytes) as i32;
-        let build = |version| {
-            let topics = wanted
-                .chunk_by(|a, b| a.0.partition.id.topic == b.0.partition.id.topic)
-                .map(|same| {
-                    let topic = FetchTopic::default().with_partitions(
-                        same.iter()
-                            .map(|it| it.2.clone().with_partition_max_bytes(max_bytes))
-                            .collect(),
-                    );
-                    match version {
-                        BY_ID.. => topic.with_topic_id(same[0].1.0),
-                        _ => topic.with_topic(string(&same[0].0.partition.id.topic).into()),
-                    }
-                });
-            FetchRequest::default()
-                .with_max_wait_ms(IDLE_WAIT.as_millis() as i32)
-                .with_min_bytes(1)
-                .with_max_bytes(max_bytes)
-                .with_topics(topics.collect())
-        };
-        let newest = BY_ID - i16::from(wanted.iter().any(|it| it.1.is_zero()));
-        let response = self
-            .source
-            .broker(self.broker)?
-            .call_up_to(newest, build)
-            .await?;
-        check(response.error_code, "READ on the topic").map(|()| response)
+        let mut fetch =
+            partitions::Fetch::new(IDLE_WAIT.as_millis() as i32, max_bytes, max_bytes, false);
+        for &(copy, source_id, epoch, offset) in wanted {
+            let id = &copy.partition.id;
+            fetch.add((&id.topic, source_id), id.partition, epoch, offset);
+        }
+        let response = fetch.send(&self.source.router, self.broker).await;
+        response.map_err(|it| explain(it, "READ"))
     }
 
     async fn take(&self, wanted: &[Wanted<'_>], response: FetchResponse) {
         let clock = &self.node.host.clock;
         let (mut bytes, mut is_idle, mut jobs) = (0, response.throttle_time_ms == 0, Vec::new());
         let (mut names, mut copies) = (BTreeMap::new(), HashMap::new());
-        for (copy, id, request) in wanted {
+        for (copy, id, ..) in wanted {
             names.insert(*id, &copy.partition.id.topic);
             copies
                 .entry(copy.partition.id.topic.as_str())
                 .or_insert_with(HashMap::new)
-                .insert(request.partition, *copy);
+                .insert(copy.partition.id.partition, *copy);
         }
         for topic in response.responses {
             let name = names

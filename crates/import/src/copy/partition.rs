@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use strandline_client::partitions::Route;
 use strandline_hosting::{Appender, Leader, Partition, Reader};
 use strandline_metadata::TopicImport;
 use strandline_records::Batch;
@@ -16,7 +17,6 @@ use crate::backend::Node;
 use crate::copy::batches;
 use crate::copy::rules::{self, Fault, Horizon};
 use crate::source::connections::check;
-use crate::source::topics::Route;
 
 /// How long a disk or the bucket may delay the other partitions of a fetch.
 const MAX_WAIT: Duration = Duration::from_secs(10);
@@ -33,6 +33,8 @@ pub(super) struct PartitionCopy {
 pub(super) struct State {
     /// `None` until the next metadata from the source.
     pub(super) route: Option<Route>,
+    /// Whether the source's metadata has a newer leader epoch than the route.
+    pub(super) has_old_route: bool,
     pub(super) stage: Stage,
     pub(super) fault: Option<Fault>,
     /// Whether a fetch has it. Only that fetch may then change the route and the stage.
@@ -54,6 +56,7 @@ pub(super) enum Stage {
 impl State {
     pub(super) fn fail(&mut self, fault: Fault) {
         (self.route, self.stage, self.empty_responses) = (None, Stage::Bounds, 0);
+        self.has_old_route = false;
         if !self.has_stopped() {
             self.fault = Some(fault);
         }
@@ -79,6 +82,7 @@ impl PartitionCopy {
     pub(super) fn new(partition: Arc<Partition>, epoch: LeaderEpoch, import: &TopicImport) -> Self {
         let state = State {
             route: None,
+            has_old_route: false,
             stage: Stage::Bounds,
             fault: None,
             is_busy: false,
@@ -150,7 +154,7 @@ impl PartitionCopy {
         data: PartitionData,
         is_idle: bool,
     ) -> Result<(), Fault> {
-        check(data.error_code, "READ on the topic")?;
+        check(data.error_code, "READ")?;
         if data.preferred_read_replica.0 >= 0 {
             return Err(
                 "the source's replica selector sends consumers without a rack to a follower"

@@ -1,5 +1,6 @@
 //! Gives this cluster the source's new topics, partitions and settings.
 
+use strandline_client::partitions::EARLIEST;
 use strandline_metadata::{
     AlterConfigs, ChangeImport, ConfigAlteration, ConfigChange, ConfigOp, ConfigResource,
     ImportRecord, NewTopic, RequestError, TopicImage, TopicImport,
@@ -12,7 +13,7 @@ use crate::manage::settings::{self, Settings};
 use crate::manage::survey::Survey;
 use crate::source::acls;
 use crate::source::connections::{Result, Source};
-use crate::source::topics::{EARLIEST, SourceTopic};
+use crate::source::topics::SourceTopic;
 
 /// The metadata records in one request to the controller, unless one topic has more.
 const RECORDS_PER_REQUEST: usize = 2000;

@@ -2,6 +2,7 @@
 //!
 //! **Crash safety**: one metadata entry promotes all topics. Until then, the command can be repeated.
 
+use strandline_client::partitions::LATEST;
 use strandline_metadata::{ChangeImport, Image};
 use strandline_node::import_messages::{Aborted, Promote, Report, State};
 use strandline_types::TopicId;
@@ -11,7 +12,6 @@ use crate::manage::round::{Memory, Round};
 use crate::manage::selection::Selection;
 use crate::manage::{survey, trimmed};
 use crate::source::connections::Result;
-use crate::source::topics::LATEST;
 
 pub(super) async fn promote(node: &Node, memory: &mut Memory, request: &Promote) -> Result<Report> {
     let scope = Selection::new(request.topics.as_deref(), "")?;

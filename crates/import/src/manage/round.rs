@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use strandline_client::partitions::LATEST;
 use strandline_metadata::{Image, ImportRecord, TopicImage, TopicImport};
 use strandline_node::import_messages::{Report, State, TopicReport, Trouble};
 use strandline_types::{Offset, ResourceType, TIERED_COMPACTION};
@@ -14,7 +15,6 @@ use crate::manage::selection::Selection;
 use crate::manage::survey::{self, Offsets, Survey};
 use crate::manage::{follow, groups};
 use crate::source::connections::{Result, Source};
-use crate::source::topics::LATEST;
 use crate::source::{self, acls};
 
 /// A copy that follows a busy source reaches its end within this time.
@@ -94,7 +94,7 @@ impl Round {
             .offsets(source, &self.survey.names(), LATEST)
             .await;
         if self.ends.values().flatten().any(|it| it.is_err()) {
-            source.choose_again();
+            source.router.refresh();
         }
         Ok(offsets)
     }

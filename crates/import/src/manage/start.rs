@@ -1,5 +1,6 @@
 //! Plans and starts an import. A plan with a problem starts nothing.
 
+use strandline_client::partitions::{EARLIEST, LATEST};
 use strandline_metadata::{
     ChangeImport, HISTORY_LEVEL, ImportRecord, METADATA_VERSION, RequestError,
 };
@@ -13,7 +14,7 @@ use crate::manage::selection::Selection;
 use crate::manage::survey::{self, Survey};
 use crate::source::acls;
 use crate::source::connections::{Result, Source};
-use crate::source::topics::{self, EARLIEST, LATEST};
+use crate::source::topics;
 
 const MAX_PATTERNS: usize = 1000;
 

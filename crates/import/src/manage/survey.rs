@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use strandline_client::partitions::Route;
 use strandline_config::{TopicConfig, TopicKind};
 use strandline_metadata::ImportRecord;
 use strandline_types::{CONSUMER_OFFSETS_TOPIC, Offset, TopicName};
@@ -10,7 +11,7 @@ use crate::backend::Node;
 use crate::manage::selection::Selection;
 use crate::manage::settings::{self, KEYS, Settings};
 use crate::source::connections::{Result, Source};
-use crate::source::topics::{self, INCOMPLETE, Route, SourceTopic};
+use crate::source::topics::{self, INCOMPLETE, SourceTopic};
 
 #[derive(Default)]
 pub(super) struct Survey {
@@ -104,7 +105,7 @@ impl Survey {
             places.extend(
                 (0..)
                     .zip(&topic.leaders)
-                    .map(|(index, route)| (name.clone(), index, *route)),
+                    .map(|(index, route)| (name.as_str(), index, *route)),
             );
         }
         for (result, place) in topics::offsets(source, &places, timestamp)
@@ -112,7 +113,7 @@ impl Survey {
             .into_iter()
             .zip(places)
         {
-            found.entry(place.0).or_default().push(result);
+            found.entry(place.0.to_owned()).or_default().push(result);
         }
         found
     }

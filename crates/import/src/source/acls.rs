@@ -1,12 +1,13 @@
 //! Reads the source's ACLs, and chooses those that belong to an import.
 
+use strandline_client::{Client, To};
 use strandline_types::{
     Acl, AclEntry, AclOperation, PatternType, Permission, ResourcePattern, ResourceType,
 };
 use strandline_wire::ErrorCode;
 use strandline_wire::messages::DescribeAclsRequest;
 
-use crate::source::connections::{Result, Source, check};
+use crate::source::connections::{Result, Source, check, describing};
 
 /// Matches every value in a filter.
 const ANY: i8 = 1;
@@ -21,9 +22,13 @@ pub(crate) async fn read(source: &Source, only: Option<ResourceType>) -> Result<
         .with_resource_name_filter(None)
         .with_principal_filter(None)
         .with_host_filter(None);
-    let response = source.any().await?.call(|_| request).await?;
+    let response = source
+        .router
+        .send(To::Any, &request)
+        .await
+        .map_err(describing)?;
     if response.error_code != ErrorCode::SecurityDisabled.code() {
-        check(response.error_code, "DESCRIBE on the cluster")?;
+        check(response.error_code, "DESCRIBE")?;
     }
     let each = response.resources.iter().flat_map(|on| {
         on.acls.iter().map(|it| {

@@ -5,14 +5,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures::future::join_all;
-use strandline_group_coordinator::assigned_partitions;
+use strandline_client::groups::Group;
+use strandline_client::{Client, Router, To};
 use strandline_wire::messages::list_groups_response::ListedGroup;
-use strandline_wire::messages::{
-    ConsumerGroupDescribeRequest, DescribeGroupsRequest, ListGroupsRequest, OffsetFetchRequest,
-};
+use strandline_wire::messages::{ListGroupsRequest, OffsetFetchRequest};
 
 use crate::backend::{GroupOffset, GroupOffsets};
-use crate::source::connections::{Connection, Result, Source, check};
+use crate::source::connections::{Result, Source, check, describing};
 
 const PIPELINED_REQUESTS: usize = 32;
 
@@ -36,8 +35,11 @@ pub(crate) async fn read(
     topics: &BTreeSet<String>,
     is_final: bool,
 ) -> SourceGroups {
-    let (brokers, mut all) = (source.brokers(), SourceGroups::default());
-    for found in join_all(brokers.iter().map(|it| of_broker(it, topics, is_final))).await {
+    let (brokers, mut all) = (source.router.brokers(), SourceGroups::default());
+    let each = brokers
+        .into_iter()
+        .map(|it| of_broker(&source.router, it, topics, is_final));
+    for found in join_all(each).await {
         match found {
             Ok(found) => {
                 all.copied.extend(found.copied);
@@ -56,12 +58,17 @@ pub(crate) async fn read(
 }
 
 async fn of_broker(
-    broker: &Connection,
+    router: &Router,
+    broker: i32,
     topics: &BTreeSet<String>,
     is_final: bool,
 ) -> Result<SourceGroups> {
-    let mut listed = broker.call(|_| ListGroupsRequest::default()).await?;
-    check(listed.error_code, "DESCRIBE on the cluster")?;
+    let request = ListGroupsRequest::default();
+    let mut listed = router
+        .send(To::Broker(broker), &request)
+        .await
+        .map_err(describing)?;
+    check(listed.error_code, "DESCRIBE")?;
     let share = listed
         .groups
         .extract_if(.., |it| &*it.protocol_type == "share")
@@ -69,10 +76,13 @@ async fn of_broker(
         .collect();
     let mut groups = Vec::new();
     for some in listed.groups.chunks(PIPELINED_REQUESTS) {
-        for (group, result) in some
-            .iter()
-            .zip(join_all(some.iter().map(|it| offsets(broker, it, topics, is_final))).await)
-        {
+        for (group, result) in some.iter().zip(
+            join_all(
+                some.iter()
+                    .map(|it| offsets(router, broker, it, topics, is_final)),
+            )
+            .await,
+        ) {
             groups.push(result?.map_err(|why| format!("group {}: {why}", group.group_id.as_str())));
         }
     }
@@ -84,19 +94,24 @@ async fn of_broker(
 
 /// The outer error is the broker's, and the inner one the group's.
 async fn offsets(
-    broker: &Connection,
+    router: &Router,
+    broker: i32,
     group: &ListedGroup,
     topics: &BTreeSet<String>,
     is_final: bool,
 ) -> Result<Result<SourceGroup>> {
+    let to = To::Broker(broker);
+    let version = router
+        .version::<OffsetFetchRequest>(to)
+        .await
+        .map_err(describing)?;
     let request = OffsetFetchRequest::default()
         .with_group_id(group.group_id.clone())
-        .with_topics(None);
-    let response = broker
-        .call(|version| request.with_require_stable(is_final && version >= 7))
-        .await?;
+        .with_topics(None)
+        .with_require_stable(is_final && version >= 7);
+    let response = router.send(to, &request).await.map_err(describing)?;
     let (mut result, mut found) = (
-        check(response.error_code, "DESCRIBE on the group"),
+        check(response.error_code, "DESCRIBE"),
         BTreeMap::<_, Vec<_>>::new(),
     );
     for topic in response
@@ -105,7 +120,7 @@ async fn offsets(
         .filter(|it| topics.contains(it.name.as_str()))
     {
         for it in &topic.partitions {
-            result = result.and(check(it.error_code, "DESCRIBE on the topic"));
+            result = result.and(check(it.error_code, "DESCRIBE"));
             if it.committed_offset >= 0 {
                 let metadata = it.metadata.as_deref().unwrap_or_default().to_owned();
                 found
@@ -120,7 +135,8 @@ async fn offsets(
         }
     }
     let has_members = !matches!(&*group.group_state, "" | "Empty" | "Dead")
-        && (!found.is_empty() || is_final && Box::pin(is_assigned(broker, group, topics)).await?);
+        && (!found.is_empty()
+            || is_final && Box::pin(is_assigned(router, to, group, topics)).await?);
     Ok(result.map(|()| SourceGroup {
         offsets: (group.group_id.to_string(), found),
         has_members,
@@ -129,28 +145,19 @@ async fn offsets(
 
 /// Returns `true` if a member has a partition of these topics.
 async fn is_assigned(
-    broker: &Connection,
+    router: &Router,
+    to: To<'_>,
     group: &ListedGroup,
     topics: &BTreeSet<String>,
 ) -> Result<bool> {
-    let ids = vec![group.group_id.clone()];
-    if group.group_type.eq_ignore_ascii_case("consumer") {
-        let groups = broker
-            .call(|_| ConsumerGroupDescribeRequest::default().with_group_ids(ids))
-            .await?
-            .groups;
-        let members = groups.iter().flat_map(|it| &it.members);
-        return Ok(members
-            .flat_map(|it| &it.assignment.topic_partitions)
-            .any(|it| topics.contains(it.topic_name.as_str())));
-    }
-    let groups = broker
-        .call(|_| DescribeGroupsRequest::default().with_groups(ids))
-        .await?
-        .groups;
-    let members = groups.iter().flat_map(|it| &it.members);
+    let members = match Group::describe(router, to, &group.group_id).await {
+        Ok(group) => group.members,
+        Err(error) if error.is_retriable() => return Err(describing(error)),
+        // The source hides a group that reads a topic which the login may not describe.
+        Err(_) => Vec::new(),
+    };
     Ok(members
-        .filter_map(|it| assigned_partitions(&it.member_assignment))
-        .flatten()
-        .any(|it| topics.contains(&it.0)))
+        .iter()
+        .flat_map(|it| it.assignment.keys())
+        .any(|it| topics.contains(it)))
 }

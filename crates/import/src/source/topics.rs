@@ -2,17 +2,15 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use futures::future::join_all;
-use strandline_types::{AclOperation, LeaderEpoch, Offset, Operations, TopicId};
+use strandline_client::partitions::{Place, Route, list_offsets};
+use strandline_client::{Client, To, string};
+use strandline_types::{AclOperation, Offset, Operations, TopicId};
 use strandline_wire::messages::describe_configs_request::DescribeConfigsResource;
 use strandline_wire::messages::describe_configs_response::DescribeConfigsResourceResult;
-use strandline_wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
-use strandline_wire::messages::{DescribeConfigsRequest, ListOffsetsRequest, MetadataResponse};
+use strandline_wire::messages::{DescribeConfigsRequest, MetadataResponse};
 
-use crate::source::connections::{Result, Source, check, string};
+use crate::source::connections::{Result, Source, check, describing};
 
-pub(crate) const LATEST: i64 = -1;
-pub(crate) const EARLIEST: i64 = -2;
 pub(crate) const INCOMPLETE: &str = "the source's response is incomplete";
 const TOPICS_PER_REQUEST: usize = 200;
 
@@ -23,16 +21,6 @@ pub(crate) struct SourceTopic {
     pub(crate) leaders: Vec<Route>,
     pub(crate) may_read: bool,
 }
-
-/// A partition's leader at the source.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Route {
-    pub(crate) broker: i32,
-    pub(crate) epoch: LeaderEpoch,
-}
-
-/// A topic's name, a partition's index, and its leader.
-pub(crate) type Place = (String, i32, Route);
 
 pub(crate) fn of(metadata: MetadataResponse) -> BTreeMap<String, Result<SourceTopic>> {
     let each = metadata.topics.into_iter().filter_map(|topic| {
@@ -60,7 +48,7 @@ pub(crate) fn of(metadata: MetadataResponse) -> BTreeMap<String, Result<SourceTo
         };
         Some((
             topic.name?.to_string(),
-            check(topic.error_code, "DESCRIBE on the topic").map(|()| found),
+            check(topic.error_code, "DESCRIBE").map(|()| found),
         ))
     });
     each.collect()
@@ -70,60 +58,15 @@ pub(crate) fn of(metadata: MetadataResponse) -> BTreeMap<String, Result<SourceTo
 /// The offset of a time after all records is -1.
 pub(crate) async fn offsets(
     source: &Source,
-    places: &[Place],
+    places: &[Place<'_>],
     timestamp: i64,
 ) -> Vec<Result<Offset>> {
-    let mut by_leader = BTreeMap::<i32, BTreeMap<String, Vec<_>>>::new();
-    for (topic, index, route) in places {
-        let partition = ListOffsetsPartition::default()
-            .with_partition_index(*index)
-            .with_current_leader_epoch(route.epoch)
-            .with_timestamp(timestamp);
-        by_leader
-            .entry(route.broker)
-            .or_default()
-            .entry(topic.clone())
-            .or_default()
-            .push(partition);
-    }
-    let calls = by_leader
-        .into_iter()
-        .map(|(id, topics)| async move { (id, list(source, id, topics).await) });
-    let responses = BTreeMap::from_iter(join_all(calls).await);
-    let each = places.iter().map(|(topic, index, route)| {
-        let found = responses.get(&route.broker).ok_or(INCOMPLETE)?.as_ref()?;
-        let &(code, offset) = found.get(&(topic.clone(), *index)).ok_or(INCOMPLETE)?;
-        check(code, "DESCRIBE on the topic")?;
-        Ok(Some(offset)
-            .filter(|it| *it >= 0 || timestamp >= 0)
-            .ok_or(INCOMPLETE)?)
+    let found = list_offsets(&source.router, places, timestamp, false).await;
+    let each = found.into_iter().map(|it| match it {
+        Ok(..0) if timestamp < 0 => Err(INCOMPLETE.to_owned()),
+        it => it.map_err(describing),
     });
     each.collect()
-}
-
-async fn list(
-    source: &Source,
-    id: i32,
-    topics: BTreeMap<String, Vec<ListOffsetsPartition>>,
-) -> Result<HashMap<(String, i32), (i16, Offset)>> {
-    let topics = topics.into_iter().map(|(name, all)| {
-        ListOffsetsTopic::default()
-            .with_name(string(&name).into())
-            .with_partitions(all)
-    });
-    let request = ListOffsetsRequest::default()
-        .with_replica_id((-1).into())
-        .with_topics(topics.collect());
-    let mut found = HashMap::new();
-    for topic in source.broker(id)?.call(|_| request).await?.topics {
-        found.extend(topic.partitions.iter().map(|it| {
-            (
-                (topic.name.to_string(), it.partition_index),
-                (it.error_code, it.offset),
-            )
-        }));
-    }
-    Ok(found)
 }
 
 /// Returns the effective values of these settings, by topic.
@@ -143,10 +86,11 @@ pub(crate) async fn settings(
                 .map(|it| resource.clone().with_resource_name(string(it)))
                 .collect(),
         );
-        for it in source.any().await?.call(|_| request).await?.results {
+        let response = source.router.send(To::Any, &request).await;
+        for it in response.map_err(describing)?.results {
             found.insert(
                 it.resource_name.to_string(),
-                check(it.error_code, "DESCRIBE_CONFIGS on the topic").map(|()| it.configs),
+                check(it.error_code, "DESCRIBE_CONFIGS").map(|()| it.configs),
             );
         }
     }

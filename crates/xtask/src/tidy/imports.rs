@@ -11,7 +11,7 @@ use crate::run::Failure;
 use crate::tidy::finding::Finding;
 
 /// The workspace crates, lowest layer first, each with the workspace crates that it may import.
-const ALLOWED_IMPORTS: [(&str, &[&str]); 34] = [
+const ALLOWED_IMPORTS: [(&str, &[&str]); 35] = [
     ("types", &[]),
     ("env", &[]),
     ("records", &["types"]),
@@ -56,6 +56,18 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 34] = [
         ],
     ),
     (
+        "client",
+        &[
+            "config",
+            "env",
+            "group-coordinator",
+            "net",
+            "security",
+            "types",
+            "wire",
+        ],
+    ),
+    (
         "hosting",
         &[
             "types",
@@ -86,6 +98,7 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 34] = [
         &[
             "balancer",
             "bucket",
+            "client",
             "config",
             "coordinator",
             "env",
@@ -93,7 +106,6 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 34] = [
             "hosting",
             "log",
             "metadata",
-            "net",
             "node",
             "records",
             "recovery",
@@ -109,10 +121,10 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 34] = [
     (
         "console",
         &[
+            "client",
             "config",
             "coordinator",
             "env",
-            "group-coordinator",
             "hosting",
             "metadata",
             "node",
@@ -127,14 +139,13 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 34] = [
     (
         "import",
         &[
+            "client",
             "config",
             "coordinator",
-            "group-coordinator",
             "env",
             "hosting",
             "log",
             "metadata",
-            "net",
             "node",
             "records",
             "security",

@@ -2,14 +2,14 @@
 
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
+use strandline_client::{Client, Router, To, check, string};
 use strandline_types::{AclOperation, PatternType, Permission, Resource, ResourceType};
 use strandline_wire::messages::create_acls_request::AclCreation;
 use strandline_wire::messages::delete_acls_request::DeleteAclsFilter;
 use strandline_wire::messages::{CreateAclsRequest, DeleteAclsRequest, DescribeAclsRequest};
 
-use crate::admin::client::AdminError;
-use crate::admin::kafka::codes::check;
-use crate::admin::kafka::router::{Router, To, string, with_router};
+use crate::admin::connect::with_router;
+use crate::admin::error::AdminError;
 use crate::admin::manage::listing::{Listing, sorted};
 use crate::admin::options::ConnectOptions;
 use crate::exit::{Output, print_error};

@@ -2,12 +2,12 @@
 
 use clap::Args;
 use serde_json::{Value, json};
+use strandline_client::{Client, Error, Router, To, check, only, string};
 use strandline_wire::messages::DescribeQuorumRequest;
 use strandline_wire::messages::describe_quorum_request::{PartitionData, TopicData};
 
-use crate::admin::client::AdminError;
-use crate::admin::kafka::codes::{check, only};
-use crate::admin::kafka::router::{Router, To, string, with_router};
+use crate::admin::connect::with_router;
+use crate::admin::error::AdminError;
 use crate::admin::manage::listing::Listing;
 use crate::admin::options::ConnectOptions;
 use crate::exit::Output;
@@ -70,13 +70,16 @@ pub(crate) fn cluster(options: &ClusterOptions) -> Result<Output, AdminError> {
         });
         let listing = match voters {
             Ok(_) => listing.table("voters", &["voter", "role", "lag"]),
-            Err(error) => listing.line(&format!("the voters are unknown: {error}")),
+            Err(error) => listing.line(&format!(
+                "the voters are unknown: {}",
+                AdminError::from(error)
+            )),
         };
         listing.output(&options.connect)
     })
 }
 
-async fn voters(router: &Router) -> Result<Vec<Value>, AdminError> {
+async fn voters(router: &Router) -> Result<Vec<Value>, Error> {
     let topic = TopicData::default()
         .with_topic_name(string("__cluster_metadata").into())
         .with_partitions(vec![PartitionData::default()]);

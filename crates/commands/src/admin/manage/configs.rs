@@ -2,6 +2,8 @@
 
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
+use strandline_client::partitions::Lookup;
+use strandline_client::{Client, Error, Router, To, check_existing, only, string};
 use strandline_node::text::position::Position;
 use strandline_node::text::setting;
 use strandline_wire::messages::describe_configs_request::DescribeConfigsResource;
@@ -10,11 +12,10 @@ use strandline_wire::messages::incremental_alter_configs_request::{
 };
 use strandline_wire::messages::{DescribeConfigsRequest, IncrementalAlterConfigsRequest};
 
-use crate::admin::client::AdminError;
-use crate::admin::kafka::codes::{check_existing, only};
-use crate::admin::kafka::offsets::Lookup;
-use crate::admin::kafka::router::{Router, To, string, with_router};
+use crate::admin::connect::with_router;
+use crate::admin::error::AdminError;
 use crate::admin::manage::listing::{Listing, sorted};
+use crate::admin::offsets::{self, resolve};
 use crate::admin::options::ConnectOptions;
 use crate::exit::{Output, print_error};
 use crate::progress::count;
@@ -160,14 +161,14 @@ pub(crate) fn configs(options: &ConfigsOptions) -> Result<Output, AdminError> {
 }
 
 async fn expiring(router: &Router, topic: &str, retention_ms: i64) -> Result<String, AdminError> {
-    let partitions = router.partitions(topic, &[]).await?;
+    let partitions = offsets::partitions(router, topic, &[]).await?;
     let lookup = Lookup::new(router, topic, &partitions);
-    let starts = lookup.resolve(Position::Start).await?;
-    let kept = lookup
-        .resolve(Position::Time(
-            (router.clock.now_ms() - retention_ms).max(0),
-        ))
-        .await?;
+    let starts = resolve(&lookup, Position::Start).await?;
+    let kept = resolve(
+        &lookup,
+        Position::Time((router.clock().now_ms() - retention_ms).max(0)),
+    )
+    .await?;
     let older = kept
         .values()
         .zip(starts.values())
@@ -197,7 +198,7 @@ impl Resource {
         }
     }
 
-    async fn find(router: &Router, target: &Target) -> Result<Self, AdminError> {
+    async fn find(router: &Router, target: &Target) -> Result<Self, Error> {
         if let Some(topic) = &target.topic {
             // ALTER_CONFIGS does not imply DESCRIBE, so only the request itself can check the topic.
             return Ok(Self::topic(topic));
@@ -212,9 +213,7 @@ impl Resource {
                 (id.to_string(), format!("broker {id}"), To::Broker(id))
             }
             Some(id) => {
-                return Err(AdminError::Refused(format!(
-                    "broker {id} is unknown or down"
-                )));
+                return Err(Error::Refused(format!("broker {id} is unknown or down")));
             }
         };
         Ok(Self {

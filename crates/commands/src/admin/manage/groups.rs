@@ -4,18 +4,19 @@ use std::collections::BTreeMap;
 
 use clap::{Args, Subcommand};
 use serde_json::json;
+use strandline_client::group_offsets;
+use strandline_client::groups::{Group, GroupType};
+use strandline_client::partitions::{EARLIEST, LATEST, Lookup};
+use strandline_client::{Client, Error, Router, To, check, only, string, worst};
 use strandline_node::text::position::Position;
 use strandline_wire::ErrorCode;
 use strandline_wire::messages::{DeleteGroupsRequest, ListGroupsRequest};
 
-use crate::admin::client::AdminError;
-use crate::admin::kafka::codes::{check, only};
-use crate::admin::kafka::offsets::{EARLIEST, LATEST, Lookup};
-use crate::admin::kafka::router::{Router, To, string, with_router};
+use crate::admin::connect::with_router;
+use crate::admin::error::AdminError;
 use crate::admin::manage::configs::Resource;
-use crate::admin::manage::group_offsets::{self, Progress};
-use crate::admin::manage::group_state::{Group, GroupType};
 use crate::admin::manage::listing::{Listing, sorted};
+use crate::admin::offsets::{self, available, resolve};
 use crate::admin::options::ConnectOptions;
 use crate::exit::Output;
 use crate::progress::count;
@@ -83,7 +84,7 @@ struct Reset {
 pub(crate) fn groups(options: &GroupsOptions) -> Result<Output, AdminError> {
     with_router(&options.connect, async |router| {
         let listing = match &options.action {
-            Action::List => router.retry(async || list(router).await).await,
+            Action::List => Ok(router.retry(async || list(router).await).await?),
             Action::Describe { group } => {
                 describe(router, group, &Group::read(router, group).await?).await
             }
@@ -94,7 +95,7 @@ pub(crate) fn groups(options: &GroupsOptions) -> Result<Output, AdminError> {
     })
 }
 
-async fn list(router: &Router) -> Result<Listing, AdminError> {
+async fn list(router: &Router) -> Result<Listing, Error> {
     let (request, mut rows) = (ListGroupsRequest::default(), Vec::new());
     for broker in router.metadata(Some(&[])).await?.brokers {
         let response = router.send(To::Broker(broker.node_id.0), &request).await?;
@@ -121,25 +122,27 @@ async fn describe(router: &Router, name: &str, group: &Group) -> Result<Listing,
     }
     let is_share = group.kind == GroupType::Share;
     let (mut rows, mut total) = (Vec::new(), Some(0_i64));
-    for (topic, indexes) in group.partitions() {
-        let indexes = Vec::from_iter(indexes);
+    for (topic, partitions) in group.partitions() {
+        let indexes = Vec::from_iter(partitions.keys().copied());
         let lookup = Lookup::new(router, &topic, &indexes);
-        let (starts, ends) = tokio::join!(lookup.available(EARLIEST), lookup.available(LATEST));
-        for index in indexes {
+        let (starts, ends) = tokio::join!(available(&lookup, EARLIEST), available(&lookup, LATEST));
+        for (index, readers) in partitions {
             let (progress, end) = (group.progress_in(&topic, index), ends.get(&index).copied());
-            let offset = progress.and_then(Progress::offset);
-            let lag = progress.and_then(|it| it.lag(end));
+            let offset = progress.and_then(|it| it.offset);
+            let lag = match is_share {
+                true => progress.and_then(|it| it.share_lag),
+                false => end.zip(offset).map(|(end, offset)| (end - offset).max(0)),
+            };
             let counted = if progress.is_some() {
                 lag
             } else {
                 end.and(Some(0))
             };
             total = total.zip(counted).map(|(sum, it)| sum.saturating_add(it));
-            let readers = group.readers(&topic, index);
             rows.push(json!({
                 "topic": topic, "partition": index, "offset": offset, "end": end, "lag": lag,
                 "deleted_unread": offset.zip(starts.get(&index)).map(|(offset, start)| (start - offset).max(0)),
-                "member": readers.first().filter(|_| !is_share), "members": readers.len(),
+                "member": readers.first().filter(|_| !is_share).map(|it| &it.member), "members": readers.len(),
             }));
         }
     }
@@ -169,6 +172,15 @@ async fn describe(router: &Router, name: &str, group: &Group) -> Result<Listing,
         .table("members", &["member", "client", "host"]))
 }
 
+fn require_idle(group: &Group, name: &str) -> Result<(), AdminError> {
+    match group.members.is_empty() {
+        true => Ok(()),
+        false => Err(AdminError::Refused(format!(
+            "group {name} has active members: stop them first"
+        ))),
+    }
+}
+
 fn title(name: &str, is_share: bool) -> String {
     format!("{}group {name}", if is_share { "share " } else { "" })
 }
@@ -196,7 +208,7 @@ async fn reset(router: &Router, options: &Reset) -> Result<Listing, AdminError> 
     }
     // A preview is useful before the consumers stop.
     if !options.dry_run {
-        group.require_idle(name)?;
+        require_idle(&group, name)?;
     }
     let topics = match options.topic.is_empty() {
         true => group.progress.keys().cloned().collect(),
@@ -209,22 +221,23 @@ async fn reset(router: &Router, options: &Reset) -> Result<Listing, AdminError> 
     }
     let (mut moves, mut rows) = (BTreeMap::new(), Vec::new());
     for topic in &topics {
-        let indexes = router.partitions(topic, &options.partition).await?;
-        let offsets = Lookup::new(router, topic, &indexes)
-            .resolve(options.to)
-            .await?;
+        let indexes = offsets::partitions(router, topic, &options.partition).await?;
+        let offsets = resolve(&Lookup::new(router, topic, &indexes), options.to).await?;
         for (&index, new) in &offsets {
-            let old = group.progress_in(topic, index).and_then(Progress::offset);
+            let old = group.progress_in(topic, index).and_then(|it| it.offset);
             rows.push(json!({
                 "topic": topic, "partition": index, "old_offset": old, "new_offset": new,
                 "change": old.map(|old| new.saturating_sub(old)),
             }));
         }
-        moves.insert(topic.as_str(), offsets);
+        moves.insert(topic.clone(), offsets);
     }
     let step = async || match is_share {
         true => group_offsets::set_starts(router, name, &moves).await,
-        false => group_offsets::commit(router, name, &moves).await,
+        false => {
+            let results = group_offsets::commit(router, name, &moves).await?;
+            worst(results.into_values().flat_map(BTreeMap::into_values))
+        }
     };
     if !options.dry_run {
         router.retry(step).await?;
@@ -246,7 +259,7 @@ async fn reset(router: &Router, options: &Reset) -> Result<Listing, AdminError> 
 
 async fn delete(router: &Router, name: &str, is_dry_run: bool) -> Result<Listing, AdminError> {
     let group = Group::read(router, name).await?;
-    group.require_idle(name)?;
+    require_idle(&group, name)?;
     let listing = describe(router, name, &group).await?;
     let request = DeleteGroupsRequest::default().with_groups_names(vec![string(name).into()]);
     let step = async || {

@@ -3,7 +3,7 @@
 use serde_json::Value;
 use strandline_node::text::printable;
 
-use crate::admin::client::AdminError;
+use crate::admin::error::AdminError;
 use crate::admin::options::ConnectOptions;
 use crate::admin::session::output;
 use crate::admin::text;

@@ -4,13 +4,16 @@
 
 use clap::Args;
 use serde_json::json;
+use strandline_client::partitions::Lookup;
+use strandline_client::{Error, Router, To};
 use strandline_node::history_messages::Request;
 use strandline_node::table_messages::{RepairTable, Repairing};
 
-use crate::admin::client::{AdminError, history_reply, history_request};
-use crate::admin::kafka::router::{Router, To};
+use crate::admin::error::AdminError;
 use crate::admin::manage::listing::Listing;
+use crate::admin::offsets::{self};
 use crate::admin::options::WaitOptions;
+use crate::admin::requests;
 use crate::admin::session::watch;
 use crate::admin::status::Status;
 use crate::progress::count;
@@ -39,7 +42,7 @@ pub(super) async fn repair(
 ) -> Result<Listing, AdminError> {
     let only_catalog = RepairTable {
         topic: topic.to_owned(),
-        partitions: router.partitions(topic, &[]).await?,
+        partitions: offsets::partitions(router, topic, &[]).await?,
         id: strandline_env::random(),
         ..RepairTable::default()
     };
@@ -86,25 +89,15 @@ async fn ask_leaders(
     router: &Router,
     request: &RepairTable,
     kind: fn(RepairTable) -> Request,
-) -> Result<Progress, AdminError> {
+) -> Result<Progress, Error> {
     let mut all = Vec::<Repairing>::new();
-    for (leader, partitions) in router
-        .by_leader(&request.topic, &request.partitions)
-        .await?
-    {
-        let response = router
-            .send(
-                To::Broker(leader),
-                &history_request(&kind(RepairTable {
-                    partitions,
-                    ..request.clone()
-                }))?,
-            )
-            .await?;
-        all.append(&mut match history_reply(response).map_err(AdminError::Unavailable)? {
-Err(AdminError::OldBroker) => Err(AdminError::Refused(format!("broker {leader} cannot repair tables: it must be Strandline, and newer than 0.3.3"))),
-reply => reply,
-}?);
+    let lookup = Lookup::new(router, &request.topic, &request.partitions);
+    for (leader, partitions) in lookup.by_leader().await? {
+        let request = kind(RepairTable {
+            partitions,
+            ..request.clone()
+        });
+        all.append(&mut requests::send(router, To::Broker(leader), &request).await?);
     }
     all.sort_by_key(|it| it.partition);
     Ok(Progress(all))

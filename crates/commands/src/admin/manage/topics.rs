@@ -4,22 +4,27 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand, value_parser};
 use serde_json::json;
+use strandline_client::partitions::{
+    EARLIEST, EARLIEST_LOCAL, LATEST, LATEST_TIERED, Lookup, Offsets,
+};
+use strandline_client::{
+    CONTROLLER_TIMEOUT_MS, Client, Router, Terms, To, check, check_existing, incomplete,
+    metadata_request, only, string,
+};
 use strandline_node::text::setting;
 use strandline_wire::ErrorCode;
 use strandline_wire::messages::create_partitions_request::CreatePartitionsTopic;
 use strandline_wire::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
+use strandline_wire::messages::delete_topics_request::DeleteTopicState;
 use strandline_wire::messages::{
     BrokerId, CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest,
 };
 
-use crate::admin::client::{AdminError, CONTROLLER_TIMEOUT_MS};
-use crate::admin::kafka::codes::{check, check_existing, incomplete, only};
-use crate::admin::kafka::offsets::{
-    EARLIEST, EARLIEST_LOCAL, LATEST, LATEST_TIERED, Lookup, Offsets,
-};
-use crate::admin::kafka::router::{Router, To, metadata_request, string, with_router};
+use crate::admin::connect::with_router;
+use crate::admin::error::AdminError;
 use crate::admin::manage::listing::{Listing, sorted};
 use crate::admin::manage::{configs, repair_table, upload};
+use crate::admin::offsets::available;
 use crate::admin::options::{ConnectOptions, WaitOptions};
 use crate::exit::Output;
 use crate::progress::count;
@@ -175,15 +180,14 @@ async fn describe(router: &Router, name: &str) -> Result<Listing, AdminError> {
         .partitions;
     let online = partitions.iter().filter(|it| it.leader_id.0 >= 0);
     let online = Vec::from_iter(online.map(|it| it.partition_index));
+    let lookup = Lookup::new(router, name, &online);
     let mut found: [Offsets; 4] = Default::default();
     for (offsets, timestamp) in
         found
             .iter_mut()
             .zip([EARLIEST, EARLIEST_LOCAL, LATEST_TIERED, LATEST])
     {
-        *offsets = Lookup::new(router, name, &online)
-            .available(timestamp)
-            .await;
+        *offsets = available(&lookup, timestamp).await;
     }
     let ids = |ids: &[BrokerId]| Vec::from_iter(ids.iter().map(|it| it.0));
     let rows = Vec::from_iter(partitions.iter().map(|it| {
@@ -246,7 +250,7 @@ async fn create(router: &Router, options: &Create) -> Result<Listing, AdminError
         }
         check(&title, it.error_code, it.error_message.as_deref()).map(|()| true)
     };
-    let is_new = router.retry(step).await?;
+    let is_new = router.change(step).await?;
     let listing = Listing::new(json!({"topic": name, "existed": !is_new}));
     if !is_new {
         return Ok(listing.line(&format!("{title} already exists")));
@@ -279,7 +283,7 @@ async fn grow(
             it.error_message.as_deref(),
         )
     };
-    router.retry(step).await?;
+    router.change(step).await?;
     if !is_dry_run {
         await_spread(router, name, &|partitions| partitions >= total as usize).await;
     }
@@ -292,14 +296,37 @@ async fn delete(router: &Router, name: &str, is_dry_run: bool) -> Result<Listing
     if is_dry_run {
         return Ok(describe(router, name).await?.outcome(true, &done));
     }
-    router.partitions(name, &[]).await?;
-    let request = DeleteTopicsRequest::default()
-        .with_topic_names(vec![string(name).into()])
-        .with_timeout_ms(CONTROLLER_TIMEOUT_MS);
+    let id = router
+        .retry(async || router.topic(name).await)
+        .await?
+        .topic_id;
+    let mut request = DeleteTopicsRequest::default().with_timeout_ms(CONTROLLER_TIMEOUT_MS);
+    // A repeated or late request must not delete a newer topic with this name.
+    let terms = Terms {
+        has_topic_ids: !id.is_nil(),
+        ..Terms::default()
+    };
+    match terms.has_topic_ids {
+        true => {
+            request.topics = vec![
+                DeleteTopicState::default()
+                    .with_name(None)
+                    .with_topic_id(id),
+            ]
+        }
+        false => request.topic_names = vec![string(name).into()],
+    }
     let step = async || {
-        let it = only(router.send(To::Controller, &request).await?.responses)?;
+        let it = only(
+            router
+                .call(To::Controller, &request, terms)
+                .await?
+                .responses,
+        )?;
         // The topic existed, so an attempt without a response has deleted it.
-        if it.error_code == ErrorCode::UnknownTopicOrPartition.code() {
+        if let Some(ErrorCode::UnknownTopicOrPartition | ErrorCode::UnknownTopicId) =
+            ErrorCode::from_code(it.error_code)
+        {
             return Ok(());
         }
         check(
@@ -332,7 +359,7 @@ async fn await_spread(router: &Router, name: &str, is_current: &dyn Fn(usize) ->
         Ok(())
     };
     let _ = router
-        .clock
+        .clock()
         .timeout(SPREAD_TIMEOUT, router.retry(step))
         .await;
 }

@@ -3,15 +3,17 @@
 //! **Retries**: a leader keeps the request only in memory, so the command repeats it to a new leader.
 
 use serde_json::json;
+use strandline_client::partitions::{Lookup, Offsets};
+use strandline_client::{Error, Router, To};
 use strandline_node::history_messages::{Request, Upload, Uploading};
 use strandline_node::text::position::Position;
 use strandline_node::text::printable;
 
-use crate::admin::client::{AdminError, history_reply, history_request};
-use crate::admin::kafka::offsets::{Lookup, Offsets};
-use crate::admin::kafka::router::{Router, To};
+use crate::admin::error::AdminError;
 use crate::admin::manage::listing::Listing;
+use crate::admin::offsets::{self, resolve};
 use crate::admin::options::WaitOptions;
+use crate::admin::requests;
 use crate::admin::session::watch;
 use crate::admin::status::Status;
 use crate::progress::count;
@@ -30,10 +32,8 @@ pub(super) async fn upload(
     topic: &str,
     wait: &WaitOptions,
 ) -> Result<Listing, AdminError> {
-    let partitions = router.partitions(topic, &[]).await?;
-    let ends = Lookup::new(router, topic, &partitions)
-        .resolve(Position::End)
-        .await?;
+    let partitions = offsets::partitions(router, topic, &[]).await?;
+    let ends = resolve(&Lookup::new(router, topic, &partitions), Position::End).await?;
     let ask = async |kind: fn(Upload) -> Request| {
         router
             .retry(async || ask_leaders(router, topic, &ends, kind).await)
@@ -63,29 +63,18 @@ async fn ask_leaders(
     topic: &str,
     ends: &Offsets,
     kind: fn(Upload) -> Request,
-) -> Result<Progress, AdminError> {
+) -> Result<Progress, Error> {
     let mut progress = Progress::default();
-    for (leader, indexes) in router
-        .by_leader(topic, &Vec::from_iter(ends.keys().copied()))
-        .await?
-    {
+    let partitions = Vec::from_iter(ends.keys().copied());
+    for (leader, indexes) in Lookup::new(router, topic, &partitions).by_leader().await? {
         let ends = indexes
             .iter()
             .filter_map(|it| Some((*it, *ends.get(it)?)))
             .collect();
-        let request = history_request(&kind(Upload {
-            topic: topic.to_owned(),
-            ends,
-        }))?;
-        let response = router.send(To::Broker(leader), &request).await?;
-        let partitions: Vec<Uploading> = match history_reply(response)
-            .map_err(AdminError::Unavailable)?
-        {
-            Err(AdminError::OldBroker) => Err(AdminError::Refused(format!(
-                "broker {leader} cannot upload on request: it must be Strandline, and newer than 0.3.3"
-            ))),
-            reply => reply,
-        }?;
+        let topic = topic.to_owned();
+        let request = kind(Upload { topic, ends });
+        let partitions: Vec<Uploading> =
+            requests::send(router, To::Broker(leader), &request).await?;
         for it in partitions.into_iter().filter(|it| it.remaining_offsets > 0) {
             progress.remaining_offsets = progress
                 .remaining_offsets

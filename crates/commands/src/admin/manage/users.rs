@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
 use serde_json::json;
+use strandline_client::{Client, Error, Router, To, check, only, string};
 use strandline_security::salt_password;
 use strandline_types::ScramMechanism;
 use strandline_wire::messages::alter_user_scram_credentials_request::{
@@ -15,9 +16,8 @@ use strandline_wire::messages::{
     AlterUserScramCredentialsRequest, DescribeUserScramCredentialsRequest,
 };
 
-use crate::admin::client::AdminError;
-use crate::admin::kafka::codes::{check, only};
-use crate::admin::kafka::router::{Router, To, string, with_router};
+use crate::admin::connect::with_router;
+use crate::admin::error::AdminError;
 use crate::admin::manage::listing::{Listing, sorted};
 use crate::admin::options::ConnectOptions;
 use crate::exit::Output;
@@ -136,10 +136,12 @@ async fn delete(
         .filter_map(|it| ScramMechanism::from_id(it.mechanism));
     let mechanisms =
         Vec::from_iter(mechanisms.filter(|it| chosen.is_none_or(|chosen| chosen == *it)));
-    if mechanisms
-        .iter()
-        .any(|it| router.logs_in_as(user, it.name()))
-    {
+    let login = router
+        .transport
+        .login
+        .as_ref()
+        .filter(|it| it.user() == user);
+    if login.is_some_and(|own| mechanisms.iter().any(|it| it.name() == own.mechanism())) {
         return Err(AdminError::Refused(format!(
             "this command logs in as {user}, and would lock you out: use another administrator's login"
         )));
@@ -166,7 +168,7 @@ async fn delete(
     Ok(Listing::new(json!({"user": user, "mechanisms": names})).outcome(is_dry_run, &done))
 }
 
-async fn describe(router: &Router) -> Result<Vec<DescribeUserScramCredentialsResult>, AdminError> {
+async fn describe(router: &Router) -> Result<Vec<DescribeUserScramCredentialsResult>, Error> {
     let request = DescribeUserScramCredentialsRequest::default().with_users(None);
     let step = async || {
         let it = router.send(To::Controller, &request).await?;
@@ -180,7 +182,7 @@ async fn alter(
     router: &Router,
     user: &str,
     request: &AlterUserScramCredentialsRequest,
-) -> Result<(), AdminError> {
+) -> Result<(), Error> {
     let step = async || {
         let it = only(router.send(To::Controller, request).await?.results)?;
         check(
@@ -189,7 +191,7 @@ async fn alter(
             it.error_message.as_deref(),
         )
     };
-    router.retry(step).await
+    router.change(step).await
 }
 
 fn read_password(file: Option<&Path>) -> Result<String, String> {

@@ -6,13 +6,12 @@
 use std::collections::VecDeque;
 
 use bytes::Bytes;
+use strandline_client::{Error, check};
 use strandline_records::{BatchBuilder, Compression, Record};
 use strandline_types::{ProducerEpoch, ProducerId, TimestampType};
 use strandline_wire::ErrorCode;
 use strandline_wire::messages::produce_response::PartitionProduceResponse;
 
-use crate::admin::client::AdminError;
-use crate::admin::kafka::codes::check;
 use crate::admin::records::partitioner;
 
 /// A batch ends with the record that reaches this size.
@@ -62,6 +61,13 @@ impl Accumulator {
         }
     }
 
+    /// Spreads later records over this many partitions. Queued records stay in theirs, because they may
+    /// be in flight. A lower count comes from a broker with stale metadata.
+    pub(super) fn grow(&mut self, partitions: usize) {
+        self.queues
+            .resize_with(partitions.max(self.queues.len()), Queue::default);
+    }
+
     pub(super) fn add(
         &mut self,
         line: u64,
@@ -104,7 +110,7 @@ impl Accumulator {
     }
 
     /// Returns the batch to send for a pending partition.
-    pub(super) fn batch(&mut self, partition: i32) -> Result<Bytes, AdminError> {
+    pub(super) fn batch(&mut self, partition: i32) -> Result<Bytes, Error> {
         let queue = &mut self.queues[partition as usize];
         if let Some(batch) = &queue.in_flight {
             return Ok(batch.bytes.clone());
@@ -123,7 +129,7 @@ impl Accumulator {
                 it.value.as_deref(),
                 &headers,
             );
-            added.map_err(|error| AdminError::Refused(format!("line {line}: {error}")))?;
+            added.map_err(|error| Error::Refused(format!("line {line}: {error}")))?;
             if builder.size_in_bytes() >= self.batch_bytes {
                 break;
             }
@@ -132,7 +138,7 @@ impl Accumulator {
             (builder.record_count() as usize, builder.size_in_bytes());
         let batch = builder
             .build()
-            .map_err(|error| AdminError::Refused(format!("cannot build a batch: {error}")))?;
+            .map_err(|error| Error::Refused(format!("cannot build a batch: {error}")))?;
         let bytes = batch.to_bytes();
         queue.in_flight = Some(InFlight {
             bytes: bytes.clone(),
@@ -147,7 +153,7 @@ impl Accumulator {
         &mut self,
         partition: i32,
         response: &PartitionProduceResponse,
-    ) -> Result<usize, AdminError> {
+    ) -> Result<usize, Error> {
         let queue = &mut self.queues[partition as usize];
         let (Some(batch), Some((line, _))) = (&queue.in_flight, queue.records.front()) else {
             return Ok(0);
@@ -233,5 +239,24 @@ mod tests {
             (1, 1, Some(1))
         );
         assert!(it.pending().is_empty());
+    }
+
+    #[test]
+    fn only_later_records_use_added_partitions() {
+        let mut it = Accumulator::new((7, 0), Compression::None, 1);
+        let record = Record {
+            offset: 0,
+            timestamp: 1,
+            key: Some("key".into()),
+            value: None,
+            headers: Vec::new(),
+        };
+        it.add(1, record.clone(), None).unwrap();
+        let in_flight = it.batch(0).unwrap();
+        it.grow(6);
+        it.grow(2);
+        it.add(2, record, None).unwrap();
+        assert_eq!(it.pending(), [0, partitioner::of_key(b"key", 6) as i32]);
+        assert_eq!(it.batch(0).unwrap(), in_flight);
     }
 }

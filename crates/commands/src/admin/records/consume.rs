@@ -5,13 +5,15 @@ use std::time::Duration;
 
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
+use strandline_client::partitions::Lookup;
+use strandline_client::{Client, Error, Router};
 use strandline_node::cursor::Cursor;
 use strandline_node::text::position::{Position, duration_ms};
 use strandline_types::Offset;
 
-use crate::admin::client::AdminError;
-use crate::admin::kafka::offsets::Lookup;
-use crate::admin::kafka::router::{Router, with_router};
+use crate::admin::connect::with_router;
+use crate::admin::error::AdminError;
+use crate::admin::offsets::{self, resolve};
 use crate::admin::options::ConnectOptions;
 use crate::admin::records::decoder::Decoder;
 use crate::admin::records::fetcher::Fetcher;
@@ -20,8 +22,6 @@ use crate::admin::records::printer::Printer;
 use crate::exit::Output;
 use crate::progress::{ProgressDisplay, count};
 
-/// How often `--follow` looks for new partitions.
-const DISCOVERY_INTERVAL: Duration = Duration::from_secs(5);
 /// How long a replay accepts only empty responses.
 const STALL_TIMEOUT: Duration = Duration::from_secs(300);
 
@@ -91,12 +91,13 @@ pub(crate) fn consume(options: &ConsumeOptions) -> Result<Output, AdminError> {
         let has_progress = !options.follow && !printer.shares_screen();
         let result = tokio::select! {
             result = run(router, options, &mut fetcher, &mut printer, &progress) => result,
-            never = display.show(line, &router.clock), if has_progress => never,
+            never = display.show(line, router.clock()), if has_progress => never,
         };
         if has_progress {
             display.end();
         }
-        result.map(|()| Output {
+        result?;
+        Ok(Output {
             text: String::new(),
             has_problems: fetcher.has_skipped || fetcher.decoder.is_some_and(|it| it.failures > 0),
         })
@@ -124,11 +125,12 @@ async fn add_partitions(
     options: &ConsumeOptions,
     from: Position,
     fetcher: &mut Fetcher<'_>,
-) -> Result<(), AdminError> {
-    let mut partitions = router
-        .partitions(&options.topic, &options.partition)
-        .await?;
+) -> Result<(), Error> {
+    let mut partitions = offsets::partitions(router, &options.topic, &options.partition).await?;
     partitions.retain(|it| !fetcher.cursors.contains_key(it));
+    if partitions.is_empty() {
+        return Ok(());
+    }
     let mut lookup = Lookup::new(router, &options.topic, &partitions);
     lookup.is_committed = !options.uncommitted;
     let to = match (options.to, options.max_lateness) {
@@ -138,8 +140,8 @@ async fn add_partitions(
     };
     let first_ms = options.from.time_ms().unwrap_or(i64::MIN);
     let last_ms = options.to.time_ms().map_or(i64::MAX, |it| it - 1);
-    let ends = lookup.resolve(to).await?.into_values();
-    for ((index, next), end) in lookup.resolve(from).await?.into_iter().zip(ends) {
+    let ends = resolve(&lookup, to).await?.into_values();
+    for ((index, next), end) in resolve(&lookup, from).await?.into_iter().zip(ends) {
         let end = if options.follow { Offset::MAX } else { end };
         fetcher.cursors.insert(
             index,
@@ -160,9 +162,9 @@ async fn run(
     fetcher: &mut Fetcher<'_>,
     printer: &mut Printer,
     progress: &Cell<(u64, u64)>,
-) -> Result<(), AdminError> {
-    let clock = &router.clock;
-    let (mut advanced, mut discovered) = (clock.instant(), clock.instant());
+) -> Result<(), Error> {
+    let clock = router.clock();
+    let mut advanced = clock.instant();
     loop {
         let left = fetcher
             .cursors
@@ -176,7 +178,7 @@ async fn run(
         if fetcher.has_advanced || options.follow {
             advanced = clock.instant();
         } else if clock.since(advanced) > STALL_TIMEOUT {
-            return Err(AdminError::Unavailable(format!(
+            return Err(Error::Unavailable(format!(
                 "partition {}-{index} returns no records at offset {}; check the bucket",
                 options.topic, cursor.next
             )));
@@ -191,10 +193,8 @@ async fn run(
         if !router.retry(step).await? {
             return Ok(());
         }
-        if options.follow && clock.since(discovered) > DISCOVERY_INTERVAL {
-            router.forget_leaders();
+        if options.follow {
             add_partitions(router, options, Position::Start, fetcher).await?;
-            discovered = clock.instant();
         }
     }
 }

@@ -2,6 +2,7 @@
 
 use std::ops::ControlFlow;
 
+use strandline_client::Error;
 use strandline_env::Clock;
 use strandline_node::cursor::Cursor;
 use strandline_node::registry_login;
@@ -9,7 +10,8 @@ use strandline_node::text::printable;
 use strandline_records::Record;
 use strandline_schemas::{Registry, Resolved};
 
-use crate::admin::client::{AdminError, client_config};
+use crate::admin::connect::client_config;
+use crate::admin::error::AdminError;
 use crate::admin::options::ConnectOptions;
 use crate::admin::records::printer::Printer;
 use crate::exit::print_error;
@@ -74,7 +76,7 @@ impl Decoder {
         index: i32,
         cursor: &mut Cursor,
         printer: &mut Printer,
-    ) -> Result<(), AdminError> {
+    ) -> Result<(), Error> {
         let end = cursor.next;
         self.queued_bytes = 0;
         for record in self.queue.drain(..) {
@@ -86,7 +88,7 @@ impl Decoder {
                 .registry
                 .texts(&record, &mut self.known)
                 .await
-                .map_err(|it| AdminError::Unavailable(it.to_string()))?;
+                .map_err(|it| Error::Unavailable(it.to_string()))?;
             for (part, why) in ["key", "value"]
                 .iter()
                 .zip(&texts)

@@ -6,17 +6,13 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
 use futures::future::join_all;
+use strandline_client::partitions::{EARLIEST, Fetch, Lookup};
+use strandline_client::{Error, Router, check, worst};
 use strandline_node::cursor::Cursor;
-use strandline_node::text::position::Position;
+use strandline_types::TopicId;
 use strandline_wire::ErrorCode;
-use strandline_wire::messages::FetchRequest;
-use strandline_wire::messages::fetch_request::{FetchPartition, FetchTopic};
 use strandline_wire::messages::fetch_response::PartitionData;
 
-use crate::admin::client::AdminError;
-use crate::admin::kafka::codes::{check, worst};
-use crate::admin::kafka::offsets::Lookup;
-use crate::admin::kafka::router::{Router, To, string};
 use crate::admin::records::decoder::Decoder;
 use crate::admin::records::printer::Printer;
 use crate::exit::print_error;
@@ -54,24 +50,21 @@ impl<'a> Fetcher<'a> {
     }
 
     /// Sends one fetch to each leader of an unfinished partition, and prints the records.
-    pub(super) async fn round(&mut self, printer: &mut Printer) -> Result<(), AdminError> {
+    pub(super) async fn round(&mut self, printer: &mut Printer) -> Result<(), Error> {
         let open = self.cursors.iter().filter(|it| it.1.remaining() > 0);
         let open = Vec::from_iter(open.map(|it| *it.0));
-        let groups = self.router.by_leader(self.topic, &open).await?;
-        let calls = groups.into_iter().map(async |(leader, indexes)| {
-            let response = self
-                .router
-                .send(To::Broker(leader), &self.request(indexes))
-                .await?;
-            check(&format!("broker {leader}"), response.error_code, None)?;
-            Ok(response.responses)
-        });
+        let groups = Lookup::new(self.router, self.topic, &open)
+            .by_leader()
+            .await?;
+        let calls = groups
+            .into_iter()
+            .map(async |(leader, indexes)| self.request(indexes).send(self.router, leader).await);
         let (responses, mut results) = (join_all(calls).await, Vec::new());
         (self.has_advanced, self.rounds) = (false, self.rounds + 1);
         for response in responses {
             match response {
-                Ok(topics) => {
-                    for data in topics.into_iter().flat_map(|it| it.partitions) {
+                Ok(response) => {
+                    for data in response.responses.into_iter().flat_map(|it| it.partitions) {
                         results.push(self.read(data, printer).await);
                     }
                 }
@@ -81,29 +74,22 @@ impl<'a> Fetcher<'a> {
         worst(results)
     }
 
-    fn request(&self, mut indexes: Vec<i32>) -> FetchRequest {
-        // The first partitions can fill the response, so they take turns.
+    fn request(&self, mut indexes: Vec<i32>) -> Fetch {
+        // An idle leader must not delay a busy one.
+        let wait_ms = if self.has_advanced { 0 } else { IDLE_WAIT_MS };
+        let mut fetch = Fetch::new(wait_ms, PARTITION_BYTES, RESPONSE_BYTES, self.is_committed);
         let first = self.rounds % indexes.len().max(1);
         indexes.rotate_left(first);
-        let partitions = indexes.into_iter().filter_map(|index| {
-            let partition = FetchPartition::default()
-                .with_partition(index)
-                .with_partition_max_bytes(PARTITION_BYTES);
-            Some(partition.with_fetch_offset(self.cursors.get(&index)?.next))
-        });
-        let topic = FetchTopic::default()
-            .with_topic(string(self.topic).into())
-            .with_partitions(partitions.collect());
-        FetchRequest::default()
-            // An idle leader must not delay a busy one.
-            .with_max_wait_ms(if self.has_advanced { 0 } else { IDLE_WAIT_MS })
-            .with_min_bytes(1)
-            .with_max_bytes(RESPONSE_BYTES)
-            .with_isolation_level(self.is_committed.into())
-            .with_topics(vec![topic])
+        for (index, cursor) in indexes
+            .iter()
+            .filter_map(|it| self.cursors.get_key_value(it))
+        {
+            fetch.add((self.topic, TopicId::ZERO), *index, -1, cursor.next);
+        }
+        fetch
     }
 
-    async fn read(&mut self, data: PartitionData, printer: &mut Printer) -> Result<(), AdminError> {
+    async fn read(&mut self, data: PartitionData, printer: &mut Printer) -> Result<(), Error> {
         let (topic, index) = (self.topic, data.partition_index);
         let Some(cursor) = self.cursors.get_mut(&index) else {
             return Ok(());
@@ -111,11 +97,11 @@ impl<'a> Fetcher<'a> {
         let (title, before) = (format!("partition {topic}-{index}"), cursor.next);
         if data.error_code == ErrorCode::OffsetOutOfRange.code() {
             let starts = Lookup::new(self.router, topic, &[index])
-                .resolve(Position::Start)
+                .list(EARLIEST)
                 .await?;
             let start = starts.into_values().find(|it| *it > before);
             cursor.next = start.ok_or_else(|| {
-                AdminError::Refused(format!(
+                Error::Refused(format!(
                     "{title} no longer has offset {before}: it was truncated or recreated"
                 ))
             })?;
@@ -137,7 +123,7 @@ impl<'a> Fetcher<'a> {
                 decoder.print(topic, index, cursor, printer).await?;
             }
             read.map_err(|error| {
-                AdminError::Refused(format!(
+                Error::Refused(format!(
                     "{title}: cannot read the batch at offset {}: {error}",
                     cursor.next
                 ))

@@ -4,12 +4,12 @@ use std::io::{self, BufWriter, IsTerminal, Stdout, Write};
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::fs::{FileType, fstat};
+use strandline_client::Error;
 use strandline_node::text::json_line;
 use strandline_node::text::printable;
 use strandline_records::Record;
 use strandline_schemas::Texts;
 
-use crate::admin::client::AdminError;
 use crate::admin::records::input::Format;
 
 pub(super) struct Printer {
@@ -46,13 +46,11 @@ impl Printer {
     }
 
     /// Returns whether more records are wanted. A closed pipe is a normal end.
-    pub(super) fn flush(&mut self) -> Result<bool, AdminError> {
+    pub(super) fn flush(&mut self) -> Result<bool, Error> {
         match self.failure.take().map_or_else(|| self.out.flush(), Err) {
             Ok(()) => Ok(self.printed < self.max_records && !self.is_closed()),
             Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(false),
-            Err(error) => Err(AdminError::Refused(format!(
-                "cannot write the records: {error}"
-            ))),
+            Err(error) => Err(Error::Refused(format!("cannot write the records: {error}"))),
         }
     }
 

@@ -12,15 +12,17 @@ use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 use futures::future::join_all;
 use serde_json::json;
+use strandline_client::partitions::Lookup;
+use strandline_client::{Client, Error, Router, To, check, incomplete, string, worst};
 use strandline_records::Compression;
 use strandline_wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use strandline_wire::messages::{InitProducerIdRequest, ProduceRequest};
 use tokio::sync::mpsc::Receiver;
 
-use crate::admin::client::AdminError;
-use crate::admin::kafka::codes::{check, incomplete, worst};
-use crate::admin::kafka::router::{Router, To, string, with_router};
+use crate::admin::connect::with_router;
+use crate::admin::error::AdminError;
 use crate::admin::manage::configs::Resource;
+use crate::admin::offsets::{self};
 use crate::admin::options::ConnectOptions;
 use crate::admin::records::accumulator::Accumulator;
 use crate::admin::records::input::{self, CHUNKS, Format, Line};
@@ -95,7 +97,7 @@ pub(crate) fn produce(options: &ProduceOptions) -> Result<Output, AdminError> {
                 None
             },
         };
-        let chunks = input::start(source, format, router.clock.clone())?;
+        let chunks = input::start(source, format, router.clock().clone())?;
         let summary = || {
             format!(
                 "wrote {} to topic {topic}",
@@ -105,7 +107,7 @@ pub(crate) fn produce(options: &ProduceOptions) -> Result<Output, AdminError> {
         let display = ProgressDisplay::new();
         let result = tokio::select! {
             result = producer.run(chunks) => result,
-            never = display.show(|_| summary(), &router.clock), if !is_typed => never,
+            never = display.show(|_| summary(), router.clock()), if !is_typed => never,
         };
         display.end();
         if let Err(error) = result {
@@ -131,10 +133,10 @@ pub(crate) fn produce(options: &ProduceOptions) -> Result<Output, AdminError> {
 
 /// Checks the topic, and gets a producer id.
 async fn register(router: &Router, options: &ProduceOptions) -> Result<Accumulator, AdminError> {
-    router
-        .partitions(&options.topic, options.partition.as_slice())
-        .await?;
-    let partitions = router.partitions(&options.topic, &[]).await?.len();
+    offsets::partitions(router, &options.topic, options.partition.as_slice()).await?;
+    let partitions = offsets::partitions(router, &options.topic, &[])
+        .await?
+        .len();
     let request = InitProducerIdRequest::default().with_transactional_id(None);
     let step = async || {
         let it = router.send(To::Any, &request).await?;
@@ -160,13 +162,15 @@ async fn expiry_ms(router: &Router, topic: &str) -> Option<i64> {
     let applies = retention_ms >= 0
         && value("cleanup.policy")?.contains("delete")
         && value("message.timestamp.type")? == "CreateTime";
-    applies.then(|| router.clock.now_ms().saturating_sub(retention_ms))
+    applies.then(|| router.clock().now_ms().saturating_sub(retention_ms))
 }
 
 impl Producer<'_> {
     async fn run(&mut self, mut receiver: Receiver<Vec<Line>>) -> Result<(), AdminError> {
         let (router, mut chunks) = (self.router, Vec::new());
         while receiver.recv_many(&mut chunks, CHUNKS).await > 0 {
+            let leaders = router.retry(async || router.leaders(&self.options.topic).await);
+            self.accumulator.grow(leaders.await?.len());
             let added = chunks.drain(..).try_for_each(|chunk| self.add(chunk));
             // The lines before a bad one are written, so that the user can continue from it.
             while self.accumulator.first_pending_line().is_some() {
@@ -194,10 +198,11 @@ impl Producer<'_> {
     }
 
     /// Sends one request to each leader of a pending partition.
-    async fn send_batches(&mut self) -> Result<(), AdminError> {
+    async fn send_batches(&mut self) -> Result<(), Error> {
         let (router, mut requests) = (self.router, Vec::new());
-        for (leader, indexes) in router
-            .by_leader(&self.options.topic, &self.accumulator.pending())
+        let pending = self.accumulator.pending();
+        for (leader, indexes) in Lookup::new(router, &self.options.topic, &pending)
+            .by_leader()
             .await?
         {
             requests.push((To::Broker(leader), self.request(&indexes)?));
@@ -218,12 +223,12 @@ impl Producer<'_> {
                     self.acknowledged.update(|it| it + records as u64);
                     Ok(())
                 });
-                worst(each.collect())
+                worst(each)
             });
-        worst(results.collect())
+        worst(results)
     }
 
-    fn request(&mut self, indexes: &[i32]) -> Result<ProduceRequest, AdminError> {
+    fn request(&mut self, indexes: &[i32]) -> Result<ProduceRequest, Error> {
         let mut topic = TopicProduceData::default().with_name(string(&self.options.topic).into());
         let mut bytes = 0;
         for &index in indexes {

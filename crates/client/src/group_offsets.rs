@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use strandline_types::Offset;
 use strandline_wire::messages::alter_share_group_offsets_request::{
     AlterShareGroupOffsetsRequestPartition, AlterShareGroupOffsetsRequestTopic,
 };
@@ -14,45 +15,26 @@ use strandline_wire::messages::{
     OffsetFetchRequest,
 };
 
-use crate::admin::client::AdminError;
-use crate::admin::kafka::codes::{check, only};
-use crate::admin::kafka::offsets::Offsets;
-use crate::admin::kafka::router::{Router, To, string};
+use crate::client::{Client, To, string};
+use crate::error::{Result, check, only};
 
-/// The progress of a group in each partition in which it has started.
-pub(super) type ByTopic = BTreeMap<String, BTreeMap<i32, Progress>>;
+/// A value for some partitions of some topics.
+pub type ByTopic<T> = BTreeMap<String, BTreeMap<i32, T>>;
 
-#[derive(Clone, Copy)]
-pub(super) enum Progress {
-    Committed(i64),
-    /// Only the broker knows the lag, because records after the start may be complete. `None` means unknown.
-    Shared {
-        start: Option<i64>,
-        lag: Option<i64>,
-    },
+/// The progress of a group in a partition in which it has started.
+#[derive(Debug, Clone, Copy)]
+pub struct Progress {
+    /// The committed offset, or a share group's start offset. `None` means unknown.
+    pub offset: Option<Offset>,
+    /// A share group's lag. Only the broker knows it, because records after the start may be complete.
+    pub share_lag: Option<i64>,
 }
 
-impl Progress {
-    pub(super) fn offset(self) -> Option<i64> {
-        match self {
-            Self::Committed(offset) => Some(offset),
-            Self::Shared { start, .. } => start,
-        }
-    }
-
-    pub(super) fn lag(self, end: Option<i64>) -> Option<i64> {
-        match self {
-            Self::Committed(offset) => Some((end? - offset).max(0)),
-            Self::Shared { lag, .. } => lag,
-        }
-    }
-}
-
-pub(super) async fn committed(router: &Router, name: &str) -> Result<ByTopic, AdminError> {
+pub(crate) async fn committed(client: &impl Client, name: &str) -> Result<ByTopic<Progress>> {
     let request = OffsetFetchRequest::default()
         .with_group_id(string(name).into())
         .with_topics(None);
-    let response = router.send(To::Coordinator(name), &request).await?;
+    let response = client.send(To::Coordinator(name), &request).await?;
     let (title, mut all) = (format!("group {name}"), ByTopic::new());
     check(&title, response.error_code, None)?;
     for topic in response.topics {
@@ -60,19 +42,20 @@ pub(super) async fn committed(router: &Router, name: &str) -> Result<ByTopic, Ad
             check(&title, it.error_code, None)?;
             if it.committed_offset >= 0 {
                 let offsets = all.entry(topic.name.to_string()).or_default();
-                offsets.insert(it.partition_index, Progress::Committed(it.committed_offset));
+                let (offset, share_lag) = (Some(it.committed_offset), None);
+                offsets.insert(it.partition_index, Progress { offset, share_lag });
             }
         }
     }
     Ok(all)
 }
 
-pub(super) async fn starts(router: &Router, name: &str) -> Result<ByTopic, AdminError> {
+pub(crate) async fn starts(client: &impl Client, name: &str) -> Result<ByTopic<Progress>> {
     let group = DescribeShareGroupOffsetsRequestGroup::default()
         .with_group_id(string(name).into())
         .with_topics(None);
     let request = DescribeShareGroupOffsetsRequest::default().with_groups(vec![group]);
-    let group = only(router.send(To::Coordinator(name), &request).await?.groups)?;
+    let group = only(client.send(To::Coordinator(name), &request).await?.groups)?;
     let (title, mut all) = (format!("group {name}"), ByTopic::new());
     check(&title, group.error_code, group.error_message.as_deref())?;
     for topic in group.topics {
@@ -83,19 +66,20 @@ pub(super) async fn starts(router: &Router, name: &str) -> Result<ByTopic, Admin
             .filter(|it| it.error_code != 0 || it.start_offset >= 0)
         {
             let known = |value| Some(value).filter(|value| it.error_code == 0 && *value >= 0);
-            let (start, lag) = (known(it.start_offset), known(it.lag));
+            let (offset, share_lag) = (known(it.start_offset), known(it.lag));
             let offsets = all.entry(topic.topic_name.to_string()).or_default();
-            offsets.insert(it.partition_index, Progress::Shared { start, lag });
+            offsets.insert(it.partition_index, Progress { offset, share_lag });
         }
     }
     Ok(all)
 }
 
-pub(super) async fn commit(
-    router: &Router,
+/// Commits offsets for a group without members. Returns the result for each partition.
+pub async fn commit(
+    client: &impl Client,
     name: &str,
-    new: &BTreeMap<&str, Offsets>,
-) -> Result<(), AdminError> {
+    new: &ByTopic<Offset>,
+) -> Result<ByTopic<Result<()>>> {
     let topics = new.iter().map(|(topic, offsets)| {
         let partitions = offsets.iter().map(|(index, offset)| {
             OffsetCommitRequestPartition::default()
@@ -109,20 +93,18 @@ pub(super) async fn commit(
     let request = OffsetCommitRequest::default()
         .with_group_id(string(name).into())
         .with_topics(topics.collect());
-    for topic in router.send(To::Coordinator(name), &request).await?.topics {
+    let topics = client.send(To::Coordinator(name), &request).await?.topics;
+    let results = topics.iter().map(|topic| {
         let title = format!("group {name} on topic {}", topic.name.as_str());
-        for it in topic.partitions {
-            check(&title, it.error_code, None)?;
-        }
-    }
-    Ok(())
+        let each = topic.partitions.iter();
+        let each = each.map(|it| (it.partition_index, check(&title, it.error_code, None)));
+        (topic.name.to_string(), each.collect())
+    });
+    Ok(results.collect())
 }
 
-pub(super) async fn set_starts(
-    router: &Router,
-    name: &str,
-    new: &BTreeMap<&str, Offsets>,
-) -> Result<(), AdminError> {
+/// Sets the start offsets of a share group without members.
+pub async fn set_starts(client: &impl Client, name: &str, new: &ByTopic<Offset>) -> Result<()> {
     let topics = new.iter().map(|(topic, offsets)| {
         let partitions = offsets.iter().map(|(index, offset)| {
             AlterShareGroupOffsetsRequestPartition::default()
@@ -136,7 +118,7 @@ pub(super) async fn set_starts(
     let request = AlterShareGroupOffsetsRequest::default()
         .with_group_id(string(name).into())
         .with_topics(topics.collect());
-    let response = router.send(To::Coordinator(name), &request).await?;
+    let response = client.send(To::Coordinator(name), &request).await?;
     let title = format!("group {name}");
     check(
         &title,

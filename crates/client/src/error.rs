@@ -1,0 +1,131 @@
+//! Why a request has failed, and the meaning of Kafka's error codes.
+
+use std::time::Duration;
+
+use strandline_wire::ErrorCode;
+
+/// The result of a request.
+pub type Result<T> = std::result::Result<T, Error>;
+
+/// Why a request has failed. The texts may come from a broker, and are not escaped.
+#[derive(Debug, Clone, thiserror::Error)]
+pub enum Error {
+    /// No broker has ever responded, so the address or the credentials are probably wrong.
+    #[error("{0}")]
+    Unreachable(String),
+    /// A retry may succeed.
+    #[error("{0}")]
+    Unavailable(String),
+    /// A retry may succeed, but the broker may have executed the request, or may still do so.
+    #[error("{0}")]
+    MaybeDone(String),
+    /// A retry cannot succeed.
+    #[error("{0}")]
+    Refused(String),
+    /// Names a partition whose leader is down or unknown.
+    #[error("{0} has no leader")]
+    NoLeader(String),
+    /// Names a topic or a group.
+    #[error("{0} does not exist")]
+    Missing(String),
+    /// Names an API.
+    #[error("the broker supports no version of {0} that this client can use")]
+    Unsupported(&'static str),
+    /// The request did not run.
+    #[error("a quota pauses this user for {0:?}")]
+    Throttled(Duration),
+    /// The response has an error code.
+    #[error("{subject}: {why} ({})", code_name(*.code))]
+    Code {
+        /// What the code applies to, such as `topic orders`.
+        subject: String,
+        /// Never 0.
+        code: i16,
+        /// Our explanation of the code, or the broker's message.
+        why: String,
+    },
+}
+
+impl Error {
+    /// Returns Kafka's code, if the response had one that we know.
+    pub fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Code { code, .. } => ErrorCode::from_code(*code),
+            _ => None,
+        }
+    }
+
+    /// Returns `true` if a retry may succeed.
+    pub fn is_retriable(&self) -> bool {
+        match self {
+            Self::Unavailable(_) | Self::MaybeDone(_) | Self::NoLeader(_) | Self::Throttled(_) => {
+                true
+            }
+            _ => self.code().is_some_and(ErrorCode::is_retriable),
+        }
+    }
+
+    /// Returns `true` if the request may have had its effect despite the error.
+    pub fn may_have_run(&self) -> bool {
+        matches!(self, Self::MaybeDone(_)) || self.code() == Some(ErrorCode::RequestTimedOut)
+    }
+}
+
+/// Fails unless the code is 0.
+pub fn check(subject: &str, code: i16, message: Option<&str>) -> Result<()> {
+    use ErrorCode as Code;
+    let why = match Code::from_code(code) {
+        Some(Code::None) => return Ok(()),
+        Some(
+            Code::TopicAuthorizationFailed
+            | Code::GroupAuthorizationFailed
+            | Code::ClusterAuthorizationFailed,
+        ) => "the ACLs do not allow this",
+        Some(Code::GroupIdNotFound | Code::UnknownTopicOrPartition | Code::UnknownTopicId) => {
+            "it does not exist"
+        }
+        Some(
+            Code::NonEmptyGroup
+            | Code::UnknownMemberId
+            | Code::RebalanceInProgress
+            | Code::IllegalGeneration,
+        ) => "it has active members: stop them first",
+        Some(Code::NotEnoughReplicas | Code::NotEnoughReplicasAfterAppend) => {
+            "fewer replicas are in sync than min.insync.replicas"
+        }
+        Some(Code::MessageTooLarge) => "the record is larger than max.message.bytes",
+        _ => message
+            .filter(|it| !it.is_empty())
+            .unwrap_or("the broker refused"),
+    };
+    let (subject, why) = (subject.to_owned(), why.trim_end_matches('.').to_owned());
+    Err(Error::Code { subject, code, why })
+}
+
+/// Like [`check`], but an unknown topic is final.
+pub fn check_existing(subject: &str, code: i16, message: Option<&str>) -> Result<()> {
+    if code == ErrorCode::UnknownTopicOrPartition.code() {
+        return Err(Error::Missing(subject.to_owned()));
+    }
+    check(subject, code, message)
+}
+
+/// Returns the result in a response to a request with one subject.
+pub fn only<T>(results: Vec<T>) -> Result<T> {
+    results.into_iter().next().ok_or_else(incomplete)
+}
+
+/// Returns the error for a response that omits a part of the request.
+pub fn incomplete() -> Error {
+    Error::Unavailable("the broker's response is incomplete".to_owned())
+}
+
+/// Combines the results of a request's parts. A final error outranks one that allows a retry.
+pub fn worst(results: impl IntoIterator<Item = Result<()>>) -> Result<()> {
+    let errors = results.into_iter().filter_map(Result::err);
+    errors.min_by_key(Error::is_retriable).map_or(Ok(()), Err)
+}
+
+fn code_name(code: i16) -> String {
+    ErrorCode::from_code(code).map_or_else(|| format!("error {code}"), |it| format!("{it:?}"))
+}

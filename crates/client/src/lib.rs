@@ -1,0 +1,27 @@
+//! The Kafka client of the commands, the console and the import.
+//!
+//! Code that reads offsets, records or groups takes any [`Client`]. A [`Router`] is the client of a
+//! remote cluster. The console has no sockets, so it provides its own routes and executes the requests.
+//!
+//! To use a new API, give its response a schema in `crates/wire/src/bounds/messages.rs`, and check its
+//! range in [`versions`].
+#![cfg_attr(
+    test,
+    allow(clippy::disallowed_methods, reason = "tests may use the real time")
+)]
+
+mod client;
+mod error;
+pub mod group_offsets;
+pub mod groups;
+mod link;
+pub mod partitions;
+mod router;
+mod routes;
+mod transport;
+pub mod versions;
+
+pub use client::{CONTROLLER_TIMEOUT_MS, Call, Client, Retry, Terms, To, string};
+pub use error::{Error, Result, check, check_existing, incomplete, only, worst};
+pub use router::{Router, Settings, metadata_request};
+pub use transport::{Sockets, Transport};

@@ -1,0 +1,87 @@
+//! The connections to one broker, and the check that it is alive.
+//!
+//! A request may take an hour, so its timeout cannot detect a frozen broker. While a response is
+//! outstanding, the link therefore sends ApiVersions on another connection.
+
+use std::time::Duration;
+
+use strandline_config::HostPort;
+use strandline_env::Clock;
+use strandline_net::CallError;
+use strandline_wire::Request;
+use strandline_wire::messages::api_versions_response::ApiVersion;
+use strandline_wire::messages::{ApiVersionsRequest, FetchRequest};
+
+use crate::client::Call;
+use crate::error::{Error, Result};
+use crate::transport::Transport;
+
+const PROBE_INTERVAL: Duration = Duration::from_secs(1);
+/// A broker counts as frozen if it does not respond to ApiVersions for this long.
+const MAX_SILENCE: Duration = Duration::from_secs(5);
+
+/// Drop it after a failure: a response may be overdue, and the broker may return with other versions.
+#[derive(Debug)]
+pub(crate) struct Link<T: Transport> {
+    pub(crate) address: HostPort,
+    pub(crate) versions: Vec<ApiVersion>,
+    requests: T::Connection,
+    /// A fetch waits for records, and must not delay other requests.
+    fetches: T::Connection,
+    probes: T::Connection,
+    clock: Clock,
+}
+
+impl<T: Transport> Link<T> {
+    /// Connects, and learns the broker's versions.
+    pub(crate) async fn open(transport: &T, address: &HostPort, clock: &Clock) -> Result<Self> {
+        let [requests, fetches, probes] = [(); 3].map(|()| transport.connection(address, clock));
+        let greeting = T::call(&requests, 0, &ApiVersionsRequest::default(), MAX_SILENCE).await;
+        Ok(Self {
+            versions: greeting.map_err(|it| failure(address, it))?.api_keys,
+            address: address.clone(),
+            clock: clock.clone(),
+            requests,
+            fetches,
+            probes,
+        })
+    }
+
+    pub(crate) async fn call<R: Call>(
+        &self,
+        version: i16,
+        request: &R,
+        timeout: Duration,
+    ) -> Result<R::Response> {
+        let on = match R::KEY {
+            FetchRequest::KEY => &self.fetches,
+            _ => &self.requests,
+        };
+        let response = tokio::select! {
+            biased;
+            response = T::call(on, version, request, timeout) => response,
+            () = self.silence() => Err(CallError::MaybeDone("the broker has stopped responding".to_owned())),
+        };
+        response.map_err(|it| failure(&self.address, it))
+    }
+
+    async fn silence(&self) {
+        let (probe, mut heard) = (ApiVersionsRequest::default(), self.clock.instant());
+        while self.clock.since(heard) < MAX_SILENCE {
+            self.clock.sleep(PROBE_INTERVAL).await;
+            if T::call(&self.probes, 0, &probe, MAX_SILENCE).await.is_ok() {
+                heard = self.clock.instant();
+            }
+        }
+    }
+}
+
+fn failure(address: &HostPort, error: CallError) -> Error {
+    match error {
+        CallError::NotSent(why) => {
+            let prefix = format!("connect to {}:{}: ", address.host, address.port);
+            Error::Unavailable(format!("{address}: {}", why.trim_start_matches(&prefix)))
+        }
+        CallError::MaybeDone(why) => Error::MaybeDone(format!("{address}: {why}")),
+    }
+}

@@ -1,0 +1,332 @@
+//! Sends each request to the broker that serves it, in a version that this broker supports.
+//!
+//! **Retries**: the router repeats only its own requests for metadata. [`Router::retry`] repeats a
+//! caller's step with new metadata, but fails at once if no broker has ever responded.
+//! **Cancellation**: dropping a call does not cancel its request.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::StreamExt;
+use futures::future::BoxFuture;
+use futures::stream::FuturesUnordered;
+use parking_lot::Mutex;
+use strandline_config::HostPort;
+use strandline_env::Clock;
+use strandline_wire::messages::metadata_request::MetadataRequestTopic;
+use strandline_wire::messages::metadata_response::MetadataResponseTopic;
+use strandline_wire::messages::{FindCoordinatorRequest, MetadataRequest, MetadataResponse};
+
+use crate::client::{Call, Client, Retry, Terms, To, string};
+use crate::error::{Error, Result, check, check_existing, only};
+use crate::link::Link;
+use crate::routes::Routes;
+use crate::transport::{Sockets, Transport};
+use crate::versions::{self, Oldest};
+
+const CALL_TIMEOUT: Duration = Duration::from_secs(30);
+/// How long a candidate has before the router also asks the next one.
+const HEAD_START: Duration = Duration::from_millis(200);
+
+/// The client of a remote cluster.
+#[derive(Debug)]
+pub struct Router<T: Transport = Sockets> {
+    /// Opens its connections.
+    pub transport: T,
+    settings: Settings,
+    clock: Clock,
+    routes: Mutex<Routes>,
+    links: Mutex<Vec<Arc<Link<T>>>>,
+}
+
+/// What differs between the users of a [`Router`].
+#[derive(Debug)]
+pub struct Settings {
+    /// The only cluster that may respond, if any.
+    pub cluster_id: Option<String>,
+    /// Restricts the APIs and their versions.
+    pub oldest: Oldest,
+    /// Learns of each retry, with its number.
+    pub on_retry: fn(u32, &Error),
+}
+
+impl<T: Transport> Router<T> {
+    /// Does not connect yet.
+    pub fn new(bootstrap: Vec<HostPort>, transport: T, settings: Settings, clock: Clock) -> Self {
+        let (routes, links) = (Mutex::new(Routes::new(bootstrap)), Mutex::default());
+        Self {
+            transport,
+            settings,
+            clock,
+            routes,
+            links,
+        }
+    }
+
+    /// Repeats a step until it succeeds, fails finally, or has failed for a minute.
+    pub async fn retry<V>(&self, mut step: impl AsyncFnMut() -> Result<V>) -> Result<V> {
+        let mut retry = Retry::default();
+        loop {
+            match step().await {
+                Err(error) => retry.after(error, self).await?,
+                done => return done,
+            }
+        }
+    }
+
+    /// Like [`Router::retry`], for a change that the cluster refuses the second time. A failure then
+    /// says whether an earlier attempt may have succeeded.
+    pub async fn change<V>(&self, mut step: impl AsyncFnMut() -> Result<V>) -> Result<V> {
+        let mut may_be_done = false;
+        let attempt = async || {
+            step()
+                .await
+                .inspect_err(|it| may_be_done |= it.may_have_run())
+        };
+        match self.retry(attempt).await {
+            Err(error) if may_be_done => Err(Error::Refused(format!(
+                "{error}; an attempt was not confirmed, and may have made the change: check before you repeat it"
+            ))),
+            result => result,
+        }
+    }
+
+    /// Makes the next request read new metadata, from another broker.
+    pub fn refresh(&self) {
+        self.routes.lock().refresh();
+    }
+
+    /// Returns the ids of the brokers in the last metadata.
+    pub fn brokers(&self) -> Vec<i32> {
+        self.routes.lock().brokers.keys().copied().collect()
+    }
+
+    /// Returns the version in which a request would be sent.
+    pub async fn version<R: Call>(&self, to: To<'_>) -> Result<i16> {
+        let link = self.find(to).await?;
+        versions::choose(
+            R::KEY,
+            Terms::default(),
+            self.settings.oldest,
+            &link.versions,
+        )
+    }
+
+    /// Reads the brokers, and these topics or all.
+    pub async fn metadata(&self, topics: Option<&[&str]>) -> Result<MetadataResponse> {
+        self.read_metadata(&metadata_request(topics)).await
+    }
+
+    /// Sends a request for metadata, and follows the brokers in the response.
+    pub async fn read_metadata(&self, request: &MetadataRequest) -> Result<MetadataResponse> {
+        let link = self.find(To::Any).await?;
+        let response = match self.metadata_of(&link, request).await {
+            // The broker may have stopped since the last request.
+            Err(_) => self.metadata_of(&self.find(To::Any).await?, request).await,
+            response => response,
+        };
+        response.inspect(|it| self.follow(it))
+    }
+
+    /// Reads a topic that must exist. Its partitions are sorted, and there is at least one.
+    pub async fn topic(&self, name: &str) -> Result<MetadataResponseTopic> {
+        let mut topic = only(self.metadata(Some(&[name])).await?.topics)?;
+        check_existing(&format!("topic {name}"), topic.error_code, None)?;
+        if topic.partitions.is_empty() {
+            return Err(Error::Unavailable(format!(
+                "topic {name} has no partitions yet"
+            )));
+        }
+        topic
+            .partitions
+            .sort_unstable_by_key(|it| it.partition_index);
+        Ok(topic)
+    }
+
+    fn find<'a>(&'a self, to: To<'a>) -> BoxFuture<'a, Result<Arc<Link<T>>>> {
+        Box::pin(async move {
+            match to {
+                To::Any => self.any().await,
+                To::Broker(id) => {
+                    let known = self.routes.lock().brokers.get(&id).cloned();
+                    self.link(&known.ok_or_else(|| Error::NoLeader("a partition".to_owned()))?)
+                        .await
+                }
+                To::Controller => {
+                    let id = self.metadata(Some(&[])).await?.controller_id.0;
+                    match self.find(To::Broker(id)).await {
+                        // Brokers forward to a controller that clients cannot reach.
+                        Err(_) => self.any().await,
+                        link => link,
+                    }
+                }
+                To::Coordinator(group) => {
+                    let request = FindCoordinatorRequest::default().with_key(string(group));
+                    let it = self.send(To::Any, &request).await?;
+                    check(
+                        &format!("group {group}"),
+                        it.error_code,
+                        it.error_message.as_deref(),
+                    )?;
+                    self.link(&address(&it.host, it.port)).await
+                }
+            }
+        })
+    }
+
+    /// Returns the first candidate that responds.
+    async fn any(&self) -> Result<Arc<Link<T>>> {
+        let (candidates, mut attempts) = (
+            self.routes.lock().candidates.clone(),
+            FuturesUnordered::new(),
+        );
+        for (turn, address) in (0..).zip(candidates) {
+            attempts.push(async move {
+                if turn > 0 {
+                    self.clock.sleep(HEAD_START * turn).await;
+                }
+                self.link(&address).await
+            });
+        }
+        let mut failures = Vec::new();
+        while let Some(attempt) = attempts.next().await {
+            match attempt {
+                Ok(link) => {
+                    self.routes.lock().prefer(&link.address);
+                    return Ok(link);
+                }
+                Err(error @ Error::Unsupported(_)) if attempts.is_empty() => return Err(error),
+                Err(error) => failures.push(error.to_string()),
+            }
+        }
+        Err(match self.routes.lock().has_connected {
+            true => Error::Unavailable(failures.join("; ")),
+            false => Error::Unreachable(failures.join("; ")),
+        })
+    }
+
+    /// Returns the link to an address, and opens one if there is none.
+    async fn link(&self, address: &HostPort) -> Result<Arc<Link<T>>> {
+        if let Some(link) = self.links.lock().iter().find(|it| it.address == *address) {
+            return Ok(Arc::clone(link));
+        }
+        let opened = Link::open(&self.transport, address, &self.clock).await;
+        // The caller's request has not been sent.
+        let link = Arc::new(opened.map_err(|it| Error::Unavailable(it.to_string()))?);
+        // A listener with SASL responds to ApiVersions without a login, so try a second request.
+        let metadata = match self.metadata_of(&link, &metadata_request(Some(&[]))).await {
+            Err(Error::MaybeDone(why)) => Err(Error::Unavailable(format!(
+                "{why}; the listener may need a login"
+            ))),
+            metadata => metadata,
+        }?;
+        // A caller that needs no metadata can then outlast its bootstrap servers too.
+        if !std::mem::replace(&mut self.routes.lock().has_connected, true) {
+            self.follow(&metadata);
+        }
+        let mut links = self.links.lock();
+        links.retain(|it| it.address != *address);
+        links.push(Arc::clone(&link));
+        Ok(link)
+    }
+
+    async fn metadata_of(
+        &self,
+        link: &Arc<Link<T>>,
+        request: &MetadataRequest,
+    ) -> Result<MetadataResponse> {
+        let response = self.call_on(link, request, Terms::default()).await?;
+        let found = response.cluster_id.as_deref().unwrap_or_default();
+        if let Some(expected) = self.settings.cluster_id.as_ref().filter(|it| *it != found) {
+            self.discard(link);
+            let at = &link.address;
+            return Err(Error::Unavailable(format!(
+                "{at} now belongs to cluster {found}, not to {expected}"
+            )));
+        }
+        Ok(response)
+    }
+
+    async fn call_on<R: Call>(
+        &self,
+        link: &Arc<Link<T>>,
+        request: &R,
+        terms: Terms,
+    ) -> Result<R::Response> {
+        let version = versions::choose(R::KEY, terms, self.settings.oldest, &link.versions)?;
+        let response = link
+            .call(version, request, terms.timeout.unwrap_or(CALL_TIMEOUT))
+            .await;
+        response.inspect_err(|_| self.discard(link))
+    }
+
+    fn follow(&self, metadata: &MetadataResponse) {
+        let (brokers, mut routes) = (metadata.brokers.iter(), self.routes.lock());
+        routes.set_brokers(
+            brokers
+                .map(|it| (it.node_id.0, address(&it.host, it.port)))
+                .collect(),
+        );
+        self.links
+            .lock()
+            .retain(|it| routes.candidates.contains(&it.address));
+    }
+
+    fn discard(&self, link: &Arc<Link<T>>) {
+        self.links.lock().retain(|it| !Arc::ptr_eq(it, link));
+        self.routes.lock().avoid(&link.address);
+    }
+}
+
+impl<T: Transport> Client for Router<T> {
+    const RETRY_TIME: Duration = Duration::from_secs(60);
+
+    fn clock(&self) -> &Clock {
+        &self.clock
+    }
+
+    fn call<'a, R: Call>(
+        &'a self,
+        to: To<'a>,
+        request: &'a R,
+        terms: Terms,
+    ) -> BoxFuture<'a, Result<R::Response>> {
+        Box::pin(async move { self.call_on(&self.find(to).await?, request, terms).await })
+    }
+
+    fn leaders<'a>(&'a self, topic: &'a str) -> BoxFuture<'a, Result<Arc<[i32]>>> {
+        Box::pin(async move {
+            if let Some(known) = self.routes.lock().leaders(topic, self.clock.instant()) {
+                return Ok(known);
+            }
+            let partitions = self.topic(topic).await?.partitions;
+            let leaders = partitions.iter().map(|it| it.leader_id.0).collect();
+            self.routes
+                .lock()
+                .set_leaders(topic, Arc::clone(&leaders), self.clock.instant());
+            Ok(leaders)
+        })
+    }
+
+    fn before_retry(&self, retries: u32, error: &Error) {
+        (self.settings.on_retry)(retries, error);
+        self.refresh();
+    }
+}
+
+/// Returns a request for these topics, or for all. It creates none.
+pub fn metadata_request(topics: Option<&[&str]>) -> MetadataRequest {
+    let topic = |name: &&str| MetadataRequestTopic::default().with_name(Some(string(name).into()));
+    MetadataRequest::default()
+        .with_topics(topics.map(|all| all.iter().map(topic).collect()))
+        .with_allow_auto_topic_creation(false)
+}
+
+/// An invalid port becomes 0, to which no connection succeeds.
+fn address(host: &str, port: i32) -> HostPort {
+    let (host, port) = (host.to_owned(), port.try_into().unwrap_or(0));
+    HostPort { host, port }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,325 @@
+//! Runs a router against fake brokers, in paused time.
+
+use std::collections::BTreeMap;
+
+use strandline_net::CallError;
+use strandline_wire::messages::api_versions_response::ApiVersion;
+use strandline_wire::messages::create_topics_response::CreatableTopicResult;
+use strandline_wire::messages::metadata_response::{
+    MetadataResponseBroker, MetadataResponsePartition,
+};
+use strandline_wire::messages::{
+    ApiVersionsResponse, CreateTopicsRequest, CreateTopicsResponse, FetchResponse,
+};
+use strandline_wire::{Api, Decodable, Encodable, ErrorCode, served, served_apis};
+use tokio::time::{Instant, sleep, timeout};
+
+use super::*;
+use crate::partitions::Fetch;
+
+const SECOND: Duration = Duration::from_secs(1);
+const HOUR: Duration = Duration::from_secs(3600);
+
+#[derive(Debug, Clone, Default)]
+struct Fake(Arc<Mutex<World>>);
+
+#[derive(Debug, Default)]
+struct World {
+    /// The port of each broker. Other ports refuse connections.
+    ports: BTreeMap<i32, u16>,
+    frozen: Vec<u16>,
+    /// These ports belong to another cluster.
+    foreign: Vec<u16>,
+    leaders: Vec<i32>,
+    /// How long a fetch or a creation takes.
+    work: Duration,
+    /// The port that received each creation. Only the first one succeeds.
+    creations: Vec<u16>,
+}
+
+#[derive(Debug)]
+struct Connection {
+    fake: Fake,
+    port: u16,
+    /// Keeps the responses in order.
+    turn: tokio::sync::Mutex<()>,
+}
+
+impl Transport for Fake {
+    type Connection = Connection;
+
+    fn connection(&self, address: &HostPort, _: &Clock) -> Connection {
+        Connection {
+            fake: self.clone(),
+            port: address.port,
+            turn: tokio::sync::Mutex::default(),
+        }
+    }
+
+    fn call<'a, R: Call>(
+        on: &'a Connection,
+        version: i16,
+        _: &'a R,
+        limit: Duration,
+    ) -> BoxFuture<'a, std::result::Result<R::Response, CallError>> {
+        Box::pin(async move {
+            let bytes = timeout(limit, on.respond(served(R::KEY).unwrap().api, version)).await;
+            let bytes = bytes.map_err(|_| CallError::MaybeDone("timed out".to_owned()))??;
+            Ok(R::Response::decode(&mut bytes.as_slice(), version).unwrap())
+        })
+    }
+}
+
+impl Connection {
+    async fn respond(&self, api: Api, version: i16) -> std::result::Result<Vec<u8>, CallError> {
+        let _turn = self.turn.lock().await;
+        self.hang_if_frozen().await;
+        let (bytes, work) = self.fake.0.lock().execute(self.port, api, version)?;
+        sleep(work).await;
+        self.hang_if_frozen().await;
+        Ok(bytes)
+    }
+
+    async fn hang_if_frozen(&self) {
+        if self.fake.0.lock().frozen.contains(&self.port) {
+            std::future::pending::<()>().await;
+        }
+    }
+}
+
+impl World {
+    fn execute(
+        &mut self,
+        port: u16,
+        api: Api,
+        version: i16,
+    ) -> std::result::Result<(Vec<u8>, Duration), CallError> {
+        if !self
+            .ports
+            .values()
+            .chain(&self.foreign)
+            .any(|it| *it == port)
+        {
+            return Err(CallError::NotSent("refused".to_owned()));
+        }
+        let mut bytes = Vec::new();
+        match api {
+            Api::ApiVersions => {
+                let all = served_apis().iter().map(|it| {
+                    ApiVersion::default()
+                        .with_api_key(it.key)
+                        .with_max_version(it.max)
+                });
+                ApiVersionsResponse::default()
+                    .with_api_keys(all.collect())
+                    .encode(&mut bytes, version)
+            }
+            Api::Metadata => self.metadata(port).encode(&mut bytes, version),
+            Api::Fetch => FetchResponse::default().encode(&mut bytes, version),
+            _ => {
+                let code = if self.creations.is_empty() {
+                    ErrorCode::None
+                } else {
+                    ErrorCode::TopicAlreadyExists
+                };
+                self.creations.push(port);
+                let topic = CreatableTopicResult::default().with_error_code(code.code());
+                CreateTopicsResponse::default()
+                    .with_topics(vec![topic])
+                    .encode(&mut bytes, version)
+            }
+        }
+        .unwrap();
+        let is_work = matches!(api, Api::Fetch | Api::CreateTopics);
+        Ok((bytes, self.work * u32::from(is_work)))
+    }
+
+    fn metadata(&self, port: u16) -> MetadataResponse {
+        let brokers = self.ports.iter().map(|(id, port)| {
+            MetadataResponseBroker::default()
+                .with_node_id((*id).into())
+                .with_port((*port).into())
+        });
+        let partitions = (0..).zip(&self.leaders).map(|(index, id)| {
+            MetadataResponsePartition::default()
+                .with_partition_index(index)
+                .with_leader_id((*id).into())
+        });
+        let cluster = if self.foreign.contains(&port) {
+            "other"
+        } else {
+            "ours"
+        };
+        MetadataResponse::default()
+            .with_cluster_id(Some(string(cluster)))
+            .with_controller_id(1.into())
+            .with_brokers(brokers.collect())
+            .with_topics(vec![
+                MetadataResponseTopic::default().with_partitions(partitions.collect()),
+            ])
+    }
+}
+
+/// Returns a router for three brokers, whose ports are their ids.
+fn connect(bootstrap: &[u16]) -> (Router<Fake>, Arc<Mutex<World>>) {
+    let world = Arc::new(Mutex::new(World {
+        ports: [(1, 1), (2, 2), (3, 3)].into(),
+        leaders: vec![1],
+        ..World::default()
+    }));
+    let settings = Settings {
+        cluster_id: Some("ours".to_owned()),
+        oldest: |_| Some(0),
+        on_retry: |_, _| {},
+    };
+    let bootstrap = bootstrap
+        .iter()
+        .map(|it| address("", (*it).into()))
+        .collect();
+    (
+        Router::new(
+            bootstrap,
+            Fake(Arc::clone(&world)),
+            settings,
+            Clock::system(),
+        ),
+        world,
+    )
+}
+
+async fn create(router: &Router<Fake>, to: To<'_>) -> Result<()> {
+    let terms = Terms {
+        timeout: Some(HOUR),
+        ..Terms::default()
+    };
+    let response = router
+        .call(to, &CreateTopicsRequest::default(), terms)
+        .await?;
+    check("topic t", only(response.topics)?.error_code, None)
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_frozen_first_bootstrap_server_causes_no_wait() {
+    let ((router, world), began) = (connect(&[1, 2]), Instant::now());
+    world.lock().frozen = vec![1];
+    create(&router, To::Any).await.unwrap();
+    assert_eq!(world.lock().creations, [2]);
+    assert!(began.elapsed() < SECOND);
+}
+
+#[tokio::test(start_paused = true)]
+async fn another_broker_stands_in_for_a_frozen_controller() {
+    let (router, world) = connect(&[2]);
+    world.lock().frozen = vec![1];
+    create(&router, To::Controller).await.unwrap();
+    assert_eq!(world.lock().creations, [2]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_a_router_that_has_reached_a_broker_retries() {
+    let ((router, world), began) = (connect(&[4, 5]), Instant::now());
+    let step = async || create(&router, To::Any).await;
+    assert!(matches!(
+        router.retry(step).await,
+        Err(Error::Unreachable(_))
+    ));
+    assert!(began.elapsed() < SECOND);
+    world.lock().ports = [(1, 4)].into();
+    step().await.unwrap();
+    world.lock().ports.clear();
+    assert!(matches!(
+        router.retry(step).await,
+        Err(Error::Unavailable(_))
+    ));
+    assert!((60..65).contains(&began.elapsed().as_secs()));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_live_broker_may_take_long() {
+    let (router, world) = connect(&[1, 2]);
+    world.lock().work = HOUR - SECOND;
+    create(&router, To::Any).await.unwrap();
+    assert_eq!(world.lock().creations, [1]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_change_outlasts_a_broker_that_freezes_and_reports_the_lost_attempt() {
+    let ((router, world), began) = (connect(&[1]), Instant::now());
+    world.lock().work = HOUR / 2;
+    let freeze = async {
+        sleep(100 * SECOND).await;
+        let mut world = world.lock();
+        (world.frozen, world.work) = (vec![1], Duration::ZERO);
+    };
+    let (result, ()) = tokio::join!(
+        router.change(async || create(&router, To::Any).await),
+        freeze
+    );
+    assert!(began.elapsed() < 108 * SECOND);
+    assert_eq!(world.lock().creations.len(), 2);
+    assert!(
+        result
+            .unwrap_err()
+            .to_string()
+            .contains("may have made the change")
+    );
+    let refusal = router.change(async || create(&router, To::Any).await).await;
+    assert_eq!(
+        refusal.unwrap_err().code(),
+        Some(ErrorCode::TopicAlreadyExists)
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn metadata_comes_from_another_broker_if_the_last_one_has_frozen() {
+    let ((router, world), began) = (connect(&[1]), Instant::now());
+    router.metadata(None).await.unwrap();
+    world.lock().frozen = vec![1];
+    router.metadata(None).await.unwrap();
+    assert!(began.elapsed() < 8 * SECOND);
+}
+
+#[tokio::test(start_paused = true)]
+async fn added_partitions_appear_without_an_error() {
+    let (router, world) = connect(&[1]);
+    assert_eq!(*router.leaders("t").await.unwrap(), [1]);
+    world.lock().leaders = vec![2, 3];
+    assert_eq!(*router.leaders("t").await.unwrap(), [1]);
+    sleep(2 * SECOND).await;
+    assert_eq!(*router.leaders("t").await.unwrap(), [2, 3]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_retry_follows_a_new_leader_to_its_new_address() {
+    let ((router, world), began) = (connect(&[3]), Instant::now());
+    router.leaders("t").await.unwrap();
+    world.lock().ports = [(2, 7), (3, 3)].into();
+    world.lock().leaders = vec![2];
+    let step = async || create(&router, To::Broker(router.leaders("t").await?[0])).await;
+    router.retry(step).await.unwrap();
+    assert_eq!(world.lock().creations, [7]);
+    assert!(began.elapsed() < SECOND);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_address_of_another_cluster_gets_no_request() {
+    let (router, world) = connect(&[9, 1]);
+    world.lock().foreign = vec![9, 2];
+    create(&router, To::Any).await.unwrap();
+    let error = create(&router, To::Broker(2)).await.unwrap_err();
+    assert!(error.to_string().contains("belongs to cluster other"));
+    assert_eq!(world.lock().creations, [1]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_waiting_fetch_delays_no_other_request() {
+    let (router, world) = connect(&[1]);
+    router.metadata(None).await.unwrap();
+    world.lock().work = 20 * SECOND;
+    let fetch = Fetch::new(20_000, 1, 1, false);
+    let (fetched, metadata) = tokio::join!(
+        fetch.send(&router, 1),
+        timeout(SECOND, router.metadata(None))
+    );
+    assert!(fetched.is_ok() && metadata.is_ok());
+}

@@ -1,0 +1,59 @@
+//! Opens a router's connections, with TLS and a login.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::BoxFuture;
+use strandline_config::HostPort;
+use strandline_env::Clock;
+use strandline_net::{BrokerClient, CallError};
+use strandline_security::{ClientTls, NodeLogin};
+
+use crate::client::Call;
+
+/// Carries requests to addresses.
+pub trait Transport: Send + Sync {
+    /// Responds in the order of the requests, and closes when it is dropped.
+    type Connection: Send + Sync + std::fmt::Debug;
+
+    /// Returns a connection that opens on its first use.
+    fn connection(&self, address: &HostPort, clock: &Clock) -> Self::Connection;
+
+    /// Sends a request once.
+    fn call<'a, R: Call>(
+        on: &'a Self::Connection,
+        version: i16,
+        request: &'a R,
+        timeout: Duration,
+    ) -> BoxFuture<'a, Result<R::Response, CallError>>;
+}
+
+/// The transport over TCP.
+#[derive(Debug)]
+pub struct Sockets {
+    /// The name for the brokers' quotas and logs.
+    pub client_id: &'static str,
+    /// `None` for a plain listener.
+    pub tls: Option<ClientTls>,
+    /// `None` for a listener without SASL.
+    pub login: Option<Arc<NodeLogin>>,
+}
+
+impl Transport for Sockets {
+    type Connection = BrokerClient;
+
+    fn connection(&self, address: &HostPort, clock: &Clock) -> BrokerClient {
+        let (host, name) = (address.host.clone(), self.client_id.to_owned());
+        BrokerClient::new(host, address.port, name, None, None, clock.clone())
+            .with_client_security(self.tls.clone(), self.login.clone())
+    }
+
+    fn call<'a, R: Call>(
+        on: &'a BrokerClient,
+        version: i16,
+        request: &'a R,
+        timeout: Duration,
+    ) -> BoxFuture<'a, Result<R::Response, CallError>> {
+        Box::pin(on.call(version, request, timeout))
+    }
+}
