@@ -2,6 +2,7 @@
 //!
 //! Both must reach the same bucket, support the same features, and read the metadata and the records in the same way.
 
+pub mod call;
 pub mod cursor;
 mod dynamic;
 pub mod exported_image;

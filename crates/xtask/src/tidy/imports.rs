@@ -89,8 +89,8 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 35] = [
     (
         "node",
         &[
-            "bucket", "config", "env", "metadata", "records", "recovery", "schemas", "security",
-            "types", "wire",
+            "balancer", "bucket", "config", "env", "metadata", "records", "recovery", "schemas",
+            "security", "types", "wire",
         ],
     ),
     (

@@ -1,0 +1,68 @@
+//! The calls of the operator's commands. Any broker takes them, unless a comment names the leader.
+
+use serde::{Deserialize, Serialize};
+use strandline_balancer::messages::Report;
+use strandline_metadata::UndoKey;
+use strandline_types::BrokerId;
+
+use crate::history_messages::{KeptCut, TakenCut, Undoable, Upload, Uploading, Waiting};
+use crate::import_messages;
+use crate::table_messages::{RepairTable, Repairing};
+
+crate::calls! {
+    /// Lists what can be undone, of one topic or of all.
+    pub ListUndo(Option<String>) -> Vec<Undoable>, Command "list_undo";
+    /// Undoes a change.
+    pub Undelete(Undo) -> (), Command "undo";
+    /// Makes a change final.
+    pub Purge(UndoKey) -> (), Command "purge";
+    /// Lists the partitions that wait for a restore.
+    pub ListWaiting -> Vec<Waiting>, Command "list_waiting";
+    /// Lets those partitions continue from the bucket.
+    pub Restore(Consent) -> (), Command "restore";
+    /// Takes a cut.
+    pub TakeCut -> TakenCut, Command "take_cut";
+    /// Lists the kept cuts.
+    pub ListKeptCuts -> Vec<KeptCut>, Command "list_kept_cuts";
+    /// Removes a kept cut.
+    pub PurgeCut(u64) -> (), Command "purge_cut";
+    /// Makes the leader upload records now.
+    pub StartUpload(Upload) -> Vec<Uploading>, Command "upload";
+    /// Asks the leader for the progress of such an upload.
+    pub DescribeUpload(Upload) -> Vec<Uploading>, Command "describe_upload";
+    /// Makes the leader check and repair a table.
+    pub StartRepair(RepairTable) -> Vec<Repairing>, Command "repair_table";
+    /// Asks the leader for the progress of such a repair.
+    pub DescribeRepair(RepairTable) -> Vec<Repairing>, Command "describe_repair";
+    /// Executes a subcommand of `strandline import`.
+    pub Import(Box<import_messages::Command>) -> import_messages::Report, Command "import";
+
+    /// Moves all replicas off the broker. Repeating it is safe, as for the next three.
+    pub Drain(BrokerId) -> (), BalancerCommand "drain";
+    /// Ends the broker's drain.
+    pub Undrain(BrokerId) -> (), BalancerCommand "undrain";
+    /// Requests that the cluster is balanced.
+    pub Balance -> (), BalancerCommand "balance";
+    /// Withdraws that request.
+    pub CancelBalance -> (), BalancerCommand "cancel_balance";
+    /// Returns the plan for the current drains.
+    pub PlanDrain -> Report, BalancerQuery "drain";
+    /// Returns the plan that balances the cluster.
+    pub PlanBalance -> Report, BalancerQuery "balance";
+}
+
+/// The content of [`Undelete`].
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Undo {
+    /// The change.
+    pub key: UndoKey,
+    /// The name of a restored topic.
+    pub name: String,
+}
+
+/// The content of [`Restore`].
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+pub struct Consent {
+    /// Whether the partitions may do without damaged or missing objects.
+    pub accepts_loss: bool,
+}
