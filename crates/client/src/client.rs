@@ -9,8 +9,6 @@ use strandline_wire::{Request, StrBytes};
 
 use crate::error::{Error, Result};
 
-/// How long a broker may wait for the controller.
-pub const CONTROLLER_TIMEOUT_MS: i32 = 10_000;
 const BACKOFF_STEP: Duration = Duration::from_millis(100);
 const MAX_BACKOFF: Duration = Duration::from_millis(500);
 
@@ -23,7 +21,7 @@ pub trait Client: Sync {
     fn clock(&self) -> &Clock;
 
     /// Sends a request once.
-    fn call<'a, R: Call>(
+    fn call<'a, R: Message>(
         &'a self,
         to: To<'a>,
         request: &'a R,
@@ -37,7 +35,7 @@ pub trait Client: Sync {
     fn before_retry(&self, _retries: u32, _error: &Error) {}
 
     /// Sends a request once, on the default terms.
-    fn send<'a, R: Call>(
+    fn send<'a, R: Message>(
         &'a self,
         to: To<'a>,
         request: &'a R,
@@ -47,9 +45,9 @@ pub trait Client: Sync {
 }
 
 /// A request that any thread can send.
-pub trait Call: Request<Response: Send> + Sync {}
+pub trait Message: Request<Response: Send> + Sync {}
 
-impl<R: Request<Response: Send> + Sync> Call for R {}
+impl<R: Request<Response: Send> + Sync> Message for R {}
 
 /// The receiver of a request.
 #[derive(Debug, Clone, Copy)]

@@ -103,11 +103,16 @@ pub fn check(subject: &str, code: i16, message: Option<&str>) -> Result<()> {
 }
 
 /// Like [`check`], but an unknown topic is final.
-pub fn check_existing(subject: &str, code: i16, message: Option<&str>) -> Result<()> {
-    if code == ErrorCode::UnknownTopicOrPartition.code() {
+pub(crate) fn check_existing(subject: &str, code: i16, message: Option<&str>) -> Result<()> {
+    if code == ErrorCode::UnknownTopicOrPartition.code() || code == ErrorCode::UnknownTopicId.code()
+    {
         return Err(Error::Missing(subject.to_owned()));
     }
     check(subject, code, message)
+}
+
+pub(crate) fn check_group(name: &str, code: i16, message: Option<&str>) -> Result<()> {
+    check(&format!("group {name}"), code, message)
 }
 
 /// Returns the result in a response to a request with one subject.

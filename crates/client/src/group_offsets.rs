@@ -22,28 +22,43 @@ use crate::error::{Result, check, only};
 pub type ByTopic<T> = BTreeMap<String, BTreeMap<i32, T>>;
 
 /// The progress of a group in a partition in which it has started.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Default)]
 pub struct Progress {
     /// The committed offset, or a share group's start offset. `None` means unknown.
     pub offset: Option<Offset>,
+    /// The consumer's own text.
+    pub metadata: String,
     /// A share group's lag. Only the broker knows it, because records after the start may be complete.
     pub share_lag: Option<i64>,
 }
 
-pub(crate) async fn committed(client: &impl Client, name: &str) -> Result<ByTopic<Progress>> {
+/// Asks one broker for the offsets in the wanted topics. With `must_be_stable`, which needs version 7,
+/// an offset in an open transaction is an error.
+pub async fn committed(
+    client: &impl Client,
+    to: To<'_>,
+    name: &str,
+    is_wanted: impl Fn(&str) -> bool,
+    must_be_stable: bool,
+) -> Result<ByTopic<Progress>> {
     let request = OffsetFetchRequest::default()
         .with_group_id(string(name).into())
-        .with_topics(None);
-    let response = client.send(To::Coordinator(name), &request).await?;
-    let (title, mut all) = (format!("group {name}"), ByTopic::new());
+        .with_topics(None)
+        .with_require_stable(must_be_stable);
+    let response = client.send(to, &request).await?;
+    let (title, mut all) = (format!("group {name}"), ByTopic::<Progress>::new());
     check(&title, response.error_code, None)?;
-    for topic in response.topics {
-        for it in topic.partitions {
+    for topic in response.topics.iter().filter(|it| is_wanted(&it.name)) {
+        for it in &topic.partitions {
             check(&title, it.error_code, None)?;
             if it.committed_offset >= 0 {
+                let progress = Progress {
+                    offset: Some(it.committed_offset),
+                    metadata: it.metadata.as_deref().unwrap_or_default().to_owned(),
+                    share_lag: None,
+                };
                 let offsets = all.entry(topic.name.to_string()).or_default();
-                let (offset, share_lag) = (Some(it.committed_offset), None);
-                offsets.insert(it.partition_index, Progress { offset, share_lag });
+                offsets.insert(it.partition_index, progress);
             }
         }
     }
@@ -56,7 +71,7 @@ pub(crate) async fn starts(client: &impl Client, name: &str) -> Result<ByTopic<P
         .with_topics(None);
     let request = DescribeShareGroupOffsetsRequest::default().with_groups(vec![group]);
     let group = only(client.send(To::Coordinator(name), &request).await?.groups)?;
-    let (title, mut all) = (format!("group {name}"), ByTopic::new());
+    let (title, mut all) = (format!("group {name}"), ByTopic::<Progress>::new());
     check(&title, group.error_code, group.error_message.as_deref())?;
     for topic in group.topics {
         // A report must also work while a partition has no leader.
@@ -66,9 +81,9 @@ pub(crate) async fn starts(client: &impl Client, name: &str) -> Result<ByTopic<P
             .filter(|it| it.error_code != 0 || it.start_offset >= 0)
         {
             let known = |value| Some(value).filter(|value| it.error_code == 0 && *value >= 0);
-            let (offset, share_lag) = (known(it.start_offset), known(it.lag));
             let offsets = all.entry(topic.topic_name.to_string()).or_default();
-            offsets.insert(it.partition_index, Progress { offset, share_lag });
+            let progress = offsets.entry(it.partition_index).or_default();
+            (progress.offset, progress.share_lag) = (known(it.start_offset), known(it.lag));
         }
     }
     Ok(all)
@@ -118,14 +133,10 @@ pub async fn set_starts(client: &impl Client, name: &str, new: &ByTopic<Offset>)
     let request = AlterShareGroupOffsetsRequest::default()
         .with_group_id(string(name).into())
         .with_topics(topics.collect());
-    let response = client.send(To::Coordinator(name), &request).await?;
+    let it = client.send(To::Coordinator(name), &request).await?;
     let title = format!("group {name}");
-    check(
-        &title,
-        response.error_code,
-        response.error_message.as_deref(),
-    )?;
-    for topic in response.responses {
+    check(&title, it.error_code, it.error_message.as_deref())?;
+    for topic in it.responses {
         let title = format!("{title} on topic {}", topic.topic_name.as_str());
         for it in topic.partitions {
             check(&title, it.error_code, it.error_message.as_deref())?;

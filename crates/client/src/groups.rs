@@ -10,7 +10,7 @@ use strandline_wire::messages::{
 use strandline_wire::{ErrorCode, StrBytes};
 
 use crate::client::{Client, Retry, To, string};
-use crate::error::{Error, Result, check, only};
+use crate::error::{Error, Result, check_group, only};
 use crate::group_offsets::{self, ByTopic, Progress};
 
 const DEAD: &str = "Dead";
@@ -104,15 +104,16 @@ impl Group {
     }
 
     /// Returns `None` if the group has not started in the partition.
-    pub fn progress_in(&self, topic: &str, partition: i32) -> Option<Progress> {
-        self.progress.get(topic)?.get(&partition).copied()
+    pub fn progress_in(&self, topic: &str, partition: i32) -> Option<&Progress> {
+        self.progress.get(topic)?.get(&partition)
     }
 
     async fn read_once(client: &impl Client, name: &str) -> Result<Self> {
-        let mut group = Self::describe(client, To::Coordinator(name), name).await?;
+        let to = To::Coordinator(name);
+        let mut group = Self::describe(client, to, name).await?;
         group.progress = match group.kind {
             GroupType::Share => group_offsets::starts(client, name).await?,
-            _ => group_offsets::committed(client, name).await?,
+            _ => group_offsets::committed(client, to, name, |_| true, false).await?,
         };
         Ok(group)
     }
@@ -158,11 +159,7 @@ fn optional(result: Result<Group>) -> Result<Option<Group>> {
 async fn consumer_group(client: &impl Client, to: To<'_>, name: &str) -> Result<Group> {
     let request = ConsumerGroupDescribeRequest::default().with_group_ids(vec![string(name).into()]);
     let group = only(client.send(to, &request).await?.groups)?;
-    check(
-        &format!("group {name}"),
-        group.error_code,
-        group.error_message.as_deref(),
-    )?;
+    check_group(name, group.error_code, group.error_message.as_deref())?;
     let members = group.members.into_iter().map(|it| {
         let topics = it.assignment.topic_partitions.into_iter();
         let topics = topics.map(|it| (it.topic_name.to_string(), it.partitions));
@@ -174,11 +171,7 @@ async fn consumer_group(client: &impl Client, to: To<'_>, name: &str) -> Result<
 async fn share_group(client: &impl Client, to: To<'_>, name: &str) -> Result<Group> {
     let request = ShareGroupDescribeRequest::default().with_group_ids(vec![string(name).into()]);
     let group = only(client.send(to, &request).await?.groups)?;
-    check(
-        &format!("group {name}"),
-        group.error_code,
-        group.error_message.as_deref(),
-    )?;
+    check_group(name, group.error_code, group.error_message.as_deref())?;
     let members = group.members.into_iter().map(|it| {
         let topics = it.assignment.topic_partitions.into_iter();
         let topics = topics.map(|it| (it.topic_name.to_string(), it.partitions));
@@ -190,7 +183,7 @@ async fn share_group(client: &impl Client, to: To<'_>, name: &str) -> Result<Gro
 async fn classic_group(client: &impl Client, to: To<'_>, name: &str) -> Result<Group> {
     let request = DescribeGroupsRequest::default().with_groups(vec![string(name).into()]);
     let group = only(client.send(to, &request).await?.groups)?;
-    check(&format!("group {name}"), group.error_code, None)?;
+    check_group(name, group.error_code, None)?;
     let members = group.members.iter().map(|it| {
         let topics = assigned_partitions(&it.member_assignment)
             .filter(|_| &*group.protocol_type == "consumer")

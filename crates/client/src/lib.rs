@@ -11,6 +11,7 @@
 )]
 
 mod client;
+pub mod configs;
 mod error;
 pub mod group_offsets;
 pub mod groups;
@@ -18,10 +19,11 @@ mod link;
 pub mod partitions;
 mod router;
 mod routes;
+pub mod topics;
 mod transport;
 pub mod versions;
 
-pub use client::{CONTROLLER_TIMEOUT_MS, Call, Client, Retry, Terms, To, string};
-pub use error::{Error, Result, check, check_existing, incomplete, only, worst};
+pub use client::{Client, Message, Retry, Terms, To, string};
+pub use error::{Error, Result, check, incomplete, only, worst};
 pub use router::{Router, Settings, metadata_request};
 pub use transport::{Sockets, Transport};

@@ -12,7 +12,7 @@ use strandline_wire::Request;
 use strandline_wire::messages::api_versions_response::ApiVersion;
 use strandline_wire::messages::{ApiVersionsRequest, FetchRequest};
 
-use crate::client::Call;
+use crate::client::Message;
 use crate::error::{Error, Result};
 use crate::transport::Transport;
 
@@ -47,7 +47,7 @@ impl<T: Transport> Link<T> {
         })
     }
 
-    pub(crate) async fn call<R: Call>(
+    pub(crate) async fn call<R: Message>(
         &self,
         version: i16,
         request: &R,

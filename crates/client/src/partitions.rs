@@ -6,6 +6,7 @@ use std::time::Duration;
 use futures::StreamExt;
 use futures::future::join_all;
 use futures::stream::FuturesUnordered;
+use strandline_node::text::position::Position;
 use strandline_types::{LeaderEpoch, Offset, TopicId};
 use strandline_wire::messages::fetch_request::{FetchPartition, FetchTopic};
 use strandline_wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
@@ -22,6 +23,8 @@ pub const EARLIEST: i64 = -2;
 pub const EARLIEST_LOCAL: i64 = -4;
 /// The timestamp of the highest tiered offset.
 pub const LATEST_TIERED: i64 = -5;
+/// How long a report waits for a partition.
+const REPORT_TIMEOUT: Duration = Duration::from_secs(2);
 /// A fetch may cross a slow link, or wait out a quota.
 const FETCH_TIMEOUT: Duration = Duration::from_secs(40);
 
@@ -82,8 +85,37 @@ impl<'a, C: Client> Lookup<'a, C> {
         self.fill(timestamp, &mut found).await.map(|()| found)
     }
 
-    /// Adds the offsets that `found` lacks, with retries. **Cancellation**: it keeps those that arrived.
-    pub async fn fill(&self, timestamp: i64, found: &mut Offsets) -> Result<()> {
+    /// Returns an offset within the log for every partition. A time after all records is the end.
+    pub async fn resolve(&self, position: Position) -> Result<Offsets> {
+        let timestamp = match position {
+            Position::Start => return self.list(EARLIEST).await,
+            Position::End => return self.list(LATEST).await,
+            Position::Offset(_) => EARLIEST,
+            Position::Time(ms) => ms,
+        };
+        // The end comes first, so that a record that arrives between the requests is not skipped.
+        let ends = self.list(LATEST).await?;
+        let mut found = self.list(timestamp).await?;
+        for (offset, end) in found.values_mut().zip(ends.into_values()) {
+            match position {
+                Position::Offset(wanted) => *offset = wanted.min(end).max(*offset),
+                _ if *offset < 0 => *offset = end,
+                _ => {}
+            }
+        }
+        Ok(found)
+    }
+
+    /// Returns the offsets that are available soon. A report must also work during an outage.
+    pub async fn available(&self, timestamp: i64) -> Offsets {
+        let mut found = Offsets::new();
+        let filling = self.fill(timestamp, &mut found);
+        let _ = self.client.clock().timeout(REPORT_TIMEOUT, filling).await;
+        found.retain(|_, offset| *offset >= 0);
+        found
+    }
+
+    async fn fill(&self, timestamp: i64, found: &mut Offsets) -> Result<()> {
         let mut retry = Retry::default();
         while let Err(error) = Box::pin(self.fill_once(timestamp, found)).await {
             retry.after(error, self.client).await?;
@@ -91,7 +123,7 @@ impl<'a, C: Client> Lookup<'a, C> {
         Ok(())
     }
 
-    /// Like [`Lookup::fill`], without retries.
+    /// Adds the offsets that `found` lacks as they arrive, without retries.
     pub async fn fill_once(&self, timestamp: i64, found: &mut Offsets) -> Result<()> {
         let (mut calls, mut results) = (FuturesUnordered::new(), Vec::new());
         for (broker, mut indexes) in self.by_leader().await? {
@@ -168,64 +200,56 @@ pub async fn list_offsets(
     each.collect()
 }
 
-/// A fetch from one leader.
+/// A partition in a fetch: its topic's name and id, its index, its leader's epoch, and the offset.
+/// The id may be zero, and the epoch -1.
+pub type Wanted<'a> = (&'a str, TopicId, i32, LeaderEpoch, Offset);
+
+/// The limits of a fetch.
 #[derive(Debug)]
 pub struct Fetch {
-    request: FetchRequest,
-    partition_bytes: i32,
+    /// How long the leader waits for a record.
+    pub wait_ms: i32,
+    /// The most bytes of one partition, and of all.
+    pub max_bytes: (i32, i32),
+    /// Whether a partition ends at its first open transaction.
+    pub is_committed: bool,
 }
 
 impl Fetch {
-    /// The leader waits up to `wait_ms` for a record. The limits apply to each partition, and to all.
-    pub fn new(wait_ms: i32, partition_bytes: i32, max_bytes: i32, is_committed: bool) -> Self {
+    /// Fetches once from one leader. The response has either the topics' names or their ids.
+    pub async fn send(
+        self,
+        client: &impl Client,
+        leader: i32,
+        mut wanted: Vec<Wanted<'_>>,
+    ) -> Result<FetchResponse> {
+        // The first partitions can fill the response, so they take turns.
+        let first = strandline_env::random::<u32>() as usize % wanted.len().max(1);
+        wanted.rotate_left(first);
+        let topics = wanted.chunk_by(|a, b| a.0 == b.0).map(|same| {
+            let partitions = same.iter().map(|&(_, _, index, epoch, offset)| {
+                FetchPartition::default()
+                    .with_partition(index)
+                    .with_current_leader_epoch(epoch)
+                    .with_fetch_offset(offset)
+                    .with_partition_max_bytes(self.max_bytes.0)
+            });
+            FetchTopic::default()
+                .with_topic(string(same[0].0).into())
+                .with_topic_id(same[0].1.0)
+                .with_partitions(partitions.collect())
+        });
         let request = FetchRequest::default()
-            .with_max_wait_ms(wait_ms)
+            .with_max_wait_ms(self.wait_ms)
             .with_min_bytes(1)
-            .with_max_bytes(max_bytes)
-            .with_isolation_level(is_committed.into());
-        Self {
-            request,
-            partition_bytes,
-        }
-    }
-
-    /// Adds a partition. The first ones can fill the response, so they must take turns. The id may be
-    /// zero, and the epoch -1.
-    pub fn add(
-        &mut self,
-        (name, id): (&str, TopicId),
-        index: i32,
-        epoch: LeaderEpoch,
-        offset: Offset,
-    ) {
-        let partition = FetchPartition::default()
-            .with_partition(index)
-            .with_current_leader_epoch(epoch)
-            .with_fetch_offset(offset)
-            .with_partition_max_bytes(self.partition_bytes);
-        match self.request.topics.last_mut() {
-            Some(last) if last.topic.as_str() == name => last.partitions.push(partition),
-            _ => {
-                let topic = FetchTopic::default()
-                    .with_topic(string(name).into())
-                    .with_topic_id(id.0);
-                self.request
-                    .topics
-                    .push(topic.with_partitions(vec![partition]));
-            }
-        }
-    }
-
-    /// Sends it once. The response has either the topics' names or their ids.
-    pub async fn send(&self, client: &impl Client, leader: i32) -> Result<FetchResponse> {
-        let has_topic_ids = self.request.topics.iter().all(|it| !it.topic_id.is_nil());
+            .with_max_bytes(self.max_bytes.1)
+            .with_isolation_level(self.is_committed.into())
+            .with_topics(topics.collect());
         let terms = Terms {
             timeout: Some(FETCH_TIMEOUT),
-            has_topic_ids,
+            has_topic_ids: wanted.iter().all(|it| !it.1.is_zero()),
         };
-        let response = client
-            .call(To::Broker(leader), &self.request, terms)
-            .await?;
+        let response = client.call(To::Broker(leader), &request, terms).await?;
         check(&format!("broker {leader}"), response.error_code, None).map(|()| response)
     }
 }

@@ -17,8 +17,8 @@ use strandline_wire::messages::metadata_request::MetadataRequestTopic;
 use strandline_wire::messages::metadata_response::MetadataResponseTopic;
 use strandline_wire::messages::{FindCoordinatorRequest, MetadataRequest, MetadataResponse};
 
-use crate::client::{Call, Client, Retry, Terms, To, string};
-use crate::error::{Error, Result, check, check_existing, only};
+use crate::client::{Client, Message, Retry, Terms, To, string};
+use crate::error::{Error, Result, check_existing, check_group, only};
 use crate::link::Link;
 use crate::routes::Routes;
 use crate::transport::{Sockets, Transport};
@@ -102,14 +102,9 @@ impl<T: Transport> Router<T> {
     }
 
     /// Returns the version in which a request would be sent.
-    pub async fn version<R: Call>(&self, to: To<'_>) -> Result<i16> {
-        let link = self.find(to).await?;
-        versions::choose(
-            R::KEY,
-            Terms::default(),
-            self.settings.oldest,
-            &link.versions,
-        )
+    pub async fn version<R: Message>(&self, to: To<'_>) -> Result<i16> {
+        let (link, oldest) = (self.find(to).await?, self.settings.oldest);
+        versions::choose(R::KEY, Terms::default(), oldest, &link.versions)
     }
 
     /// Reads the brokers, and these topics or all.
@@ -163,11 +158,7 @@ impl<T: Transport> Router<T> {
                 To::Coordinator(group) => {
                     let request = FindCoordinatorRequest::default().with_key(string(group));
                     let it = self.send(To::Any, &request).await?;
-                    check(
-                        &format!("group {group}"),
-                        it.error_code,
-                        it.error_message.as_deref(),
-                    )?;
+                    check_group(group, it.error_code, it.error_message.as_deref())?;
                     self.link(&address(&it.host, it.port)).await
                 }
             }
@@ -176,10 +167,8 @@ impl<T: Transport> Router<T> {
 
     /// Returns the first candidate that responds.
     async fn any(&self) -> Result<Arc<Link<T>>> {
-        let (candidates, mut attempts) = (
-            self.routes.lock().candidates.clone(),
-            FuturesUnordered::new(),
-        );
+        let candidates = self.routes.lock().candidates.clone();
+        let mut attempts = FuturesUnordered::new();
         for (turn, address) in (0..).zip(candidates) {
             attempts.push(async move {
                 if turn > 0 {
@@ -247,29 +236,24 @@ impl<T: Transport> Router<T> {
         Ok(response)
     }
 
-    async fn call_on<R: Call>(
+    async fn call_on<R: Message>(
         &self,
         link: &Arc<Link<T>>,
         request: &R,
         terms: Terms,
     ) -> Result<R::Response> {
         let version = versions::choose(R::KEY, terms, self.settings.oldest, &link.versions)?;
-        let response = link
-            .call(version, request, terms.timeout.unwrap_or(CALL_TIMEOUT))
-            .await;
+        let timeout = terms.timeout.unwrap_or(CALL_TIMEOUT);
+        let response = link.call(version, request, timeout).await;
         response.inspect_err(|_| self.discard(link))
     }
 
     fn follow(&self, metadata: &MetadataResponse) {
-        let (brokers, mut routes) = (metadata.brokers.iter(), self.routes.lock());
-        routes.set_brokers(
-            brokers
-                .map(|it| (it.node_id.0, address(&it.host, it.port)))
-                .collect(),
-        );
-        self.links
-            .lock()
-            .retain(|it| routes.candidates.contains(&it.address));
+        let brokers = metadata.brokers.iter();
+        let brokers = brokers.map(|it| (it.node_id.0, address(&it.host, it.port)));
+        let (mut routes, mut links) = (self.routes.lock(), self.links.lock());
+        routes.set_brokers(brokers.collect());
+        links.retain(|it| routes.candidates.contains(&it.address));
     }
 
     fn discard(&self, link: &Arc<Link<T>>) {
@@ -285,7 +269,7 @@ impl<T: Transport> Client for Router<T> {
         &self.clock
     }
 
-    fn call<'a, R: Call>(
+    fn call<'a, R: Message>(
         &'a self,
         to: To<'a>,
         request: &'a R,

@@ -9,7 +9,7 @@ use strandline_env::Clock;
 use strandline_net::{BrokerClient, CallError};
 use strandline_security::{ClientTls, NodeLogin};
 
-use crate::client::Call;
+use crate::client::Message;
 
 /// Carries requests to addresses.
 pub trait Transport: Send + Sync {
@@ -20,7 +20,7 @@ pub trait Transport: Send + Sync {
     fn connection(&self, address: &HostPort, clock: &Clock) -> Self::Connection;
 
     /// Sends a request once.
-    fn call<'a, R: Call>(
+    fn call<'a, R: Message>(
         on: &'a Self::Connection,
         version: i16,
         request: &'a R,
@@ -48,7 +48,7 @@ impl Transport for Sockets {
             .with_client_security(self.tls.clone(), self.login.clone())
     }
 
-    fn call<'a, R: Call>(
+    fn call<'a, R: Message>(
         on: &'a BrokerClient,
         version: i16,
         request: &'a R,

@@ -76,16 +76,6 @@ pub(crate) fn throttled(pause: Duration) -> ApiError {
     }
 }
 
-/// Fails unless Kafka's error code is 0. An unknown topic is final.
-pub(crate) fn check(subject: &str, code: i16, message: Option<&str>) -> Result<()> {
-    strandline_client::check(subject, code, message).map_err(|it| match it.code() {
-        Some(ErrorCode::UnknownTopicOrPartition | ErrorCode::UnknownTopicId) => {
-            ErrorKind::NotFound.with(format!("{subject}: it does not exist"))
-        }
-        _ => it.into(),
-    })
-}
-
 impl ApiError {
     pub(crate) fn is_retriable(&self) -> bool {
         matches!(self.error, ErrorKind::Busy | ErrorKind::Unavailable)

@@ -15,6 +15,7 @@ use strandline_wire::{Api, Decodable, Encodable, ErrorCode, served, served_apis}
 use tokio::time::{Instant, sleep, timeout};
 
 use super::*;
+use crate::error::check;
 use crate::partitions::Fetch;
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -56,7 +57,7 @@ impl Transport for Fake {
         }
     }
 
-    fn call<'a, R: Call>(
+    fn call<'a, R: Message>(
         on: &'a Connection,
         version: i16,
         _: &'a R,
@@ -316,9 +317,13 @@ async fn a_waiting_fetch_delays_no_other_request() {
     let (router, world) = connect(&[1]);
     router.metadata(None).await.unwrap();
     world.lock().work = 20 * SECOND;
-    let fetch = Fetch::new(20_000, 1, 1, false);
+    let fetch = Fetch {
+        wait_ms: 20_000,
+        max_bytes: (1, 1),
+        is_committed: false,
+    };
     let (fetched, metadata) = tokio::join!(
-        fetch.send(&router, 1),
+        fetch.send(&router, 1, Vec::new()),
         timeout(SECOND, router.metadata(None))
     );
     assert!(fetched.is_ok() && metadata.is_ok());

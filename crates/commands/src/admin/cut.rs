@@ -1,6 +1,10 @@
 //! The `strandline cut` command.
 
-use strandline_node::history_messages::{KeptCut, Request, TakenCut};
+use std::time::Duration;
+
+use strandline_client::To;
+use strandline_node::call::commands::{ListKeptCuts, PurgeCut, TakeCut};
+use strandline_node::history_messages::KeptCut;
 
 use crate::admin::connect::with_router;
 use crate::admin::error::AdminError;
@@ -10,11 +14,13 @@ use crate::admin::session::output;
 use crate::exit::Output;
 use crate::progress::{size, time};
 
+const CUT_TIMEOUT: Option<Duration> = Some(Duration::from_secs(3600));
+
 /// Takes a cut, lists the kept cuts, or removes one of them.
 pub(crate) fn cut(options: &CutOptions) -> Result<Output, AdminError> {
     with_router(&options.connect, async |router| {
         if let Some(number) = options.purge {
-            requests::history::<()>(router, &Request::PurgeCut(number)).await?;
+            requests::change(router, PurgeCut(number)).await?;
             let text = format!("cut {number} is removed: the next sweep deletes its objects");
             return output(
                 &options.connect,
@@ -24,10 +30,11 @@ pub(crate) fn cut(options: &CutOptions) -> Result<Output, AdminError> {
             );
         }
         if options.list {
-            let kept: Vec<KeptCut> = requests::history(router, &Request::ListKeptCuts).await?;
+            let kept = requests::ask(router, ListKeptCuts).await?;
             return output(&options.connect, &kept, list(&kept), false);
         }
-        let taken: TakenCut = requests::history(router, &Request::TakeCut).await?;
+        let step = async || requests::send(router, To::Any, &TakeCut, CUT_TIMEOUT).await;
+        let taken = router.retry(step).await?;
         let mut text = format!(
             "cut {} has everything that was acknowledged before {}",
             taken.number,

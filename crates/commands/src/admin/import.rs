@@ -6,11 +6,11 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
-use strandline_client::Router;
+use strandline_client::{Router, To};
 use strandline_config::HostPort;
 use strandline_env::Clock;
 use strandline_metadata::SourceAccess;
-use strandline_node::history_messages::Request;
+use strandline_node::call::commands::Import;
 use strandline_node::import_messages::{Command, Promote, Report, Start, State};
 use strandline_node::text::setting;
 use strandline_security::PortableClient;
@@ -23,6 +23,7 @@ use crate::admin::requests;
 use crate::admin::session::{output, show};
 use crate::exit::Output;
 
+const CALL_TIMEOUT: Option<Duration> = Some(Duration::from_secs(300));
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 const LINE_INTERVAL: Duration = Duration::from_secs(3);
 const MIN_RATE: u64 = 1000;
@@ -170,11 +171,12 @@ impl StartOptions {
 }
 
 async fn ask(router: &Router, command: Command) -> Result<Report, AdminError> {
-    Ok(Box::pin(requests::history(
-        router,
-        &Request::Import(Box::new(command)),
-    ))
-    .await?)
+    let call = Import(Box::new(command));
+    let step = async || Box::pin(requests::send(router, To::Any, &call, CALL_TIMEOUT)).await;
+    Ok(match *call.0 {
+        Command::Promote(_) | Command::Cancel(_) => router.change(step).await?,
+        _ => router.retry(step).await?,
+    })
 }
 
 async fn wait(router: &Router, seconds: u64) -> Result<Report, AdminError> {

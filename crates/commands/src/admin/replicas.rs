@@ -1,12 +1,14 @@
 //! The commands `strandline drain`, `undrain` and `balance`.
 
-use strandline_balancer::messages::{Command, Query};
+use strandline_node::call::commands::{
+    Balance, CancelBalance, Drain, PlanBalance, PlanDrain, Undrain,
+};
 use strandline_types::BrokerId;
 
 use crate::admin::connect::with_router;
 use crate::admin::error::AdminError;
 use crate::admin::options::{BalanceOptions, DrainOptions, UndrainOptions};
-use crate::admin::requests;
+use crate::admin::requests::ask;
 use crate::admin::session::{output, watch};
 use crate::admin::status::{BalanceStatus, DrainStatus, Status};
 use crate::admin::text;
@@ -17,14 +19,9 @@ pub(crate) fn drain(options: &DrainOptions) -> Result<Output, AdminError> {
     let id = BrokerId(options.broker);
     with_router(&options.connect, async |router| {
         if !options.check {
-            requests::command(router, Command::Drain(id)).await?;
+            ask(router, Drain(id)).await?;
         }
-        let query = async || {
-            Ok(DrainStatus::of(
-                id,
-                &requests::query(router, Query::Drain).await?.plan,
-            ))
-        };
+        let query = async || Ok(DrainStatus::of(id, &ask(router, PlanDrain).await?.plan));
         let must_wait = !options.check && !options.wait.no_wait;
         let status = watch(query, must_wait.then_some(&options.wait)).await?;
         let has_problems = !status.stays_empty() && !options.wait.no_wait;
@@ -36,8 +33,8 @@ pub(crate) fn drain(options: &DrainOptions) -> Result<Output, AdminError> {
 pub(crate) fn undrain(options: &UndrainOptions) -> Result<Output, AdminError> {
     let id = BrokerId(options.broker);
     with_router(&options.connect, async |router| {
-        requests::command(router, Command::Undrain(id)).await?;
-        let status = DrainStatus::of(id, &requests::query(router, Query::Drain).await?.plan);
+        ask(router, Undrain(id)).await?;
+        let status = DrainStatus::of(id, &ask(router, PlanDrain).await?.plan);
         let text =
             format!("broker {id} is not draining; 'strandline balance' moves replicas to it");
         output(&options.connect, &status, text, false)
@@ -49,14 +46,10 @@ pub(crate) fn balance(options: &BalanceOptions) -> Result<Output, AdminError> {
     with_router(&options.connect, async |router| {
         match (options.plan, options.cancel) {
             (true, _) => {}
-            (false, true) => requests::command(router, Command::CancelBalance).await?,
-            (false, false) => requests::command(router, Command::Balance).await?,
+            (false, true) => ask(router, CancelBalance).await?,
+            (false, false) => ask(router, Balance).await?,
         }
-        let query = async || {
-            requests::query(router, Query::Balance)
-                .await
-                .map(BalanceStatus::of)
-        };
+        let query = async || ask(router, PlanBalance).await.map(BalanceStatus::of);
         let must_wait = !options.plan && !options.cancel && !options.wait.no_wait;
         let status = watch(query, must_wait.then_some(&options.wait)).await?;
         let has_problems = must_wait && status.is_working();

@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 
 use serde::Serialize;
-use strandline_node::history_messages::{Request, Waiting};
+use strandline_node::call::commands::{Consent, ListWaiting, Restore};
+use strandline_node::history_messages::Waiting;
 
 use crate::admin::connect::with_router;
 use crate::admin::error::AdminError;
 use crate::admin::options::RestoreOptions;
-use crate::admin::requests;
+use crate::admin::requests::ask;
 use crate::admin::session::{output, watch};
 use crate::admin::status::Status;
 use crate::exit::Output;
@@ -96,11 +97,7 @@ impl Status for RestoreStatus {
 /// Lets the waiting partitions continue from the bucket, or only lists them.
 pub(crate) fn restore(options: &RestoreOptions) -> Result<Output, AdminError> {
     with_router(&options.connect, async |router| {
-        let query = async || {
-            requests::history(router, &Request::ListWaiting)
-                .await
-                .map(RestoreStatus::of)
-        };
+        let query = async || ask(router, ListWaiting).await.map(RestoreStatus::of);
         let before = query().await?;
         if options.dry_run {
             return output(
@@ -110,13 +107,8 @@ pub(crate) fn restore(options: &RestoreOptions) -> Result<Output, AdminError> {
                 false,
             );
         }
-        requests::history::<()>(
-            router,
-            &Request::Restore {
-                accepts_loss: options.accept_loss,
-            },
-        )
-        .await?;
+        let accepts_loss = options.accept_loss;
+        ask(router, Restore(Consent { accepts_loss })).await?;
         let status = watch(query, (!options.wait.no_wait).then_some(&options.wait)).await?;
         let text = match (status.partitions.is_empty(), before.partitions.len()) {
             (true, restored @ 1..) => format!(

@@ -1,7 +1,8 @@
 //! The `strandline undelete` command.
 
 use strandline_client::Router;
-use strandline_node::history_messages::{Cause, Request, Undoable};
+use strandline_node::call::commands::{ListUndo, Purge, Undelete, Undo};
+use strandline_node::history_messages::{Cause, Undoable};
 
 use crate::admin::connect::with_router;
 use crate::admin::error::AdminError;
@@ -17,8 +18,7 @@ const MAX_PARTITIONS: usize = 8;
 /// Lists, restores or purges what the undo window keeps.
 pub(crate) fn undelete(options: &UndeleteOptions) -> Result<Output, AdminError> {
     with_router(&options.connect, async |router| {
-        let mut entries: Vec<Undoable> =
-            requests::history(router, &Request::ListUndo(options.topic.clone())).await?;
+        let mut entries = requests::ask(router, ListUndo(options.topic.clone())).await?;
         let named = entries.clone();
         entries.retain(|it| {
             options
@@ -74,7 +74,7 @@ async fn change(
 ) -> Result<String, AdminError> {
     let (key, topic) = (entry.key, &entry.topic);
     if options.purge {
-        requests::history::<()>(router, &Request::Purge(key)).await?;
+        requests::change(router, Purge(key)).await?;
         return Ok(format!(
             "the kept records of topic {topic} are being deleted from the bucket"
         ));
@@ -85,14 +85,11 @@ async fn change(
             "these records can only return to topic {topic}: leave out --as"
         )));
     }
-    requests::history::<()>(
-        router,
-        &Request::Undo {
-            key,
-            name: name.clone(),
-        },
-    )
-    .await?;
+    let undo = Undo {
+        key,
+        name: name.clone(),
+    };
+    requests::change(router, Undelete(undo)).await?;
     let offsets = offsets(entry);
     Ok(match entry.cause {
         Cause::LoweredRetention if has_no_records(entry) => format!(

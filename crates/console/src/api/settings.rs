@@ -1,25 +1,17 @@
 //! Reads and changes a topic's settings. A change that removes records needs a confirmation.
 
 use axum::response::Response;
-use strandline_client::{Client, To, only, string};
+use strandline_client::configs;
 use strandline_config::TopicConfig;
 use strandline_metadata::TopicImage;
 use strandline_node::text::setting;
 use strandline_types::{AclOperation, Resource};
-use strandline_wire::messages::describe_configs_request::DescribeConfigsResource;
-use strandline_wire::messages::incremental_alter_configs_request::{
-    AlterConfigsResource, AlterableConfig,
-};
-use strandline_wire::messages::{DescribeConfigsRequest, IncrementalAlterConfigsRequest};
 
 use crate::api::call::Call;
 use crate::api::topic_rows;
-use crate::error::{ErrorKind, Result, check, json, unavailable};
+use crate::error::{ErrorKind, Result, json, unavailable};
 use crate::model::topics::{Removal, Setting, SettingsChange, SettingsEffect, Source};
 use crate::reports::messages::{Limits, Question};
-
-/// Kafka's id of the resource type.
-const TOPIC: i8 = 2;
 
 /// Lists a topic's settings with their sources.
 #[cfg_attr(test, utoipa::path(
@@ -28,20 +20,9 @@ const TOPIC: i8 = 2;
     responses((status = 200, description = "OK", body = Vec<Setting>)),
 ))]
 pub(super) async fn get_settings(call: Call) -> Result<Response> {
-    let name = call.topic_name();
-    let resource = DescribeConfigsResource::default()
-        .with_resource_type(TOPIC)
-        .with_resource_name(string(name));
-    let request = DescribeConfigsRequest::default()
-        .with_include_documentation(true)
-        .with_resources(vec![resource]);
-    let result = only(call.client.send(To::Any, &request).await?.results)?;
-    check(
-        &format!("topic {name}"),
-        result.error_code,
-        result.error_message.as_deref(),
-    )?;
-    let settings = result.configs.iter().map(|it| Setting {
+    let resource = configs::Resource::Topic(call.topic_name());
+    let all = resource.describe(&call.client, true).await?;
+    let settings = all.iter().map(|it| Setting {
         name: it.name.to_string(),
         value: it.value.as_deref().map(str::to_owned),
         display: it
@@ -75,21 +56,13 @@ pub(super) async fn change_settings(call: Call) -> Result<Response> {
     );
     let mut overrides = topic_rows::overrides(&call, topic);
     let before = topic_rows::config(&call, topic, &overrides);
-    let mut resource = AlterConfigsResource::default()
-        .with_resource_type(TOPIC)
-        .with_resource_name(string(topic.name()));
+    let mut changes = Vec::new();
     for (name, value) in &change.settings {
         let value = value
             .as_ref()
             .map(|it| without_unit(name, it))
             .transpose()?;
-        // Operation 0 sets a value, and 1 deletes it.
-        let config = AlterableConfig::default()
-            .with_name(string(name))
-            .with_config_operation(value.is_none().into());
-        resource
-            .configs
-            .push(config.with_value(value.as_deref().map(string)));
+        changes.push((name.clone(), value.clone()));
         overrides.remove(name);
         overrides.extend(value.map(|it| (name.clone(), it)));
     }
@@ -105,15 +78,10 @@ pub(super) async fn change_settings(call: Call) -> Result<Response> {
     let is_dry_run = change.dry_run == Some(true);
     let is_refused =
         !is_dry_run && change.accept_removal != Some(true) && (removes || effect.starts_compaction);
-    let request = IncrementalAlterConfigsRequest::default()
-        .with_resources(vec![resource])
-        .with_validate_only(is_dry_run || is_refused);
-    let it = only(call.client.send(To::Any, &request).await?.responses)?;
-    check(
-        &format!("topic {}", topic.name()),
-        it.error_code,
-        it.error_message.as_deref(),
-    )?;
+    let resource = configs::Resource::Topic(topic.name());
+    resource
+        .alter(&call.client, &changes, is_dry_run || is_refused)
+        .await?;
     if is_refused {
         return Err(ErrorKind::Conflict.with("this change removes records: see which with dry_run, and then repeat it with accept_removal"));
     }

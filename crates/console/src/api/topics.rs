@@ -1,22 +1,16 @@
 //! Lists, describes, creates, grows and deletes topics.
 
 use axum::response::Response;
-use strandline_client::{CONTROLLER_TIMEOUT_MS, Client, Terms, To, only, string};
+use strandline_client::topics;
 use strandline_types::AclOperation::{
     Alter, AlterConfigs, Delete, Describe, DescribeConfigs, Read,
 };
 use strandline_types::Resource;
-use strandline_wire::messages::create_partitions_request::CreatePartitionsTopic;
-use strandline_wire::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
-use strandline_wire::messages::delete_topics_request::DeleteTopicState;
-use strandline_wire::messages::{
-    CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest,
-};
 
 use crate::api::call::{Call, done};
 use crate::api::topic_rows::{self, TopicRows};
 use crate::api::{paging, settings};
-use crate::error::{ErrorKind, Result, check, json};
+use crate::error::{ErrorKind, Result, json};
 use crate::model::lists::{ListQuery, PageQuery};
 use crate::model::topics::{
     DeleteQuery, NewTopic, Partition, PartitionCount, TopicDetail, TopicList, TopicRights,
@@ -100,28 +94,13 @@ pub(super) async fn get_topic(call: Call) -> Result<Response> {
 ))]
 pub(super) async fn create_topic(call: Call) -> Result<Response> {
     let new: NewTopic = call.json()?;
-    let mut topic = CreatableTopic::default()
-        .with_name(string(&new.name).into())
-        .with_num_partitions(new.partitions.unwrap_or(-1))
-        .with_replication_factor(new.replication_factor.unwrap_or(-1));
+    let mut values = Vec::new();
     for (name, value) in new.settings.iter().flatten() {
-        let value = Some(string(&settings::without_unit(name, value)?));
-        topic.configs.push(
-            CreatableTopicConfig::default()
-                .with_name(string(name))
-                .with_value(value),
-        );
+        values.push((name.clone(), settings::without_unit(name, value)?));
     }
-    let request = CreateTopicsRequest::default()
-        .with_timeout_ms(CONTROLLER_TIMEOUT_MS)
-        .with_topics(vec![topic]);
-    let it = only(call.client.send(To::Any, &request).await?.topics)?;
-    check(
-        &format!("topic {}", new.name),
-        it.error_code,
-        it.error_message.as_deref(),
-    )
-    .map(|()| done())
+    let size = (new.partitions, new.replication_factor);
+    topics::create(&call.client, &new.name, size, &values, false).await?;
+    Ok(done())
 }
 
 /// Adds partitions to a topic.
@@ -134,20 +113,8 @@ pub(super) async fn create_topic(call: Call) -> Result<Response> {
 pub(super) async fn add_partitions(call: Call) -> Result<Response> {
     let (name, count) = (call.topic_name(), call.json::<PartitionCount>()?);
     refuse_internal(&call, Alter)?;
-    let topic = CreatePartitionsTopic::default()
-        .with_name(string(name).into())
-        .with_count(count.partitions)
-        .with_assignments(None);
-    let request = CreatePartitionsRequest::default()
-        .with_timeout_ms(CONTROLLER_TIMEOUT_MS)
-        .with_topics(vec![topic]);
-    let it = only(call.client.send(To::Any, &request).await?.results)?;
-    check(
-        &format!("topic {name}"),
-        it.error_code,
-        it.error_message.as_deref(),
-    )
-    .map(|()| done())
+    topics::grow(&call.client, name, count.partitions, false).await?;
+    Ok(done())
 }
 
 /// Deletes a topic.
@@ -168,23 +135,8 @@ pub(super) async fn delete_topic(call: Call) -> Result<Response> {
             "topic {name} has another id: it was deleted and created again"
         )));
     }
-    let topic = DeleteTopicState::default()
-        .with_name(None)
-        .with_topic_id(id.0);
-    let request = DeleteTopicsRequest::default()
-        .with_timeout_ms(CONTROLLER_TIMEOUT_MS)
-        .with_topics(vec![topic]);
-    let terms = Terms {
-        has_topic_ids: true,
-        ..Terms::default()
-    };
-    let it = only(call.client.call(To::Any, &request, terms).await?.responses)?;
-    check(
-        &format!("topic {name}"),
-        it.error_code,
-        it.error_message.as_deref(),
-    )
-    .map(|()| done())
+    topics::delete(&call.client, name, id).await?;
+    Ok(done())
 }
 
 fn refuse_internal(call: &Call, operation: strandline_types::AclOperation) -> Result<()> {

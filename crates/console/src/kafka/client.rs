@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use strandline_client::{Call, Error, Result, Terms, To, versions};
+use strandline_client::{Error, Message, Result, Terms, To, versions};
 use strandline_coordinator::partition_for_key;
 use strandline_env::Clock;
 use strandline_node::features;
@@ -35,7 +35,7 @@ impl strandline_client::Client for Client {
         &self.node.host.clock
     }
 
-    fn call<'a, R: Call>(
+    fn call<'a, R: Message>(
         &'a self,
         to: To<'a>,
         request: &'a R,

@@ -91,25 +91,10 @@ impl Partitions {
         bounds: &[Bounds],
         position: Position,
     ) -> Result<Vec<Offset>> {
-        let found = match position {
-            Position::Start => vec![0; bounds.len()],
-            Position::End => vec![-1; bounds.len()],
-            Position::Offset(offset) => vec![offset; bounds.len()],
-            Position::Time(ms) => {
-                self.list(&Vec::from_iter(bounds.iter().map(|it| it.index)), ms)
-                    .await?
-            }
-        };
-        let each = found.into_iter().zip(bounds);
-        Ok(each
-            .map(|(at, it)| {
-                if at < 0 {
-                    it.end
-                } else {
-                    at.clamp(it.start, it.end)
-                }
-            })
-            .collect())
+        let indexes = Vec::from_iter(bounds.iter().map(|it| it.index));
+        let found = self.lookup(&indexes).resolve(position).await?;
+        let each = found.into_values().zip(bounds);
+        Ok(each.map(|(at, it)| at.clamp(it.start, it.end)).collect())
     }
 
     /// Returns one offset for each of the sorted indexes, or -1 if no record has reached the timestamp.
@@ -134,11 +119,14 @@ impl Partitions {
         max_bytes: i32,
         wait_ms: i32,
     ) -> Result<Vec<PartitionData>> {
-        let mut fetch = Fetch::new(wait_ms, max_bytes, max_bytes, self.is_committed);
-        for &(index, offset) in from {
-            fetch.add((self.topic.name(), self.topic.id()), index, -1, offset);
-        }
-        let response = fetch.send(&self.client, leader.0).await?;
+        let fetch = Fetch {
+            wait_ms,
+            max_bytes: (max_bytes, max_bytes),
+            is_committed: self.is_committed,
+        };
+        let (name, id) = (self.topic.name().as_str(), self.current()?.id());
+        let wanted = from.iter().map(|it| (name, id, it.0, -1, it.1)).collect();
+        let response = fetch.send(&self.client, leader.0, wanted).await?;
         if response.throttle_time_ms > 0 {
             return Err(throttled(Duration::from_millis(
                 response.throttle_time_ms.unsigned_abs().into(),

@@ -79,11 +79,6 @@ impl Tail {
                 .or_default()
                 .push((index, offset));
         }
-        // The first partitions can fill a response, so they take turns.
-        for from in by_leader.values_mut() {
-            let first = strandline_env::random::<u32>() as usize % from.len();
-            from.rotate_left(first);
-        }
         Ok(by_leader)
     }
 

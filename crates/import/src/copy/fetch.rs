@@ -108,21 +108,23 @@ impl Fetch<'_> {
                 wanted.push((&**copy, import.source_id, route.epoch, offset));
             }
         }
-        // The first partitions can fill the response, so they take turns.
-        let first = strandline_env::random::<u32>() as usize % wanted.len().max(1);
-        wanted.rotate_left(first);
         wanted
     }
 
     async fn send(&self, wanted: &[Wanted<'_>]) -> Result<FetchResponse, String> {
         let max_bytes = self.pace.lock().fetch_bytes(self.max_bytes) as i32;
-        let mut fetch =
-            partitions::Fetch::new(IDLE_WAIT.as_millis() as i32, max_bytes, max_bytes, false);
-        for &(copy, source_id, epoch, offset) in wanted {
+        let fetch = partitions::Fetch {
+            wait_ms: IDLE_WAIT.as_millis() as i32,
+            max_bytes: (max_bytes, max_bytes),
+            is_committed: false,
+        };
+        let each = wanted.iter().map(|&(copy, source_id, epoch, offset)| {
             let id = &copy.partition.id;
-            fetch.add((&id.topic, source_id), id.partition, epoch, offset);
-        }
-        let response = fetch.send(&self.source.router, self.broker).await;
+            (id.topic.as_str(), source_id, id.partition, epoch, offset)
+        });
+        let response = fetch
+            .send(&self.source.router, self.broker, each.collect())
+            .await;
         response.map_err(|it| explain(it, "READ"))
     }
 

@@ -11,7 +11,7 @@ use strandline_wire::messages::{MetadataRequest, MetadataResponse};
 use strandline_wire::{Api, ErrorCode};
 
 /// Errors are for the operator to read. The caller retries all of them.
-pub(crate) type Result<T> = std::result::Result<T, String>;
+pub(crate) type Result<T, E = String> = std::result::Result<T, E>;
 
 pub(crate) struct Source {
     import: ImportRecord,

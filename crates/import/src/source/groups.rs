@@ -2,16 +2,16 @@
 //!
 //! It asks the broker that lists a group. FindCoordinator could create a topic at the source.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use futures::future::join_all;
 use strandline_client::groups::Group;
-use strandline_client::{Client, Router, To};
+use strandline_client::{Client, Error, Router, To, check, group_offsets};
 use strandline_wire::messages::list_groups_response::ListedGroup;
 use strandline_wire::messages::{ListGroupsRequest, OffsetFetchRequest};
 
 use crate::backend::{GroupOffset, GroupOffsets};
-use crate::source::connections::{Result, Source, check, describing};
+use crate::source::connections::{Result, Source, describing};
 
 const PIPELINED_REQUESTS: usize = 32;
 
@@ -38,7 +38,7 @@ pub(crate) async fn read(
     let (brokers, mut all) = (source.router.brokers(), SourceGroups::default());
     let each = brokers
         .into_iter()
-        .map(|it| of_broker(&source.router, it, topics, is_final));
+        .map(|it| of_broker(&source.router, To::Broker(it), topics, is_final));
     for found in join_all(each).await {
         match found {
             Ok(found) => {
@@ -47,7 +47,7 @@ pub(crate) async fn read(
             }
             Err(why) => all
                 .copied
-                .push(Err(format!("cannot list the groups: {why}"))),
+                .push(Err(format!("cannot list the groups: {}", describing(why)))),
         }
     }
     all.copied.retain(|it| {
@@ -59,105 +59,80 @@ pub(crate) async fn read(
 
 async fn of_broker(
     router: &Router,
-    broker: i32,
+    to: To<'_>,
     topics: &BTreeSet<String>,
     is_final: bool,
-) -> Result<SourceGroups> {
-    let request = ListGroupsRequest::default();
-    let mut listed = router
-        .send(To::Broker(broker), &request)
-        .await
-        .map_err(describing)?;
-    check(listed.error_code, "DESCRIBE")?;
+) -> Result<SourceGroups, Error> {
+    let mut listed = router.send(to, &ListGroupsRequest::default()).await?;
+    check("the groups", listed.error_code, None)?;
     let share = listed
         .groups
         .extract_if(.., |it| &*it.protocol_type == "share")
         .map(|it| it.group_id.to_string())
         .collect();
-    let mut groups = Vec::new();
+    let version = router.version::<OffsetFetchRequest>(to).await?;
+    let (must_be_stable, mut copied) = (is_final && version >= 7, Vec::new());
     for some in listed.groups.chunks(PIPELINED_REQUESTS) {
-        for (group, result) in some.iter().zip(
-            join_all(
-                some.iter()
-                    .map(|it| offsets(router, broker, it, topics, is_final)),
-            )
-            .await,
-        ) {
-            groups.push(result?.map_err(|why| format!("group {}: {why}", group.group_id.as_str())));
+        let each = some
+            .iter()
+            .map(|it| of_group(router, to, it, topics, (is_final, must_be_stable)));
+        for (group, result) in some.iter().zip(join_all(each).await) {
+            copied.push(match result {
+                Err(error @ Error::Code { .. }) => Err(format!(
+                    "group {}: {}",
+                    group.group_id.as_str(),
+                    describing(error)
+                )),
+                // Other errors are the broker's, and would repeat for each group.
+                result => Ok(result?),
+            });
         }
     }
-    Ok(SourceGroups {
-        copied: groups,
-        share,
-    })
+    Ok(SourceGroups { copied, share })
 }
 
-/// The outer error is the broker's, and the inner one the group's.
-async fn offsets(
+async fn of_group(
     router: &Router,
-    broker: i32,
+    to: To<'_>,
     group: &ListedGroup,
     topics: &BTreeSet<String>,
-    is_final: bool,
-) -> Result<Result<SourceGroup>> {
-    let to = To::Broker(broker);
-    let version = router
-        .version::<OffsetFetchRequest>(to)
-        .await
-        .map_err(describing)?;
-    let request = OffsetFetchRequest::default()
-        .with_group_id(group.group_id.clone())
-        .with_topics(None)
-        .with_require_stable(is_final && version >= 7);
-    let response = router.send(to, &request).await.map_err(describing)?;
-    let (mut result, mut found) = (
-        check(response.error_code, "DESCRIBE"),
-        BTreeMap::<_, Vec<_>>::new(),
-    );
-    for topic in response
-        .topics
-        .iter()
-        .filter(|it| topics.contains(it.name.as_str()))
-    {
-        for it in &topic.partitions {
-            result = result.and(check(it.error_code, "DESCRIBE"));
-            if it.committed_offset >= 0 {
-                let metadata = it.metadata.as_deref().unwrap_or_default().to_owned();
-                found
-                    .entry(topic.name.to_string())
-                    .or_default()
-                    .push(GroupOffset {
-                        partition: it.partition_index,
-                        offset: it.committed_offset,
-                        metadata,
-                    });
-            }
-        }
+    (is_final, must_be_stable): (bool, bool),
+) -> Result<SourceGroup, Error> {
+    let (name, is_wanted) = (group.group_id.as_str(), |it: &str| topics.contains(it));
+    let found = group_offsets::committed(router, to, name, is_wanted, must_be_stable).await?;
+    let mut has_members = !matches!(&*group.group_state, "" | "Empty" | "Dead");
+    if has_members && found.is_empty() {
+        has_members = is_final && Box::pin(is_assigned(router, to, name, topics)).await?;
     }
-    let has_members = !matches!(&*group.group_state, "" | "Empty" | "Dead")
-        && (!found.is_empty()
-            || is_final && Box::pin(is_assigned(router, to, group, topics)).await?);
-    Ok(result.map(|()| SourceGroup {
-        offsets: (group.group_id.to_string(), found),
+    let found = found.into_iter().map(|(topic, all)| {
+        let each = all.into_iter().filter_map(|(partition, it)| {
+            Some(GroupOffset {
+                partition,
+                offset: it.offset?,
+                metadata: it.metadata,
+            })
+        });
+        (topic, each.collect())
+    });
+    let offsets = (name.to_owned(), found.collect());
+    Ok(SourceGroup {
+        offsets,
         has_members,
-    }))
+    })
 }
 
 /// Returns `true` if a member has a partition of these topics.
 async fn is_assigned(
     router: &Router,
     to: To<'_>,
-    group: &ListedGroup,
+    name: &str,
     topics: &BTreeSet<String>,
-) -> Result<bool> {
-    let members = match Group::describe(router, to, &group.group_id).await {
-        Ok(group) => group.members,
-        Err(error) if error.is_retriable() => return Err(describing(error)),
+) -> Result<bool, Error> {
+    let members = match Group::describe(router, to, name).await {
         // The source hides a group that reads a topic which the login may not describe.
-        Err(_) => Vec::new(),
+        Err(error) if !error.is_retriable() => Vec::new(),
+        group => group?.members,
     };
-    Ok(members
-        .iter()
-        .flat_map(|it| it.assignment.keys())
-        .any(|it| topics.contains(it)))
+    let mut assigned = members.iter().flat_map(|it| it.assignment.keys());
+    Ok(assigned.any(|it| topics.contains(it)))
 }

@@ -56,18 +56,6 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 35] = [
         ],
     ),
     (
-        "client",
-        &[
-            "config",
-            "env",
-            "group-coordinator",
-            "net",
-            "security",
-            "types",
-            "wire",
-        ],
-    ),
-    (
         "hosting",
         &[
             "types",
@@ -91,6 +79,19 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 35] = [
         &[
             "balancer", "bucket", "config", "env", "metadata", "records", "recovery", "schemas",
             "security", "types", "wire",
+        ],
+    ),
+    (
+        "client",
+        &[
+            "config",
+            "env",
+            "group-coordinator",
+            "net",
+            "node",
+            "security",
+            "types",
+            "wire",
         ],
     ),
     (

@@ -2,30 +2,21 @@
 
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
+use strandline_client::configs::Resource;
 use strandline_client::partitions::Lookup;
-use strandline_client::{Client, Error, Router, To, check_existing, only, string};
+use strandline_client::{Client, Router};
 use strandline_node::text::position::Position;
 use strandline_node::text::setting;
-use strandline_wire::messages::describe_configs_request::DescribeConfigsResource;
-use strandline_wire::messages::incremental_alter_configs_request::{
-    AlterConfigsResource, AlterableConfig,
-};
-use strandline_wire::messages::{DescribeConfigsRequest, IncrementalAlterConfigsRequest};
 
 use crate::admin::connect::with_router;
 use crate::admin::error::AdminError;
 use crate::admin::manage::listing::{Listing, sorted};
-use crate::admin::offsets::{self, resolve};
+use crate::admin::offsets;
 use crate::admin::options::ConnectOptions;
 use crate::exit::{Output, print_error};
 use crate::progress::count;
 
 pub(super) const COLUMNS: &[&str] = &["name", "value", "with_unit", "source"];
-const TOPIC: i8 = 2;
-const BROKER: i8 = 4;
-const GROUP: i8 = 32;
-const SET: i8 = 0;
-const DELETE: i8 = 1;
 
 /// The arguments of `strandline configs`.
 #[derive(Debug, Args)]
@@ -98,30 +89,14 @@ struct Target {
     cluster: bool,
 }
 
-/// The owner of settings.
-pub(crate) struct Resource {
-    kind: i8,
-    name: String,
-    title: String,
-    to: To<'static>,
-}
-
 pub(crate) fn configs(options: &ConfigsOptions) -> Result<Output, AdminError> {
     with_router(&options.connect, async |router| {
         let (Action::Get { target, .. }
         | Action::Set { target, .. }
         | Action::Unset { target, .. }) = &options.action;
-        let resource = router
-            .retry(async || Resource::find(router, target).await)
-            .await?;
-        let change = |name: &str, value: Option<&str>| {
-            AlterableConfig::default()
-                .with_name(string(name))
-                .with_value(value.map(string))
-                .with_config_operation(if value.is_some() { SET } else { DELETE })
-        };
+        let resource = find(router, target).await?;
         let listing = match &options.action {
-            Action::Get { names, all, .. } => resource.get(router, names, *all).await,
+            Action::Get { names, all, .. } => get(router, resource, names, *all).await,
             Action::Set {
                 settings,
                 from_file,
@@ -129,12 +104,13 @@ pub(crate) fn configs(options: &ConfigsOptions) -> Result<Output, AdminError> {
                 ..
             } => {
                 let mut changes =
-                    Vec::from_iter(settings.iter().map(|it| change(&it.0, Some(&it.1))));
+                    Vec::from_iter(settings.iter().cloned().map(|it| (it.0, Some(it.1))));
                 for (name, path) in from_file {
                     let value = std::fs::read_to_string(path).map_err(|error| {
                         AdminError::usage(format!("cannot read {path}: {error}"))
                     })?;
-                    changes.push(change(name, Some(value.trim_end_matches(['\r', '\n']))));
+                    let value = value.trim_end_matches(['\r', '\n']).to_owned();
+                    changes.push((name.clone(), Some(value)));
                 }
                 let retention = settings
                     .iter()
@@ -148,12 +124,12 @@ pub(crate) fn configs(options: &ConfigsOptions) -> Result<Output, AdminError> {
                             .unwrap_or_else(|why| format!("cannot count the older records: {why}")),
                     );
                 }
-                resource.alter(router, changes, *dry_run).await
+                alter(router, resource, changes, *dry_run).await
             }
             Action::Unset { names, dry_run, .. } => {
-                resource.check_names(router, names).await?;
-                let changes = names.iter().map(|it| change(it, None)).collect();
-                resource.alter(router, changes, *dry_run).await
+                check_names(router, resource, names).await?;
+                let changes = names.iter().map(|it| (it.clone(), None)).collect();
+                alter(router, resource, changes, *dry_run).await
             }
         };
         listing?.output(&options.connect)
@@ -163,12 +139,9 @@ pub(crate) fn configs(options: &ConfigsOptions) -> Result<Output, AdminError> {
 async fn expiring(router: &Router, topic: &str, retention_ms: i64) -> Result<String, AdminError> {
     let partitions = offsets::partitions(router, topic, &[]).await?;
     let lookup = Lookup::new(router, topic, &partitions);
-    let starts = resolve(&lookup, Position::Start).await?;
-    let kept = resolve(
-        &lookup,
-        Position::Time((router.clock().now_ms() - retention_ms).max(0)),
-    )
-    .await?;
+    let starts = lookup.resolve(Position::Start).await?;
+    let oldest_ms = (router.clock().now_ms() - retention_ms).max(0);
+    let kept = lookup.resolve(Position::Time(oldest_ms)).await?;
     let older = kept
         .values()
         .zip(starts.values())
@@ -179,142 +152,104 @@ async fn expiring(router: &Router, topic: &str, retention_ms: i64) -> Result<Str
     ))
 }
 
-impl Resource {
-    pub(crate) fn topic(name: &str) -> Self {
-        Self {
-            kind: TOPIC,
-            name: name.to_owned(),
-            title: format!("topic {name}"),
-            to: To::Controller,
-        }
-    }
-
-    pub(crate) fn group(name: &str) -> Self {
-        Self {
-            kind: GROUP,
-            name: name.to_owned(),
-            title: format!("group {name}"),
-            to: To::Controller,
-        }
-    }
-
-    async fn find(router: &Router, target: &Target) -> Result<Self, Error> {
-        if let Some(topic) = &target.topic {
-            // ALTER_CONFIGS does not imply DESCRIBE, so only the request itself can check the topic.
-            return Ok(Self::topic(topic));
-        }
-        if let Some(group) = &target.group {
-            return Ok(Self::group(group));
-        }
-        let brokers = router.metadata(Some(&[])).await?.brokers;
-        let (name, title, to) = match target.broker {
-            None => (String::new(), "the cluster".to_owned(), To::Controller),
-            Some(id) if brokers.iter().any(|it| it.node_id.0 == id) => {
-                (id.to_string(), format!("broker {id}"), To::Broker(id))
+async fn find<'a>(router: &Router, target: &'a Target) -> Result<Resource<'a>, AdminError> {
+    Ok(match (&target.topic, &target.group, target.broker) {
+        // ALTER_CONFIGS does not imply DESCRIBE, so only the request itself can check the topic.
+        (Some(topic), ..) => Resource::Topic(topic),
+        (_, Some(group), _) => Resource::Group(group),
+        (.., None) => Resource::Cluster,
+        (.., Some(id)) => {
+            router
+                .retry(async || router.metadata(Some(&[])).await)
+                .await?;
+            if !router.brokers().contains(&id) {
+                return Err(AdminError::Refused(format!(
+                    "broker {id} is unknown or down"
+                )));
             }
-            Some(id) => {
-                return Err(Error::Refused(format!("broker {id} is unknown or down")));
-            }
+            Resource::Broker(id)
+        }
+    })
+}
+
+/// Returns all settings, with the fields in [`COLUMNS`].
+pub(crate) async fn describe(
+    router: &Router,
+    resource: Resource<'_>,
+) -> Result<Vec<Value>, AdminError> {
+    let step = async || resource.describe(router, false).await;
+    let rows = router.retry(step).await?.into_iter().map(|it| {
+        let source = match it.config_source {
+            1 => "topic",
+            2 => "broker",
+            3 => "cluster",
+            4 => "static",
+            5 => "default",
+            8 => "group",
+            _ => "other",
         };
-        Ok(Self {
-            kind: BROKER,
-            name,
-            title,
-            to,
+        let value = it.value.as_deref();
+        json!({
+            "name": &*it.name, "value": value, "source": source, "sensitive": it.is_sensitive,
+            "with_unit": value.and_then(|value| setting::with_unit(&it.name, value)),
         })
-    }
+    });
+    Ok(sorted(rows.collect(), &["name"]))
+}
 
-    /// Returns all settings, with the fields in [`COLUMNS`].
-    pub(crate) async fn describe(&self, router: &Router) -> Result<Vec<Value>, AdminError> {
-        let resource = DescribeConfigsResource::default()
-            .with_resource_type(self.kind)
-            .with_resource_name(string(&self.name))
-            .with_configuration_keys(None);
-        let request = DescribeConfigsRequest::default().with_resources(vec![resource]);
-        let step = async || {
-            let it = only(router.send(self.to, &request).await?.results)?;
-            check_existing(&self.title, it.error_code, it.error_message.as_deref())?;
-            Ok(it.configs)
-        };
-        let rows = router.retry(step).await?.into_iter().map(|it| {
-            let source = match it.config_source {
-                1 => "topic",
-                2 => "broker",
-                3 => "cluster",
-                4 => "static",
-                5 => "default",
-                8 => "group",
-                _ => "other",
-            };
-            let value = it.value.as_deref();
-            json!({
-                "name": &*it.name, "value": value, "source": source, "sensitive": it.is_sensitive,
-                "with_unit": value.and_then(|value| setting::with_unit(&it.name, value)),
-            })
-        });
-        Ok(sorted(rows.collect(), &["name"]))
-    }
-
-    /// The cluster removes unknown settings without an error. Only topics and groups list all their valid names.
-    async fn check_names(&self, router: &Router, names: &[String]) -> Result<(), AdminError> {
-        let rows = self.describe(router).await?;
-        for name in names
-            .iter()
-            .filter(|&name| rows.iter().all(|it| it["name"] != *name))
-        {
-            let why = format!("{} has no setting {name}", self.title);
-            if self.kind != BROKER {
-                return Err(AdminError::Refused(why));
-            }
-            print_error(&why);
+/// The cluster removes unknown settings without an error. Only topics and groups list all their valid names.
+async fn check_names(
+    router: &Router,
+    resource: Resource<'_>,
+    names: &[String],
+) -> Result<(), AdminError> {
+    let rows = describe(router, resource).await?;
+    for name in names
+        .iter()
+        .filter(|&name| rows.iter().all(|it| it["name"] != *name))
+    {
+        let why = format!("{} has no setting {name}", resource.title());
+        if matches!(resource, Resource::Topic(_) | Resource::Group(_)) {
+            return Err(AdminError::Refused(why));
         }
-        Ok(())
+        print_error(&why);
     }
+    Ok(())
+}
 
-    async fn get(
-        &self,
-        router: &Router,
-        names: &[String],
-        has_defaults: bool,
-    ) -> Result<Listing, AdminError> {
-        let mut rows = self.describe(router).await?;
-        if let Some(name) = names
-            .iter()
-            .find(|&name| rows.iter().all(|it| it["name"] != *name))
-        {
-            return Err(AdminError::Refused(format!(
-                "{} has no setting {name}",
-                self.title
-            )));
-        }
-        rows.retain(|it| match names {
-            [] => has_defaults || it["source"] != "default",
-            _ => names.iter().any(|name| it["name"] == *name),
-        });
-        Ok(Listing::of_rows(rows, COLUMNS))
+async fn get(
+    router: &Router,
+    resource: Resource<'_>,
+    names: &[String],
+    has_defaults: bool,
+) -> Result<Listing, AdminError> {
+    let mut rows = describe(router, resource).await?;
+    if let Some(name) = names
+        .iter()
+        .find(|&name| rows.iter().all(|it| it["name"] != *name))
+    {
+        return Err(AdminError::Refused(format!(
+            "{} has no setting {name}",
+            resource.title()
+        )));
     }
+    rows.retain(|it| match names {
+        [] => has_defaults || it["source"] != "default",
+        _ => names.iter().any(|name| it["name"] == *name),
+    });
+    Ok(Listing::of_rows(rows, COLUMNS))
+}
 
-    async fn alter(
-        &self,
-        router: &Router,
-        changes: Vec<AlterableConfig>,
-        is_dry_run: bool,
-    ) -> Result<Listing, AdminError> {
-        // The values may be secret, so the output omits them.
-        let names = Vec::from_iter(changes.iter().map(|it| it.name.to_string()));
-        let resource = AlterConfigsResource::default()
-            .with_resource_type(self.kind)
-            .with_resource_name(string(&self.name))
-            .with_configs(changes);
-        let request = IncrementalAlterConfigsRequest::default()
-            .with_resources(vec![resource])
-            .with_validate_only(is_dry_run);
-        let step = async || {
-            let it = only(router.send(self.to, &request).await?.responses)?;
-            check_existing(&self.title, it.error_code, it.error_message.as_deref())
-        };
-        router.retry(step).await?;
-        let done = format!("changed {} of {}", names.join(", "), self.title);
-        Ok(Listing::new(json!({"changed": names})).outcome(is_dry_run, &done))
-    }
+async fn alter(
+    router: &Router,
+    resource: Resource<'_>,
+    changes: Vec<(String, Option<String>)>,
+    is_dry_run: bool,
+) -> Result<Listing, AdminError> {
+    // The values may be secret, so the output omits them.
+    let names = Vec::from_iter(changes.iter().map(|it| it.0.as_str()));
+    let step = async || resource.alter(router, &changes, is_dry_run).await;
+    router.retry(step).await?;
+    let done = format!("changed {} of {}", names.join(", "), resource.title());
+    Ok(Listing::new(json!({"changed": names})).outcome(is_dry_run, &done))
 }

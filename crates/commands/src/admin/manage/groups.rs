@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use clap::{Args, Subcommand};
 use serde_json::json;
+use strandline_client::configs::Resource;
 use strandline_client::group_offsets;
 use strandline_client::groups::{Group, GroupType};
 use strandline_client::partitions::{EARLIEST, LATEST, Lookup};
@@ -14,9 +15,9 @@ use strandline_wire::messages::{DeleteGroupsRequest, ListGroupsRequest};
 
 use crate::admin::connect::with_router;
 use crate::admin::error::AdminError;
-use crate::admin::manage::configs::Resource;
+use crate::admin::manage::configs;
 use crate::admin::manage::listing::{Listing, sorted};
-use crate::admin::offsets::{self, available, resolve};
+use crate::admin::offsets::{self, resolve};
 use crate::admin::options::ConnectOptions;
 use crate::exit::Output;
 use crate::progress::count;
@@ -125,7 +126,7 @@ async fn describe(router: &Router, name: &str, group: &Group) -> Result<Listing,
     for (topic, partitions) in group.partitions() {
         let indexes = Vec::from_iter(partitions.keys().copied());
         let lookup = Lookup::new(router, &topic, &indexes);
-        let (starts, ends) = tokio::join!(available(&lookup, EARLIEST), available(&lookup, LATEST));
+        let (starts, ends) = tokio::join!(lookup.available(EARLIEST), lookup.available(LATEST));
         for (index, readers) in partitions {
             let (progress, end) = (group.progress_in(&topic, index), ends.get(&index).copied());
             let offset = progress.and_then(|it| it.offset);
@@ -187,8 +188,7 @@ fn title(name: &str, is_share: bool) -> String {
 
 /// A user that may reset offsets need not be allowed to read settings, so an error counts as no.
 async fn has_share_settings(router: &Router, name: &str) -> bool {
-    let settings = Resource::group(name)
-        .describe(router)
+    let settings = configs::describe(router, Resource::Group(name))
         .await
         .unwrap_or_default();
     let own = settings.iter().filter(|it| it["source"] == "group");

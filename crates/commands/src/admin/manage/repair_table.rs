@@ -4,16 +4,16 @@
 
 use clap::Args;
 use serde_json::json;
+use strandline_client::Router;
 use strandline_client::partitions::Lookup;
-use strandline_client::{Error, Router, To};
-use strandline_node::history_messages::Request;
+use strandline_node::call::commands::{DescribeRepair, StartRepair};
 use strandline_node::table_messages::{RepairTable, Repairing};
 
 use crate::admin::error::AdminError;
 use crate::admin::manage::listing::Listing;
 use crate::admin::offsets::{self};
 use crate::admin::options::WaitOptions;
-use crate::admin::requests;
+use crate::admin::requests::ask_leaders;
 use crate::admin::session::watch;
 use crate::admin::status::Status;
 use crate::progress::count;
@@ -73,37 +73,26 @@ async fn run(
     request: &RepairTable,
     wait: &WaitOptions,
 ) -> Result<Progress, AdminError> {
-    let ask = async |kind| {
-        router
-            .retry(async || ask_leaders(router, request, kind).await)
-            .await
+    let lookup = Lookup::new(router, &request.topic, &request.partitions);
+    let part = |partitions| RepairTable {
+        partitions,
+        ..request.clone()
     };
-    let query = async || match ask(Request::DescribeRepair).await? {
+    let describe = async || ask_leaders(&lookup, |it| DescribeRepair(part(it))).await;
+    let start = async || ask_leaders(&lookup, |it| StartRepair(part(it))).await;
+    let query = async || match Progress::of(describe().await?) {
         it if it.is_accepted() => Ok(it),
-        _ => ask(Request::RepairTable).await,
+        _ => start().await.map(Progress::of),
     };
     watch(query, (!wait.no_wait).then_some(wait)).await
 }
 
-async fn ask_leaders(
-    router: &Router,
-    request: &RepairTable,
-    kind: fn(RepairTable) -> Request,
-) -> Result<Progress, Error> {
-    let mut all = Vec::<Repairing>::new();
-    let lookup = Lookup::new(router, &request.topic, &request.partitions);
-    for (leader, partitions) in lookup.by_leader().await? {
-        let request = kind(RepairTable {
-            partitions,
-            ..request.clone()
-        });
-        all.append(&mut requests::send(router, To::Broker(leader), &request).await?);
-    }
-    all.sort_by_key(|it| it.partition);
-    Ok(Progress(all))
-}
-
 impl Progress {
+    fn of(mut all: Vec<Repairing>) -> Self {
+        all.sort_by_key(|it| it.partition);
+        Self(all)
+    }
+
     fn sum(&self, part: fn(&Repairing) -> u64) -> u64 {
         self.0.iter().map(part).fold(0, u64::saturating_add)
     }

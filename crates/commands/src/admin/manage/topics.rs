@@ -4,27 +4,22 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand, value_parser};
 use serde_json::json;
+use strandline_client::configs::Resource;
 use strandline_client::partitions::{
     EARLIEST, EARLIEST_LOCAL, LATEST, LATEST_TIERED, Lookup, Offsets,
 };
 use strandline_client::{
-    CONTROLLER_TIMEOUT_MS, Client, Router, Terms, To, check, check_existing, incomplete,
-    metadata_request, only, string,
+    Client, Error, Router, To, check, incomplete, metadata_request, only, topics,
 };
 use strandline_node::text::setting;
+use strandline_types::TopicId;
 use strandline_wire::ErrorCode;
-use strandline_wire::messages::create_partitions_request::CreatePartitionsTopic;
-use strandline_wire::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
-use strandline_wire::messages::delete_topics_request::DeleteTopicState;
-use strandline_wire::messages::{
-    BrokerId, CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest,
-};
+use strandline_wire::messages::BrokerId;
 
 use crate::admin::connect::with_router;
 use crate::admin::error::AdminError;
 use crate::admin::manage::listing::{Listing, sorted};
 use crate::admin::manage::{configs, repair_table, upload};
-use crate::admin::offsets::available;
 use crate::admin::options::{ConnectOptions, WaitOptions};
 use crate::exit::Output;
 use crate::progress::count;
@@ -187,7 +182,7 @@ async fn describe(router: &Router, name: &str) -> Result<Listing, AdminError> {
             .iter_mut()
             .zip([EARLIEST, EARLIEST_LOCAL, LATEST_TIERED, LATEST])
     {
-        *offsets = available(&lookup, timestamp).await;
+        *offsets = lookup.available(timestamp).await;
     }
     let ids = |ids: &[BrokerId]| Vec::from_iter(ids.iter().map(|it| it.0));
     let rows = Vec::from_iter(partitions.iter().map(|it| {
@@ -200,7 +195,7 @@ async fn describe(router: &Router, name: &str) -> Result<Listing, AdminError> {
         })
     }));
     let mut title = format!("topic {name} has {}", count(rows.len() as u64, "partition"));
-    let settings = match configs::Resource::topic(name).describe(router).await {
+    let settings = match configs::describe(router, Resource::Topic(name)).await {
         Ok(all) => all
             .into_iter()
             .filter(|it| it["source"] == "topic")
@@ -229,26 +224,14 @@ async fn describe(router: &Router, name: &str) -> Result<Listing, AdminError> {
 
 async fn create(router: &Router, options: &Create) -> Result<Listing, AdminError> {
     let (name, title) = (&options.topic, format!("topic {}", options.topic));
-    let settings = options.set.iter().map(|(name, value)| {
-        CreatableTopicConfig::default()
-            .with_name(string(name))
-            .with_value(Some(string(value)))
-    });
-    let topic = CreatableTopic::default()
-        .with_name(string(name).into())
-        .with_num_partitions(options.partitions.unwrap_or(-1))
-        .with_replication_factor(options.replication_factor.unwrap_or(-1))
-        .with_configs(settings.collect());
-    let request = CreateTopicsRequest::default()
-        .with_topics(vec![topic])
-        .with_timeout_ms(CONTROLLER_TIMEOUT_MS)
-        .with_validate_only(options.dry_run);
-    let step = async || {
-        let it = only(router.send(To::Controller, &request).await?.topics)?;
-        if options.if_not_exists && it.error_code == ErrorCode::TopicAlreadyExists.code() {
-            return Ok(false);
+    let size = (options.partitions, options.replication_factor);
+    let step = async || match topics::create(router, name, size, &options.set, options.dry_run)
+        .await
+    {
+        Err(it) if options.if_not_exists && it.code() == Some(ErrorCode::TopicAlreadyExists) => {
+            Ok(false)
         }
-        check(&title, it.error_code, it.error_message.as_deref()).map(|()| true)
+        result => result.map(|()| true),
     };
     let is_new = router.change(step).await?;
     let listing = Listing::new(json!({"topic": name, "existed": !is_new}));
@@ -267,22 +250,7 @@ async fn grow(
     total: i32,
     is_dry_run: bool,
 ) -> Result<Listing, AdminError> {
-    let topic = CreatePartitionsTopic::default()
-        .with_name(string(name).into())
-        .with_count(total)
-        .with_assignments(None);
-    let request = CreatePartitionsRequest::default()
-        .with_topics(vec![topic])
-        .with_timeout_ms(CONTROLLER_TIMEOUT_MS)
-        .with_validate_only(is_dry_run);
-    let step = async || {
-        let it = only(router.send(To::Controller, &request).await?.results)?;
-        check_existing(
-            &format!("topic {name}"),
-            it.error_code,
-            it.error_message.as_deref(),
-        )
-    };
+    let step = async || topics::grow(router, name, total, is_dry_run).await;
     router.change(step).await?;
     if !is_dry_run {
         await_spread(router, name, &|partitions| partitions >= total as usize).await;
@@ -296,44 +264,11 @@ async fn delete(router: &Router, name: &str, is_dry_run: bool) -> Result<Listing
     if is_dry_run {
         return Ok(describe(router, name).await?.outcome(true, &done));
     }
-    let id = router
-        .retry(async || router.topic(name).await)
-        .await?
-        .topic_id;
-    let mut request = DeleteTopicsRequest::default().with_timeout_ms(CONTROLLER_TIMEOUT_MS);
-    // A repeated or late request must not delete a newer topic with this name.
-    let terms = Terms {
-        has_topic_ids: !id.is_nil(),
-        ..Terms::default()
-    };
-    match terms.has_topic_ids {
-        true => {
-            request.topics = vec![
-                DeleteTopicState::default()
-                    .with_name(None)
-                    .with_topic_id(id),
-            ]
-        }
-        false => request.topic_names = vec![string(name).into()],
-    }
-    let step = async || {
-        let it = only(
-            router
-                .call(To::Controller, &request, terms)
-                .await?
-                .responses,
-        )?;
+    let topic = router.retry(async || router.topic(name).await).await?;
+    let step = async || match topics::delete(router, name, TopicId(topic.topic_id)).await {
         // The topic existed, so an attempt without a response has deleted it.
-        if let Some(ErrorCode::UnknownTopicOrPartition | ErrorCode::UnknownTopicId) =
-            ErrorCode::from_code(it.error_code)
-        {
-            return Ok(());
-        }
-        check(
-            &format!("topic {name}"),
-            it.error_code,
-            it.error_message.as_deref(),
-        )
+        Err(Error::Missing(_)) => Ok(()),
+        result => result,
     };
     router.retry(step).await?;
     await_spread(router, name, &|partitions| partitions == 0).await;

@@ -3,17 +3,17 @@
 //! **Retries**: a leader keeps the request only in memory, so the command repeats it to a new leader.
 
 use serde_json::json;
-use strandline_client::partitions::{Lookup, Offsets};
-use strandline_client::{Error, Router, To};
-use strandline_node::history_messages::{Request, Upload, Uploading};
-use strandline_node::text::position::Position;
+use strandline_client::Router;
+use strandline_client::partitions::{LATEST, Lookup};
+use strandline_node::call::commands::{DescribeUpload, StartUpload};
+use strandline_node::history_messages::{Upload, Uploading};
 use strandline_node::text::printable;
 
 use crate::admin::error::AdminError;
 use crate::admin::manage::listing::Listing;
-use crate::admin::offsets::{self, resolve};
+use crate::admin::offsets;
 use crate::admin::options::WaitOptions;
-use crate::admin::requests;
+use crate::admin::requests::ask_leaders;
 use crate::admin::session::watch;
 use crate::admin::status::Status;
 use crate::progress::count;
@@ -33,16 +33,21 @@ pub(super) async fn upload(
     wait: &WaitOptions,
 ) -> Result<Listing, AdminError> {
     let partitions = offsets::partitions(router, topic, &[]).await?;
-    let ends = resolve(&Lookup::new(router, topic, &partitions), Position::End).await?;
-    let ask = async |kind: fn(Upload) -> Request| {
-        router
-            .retry(async || ask_leaders(router, topic, &ends, kind).await)
-            .await
+    let lookup = Lookup::new(router, topic, &partitions);
+    let ends = lookup.list(LATEST).await?;
+    let request = |indexes: Vec<i32>| Upload {
+        topic: topic.to_owned(),
+        ends: indexes
+            .iter()
+            .filter_map(|it| Some((*it, *ends.get(it)?)))
+            .collect(),
     };
-    let mut progress = ask(Request::Upload).await?;
+    let start = async || ask_leaders(&lookup, |it| StartUpload(request(it))).await;
+    let describe = async || ask_leaders(&lookup, |it| DescribeUpload(request(it))).await;
+    let mut progress = Progress::of(start().await?);
     if !wait.no_wait {
-        let query = async || match ask(Request::DescribeUpload).await? {
-            it if it.is_declined && it.obstacles.is_empty() => ask(Request::Upload).await,
+        let query = async || match Progress::of(describe().await?) {
+            it if it.is_declined && it.obstacles.is_empty() => start().await.map(Progress::of),
             it => Ok(it),
         };
         progress = watch(query, Some(wait)).await?;
@@ -58,38 +63,23 @@ pub(super) async fn upload(
     }))
 }
 
-async fn ask_leaders(
-    router: &Router,
-    topic: &str,
-    ends: &Offsets,
-    kind: fn(Upload) -> Request,
-) -> Result<Progress, Error> {
-    let mut progress = Progress::default();
-    let partitions = Vec::from_iter(ends.keys().copied());
-    for (leader, indexes) in Lookup::new(router, topic, &partitions).by_leader().await? {
-        let ends = indexes
-            .iter()
-            .filter_map(|it| Some((*it, *ends.get(it)?)))
-            .collect();
-        let topic = topic.to_owned();
-        let request = kind(Upload { topic, ends });
-        let partitions: Vec<Uploading> =
-            requests::send(router, To::Broker(leader), &request).await?;
+impl Progress {
+    fn of(partitions: Vec<Uploading>) -> Self {
+        let mut progress = Self::default();
         for it in partitions.into_iter().filter(|it| it.remaining_offsets > 0) {
             progress.remaining_offsets = progress
                 .remaining_offsets
                 .saturating_add_signed(it.remaining_offsets);
             progress.is_declined |= !it.is_requested;
-            progress.obstacles.extend(it.obstacle.map(|why| {
-                format!(
-                    "partition {}: {}",
-                    it.partition,
-                    printable::text(why.as_bytes())
-                )
-            }));
+            let why = it
+                .obstacle
+                .as_ref()
+                .map(|it| printable::text(it.as_bytes()));
+            let why = why.map(|why| format!("partition {}: {why}", it.partition));
+            progress.obstacles.extend(why);
         }
+        progress
     }
-    Ok(progress)
 }
 
 impl Status for Progress {

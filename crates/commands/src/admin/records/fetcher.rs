@@ -32,7 +32,6 @@ pub(super) struct Fetcher<'a> {
     /// Whether records were deleted before they could be read.
     pub(super) has_skipped: bool,
     pub(super) decoder: Option<Decoder>,
-    rounds: usize,
 }
 
 impl<'a> Fetcher<'a> {
@@ -45,7 +44,6 @@ impl<'a> Fetcher<'a> {
             has_advanced: true,
             has_skipped: false,
             decoder: None,
-            rounds: 0,
         }
     }
 
@@ -56,11 +54,30 @@ impl<'a> Fetcher<'a> {
         let groups = Lookup::new(self.router, self.topic, &open)
             .by_leader()
             .await?;
-        let calls = groups
-            .into_iter()
-            .map(async |(leader, indexes)| self.request(indexes).send(self.router, leader).await);
+        let calls = groups.into_iter().map(|(leader, indexes)| {
+            let fetch = Fetch {
+                // An idle leader must not delay a busy one.
+                wait_ms: if self.has_advanced { 0 } else { IDLE_WAIT_MS },
+                max_bytes: (PARTITION_BYTES, RESPONSE_BYTES),
+                is_committed: self.is_committed,
+            };
+            let wanted = |it| {
+                Some((
+                    self.topic,
+                    TopicId::ZERO,
+                    it,
+                    -1,
+                    self.cursors.get(&it)?.next,
+                ))
+            };
+            fetch.send(
+                self.router,
+                leader,
+                indexes.into_iter().filter_map(wanted).collect(),
+            )
+        });
         let (responses, mut results) = (join_all(calls).await, Vec::new());
-        (self.has_advanced, self.rounds) = (false, self.rounds + 1);
+        self.has_advanced = false;
         for response in responses {
             match response {
                 Ok(response) => {
@@ -72,21 +89,6 @@ impl<'a> Fetcher<'a> {
             }
         }
         worst(results)
-    }
-
-    fn request(&self, mut indexes: Vec<i32>) -> Fetch {
-        // An idle leader must not delay a busy one.
-        let wait_ms = if self.has_advanced { 0 } else { IDLE_WAIT_MS };
-        let mut fetch = Fetch::new(wait_ms, PARTITION_BYTES, RESPONSE_BYTES, self.is_committed);
-        let first = self.rounds % indexes.len().max(1);
-        indexes.rotate_left(first);
-        for (index, cursor) in indexes
-            .iter()
-            .filter_map(|it| self.cursors.get_key_value(it))
-        {
-            fetch.add((self.topic, TopicId::ZERO), *index, -1, cursor.next);
-        }
-        fetch
     }
 
     async fn read(&mut self, data: PartitionData, printer: &mut Printer) -> Result<(), Error> {

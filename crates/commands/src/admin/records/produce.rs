@@ -12,6 +12,7 @@ use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 use futures::future::join_all;
 use serde_json::json;
+use strandline_client::configs::Resource;
 use strandline_client::partitions::Lookup;
 use strandline_client::{Client, Error, Router, To, check, incomplete, string, worst};
 use strandline_records::Compression;
@@ -21,7 +22,7 @@ use tokio::sync::mpsc::Receiver;
 
 use crate::admin::connect::with_router;
 use crate::admin::error::AdminError;
-use crate::admin::manage::configs::Resource;
+use crate::admin::manage::configs;
 use crate::admin::offsets::{self};
 use crate::admin::options::ConnectOptions;
 use crate::admin::records::accumulator::Accumulator;
@@ -156,7 +157,9 @@ async fn register(router: &Router, options: &ProduceOptions) -> Result<Accumulat
 
 /// Returns the oldest timestamp that the topic keeps, if it has a limit that the user may see.
 async fn expiry_ms(router: &Router, topic: &str) -> Option<i64> {
-    let rows = Resource::topic(topic).describe(router).await.ok()?;
+    let rows = configs::describe(router, Resource::Topic(topic))
+        .await
+        .ok()?;
     let value = |name: &str| rows.iter().find(|it| it["name"] == name)?["value"].as_str();
     let retention_ms: i64 = value("retention.ms")?.parse().ok()?;
     let applies = retention_ms >= 0
