@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use futures::future::BoxFuture;
 use strandline_env::Clock;
 use strandline_wire::{Request, StrBytes};
 
@@ -21,28 +20,24 @@ pub trait Client: Sync {
     fn clock(&self) -> &Clock;
 
     /// Sends a request once.
-    fn call<'a, R: Message>(
-        &'a self,
-        to: To<'a>,
-        request: &'a R,
-        terms: Terms,
-    ) -> BoxFuture<'a, Result<R::Response>>;
+    fn call<R: Message>(&self, to: To<'_>, request: &R, terms: Terms) -> impl Pending<R::Response>;
 
     /// Returns the leader of each partition, or -1. The topic must exist, and has a partition.
-    fn leaders<'a>(&'a self, topic: &'a str) -> BoxFuture<'a, Result<Arc<[i32]>>>;
+    fn leaders(&self, topic: &str) -> impl Pending<Arc<[i32]>>;
 
     /// Prepares for a retry. `retries` counts from 1.
     fn before_retry(&self, _retries: u32, _error: &Error) {}
 
-    /// Sends a request once, on the default terms.
-    fn send<'a, R: Message>(
-        &'a self,
-        to: To<'a>,
-        request: &'a R,
-    ) -> BoxFuture<'a, Result<R::Response>> {
-        self.call(to, request, Terms::default())
+    /// Sends an ordinary request once.
+    fn send<R: Message>(&self, to: To<'_>, request: &R) -> impl Pending<R::Response> {
+        Box::pin(self.call(to, request, Terms::Plain))
     }
 }
+
+/// A result that any thread can wait for.
+pub trait Pending<T, E = Error>: Future<Output = std::result::Result<T, E>> + Send {}
+
+impl<T, E, F: Future<Output = std::result::Result<T, E>> + Send> Pending<T, E> for F {}
 
 /// A request that any thread can send.
 pub trait Message: Request<Response: Send> + Sync {}
@@ -62,13 +57,15 @@ pub enum To<'a> {
     Coordinator(&'a str),
 }
 
-/// How a request differs from the defaults.
-#[derive(Debug, Clone, Copy, Default)]
-pub struct Terms {
-    /// How long a live broker may take.
-    pub timeout: Option<Duration>,
-    /// Whether the request has its topics' ids, and can use the versions that need them.
-    pub has_topic_ids: bool,
+/// How a request differs from an ordinary one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Terms {
+    /// It does not differ.
+    Plain,
+    /// It has its topics' ids, and can use the versions that need them.
+    ById,
+    /// A live broker may take this long.
+    Long(Duration),
 }
 
 /// Counts consecutive failures.

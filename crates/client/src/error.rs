@@ -34,23 +34,16 @@ pub enum Error {
     /// The request did not run.
     #[error("a quota pauses this user for {0:?}")]
     Throttled(Duration),
-    /// The response has an error code.
-    #[error("{subject}: {why} ({})", code_name(*.code))]
-    Code {
-        /// What the code applies to, such as `topic orders`.
-        subject: String,
-        /// Never 0.
-        code: i16,
-        /// Our explanation of the code, or the broker's message.
-        why: String,
-    },
+    /// The response has an error code. One that we do not know becomes `UnknownServerError`.
+    #[error("{1}")]
+    Code(ErrorCode, String),
 }
 
 impl Error {
-    /// Returns Kafka's code, if the response had one that we know.
+    /// Returns Kafka's code, if the response had one.
     pub fn code(&self) -> Option<ErrorCode> {
         match self {
-            Self::Code { code, .. } => ErrorCode::from_code(*code),
+            Self::Code(code, _) => Some(*code),
             _ => None,
         }
     }
@@ -58,9 +51,8 @@ impl Error {
     /// Returns `true` if a retry may succeed.
     pub fn is_retriable(&self) -> bool {
         match self {
-            Self::Unavailable(_) | Self::MaybeDone(_) | Self::NoLeader(_) | Self::Throttled(_) => {
-                true
-            }
+            Self::Unavailable(_) | Self::MaybeDone(_) => true,
+            Self::NoLeader(_) | Self::Throttled(_) => true,
             _ => self.code().is_some_and(ErrorCode::is_retriable),
         }
     }
@@ -74,41 +66,39 @@ impl Error {
 /// Fails unless the code is 0.
 pub fn check(subject: &str, code: i16, message: Option<&str>) -> Result<()> {
     use ErrorCode as Code;
-    let why = match Code::from_code(code) {
-        Some(Code::None) => return Ok(()),
-        Some(
-            Code::TopicAuthorizationFailed
-            | Code::GroupAuthorizationFailed
-            | Code::ClusterAuthorizationFailed,
-        ) => "the ACLs do not allow this",
-        Some(Code::GroupIdNotFound | Code::UnknownTopicOrPartition | Code::UnknownTopicId) => {
-            "it does not exist"
-        }
-        Some(
-            Code::NonEmptyGroup
-            | Code::UnknownMemberId
-            | Code::RebalanceInProgress
-            | Code::IllegalGeneration,
-        ) => "it has active members: stop them first",
-        Some(Code::NotEnoughReplicas | Code::NotEnoughReplicasAfterAppend) => {
+    let (known, message) = (Code::from_code(code), message.filter(|it| !it.is_empty()));
+    let kind = known.unwrap_or(Code::UnknownServerError);
+    let why = match kind {
+        Code::None => return Ok(()),
+        Code::TopicAuthorizationFailed
+        | Code::GroupAuthorizationFailed
+        | Code::ClusterAuthorizationFailed => "the ACLs do not allow this",
+        Code::GroupIdNotFound | Code::UnknownTopicOrPartition => "it does not exist",
+        Code::NonEmptyGroup
+        | Code::UnknownMemberId
+        | Code::RebalanceInProgress
+        | Code::IllegalGeneration => "it has active members: stop them first",
+        Code::NotEnoughReplicas | Code::NotEnoughReplicasAfterAppend => {
             "fewer replicas are in sync than min.insync.replicas"
         }
-        Some(Code::MessageTooLarge) => "the record is larger than max.message.bytes",
-        _ => message
-            .filter(|it| !it.is_empty())
-            .unwrap_or("the broker refused"),
+        Code::MessageTooLarge => "the record is larger than max.message.bytes",
+        Code::ThrottlingQuotaExceeded => "the quota for new and deleted partitions is used up",
+        Code::RequestTimedOut | Code::NotController => {
+            "the cluster did not respond in time, and may still complete the request"
+        }
+        _ => message.map_or("the broker refused", |it| it.trim_end_matches('.')),
     };
-    let (subject, why) = (subject.to_owned(), why.trim_end_matches('.').to_owned());
-    Err(Error::Code { subject, code, why })
+    let name = known.map_or_else(|| format!("error {code}"), |it| format!("{it:?}"));
+    Err(Error::Code(kind, format!("{subject}: {why} ({name})")))
 }
 
 /// Like [`check`], but an unknown topic is final.
 pub(crate) fn check_existing(subject: &str, code: i16, message: Option<&str>) -> Result<()> {
-    if code == ErrorCode::UnknownTopicOrPartition.code() || code == ErrorCode::UnknownTopicId.code()
-    {
-        return Err(Error::Missing(subject.to_owned()));
+    use ErrorCode::{UnknownTopicId, UnknownTopicOrPartition};
+    match ErrorCode::from_code(code) {
+        Some(UnknownTopicOrPartition | UnknownTopicId) => Err(Error::Missing(subject.to_owned())),
+        _ => check(subject, code, message),
     }
-    check(subject, code, message)
 }
 
 pub(crate) fn check_group(name: &str, code: i16, message: Option<&str>) -> Result<()> {
@@ -129,8 +119,4 @@ pub fn incomplete() -> Error {
 pub fn worst(results: impl IntoIterator<Item = Result<()>>) -> Result<()> {
     let errors = results.into_iter().filter_map(Result::err);
     errors.min_by_key(Error::is_retriable).map_or(Ok(()), Err)
-}
-
-fn code_name(code: i16) -> String {
-    ErrorCode::from_code(code).map_or_else(|| format!("error {code}"), |it| format!("{it:?}"))
 }

@@ -87,10 +87,8 @@ impl Group {
     pub fn partitions(&self) -> ByTopic<Vec<&Member>> {
         let mut all = ByTopic::<Vec<_>>::new();
         for (topic, offsets) in &self.progress {
-            all.insert(
-                topic.clone(),
-                offsets.keys().map(|it| (*it, Vec::new())).collect(),
-            );
+            let unread = offsets.keys().map(|it| (*it, Vec::new()));
+            all.insert(topic.clone(), unread.collect());
         }
         for member in &self.members {
             for (topic, indexes) in &member.assignment {
@@ -119,12 +117,11 @@ impl Group {
     }
 
     fn new(kind: GroupType, state: &str, members: impl Iterator<Item = Member>) -> Self {
-        let (state, members, progress) = (state.to_owned(), members.collect(), ByTopic::new());
         Self {
             kind,
-            state,
-            members,
-            progress,
+            state: state.to_owned(),
+            members: members.collect(),
+            progress: ByTopic::new(),
         }
     }
 }

@@ -23,7 +23,7 @@ pub mod topics;
 mod transport;
 pub mod versions;
 
-pub use client::{Client, Message, Retry, Terms, To, string};
+pub use client::{Client, Message, Pending, Retry, Terms, To, string};
 pub use error::{Error, Result, check, incomplete, only, worst};
 pub use router::{Router, Settings, metadata_request};
 pub use transport::{Sockets, Transport};

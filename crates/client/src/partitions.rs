@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures::StreamExt;
-use futures::future::join_all;
 use futures::stream::FuturesUnordered;
 use strandline_node::text::position::Position;
 use strandline_types::{LeaderEpoch, Offset, TopicId};
@@ -25,8 +24,6 @@ pub const EARLIEST_LOCAL: i64 = -4;
 pub const LATEST_TIERED: i64 = -5;
 /// How long a report waits for a partition.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(2);
-/// A fetch may cross a slow link, or wait out a quota.
-const FETCH_TIMEOUT: Duration = Duration::from_secs(40);
 
 /// An offset for each partition.
 pub type Offsets = BTreeMap<i32, Offset>;
@@ -68,10 +65,8 @@ impl<'a, C: Client> Lookup<'a, C> {
 
     /// Groups the partitions by their leader. A request for those without one is retriable.
     pub async fn by_leader(&self) -> Result<BTreeMap<i32, Vec<i32>>> {
-        let (leaders, mut groups) = (
-            self.client.leaders(self.topic).await?,
-            BTreeMap::<_, Vec<_>>::new(),
-        );
+        let leaders = self.client.leaders(self.topic).await?;
+        let mut groups = BTreeMap::<_, Vec<_>>::new();
         for &index in self.partitions {
             let leader = leaders.get(index as usize).copied().unwrap_or(-1);
             groups.entry(leader).or_default().push(index);
@@ -125,131 +120,112 @@ impl<'a, C: Client> Lookup<'a, C> {
 
     /// Adds the offsets that `found` lacks as they arrive, without retries.
     pub async fn fill_once(&self, timestamp: i64, found: &mut Offsets) -> Result<()> {
-        let (mut calls, mut results) = (FuturesUnordered::new(), Vec::new());
+        let (mut places, mut results) = (Vec::new(), Vec::new());
         for (broker, mut indexes) in self.by_leader().await? {
             indexes.retain(|it| !found.contains_key(it));
             let route = Route { broker, epoch: -1 };
-            let places = Vec::from_iter(indexes.iter().map(|it| (self.topic, *it, route)));
-            calls.push(async move {
-                (
-                    indexes,
-                    list_offsets(self.client, &places, timestamp, self.is_committed).await,
-                )
-            });
+            places.extend(indexes.into_iter().map(|it| (self.topic, it, route)));
         }
-        while let Some((indexes, offsets)) = calls.next().await {
-            for (index, offset) in indexes.into_iter().zip(offsets) {
-                results.push(offset.map(|it| found.extend([(index, it)])));
-            }
-        }
+        let accept = |at: usize, offset: Result<Offset>| {
+            results.push(offset.map(|it| found.extend([(places[at].1, it)])));
+        };
+        list_offsets(self.client, &places, timestamp, self.is_committed, accept).await;
         worst(results)
     }
 }
 
-/// Asks each leader once, and returns one result for each place.
+/// Asks each leader once. `accept` gets each place's position and its result, as soon as that arrives.
 pub async fn list_offsets(
     client: &impl Client,
     places: &[Place<'_>],
     timestamp: i64,
     is_committed: bool,
-) -> Vec<Result<Offset>> {
-    let mut by_leader = BTreeMap::<i32, BTreeMap<&str, Vec<_>>>::new();
-    for &(topic, index, route) in places {
-        let partition = ListOffsetsPartition::default()
-            .with_partition_index(index)
-            .with_current_leader_epoch(route.epoch)
-            .with_timestamp(timestamp);
+    mut accept: impl FnMut(usize, Result<Offset>),
+) {
+    let mut by_leader = BTreeMap::<_, Vec<_>>::new();
+    for (at, &(topic, index, Route { broker, epoch })) in places.iter().enumerate() {
         by_leader
-            .entry(route.broker)
+            .entry(broker)
             .or_default()
-            .entry(topic)
-            .or_default()
-            .push(partition);
+            .push((topic, index, epoch, at));
     }
-    let (mut calls, mut found) = (Vec::new(), BTreeMap::new());
-    for (leader, topics) in by_leader {
-        let topics = topics.into_iter().map(|(name, all)| {
+    let mut calls = FuturesUnordered::new();
+    for (leader, mut asked) in by_leader {
+        // A request must not name a topic twice.
+        asked.sort_unstable();
+        let topics = asked.chunk_by(|a, b| a.0 == b.0).map(|same| {
+            let partitions = same.iter().map(|&(_, index, epoch, _)| {
+                ListOffsetsPartition::default()
+                    .with_partition_index(index)
+                    .with_current_leader_epoch(epoch)
+                    .with_timestamp(timestamp)
+            });
             ListOffsetsTopic::default()
-                .with_name(string(name).into())
-                .with_partitions(all)
+                .with_name(string(same[0].0).into())
+                .with_partitions(partitions.collect())
         });
         let request = ListOffsetsRequest::default()
             .with_replica_id((-1).into())
             .with_isolation_level(is_committed.into())
             .with_topics(topics.collect());
-        calls.push(async move { (leader, client.send(To::Broker(leader), &request).await) });
+        calls.push(async move { (asked, client.send(To::Broker(leader), &request).await) });
     }
-    let responses = BTreeMap::from_iter(join_all(calls).await);
-    for topic in responses.values().flatten().flat_map(|it| &it.topics) {
-        found.extend(
-            topic
-                .partitions
-                .iter()
-                .map(|it| ((topic.name.as_str(), it.partition_index), it)),
-        );
-    }
-    let each = places.iter().map(|&(topic, index, route)| {
-        let title = format!("partition {topic}-{index}");
-        match (responses.get(&route.broker), found.get(&(topic, index))) {
-            (Some(Err(Error::NoLeader(_))), _) => Err(Error::NoLeader(title)),
-            (Some(Err(error)), _) => Err(error.clone()),
-            (_, Some(it)) => check(&title, it.error_code, None).map(|()| it.offset),
-            (_, None) => Err(incomplete()),
+    while let Some((asked, response)) = calls.next().await {
+        let mut found = BTreeMap::new();
+        for topic in response.iter().flat_map(|it| &it.topics) {
+            let each = topic.partitions.iter();
+            found.extend(each.map(|it| ((topic.name.as_str(), it.partition_index), it)));
         }
-    });
-    each.collect()
+        for (topic, index, _, at) in asked {
+            let title = format!("partition {topic}-{index}");
+            let offset = match (&response, found.get(&(topic, index))) {
+                (Err(Error::NoLeader(_)), _) => Err(Error::NoLeader(title)),
+                (Err(error), _) => Err(error.clone()),
+                (_, Some(it)) => check(&title, it.error_code, None).map(|()| it.offset),
+                (_, None) => Err(incomplete()),
+            };
+            accept(at, offset);
+        }
+    }
 }
 
 /// A partition in a fetch: its topic's name and id, its index, its leader's epoch, and the offset.
 /// The id may be zero, and the epoch -1.
 pub type Wanted<'a> = (&'a str, TopicId, i32, LeaderEpoch, Offset);
 
-/// The limits of a fetch.
-#[derive(Debug)]
-pub struct Fetch {
-    /// How long the leader waits for a record.
-    pub wait_ms: i32,
-    /// The most bytes of one partition, and of all.
-    pub max_bytes: (i32, i32),
-    /// Whether a partition ends at its first open transaction.
-    pub is_committed: bool,
-}
-
-impl Fetch {
-    /// Fetches once from one leader. The response has either the topics' names or their ids.
-    pub async fn send(
-        self,
-        client: &impl Client,
-        leader: i32,
-        mut wanted: Vec<Wanted<'_>>,
-    ) -> Result<FetchResponse> {
-        // The first partitions can fill the response, so they take turns.
-        let first = strandline_env::random::<u32>() as usize % wanted.len().max(1);
-        wanted.rotate_left(first);
-        let topics = wanted.chunk_by(|a, b| a.0 == b.0).map(|same| {
-            let partitions = same.iter().map(|&(_, _, index, epoch, offset)| {
-                FetchPartition::default()
-                    .with_partition(index)
-                    .with_current_leader_epoch(epoch)
-                    .with_fetch_offset(offset)
-                    .with_partition_max_bytes(self.max_bytes.0)
-            });
-            FetchTopic::default()
-                .with_topic(string(same[0].0).into())
-                .with_topic_id(same[0].1.0)
-                .with_partitions(partitions.collect())
+/// Fetches once from one leader, which waits up to `wait_ms` for a record. The limits apply to each
+/// partition and to all. The response has either the topics' names or their ids.
+pub async fn fetch(
+    client: &impl Client,
+    leader: i32,
+    mut wanted: Vec<Wanted<'_>>,
+    (wait_ms, partition_bytes, max_bytes): (i32, i32, i32),
+    is_committed: bool,
+) -> Result<FetchResponse> {
+    // The first partitions can fill the response, so they take turns.
+    let first = strandline_env::random::<u32>() as usize % wanted.len().max(1);
+    wanted.rotate_left(first);
+    let topics = wanted.chunk_by(|a, b| a.0 == b.0).map(|same| {
+        let partitions = same.iter().map(|&(_, _, index, epoch, offset)| {
+            FetchPartition::default()
+                .with_partition(index)
+                .with_current_leader_epoch(epoch)
+                .with_fetch_offset(offset)
+                .with_partition_max_bytes(partition_bytes)
         });
-        let request = FetchRequest::default()
-            .with_max_wait_ms(self.wait_ms)
-            .with_min_bytes(1)
-            .with_max_bytes(self.max_bytes.1)
-            .with_isolation_level(self.is_committed.into())
-            .with_topics(topics.collect());
-        let terms = Terms {
-            timeout: Some(FETCH_TIMEOUT),
-            has_topic_ids: wanted.iter().all(|it| !it.1.is_zero()),
-        };
-        let response = client.call(To::Broker(leader), &request, terms).await?;
-        check(&format!("broker {leader}"), response.error_code, None).map(|()| response)
-    }
+        FetchTopic::default()
+            .with_topic(string(same[0].0).into())
+            .with_topic_id(same[0].1.0)
+            .with_partitions(partitions.collect())
+    });
+    let request = FetchRequest::default()
+        .with_max_wait_ms(wait_ms)
+        .with_min_bytes(1)
+        .with_max_bytes(max_bytes)
+        .with_isolation_level(is_committed.into())
+        .with_topics(topics.collect());
+    let has_ids = wanted.iter().all(|it| !it.1.is_zero());
+    let terms = if has_ids { Terms::ById } else { Terms::Plain };
+    let response = client.call(To::Broker(leader), &request, terms).await?;
+    check(&format!("broker {leader}"), response.error_code, None).map(|()| response)
 }

@@ -24,7 +24,8 @@ use crate::routes::Routes;
 use crate::transport::{Sockets, Transport};
 use crate::versions::{self, Oldest};
 
-const CALL_TIMEOUT: Duration = Duration::from_secs(30);
+/// How long a live broker may take. A fetch may cross a slow link, or wait out a quota.
+const CALL_TIMEOUT: Duration = Duration::from_secs(40);
 /// How long a candidate has before the router also asks the next one.
 const HEAD_START: Duration = Duration::from_millis(200);
 
@@ -78,11 +79,8 @@ impl<T: Transport> Router<T> {
     /// says whether an earlier attempt may have succeeded.
     pub async fn change<V>(&self, mut step: impl AsyncFnMut() -> Result<V>) -> Result<V> {
         let mut may_be_done = false;
-        let attempt = async || {
-            step()
-                .await
-                .inspect_err(|it| may_be_done |= it.may_have_run())
-        };
+        let mut note = |error: &Error| may_be_done |= error.may_have_run();
+        let attempt = async || step().await.inspect_err(&mut note);
         match self.retry(attempt).await {
             Err(error) if may_be_done => Err(Error::Refused(format!(
                 "{error}; an attempt was not confirmed, and may have made the change: check before you repeat it"
@@ -104,7 +102,7 @@ impl<T: Transport> Router<T> {
     /// Returns the version in which a request would be sent.
     pub async fn version<R: Message>(&self, to: To<'_>) -> Result<i16> {
         let (link, oldest) = (self.find(to).await?, self.settings.oldest);
-        versions::choose(R::KEY, Terms::default(), oldest, &link.versions)
+        versions::choose(R::KEY, Terms::Plain, oldest, &link.versions)
     }
 
     /// Reads the brokers, and these topics or all.
@@ -144,8 +142,8 @@ impl<T: Transport> Router<T> {
                 To::Any => self.any().await,
                 To::Broker(id) => {
                     let known = self.routes.lock().brokers.get(&id).cloned();
-                    self.link(&known.ok_or_else(|| Error::NoLeader("a partition".to_owned()))?)
-                        .await
+                    let missing = || Error::NoLeader("a partition".to_owned());
+                    self.link(&known.ok_or_else(missing)?).await
                 }
                 To::Controller => {
                     let id = self.metadata(Some(&[])).await?.controller_id.0;
@@ -224,7 +222,7 @@ impl<T: Transport> Router<T> {
         link: &Arc<Link<T>>,
         request: &MetadataRequest,
     ) -> Result<MetadataResponse> {
-        let response = self.call_on(link, request, Terms::default()).await?;
+        let response = self.call_on(link, request, Terms::Plain).await?;
         let found = response.cluster_id.as_deref().unwrap_or_default();
         if let Some(expected) = self.settings.cluster_id.as_ref().filter(|it| *it != found) {
             self.discard(link);
@@ -243,7 +241,10 @@ impl<T: Transport> Router<T> {
         terms: Terms,
     ) -> Result<R::Response> {
         let version = versions::choose(R::KEY, terms, self.settings.oldest, &link.versions)?;
-        let timeout = terms.timeout.unwrap_or(CALL_TIMEOUT);
+        let timeout = match terms {
+            Terms::Long(timeout) => timeout,
+            Terms::Plain | Terms::ById => CALL_TIMEOUT,
+        };
         let response = link.call(version, request, timeout).await;
         response.inspect_err(|_| self.discard(link))
     }
@@ -269,27 +270,19 @@ impl<T: Transport> Client for Router<T> {
         &self.clock
     }
 
-    fn call<'a, R: Message>(
-        &'a self,
-        to: To<'a>,
-        request: &'a R,
-        terms: Terms,
-    ) -> BoxFuture<'a, Result<R::Response>> {
-        Box::pin(async move { self.call_on(&self.find(to).await?, request, terms).await })
+    async fn call<R: Message>(&self, to: To<'_>, request: &R, terms: Terms) -> Result<R::Response> {
+        self.call_on(&self.find(to).await?, request, terms).await
     }
 
-    fn leaders<'a>(&'a self, topic: &'a str) -> BoxFuture<'a, Result<Arc<[i32]>>> {
-        Box::pin(async move {
-            if let Some(known) = self.routes.lock().leaders(topic, self.clock.instant()) {
-                return Ok(known);
-            }
-            let partitions = self.topic(topic).await?.partitions;
-            let leaders = partitions.iter().map(|it| it.leader_id.0).collect();
-            self.routes
-                .lock()
-                .set_leaders(topic, Arc::clone(&leaders), self.clock.instant());
-            Ok(leaders)
-        })
+    async fn leaders(&self, topic: &str) -> Result<Arc<[i32]>> {
+        if let Some(known) = self.routes.lock().leaders(topic, self.clock.instant()) {
+            return Ok(known);
+        }
+        let partitions = Box::pin(self.topic(topic)).await?.partitions;
+        let leaders = partitions.iter().map(|it| it.leader_id.0).collect();
+        let (now, mut routes) = (self.clock.instant(), self.routes.lock());
+        routes.set_leaders(topic, Arc::clone(&leaders), now);
+        Ok(leaders)
     }
 
     fn before_retry(&self, retries: u32, error: &Error) {

@@ -58,14 +58,13 @@ pub async fn grow(client: &impl Client, name: &str, total: i32, is_dry_run: bool
 pub async fn delete(client: &impl Client, name: &str, id: TopicId) -> Result<()> {
     let mut request = DeleteTopicsRequest::default().with_timeout_ms(TIMEOUT_MS);
     let topic = DeleteTopicState::default().with_name(None);
-    match id.is_zero() {
-        true => request.topic_names.push(string(name).into()),
-        false => request.topics.push(topic.with_topic_id(id.0)),
+    let mut terms = Terms::Plain;
+    if id.is_zero() {
+        request.topic_names.push(string(name).into());
+    } else {
+        request.topics.push(topic.with_topic_id(id.0));
+        terms = Terms::ById;
     }
-    let terms = Terms {
-        has_topic_ids: !id.is_zero(),
-        timeout: None,
-    };
     let response = client.call(To::Controller, &request, terms).await?;
     let it = only(response.responses)?;
     check(name, it.error_code, it.error_message.as_deref())

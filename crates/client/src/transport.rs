@@ -3,13 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::BoxFuture;
 use strandline_config::HostPort;
 use strandline_env::Clock;
 use strandline_net::{BrokerClient, CallError};
 use strandline_security::{ClientTls, NodeLogin};
 
-use crate::client::Message;
+use crate::client::{Message, Pending};
 
 /// Carries requests to addresses.
 pub trait Transport: Send + Sync {
@@ -20,12 +19,12 @@ pub trait Transport: Send + Sync {
     fn connection(&self, address: &HostPort, clock: &Clock) -> Self::Connection;
 
     /// Sends a request once.
-    fn call<'a, R: Message>(
-        on: &'a Self::Connection,
+    fn call<R: Message>(
+        on: &Self::Connection,
         version: i16,
-        request: &'a R,
+        request: &R,
         timeout: Duration,
-    ) -> BoxFuture<'a, Result<R::Response, CallError>>;
+    ) -> impl Pending<R::Response, CallError>;
 }
 
 /// The transport over TCP.
@@ -48,12 +47,12 @@ impl Transport for Sockets {
             .with_client_security(self.tls.clone(), self.login.clone())
     }
 
-    fn call<'a, R: Message>(
-        on: &'a BrokerClient,
+    fn call<R: Message>(
+        on: &BrokerClient,
         version: i16,
-        request: &'a R,
+        request: &R,
         timeout: Duration,
-    ) -> BoxFuture<'a, Result<R::Response, CallError>> {
+    ) -> impl Pending<R::Response, CallError> {
         Box::pin(on.call(version, request, timeout))
     }
 }

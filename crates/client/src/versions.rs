@@ -19,8 +19,8 @@ pub fn usable(key: i16, terms: Terms) -> Result<(&'static ServedApi, RangeInclus
     // Older versions lack a field that the callers need. Newer ones replace such a field, for
     // example a topic's name by its id.
     let range = match api.api {
-        Api::Fetch if terms.has_topic_ids => api.min..=13,
-        Api::DeleteTopics if terms.has_topic_ids => 6..=6,
+        Api::Fetch if terms == Terms::ById => api.min..=13,
+        Api::DeleteTopics if terms == Terms::ById => 6..=6,
         Api::Produce | Api::Fetch => api.min..=12,
         Api::Metadata => 4..=12,
         Api::ListOffsets | Api::OffsetCommit => 2..=9,
@@ -55,32 +55,28 @@ pub(crate) fn choose(
 mod tests {
     use super::*;
 
-    fn fetch(min: i16, max: i16, has_topic_ids: bool, oldest: Oldest) -> Option<i16> {
+    fn fetch(min: i16, max: i16, terms: Terms, oldest: Oldest) -> Option<i16> {
         let offer = ApiVersion::default()
             .with_api_key(1)
             .with_min_version(min)
             .with_max_version(max);
-        let terms = Terms {
-            has_topic_ids,
-            ..Terms::default()
-        };
         choose(1, terms, oldest, &[offer]).ok()
     }
 
     #[test]
     fn the_newest_shared_version_is_chosen() {
-        let by_name = |min, max| fetch(min, max, false, |_| Some(0));
+        let by_name = |min, max| fetch(min, max, Terms::Plain, |_| Some(0));
         assert_eq!([by_name(0, 7), by_name(4, 18)], [Some(7), Some(12)]);
         assert_eq!([by_name(0, 3), by_name(13, 18)], [None, None]);
-        assert_eq!(fetch(4, 18, true, |_| Some(0)), Some(13));
-        let absent = choose(1, Terms::default(), |_| Some(0), &[]);
+        assert_eq!(fetch(4, 18, Terms::ById, |_| Some(0)), Some(13));
+        let absent = choose(1, Terms::Plain, |_| Some(0), &[]);
         assert!(matches!(absent, Err(Error::Unsupported("Fetch"))));
     }
 
     #[test]
     fn a_user_can_rule_out_old_versions_and_whole_apis() {
-        assert_eq!(fetch(0, 9, false, |_| Some(9)), Some(9));
-        assert_eq!(fetch(0, 8, false, |_| Some(9)), None);
-        assert_eq!(fetch(0, 18, false, |_| None), None);
+        assert_eq!(fetch(0, 9, Terms::Plain, |_| Some(9)), Some(9));
+        assert_eq!(fetch(0, 8, Terms::Plain, |_| Some(9)), None);
+        assert_eq!(fetch(0, 18, Terms::Plain, |_| None), None);
     }
 }

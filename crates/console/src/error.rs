@@ -85,42 +85,28 @@ impl ApiError {
 impl From<Error> for ApiError {
     fn from(error: Error) -> Self {
         use ErrorCode as Code;
-        let (kind, hint) = match (error.code(), &error) {
-            (_, Error::Throttled(pause)) => return throttled(*pause),
-            (_, Error::Missing(_)) | (Some(Code::GroupIdNotFound), _) => (ErrorKind::NotFound, ""),
-            (
-                Some(
-                    Code::TopicAuthorizationFailed
-                    | Code::GroupAuthorizationFailed
-                    | Code::ClusterAuthorizationFailed,
-                ),
-                _,
-            ) => (ErrorKind::Denied, ""),
-            (
-                Some(
-                    Code::TopicAlreadyExists
-                    | Code::NonEmptyGroup
-                    | Code::UnknownMemberId
-                    | Code::RebalanceInProgress
-                    | Code::IllegalGeneration,
-                ),
-                _,
-            ) => (ErrorKind::Conflict, ""),
-            (Some(Code::ThrottlingQuotaExceeded), _) => (
-                ErrorKind::Busy,
-                "; the quota for new and deleted partitions is used up",
-            ),
-            (Some(Code::RequestTimedOut | Code::NotController), _) => (
-                ErrorKind::Unavailable,
-                "; the cluster did not respond in time, and may still complete the request",
-            ),
-            (Some(Code::UnknownServerError) | None, Error::Code { .. }) => {
-                (ErrorKind::Unavailable, "")
-            }
-            _ if error.is_retriable() => (ErrorKind::Unavailable, ""),
-            _ => (ErrorKind::Invalid, ""),
+        let kind = match error {
+            Error::Throttled(pause) => return throttled(pause),
+            Error::Missing(_) => ErrorKind::NotFound,
+            Error::Code(code, _) => match code {
+                Code::TopicAuthorizationFailed
+                | Code::GroupAuthorizationFailed
+                | Code::ClusterAuthorizationFailed => ErrorKind::Denied,
+                Code::GroupIdNotFound => ErrorKind::NotFound,
+                Code::TopicAlreadyExists
+                | Code::NonEmptyGroup
+                | Code::UnknownMemberId
+                | Code::RebalanceInProgress
+                | Code::IllegalGeneration => ErrorKind::Conflict,
+                Code::ThrottlingQuotaExceeded => ErrorKind::Busy,
+                Code::UnknownServerError => ErrorKind::Unavailable,
+                _ if code.is_retriable() => ErrorKind::Unavailable,
+                _ => ErrorKind::Invalid,
+            },
+            _ if error.is_retriable() => ErrorKind::Unavailable,
+            _ => ErrorKind::Invalid,
         };
-        kind.with(format!("{error}{hint}"))
+        kind.with(error.to_string())
     }
 }
 

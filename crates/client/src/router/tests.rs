@@ -9,14 +9,13 @@ use strandline_wire::messages::metadata_response::{
     MetadataResponseBroker, MetadataResponsePartition,
 };
 use strandline_wire::messages::{
-    ApiVersionsResponse, CreateTopicsRequest, CreateTopicsResponse, FetchResponse,
+    ApiVersionsResponse, CreateTopicsRequest, CreateTopicsResponse, FetchRequest, FetchResponse,
 };
 use strandline_wire::{Api, Decodable, Encodable, ErrorCode, served, served_apis};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::*;
 use crate::error::check;
-use crate::partitions::Fetch;
 
 const SECOND: Duration = Duration::from_secs(1);
 const HOUR: Duration = Duration::from_secs(3600);
@@ -57,17 +56,15 @@ impl Transport for Fake {
         }
     }
 
-    fn call<'a, R: Message>(
-        on: &'a Connection,
+    async fn call<R: Message>(
+        on: &Connection,
         version: i16,
-        _: &'a R,
+        _: &R,
         limit: Duration,
-    ) -> BoxFuture<'a, std::result::Result<R::Response, CallError>> {
-        Box::pin(async move {
-            let bytes = timeout(limit, on.respond(served(R::KEY).unwrap().api, version)).await;
-            let bytes = bytes.map_err(|_| CallError::MaybeDone("timed out".to_owned()))??;
-            Ok(R::Response::decode(&mut bytes.as_slice(), version).unwrap())
-        })
+    ) -> std::result::Result<R::Response, CallError> {
+        let bytes = timeout(limit, on.respond(served(R::KEY).unwrap().api, version)).await;
+        let bytes = bytes.map_err(|_| CallError::MaybeDone("timed out".to_owned()))??;
+        Ok(R::Response::decode(&mut bytes.as_slice(), version).unwrap())
     }
 }
 
@@ -189,10 +186,7 @@ fn connect(bootstrap: &[u16]) -> (Router<Fake>, Arc<Mutex<World>>) {
 }
 
 async fn create(router: &Router<Fake>, to: To<'_>) -> Result<()> {
-    let terms = Terms {
-        timeout: Some(HOUR),
-        ..Terms::default()
-    };
+    let terms = Terms::Long(HOUR);
     let response = router
         .call(to, &CreateTopicsRequest::default(), terms)
         .await?;
@@ -317,13 +311,9 @@ async fn a_waiting_fetch_delays_no_other_request() {
     let (router, world) = connect(&[1]);
     router.metadata(None).await.unwrap();
     world.lock().work = 20 * SECOND;
-    let fetch = Fetch {
-        wait_ms: 20_000,
-        max_bytes: (1, 1),
-        is_committed: false,
-    };
+    let request = FetchRequest::default();
     let (fetched, metadata) = tokio::join!(
-        fetch.send(&router, 1, Vec::new()),
+        router.send(To::Broker(1), &request),
         timeout(SECOND, router.metadata(None))
     );
     assert!(fetched.is_ok() && metadata.is_ok());

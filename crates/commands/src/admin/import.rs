@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
-use strandline_client::{Router, To};
+use strandline_client::{Router, Terms, To};
 use strandline_config::HostPort;
 use strandline_env::Clock;
 use strandline_metadata::SourceAccess;
@@ -23,7 +23,7 @@ use crate::admin::requests;
 use crate::admin::session::{output, show};
 use crate::exit::Output;
 
-const CALL_TIMEOUT: Option<Duration> = Some(Duration::from_secs(300));
+const CALL_TIMEOUT: Terms = Terms::Long(Duration::from_secs(300));
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 const LINE_INTERVAL: Duration = Duration::from_secs(3);
 const MIN_RATE: u64 = 1000;

@@ -6,11 +6,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures::future::BoxFuture;
 use strandline_client::{Error, Message, Result, Terms, To, versions};
 use strandline_coordinator::partition_for_key;
 use strandline_env::Clock;
-use strandline_node::features;
+use strandline_node::features::require_share_groups;
 use strandline_types::{BrokerId, CONSUMER_OFFSETS_TOPIC};
 use strandline_wire::{Api, decode_response, encode_request};
 
@@ -35,43 +34,28 @@ impl strandline_client::Client for Client {
         &self.node.host.clock
     }
 
-    fn call<'a, R: Message>(
-        &'a self,
-        to: To<'a>,
-        request: &'a R,
-        terms: Terms,
-    ) -> BoxFuture<'a, Result<R::Response>> {
-        Box::pin(async move {
-            let version = self.version(R::KEY, terms)?;
-            let frame = encode_request(version, 0, CLIENT_ID, request)
-                .map_err(|it| Error::Refused(it.to_string()))?;
-            let response = self.execute(self.find(to)?, frame.slice(4..)).await?;
-            decode_response::<R>(version, response).map_err(|it| Error::MaybeDone(it.to_string()))
-        })
+    async fn call<R: Message>(&self, to: To<'_>, request: &R, terms: Terms) -> Result<R::Response> {
+        let ((api, range), metadata) = (versions::usable(R::KEY, terms)?, &self.node.metadata);
+        // The coordinator may be too old for the request.
+        if api.api == Api::ShareGroupDescribe && require_share_groups(&metadata.image()).is_err() {
+            return Err(Error::Unsupported(api.name));
+        }
+        let frame = encode_request(*range.end(), 0, CLIENT_ID, request);
+        let frame = frame.map_err(|it| Error::Refused(it.to_string()))?;
+        let response = Box::pin(self.execute(self.find(to)?, frame.slice(4..))).await?;
+        decode_response::<R>(*range.end(), response).map_err(|it| Error::MaybeDone(it.to_string()))
     }
 
-    fn leaders<'a>(&'a self, topic: &'a str) -> BoxFuture<'a, Result<Arc<[i32]>>> {
+    async fn leaders(&self, name: &str) -> Result<Arc<[i32]>> {
         let image = self.node.metadata.image();
-        let leaders = image.topics().by_name(topic).map(|it| {
-            it.partitions()
-                .iter()
-                .map(|it| it.leader.map_or(-1, |id| id.0))
-                .collect()
-        });
-        Box::pin(async move { leaders.ok_or_else(|| Error::Missing(format!("topic {topic}"))) })
+        let topic = image.topics().by_name(name);
+        let topic = topic.ok_or_else(|| Error::Missing(format!("topic {name}")))?;
+        let each = topic.partitions().iter();
+        Ok(each.map(|it| it.leader.map_or(-1, |id| id.0)).collect())
     }
 }
 
 impl Client {
-    fn version(&self, key: i16, terms: Terms) -> Result<i16> {
-        let ((api, range), image) = (versions::usable(key, terms)?, self.node.metadata.image());
-        // The coordinator may be too old for the request.
-        if api.api == Api::ShareGroupDescribe && features::require_share_groups(&image).is_err() {
-            return Err(Error::Unsupported(api.name));
-        }
-        Ok(*range.end())
-    }
-
     fn find(&self, to: To<'_>) -> Result<BrokerId> {
         match to {
             To::Any | To::Controller => Ok(self.node.id),

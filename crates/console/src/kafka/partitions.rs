@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use strandline_client::partitions::{EARLIEST, EARLIEST_LOCAL, Fetch, LATEST, Lookup};
+use strandline_client::partitions::{EARLIEST, EARLIEST_LOCAL, LATEST, Lookup, fetch};
 use strandline_metadata::TopicImage;
 use strandline_node::text::position::Position;
 use strandline_types::{BrokerId, Offset};
@@ -119,14 +119,10 @@ impl Partitions {
         max_bytes: i32,
         wait_ms: i32,
     ) -> Result<Vec<PartitionData>> {
-        let fetch = Fetch {
-            wait_ms,
-            max_bytes: (max_bytes, max_bytes),
-            is_committed: self.is_committed,
-        };
         let (name, id) = (self.topic.name().as_str(), self.current()?.id());
         let wanted = from.iter().map(|it| (name, id, it.0, -1, it.1)).collect();
-        let response = fetch.send(&self.client, leader.0, wanted).await?;
+        let limits = (wait_ms, max_bytes, max_bytes);
+        let response = fetch(&self.client, leader.0, wanted, limits, self.is_committed).await?;
         if response.throttle_time_ms > 0 {
             return Err(throttled(Duration::from_millis(
                 response.throttle_time_ms.unsigned_abs().into(),

@@ -22,7 +22,7 @@ use crate::copy::pace::Pace;
 use crate::copy::partition::{PartitionCopy, Stage};
 use crate::copy::rules::Fault;
 use crate::source::connections::Source;
-use crate::source::topics::{self, INCOMPLETE, SourceTopic};
+use crate::source::topics::{self, INCOMPLETE, SourceTopics};
 
 const TICK: Duration = Duration::from_millis(100);
 /// The longest pause between two requests for the source's metadata, while a partition waits.
@@ -89,7 +89,6 @@ impl Copier {
             Ok(source) => drop(tokio::join!(
                 upkeep,
                 self.find_routes(source),
-                self.check_routes(source),
                 self.fetch(source)
             )),
             // The status reports the same error.
@@ -230,78 +229,56 @@ impl Copier {
     }
 
     async fn find_routes(&self, source: &Source) {
-        let mut pause = TICK;
+        let clock = &self.node.host.clock;
+        let (mut pause, mut checked) = (TICK, clock.instant());
         loop {
-            self.node.host.clock.sleep(pause).await;
-            let lost = Vec::from_iter(
-                self.copies
-                    .lock()
-                    .values()
-                    .filter(|it| {
-                        let state = it.state.lock();
-                        state.route.is_none() && !state.is_busy && !state.has_stopped()
-                    })
-                    .cloned(),
-            );
-            if lost.is_empty() {
-                pause = TICK.max(pause / 2);
+            clock.sleep(pause).await;
+            let mut copies = Vec::from_iter(self.copies.lock().values().map(|it| {
+                let state = it.state.lock();
+                let is_lost = state.route.is_none() && !state.is_busy && !state.has_stopped();
+                (Arc::clone(it), is_lost)
+            }));
+            pause = match copies.iter().any(|it| it.1) {
+                true => MAX_BACKOFF.min(pause * 3 / 2),
+                false => TICK.max(pause / 2),
+            };
+            // A leader that is cut off from its cluster causes no errors, so only its epoch reveals it.
+            if clock.since(checked) > CHECK_INTERVAL {
+                checked = clock.instant();
+                source.router.refresh();
+            } else {
+                copies.retain(|it| it.1);
+            }
+            if copies.is_empty() {
                 continue;
             }
-            pause = MAX_BACKOFF.min(pause * 3 / 2);
-            for (copy, route) in lost.iter().zip(self.routes(source, &lost).await) {
-                match route {
-                    Ok(route) => copy.state.lock().route = Some(route),
-                    Err(fault) => copy.state.lock().fail(fault),
+            let mut names =
+                Vec::from_iter(copies.iter().map(|it| it.0.partition.id.topic.to_string()));
+            names.dedup();
+            let found = source.metadata(Some(&names), false).await.map(topics::of);
+            for (copy, is_lost) in copies {
+                let (route, mut state) = (self.route(&copy, &found), copy.state.lock());
+                match (route, state.route) {
+                    (Ok(route), _) if is_lost => state.route = Some(route),
+                    (Err(fault), _) if is_lost => state.fail(fault),
+                    (Ok(new), Some(old)) if old.epoch < new.epoch => state.has_old_route = true,
+                    _ => {}
                 }
             }
         }
     }
 
-    /// A leader that is cut off from its cluster still responds without errors.
-    async fn check_routes(&self, source: &Source) {
-        loop {
-            self.node.host.clock.sleep(CHECK_INTERVAL).await;
-            let all = Vec::from_iter(self.copies.lock().values().cloned());
-            if all.is_empty() {
-                continue;
-            }
-            source.router.refresh();
-            for (copy, new) in all.iter().zip(self.routes(source, &all).await) {
-                let mut state = copy.state.lock();
-                let both = state.route.zip(new.ok());
-                state.has_old_route |= both.is_some_and(|(old, new)| old.epoch < new.epoch);
-            }
-        }
-    }
-
-    async fn routes(
+    fn route(
         &self,
-        source: &Source,
-        copies: &[Arc<PartitionCopy>],
-    ) -> Vec<Result<Route, Fault>> {
-        let mut names = Vec::from_iter(copies.iter().map(|it| it.partition.id.topic.to_string()));
-        names.dedup();
-        let found = source.metadata(Some(&names), false).await.map(topics::of);
-        let each = copies.iter().map(|copy| {
-            let topic = found
-                .as_ref()
-                .map_err(String::clone)?
-                .get(copy.partition.id.topic.as_str());
-            self.route(
-                copy,
-                topic
-                    .map(Result::as_ref)
-                    .transpose()
-                    .map_err(String::clone)?,
-            )
-        });
-        each.collect()
-    }
-
-    fn route(&self, copy: &PartitionCopy, topic: Option<&SourceTopic>) -> Result<Route, Fault> {
-        let (topic, import) = topic
+        copy: &PartitionCopy,
+        found: &Result<SourceTopics, String>,
+    ) -> Result<Route, Fault> {
+        let all = found.as_ref().map_err(String::clone)?;
+        let (topic, import) = all
+            .get(copy.partition.id.topic.as_str())
             .zip(copy.import(&self.node))
             .ok_or(INCOMPLETE.to_owned())?;
+        let topic = topic.as_ref().map_err(String::clone)?;
         if !import.source_id.is_zero() && !topic.id.is_zero() && topic.id != import.source_id {
             return Err(Fault::Stop(format!(
                 "the topic was recreated at the source: its id is {} instead of {}",

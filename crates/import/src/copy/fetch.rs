@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use parking_lot::Mutex;
 use prometheus_client::metrics::counter::Counter;
-use strandline_client::partitions::{self, EARLIEST, LATEST, Route};
+use strandline_client::partitions::{EARLIEST, LATEST, Route, fetch};
 use strandline_hosting::Appender;
 use strandline_types::{LeaderEpoch, Offset, TopicId};
 use strandline_wire::messages::FetchResponse;
@@ -113,18 +113,13 @@ impl Fetch<'_> {
 
     async fn send(&self, wanted: &[Wanted<'_>]) -> Result<FetchResponse, String> {
         let max_bytes = self.pace.lock().fetch_bytes(self.max_bytes) as i32;
-        let fetch = partitions::Fetch {
-            wait_ms: IDLE_WAIT.as_millis() as i32,
-            max_bytes: (max_bytes, max_bytes),
-            is_committed: false,
-        };
+        let limits = (IDLE_WAIT.as_millis() as i32, max_bytes, max_bytes);
         let each = wanted.iter().map(|&(copy, source_id, epoch, offset)| {
             let id = &copy.partition.id;
             (id.topic.as_str(), source_id, id.partition, epoch, offset)
         });
-        let response = fetch
-            .send(&self.source.router, self.broker, each.collect())
-            .await;
+        let router = &self.source.router;
+        let response = fetch(router, self.broker, each.collect(), limits, false).await;
         response.map_err(|it| explain(it, "READ"))
     }
 

@@ -107,7 +107,6 @@ pub(crate) fn explain(error: Error, operation: &str) -> String {
             "a transaction is open at the source".to_owned()
         }
         (Some(code), _) => format!("the source responded with {code:?}"),
-        (_, Error::Code { code, .. }) => format!("the source responded with error {code}"),
         (_, Error::NoLeader(_)) => "it has no leader at the source".to_owned(),
         (_, Error::Unsupported(api)) => format!(
             "the source has no usable version of {api}: an import needs a broker's listener of Kafka 2.2 or later, not a controller's"

@@ -78,7 +78,7 @@ async fn of_broker(
             .map(|it| of_group(router, to, it, topics, (is_final, must_be_stable)));
         for (group, result) in some.iter().zip(join_all(each).await) {
             copied.push(match result {
-                Err(error @ Error::Code { .. }) => Err(format!(
+                Err(error @ Error::Code(..)) => Err(format!(
                     "group {}: {}",
                     group.group_id.as_str(),
                     describing(error)

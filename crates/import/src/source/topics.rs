@@ -22,7 +22,9 @@ pub(crate) struct SourceTopic {
     pub(crate) may_read: bool,
 }
 
-pub(crate) fn of(metadata: MetadataResponse) -> BTreeMap<String, Result<SourceTopic>> {
+pub(crate) type SourceTopics = BTreeMap<String, Result<SourceTopic>>;
+
+pub(crate) fn of(metadata: MetadataResponse) -> SourceTopics {
     let each = metadata.topics.into_iter().filter_map(|topic| {
         let mut leaders = vec![
             Route {
@@ -61,12 +63,13 @@ pub(crate) async fn offsets(
     places: &[Place<'_>],
     timestamp: i64,
 ) -> Vec<Result<Offset>> {
-    let found = list_offsets(&source.router, places, timestamp, false).await;
-    let each = found.into_iter().map(|it| match it {
-        Ok(..0) if timestamp < 0 => Err(INCOMPLETE.to_owned()),
-        it => it.map_err(describing),
-    });
-    each.collect()
+    let mut found = vec![Err(INCOMPLETE.to_owned()); places.len()];
+    let accept = |at: usize, offset: Result<Offset, _>| match offset {
+        Ok(..0) if timestamp < 0 => {}
+        _ => found[at] = offset.map_err(describing),
+    };
+    list_offsets(&source.router, places, timestamp, false, accept).await;
+    found
 }
 
 /// Returns the effective values of these settings, by topic.

@@ -23,7 +23,7 @@ pub(super) struct Accumulator {
     batch_bytes: usize,
     /// By partition. Never empty.
     queues: Vec<Queue>,
-    /// The partition for records without a key.
+    /// Selects the partition for records without a key.
     sticky: usize,
 }
 
@@ -44,20 +44,14 @@ struct InFlight {
 }
 
 impl Accumulator {
-    pub(super) fn new(
-        producer: (ProducerId, ProducerEpoch),
-        compression: Compression,
-        partitions: usize,
-    ) -> Self {
-        let queues = Vec::from_iter((0..partitions.max(1)).map(|_| Queue::default()));
-        // Short runs then do not all write to the first partition.
-        let sticky = producer.0 as usize % queues.len();
+    pub(super) fn new(producer: (ProducerId, ProducerEpoch), compression: Compression) -> Self {
         Self {
             producer,
             compression,
             batch_bytes: BATCH_BYTES,
-            queues,
-            sticky,
+            queues: vec![Queue::default()],
+            // Short runs then do not all write to the first partition.
+            sticky: producer.0 as usize,
         }
     }
 
@@ -82,7 +76,7 @@ impl Accumulator {
             }
             (Some(index), _) => index as usize,
             (None, Some(key)) => partitioner::of_key(key, self.queues.len()),
-            (None, None) => self.sticky,
+            (None, None) => self.sticky % self.queues.len(),
         };
         self.queues[index].records.push_back((line, record));
         Ok(())
@@ -90,7 +84,7 @@ impl Accumulator {
 
     /// Sends the next records without a key to another partition.
     pub(super) fn rotate(&mut self) {
-        self.sticky = (self.sticky + 1) % self.queues.len();
+        self.sticky = self.sticky.wrapping_add(1);
     }
 
     /// Returns the partitions that have unacknowledged records.
@@ -224,7 +218,7 @@ mod tests {
 
     #[test]
     fn a_retry_repeats_the_batch_and_sequences_wrap() {
-        let mut it = Accumulator::new((7, 0), Compression::None, 1);
+        let mut it = Accumulator::new((7, 0), Compression::None);
         it.queues[0].sequence = i32::MAX;
         (1..=2).for_each(|line| add(&mut it, line));
         assert_eq!(
@@ -243,7 +237,7 @@ mod tests {
 
     #[test]
     fn only_later_records_use_added_partitions() {
-        let mut it = Accumulator::new((7, 0), Compression::None, 1);
+        let mut it = Accumulator::new((7, 0), Compression::None);
         let record = Record {
             offset: 0,
             timestamp: 1,

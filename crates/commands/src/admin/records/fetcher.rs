@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
 use futures::future::join_all;
-use strandline_client::partitions::{EARLIEST, Fetch, Lookup};
+use strandline_client::partitions::{EARLIEST, Lookup, fetch};
 use strandline_client::{Error, Router, check, worst};
 use strandline_node::cursor::Cursor;
 use strandline_types::TopicId;
@@ -51,30 +51,14 @@ impl<'a> Fetcher<'a> {
     pub(super) async fn round(&mut self, printer: &mut Printer) -> Result<(), Error> {
         let open = self.cursors.iter().filter(|it| it.1.remaining() > 0);
         let open = Vec::from_iter(open.map(|it| *it.0));
-        let groups = Lookup::new(self.router, self.topic, &open)
-            .by_leader()
-            .await?;
-        let calls = groups.into_iter().map(|(leader, indexes)| {
-            let fetch = Fetch {
-                // An idle leader must not delay a busy one.
-                wait_ms: if self.has_advanced { 0 } else { IDLE_WAIT_MS },
-                max_bytes: (PARTITION_BYTES, RESPONSE_BYTES),
-                is_committed: self.is_committed,
-            };
-            let wanted = |it| {
-                Some((
-                    self.topic,
-                    TopicId::ZERO,
-                    it,
-                    -1,
-                    self.cursors.get(&it)?.next,
-                ))
-            };
-            fetch.send(
-                self.router,
-                leader,
-                indexes.into_iter().filter_map(wanted).collect(),
-            )
+        // An idle leader must not delay a busy one.
+        let wait_ms = if self.has_advanced { 0 } else { IDLE_WAIT_MS };
+        let limits = (wait_ms, PARTITION_BYTES, RESPONSE_BYTES);
+        let lookup = Lookup::new(self.router, self.topic, &open);
+        let calls = lookup.by_leader().await?.into_iter().map(|(leader, own)| {
+            let wanted = |it| (self.topic, TopicId::ZERO, it, -1, self.cursors[&it].next);
+            let wanted = own.into_iter().map(wanted).collect();
+            fetch(self.router, leader, wanted, limits, self.is_committed)
         });
         let (responses, mut results) = (join_all(calls).await, Vec::new());
         self.has_advanced = false;

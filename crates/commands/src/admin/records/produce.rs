@@ -135,9 +135,6 @@ pub(crate) fn produce(options: &ProduceOptions) -> Result<Output, AdminError> {
 /// Checks the topic, and gets a producer id.
 async fn register(router: &Router, options: &ProduceOptions) -> Result<Accumulator, AdminError> {
     offsets::partitions(router, &options.topic, options.partition.as_slice()).await?;
-    let partitions = offsets::partitions(router, &options.topic, &[])
-        .await?
-        .len();
     let request = InitProducerIdRequest::default().with_transactional_id(None);
     let step = async || {
         let it = router.send(To::Any, &request).await?;
@@ -148,11 +145,8 @@ async fn register(router: &Router, options: &ProduceOptions) -> Result<Accumulat
         )?;
         Ok((it.producer_id.0, it.producer_epoch))
     };
-    Ok(Accumulator::new(
-        router.retry(step).await?,
-        options.compression,
-        partitions,
-    ))
+    let producer = router.retry(step).await?;
+    Ok(Accumulator::new(producer, options.compression))
 }
 
 /// Returns the oldest timestamp that the topic keeps, if it has a limit that the user may see.
@@ -204,10 +198,8 @@ impl Producer<'_> {
     async fn send_batches(&mut self) -> Result<(), Error> {
         let (router, mut requests) = (self.router, Vec::new());
         let pending = self.accumulator.pending();
-        for (leader, indexes) in Lookup::new(router, &self.options.topic, &pending)
-            .by_leader()
-            .await?
-        {
+        let lookup = Lookup::new(router, &self.options.topic, &pending);
+        for (leader, indexes) in lookup.by_leader().await? {
             requests.push((To::Broker(leader), self.request(&indexes)?));
         }
         let responses = join_all(requests.iter().map(|(to, it)| router.send(*to, it))).await;
