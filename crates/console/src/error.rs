@@ -6,10 +6,9 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
 use strandline_client::Error;
+use strandline_node::call::Refusal;
 use strandline_node::text::printable;
 use strandline_wire::ErrorCode;
-
-use crate::backend::CallFailure;
 
 pub(crate) type Result<T> = std::result::Result<T, ApiError>;
 
@@ -110,11 +109,13 @@ impl From<Error> for ApiError {
     }
 }
 
-impl From<CallFailure> for ApiError {
-    fn from(failure: CallFailure) -> Self {
-        match failure {
-            CallFailure::Throttled(ms) => throttled(Duration::from_millis(ms)),
-            CallFailure::Unavailable(why) => ErrorKind::Unavailable.with(why),
+impl From<Refusal> for ApiError {
+    fn from(refusal: Refusal) -> Self {
+        match refusal {
+            Refusal::Throttled(ms) => throttled(Duration::from_millis(ms)),
+            Refusal::Denied(why) => ErrorKind::Denied.with(why),
+            Refusal::Invalid(why) => ErrorKind::Invalid.with(why),
+            Refusal::Unavailable(_) | Refusal::TooOld | Refusal::Coded(..) => unavailable(refusal),
         }
     }
 }

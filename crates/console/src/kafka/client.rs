@@ -9,11 +9,12 @@ use bytes::Bytes;
 use strandline_client::{Error, Message, Result, Terms, To, versions};
 use strandline_coordinator::partition_for_key;
 use strandline_env::Clock;
+use strandline_node::call::Refusal;
 use strandline_node::features::require_share_groups;
 use strandline_types::{BrokerId, CONSUMER_OFFSETS_TOPIC};
 use strandline_wire::{Api, decode_response, encode_request};
 
-use crate::backend::{CallFailure, Caller, Node};
+use crate::backend::{Caller, Node};
 
 /// The client id of the console's requests, for quotas and metrics.
 pub const CLIENT_ID: &str = "strandline-console";
@@ -77,8 +78,8 @@ impl Client {
         loop {
             let pause = match node.backend.execute(broker, caller, frame.clone()).await {
                 Ok(response) => return Ok(response),
-                Err(CallFailure::Unavailable(why)) => return Err(Error::MaybeDone(why)),
-                Err(CallFailure::Throttled(ms)) => Duration::from_millis(ms),
+                Err(Refusal::Throttled(ms)) => Duration::from_millis(ms),
+                Err(refusal) => return Err(Error::MaybeDone(refusal.to_string())),
             };
             if paused + pause > MAX_PAUSE {
                 return Err(Error::Throttled(pause));
