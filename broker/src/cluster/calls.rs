@@ -45,7 +45,8 @@ impl Broker {
         join_all(ids.into_iter().map(ask)).await
     }
 
-    /// Calls the broker that takes the cuts.
+    /// Calls the broker that takes the cuts. The timeout may be long, so the call also ends if the
+    /// controller fences that broker.
     pub(crate) async fn ask_exporter<C: Local>(
         &self,
         call: C,
@@ -53,6 +54,11 @@ impl Broker {
     ) -> Result<C::Reply, Refusal> {
         let exporter = self.metadata.image().cluster().exporter();
         let id = exporter.unwrap_or(self.node_id);
-        self.ask(&self.peers(), id, call, timeout).await
+        let (peers, mut images) = (self.peers(), self.metadata.subscribe());
+        let fenced = images.wait_for(|it| id != self.node_id && !it.cluster().is_alive(id));
+        tokio::select! {
+            reply = self.ask(&peers, id, call, timeout) => reply,
+            _ = fenced => Err(unavailable(format_args!("broker {id} has stopped responding"))),
+        }
     }
 }
