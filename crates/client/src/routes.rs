@@ -32,6 +32,10 @@ impl Routes {
 
     /// Replaces the brokers. The bootstrap servers remain candidates, because all brokers may move.
     pub(crate) fn set_brokers(&mut self, brokers: BTreeMap<i32, HostPort>) {
+        // A broker that is starting may know none.
+        if brokers.is_empty() {
+            return;
+        }
         self.candidates.retain(|it| {
             self.bootstrap
                 .iter()
@@ -110,6 +114,7 @@ mod tests {
         routes.set_brokers([(1, at(1)), (2, at(2))].into());
         assert_eq!(ports(&routes), [1, 2]);
         routes.set_brokers([(2, at(3))].into());
+        routes.set_brokers(BTreeMap::new());
         assert_eq!(ports(&routes), [1, 3]);
     }
 
