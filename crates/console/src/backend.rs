@@ -12,7 +12,6 @@ use strandline_config::HTTP_LISTENER;
 use strandline_hosting::Host;
 use strandline_metadata::{Image, Metadata};
 use strandline_node::call::Refusal;
-pub(crate) use strandline_node::call::Refusal as CallFailure;
 use strandline_security::{Actor, AuditLog, SaslContext};
 use strandline_types::{AclOperation, BrokerId, Operations, Principal, Resource};
 

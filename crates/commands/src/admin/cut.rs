@@ -1,18 +1,26 @@
 //! The `strandline cut` command.
 
-use strandline_node::history_messages::{KeptCut, Request, TakenCut};
+use std::time::Duration;
 
-use crate::admin::client::AdminError;
+use strandline_client::{Terms, To};
+use strandline_node::call::commands::{ListKeptCuts, PurgeCut, TakeCut};
+use strandline_node::history_messages::KeptCut;
+
+use crate::admin::connect::with_router;
+use crate::admin::error::AdminError;
 use crate::admin::options::CutOptions;
-use crate::admin::session::{output, with_client};
+use crate::admin::requests;
+use crate::admin::session::output;
 use crate::exit::Output;
 use crate::progress::{size, time};
 
+const CUT_TIMEOUT: Terms = Terms::Long(Duration::from_secs(3600));
+
 /// Takes a cut, lists the kept cuts, or removes one of them.
 pub(crate) fn cut(options: &CutOptions) -> Result<Output, AdminError> {
-    with_client(&options.connect, async |client| {
+    with_router(&options.connect, async |router| {
         if let Some(number) = options.purge {
-            client.history::<()>(&Request::PurgeCut(number)).await?;
+            requests::change(router, PurgeCut(number)).await?;
             let text = format!("cut {number} is removed: the next sweep deletes its objects");
             return output(
                 &options.connect,
@@ -22,10 +30,11 @@ pub(crate) fn cut(options: &CutOptions) -> Result<Output, AdminError> {
             );
         }
         if options.list {
-            let kept: Vec<KeptCut> = client.history(&Request::ListKeptCuts).await?;
+            let kept = requests::ask(router, ListKeptCuts).await?;
             return output(&options.connect, &kept, list(&kept), false);
         }
-        let taken: TakenCut = client.history(&Request::TakeCut).await?;
+        let step = async || requests::send(router, To::Any, &TakeCut, CUT_TIMEOUT).await;
+        let taken = router.retry(step).await?;
         let mut text = format!(
             "cut {} has everything that was acknowledged before {}",
             taken.number,

@@ -1,22 +1,16 @@
 //! Lists, describes, creates, grows and deletes topics.
 
 use axum::response::Response;
+use strandline_client::topics;
 use strandline_types::AclOperation::{
     Alter, AlterConfigs, Delete, Describe, DescribeConfigs, Read,
 };
 use strandline_types::Resource;
-use strandline_wire::messages::create_partitions_request::CreatePartitionsTopic;
-use strandline_wire::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
-use strandline_wire::messages::delete_topics_request::DeleteTopicState;
-use strandline_wire::messages::{
-    CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest,
-};
 
 use crate::api::call::{Call, done};
 use crate::api::topic_rows::{self, TopicRows};
 use crate::api::{paging, settings};
-use crate::error::{ErrorKind, Result, check, json};
-use crate::kafka::client::{TIMEOUT_MS, only, string};
+use crate::error::{ErrorKind, Result, json};
 use crate::model::lists::{ListQuery, PageQuery};
 use crate::model::topics::{
     DeleteQuery, NewTopic, Partition, PartitionCount, TopicDetail, TopicList, TopicRights,
@@ -100,33 +94,13 @@ pub(super) async fn get_topic(call: Call) -> Result<Response> {
 ))]
 pub(super) async fn create_topic(call: Call) -> Result<Response> {
     let new: NewTopic = call.json()?;
-    let mut topic = CreatableTopic::default()
-        .with_name(string(&new.name).into())
-        .with_num_partitions(new.partitions.unwrap_or(-1))
-        .with_replication_factor(new.replication_factor.unwrap_or(-1));
+    let mut values = Vec::new();
     for (name, value) in new.settings.iter().flatten() {
-        let value = Some(string(&settings::without_unit(name, value)?));
-        topic.configs.push(
-            CreatableTopicConfig::default()
-                .with_name(string(name))
-                .with_value(value),
-        );
+        values.push((name.clone(), settings::without_unit(name, value)?));
     }
-    let request = CreateTopicsRequest::default()
-        .with_timeout_ms(TIMEOUT_MS)
-        .with_topics(vec![topic]);
-    let it = only(
-        call.client
-            .send(call.client.node.id, 7, &request)
-            .await?
-            .topics,
-    )?;
-    check(
-        &format!("topic {}", new.name),
-        it.error_code,
-        it.error_message.as_deref(),
-    )
-    .map(|()| done())
+    let size = (new.partitions, new.replication_factor);
+    topics::create(&call.client, &new.name, size, &values, false).await?;
+    Ok(done())
 }
 
 /// Adds partitions to a topic.
@@ -139,25 +113,8 @@ pub(super) async fn create_topic(call: Call) -> Result<Response> {
 pub(super) async fn add_partitions(call: Call) -> Result<Response> {
     let (name, count) = (call.topic_name(), call.json::<PartitionCount>()?);
     refuse_internal(&call, Alter)?;
-    let topic = CreatePartitionsTopic::default()
-        .with_name(string(name).into())
-        .with_count(count.partitions)
-        .with_assignments(None);
-    let request = CreatePartitionsRequest::default()
-        .with_timeout_ms(TIMEOUT_MS)
-        .with_topics(vec![topic]);
-    let it = only(
-        call.client
-            .send(call.client.node.id, 3, &request)
-            .await?
-            .results,
-    )?;
-    check(
-        &format!("topic {name}"),
-        it.error_code,
-        it.error_message.as_deref(),
-    )
-    .map(|()| done())
+    topics::grow(&call.client, name, count.partitions, false).await?;
+    Ok(done())
 }
 
 /// Deletes a topic.
@@ -178,24 +135,8 @@ pub(super) async fn delete_topic(call: Call) -> Result<Response> {
             "topic {name} has another id: it was deleted and created again"
         )));
     }
-    let topic = DeleteTopicState::default()
-        .with_name(None)
-        .with_topic_id(id.0);
-    let request = DeleteTopicsRequest::default()
-        .with_timeout_ms(TIMEOUT_MS)
-        .with_topics(vec![topic]);
-    let it = only(
-        call.client
-            .send(call.client.node.id, 6, &request)
-            .await?
-            .responses,
-    )?;
-    check(
-        &format!("topic {name}"),
-        it.error_code,
-        it.error_message.as_deref(),
-    )
-    .map(|()| done())
+    topics::delete(&call.client, name, id).await?;
+    Ok(done())
 }
 
 fn refuse_internal(call: &Call, operation: strandline_types::AclOperation) -> Result<()> {

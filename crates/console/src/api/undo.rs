@@ -1,6 +1,8 @@
 //! Lists and undoes deletions and lowered retentions, with the requests of `strandline undelete`.
 
 use axum::response::Response;
+use strandline_client::{Client, To};
+use strandline_node::call::adapter::Command;
 use strandline_node::call::commands::{ListUndo, Undelete, Undo};
 use strandline_node::history_messages::{Cause, Undoable};
 
@@ -81,8 +83,10 @@ async fn entries(call: &Call) -> Result<Vec<Undoable>> {
     Ok(entries)
 }
 
-async fn send<C: strandline_node::call::Call>(call: &Call, command: C) -> Result<C::Reply> {
-    let (client, request) = (&call.client, command.request());
-    let response = client.send(client.node.id, C::VERSION, &request).await?;
+async fn send<C>(call: &Call, command: C) -> Result<C::Reply>
+where
+    C: strandline_node::call::Call<Form = Command>,
+{
+    let response = call.client.send(To::Any, &command.request()).await?;
     Ok(C::reply(response)?)
 }

@@ -9,6 +9,7 @@ use futures::stream::FuturesUnordered;
 use parking_lot::Mutex;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;
+use strandline_client::partitions::Route;
 use strandline_hosting::Partition;
 use strandline_log::Log;
 use strandline_metadata::{ChangeImport, ImportRecord, TopicImport};
@@ -21,11 +22,13 @@ use crate::copy::pace::Pace;
 use crate::copy::partition::{PartitionCopy, Stage};
 use crate::copy::rules::Fault;
 use crate::source::connections::Source;
-use crate::source::topics::{self, INCOMPLETE, Route, SourceTopic};
+use crate::source::topics::{self, INCOMPLETE, SourceTopics};
 
 const TICK: Duration = Duration::from_millis(100);
 /// The longest pause between two requests for the source's metadata, while a partition waits.
 const MAX_BACKOFF: Duration = Duration::from_secs(2);
+/// How often the routes that cause no errors are compared with the metadata.
+const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 const MIN_FETCH_BYTES: u64 = 256 << 10;
 const MAX_FETCH_BYTES: u64 = 4 << 20;
 /// All fetches together use this fraction of the broker's memory.
@@ -226,50 +229,56 @@ impl Copier {
     }
 
     async fn find_routes(&self, source: &Source) {
-        let mut pause = TICK;
+        let clock = &self.node.host.clock;
+        let (mut pause, mut checked) = (TICK, clock.instant());
         loop {
-            self.node.host.clock.sleep(pause).await;
-            let lost = Vec::from_iter(
-                self.copies
-                    .lock()
-                    .values()
-                    .filter(|it| {
-                        let state = it.state.lock();
-                        state.route.is_none() && !state.is_busy && !state.has_stopped()
-                    })
-                    .cloned(),
-            );
-            if lost.is_empty() {
-                pause = TICK.max(pause / 2);
+            clock.sleep(pause).await;
+            let mut copies = Vec::from_iter(self.copies.lock().values().map(|it| {
+                let state = it.state.lock();
+                let is_lost = state.route.is_none() && !state.is_busy && !state.has_stopped();
+                (Arc::clone(it), is_lost)
+            }));
+            pause = match copies.iter().any(|it| it.1) {
+                true => MAX_BACKOFF.min(pause * 3 / 2),
+                false => TICK.max(pause / 2),
+            };
+            // A leader that is cut off from its cluster causes no errors, so only its epoch reveals it.
+            if clock.since(checked) > CHECK_INTERVAL {
+                checked = clock.instant();
+                source.router.refresh();
+            } else {
+                copies.retain(|it| it.1);
+            }
+            if copies.is_empty() {
                 continue;
             }
-            if pause == MAX_BACKOFF {
-                source.choose_again();
-            }
-            pause = MAX_BACKOFF.min(pause * 3 / 2);
-            let mut names = Vec::from_iter(lost.iter().map(|it| it.partition.id.topic.to_string()));
+            let mut names =
+                Vec::from_iter(copies.iter().map(|it| it.0.partition.id.topic.to_string()));
             names.dedup();
             let found = source.metadata(Some(&names), false).await.map(topics::of);
-            for copy in lost {
-                let topic = found
-                    .as_ref()
-                    .map(|all| all.get(copy.partition.id.topic.as_str()));
-                match topic
-                    .and_then(|it| it.map(Result::as_ref).transpose())
-                    .map_err(|it| Fault::Wait(it.clone()))
-                    .and_then(|it| self.route(&copy, it))
-                {
-                    Ok(route) => copy.state.lock().route = Some(route),
-                    Err(fault) => copy.state.lock().fail(fault),
+            for (copy, is_lost) in copies {
+                let (route, mut state) = (self.route(&copy, &found), copy.state.lock());
+                match (route, state.route) {
+                    (Ok(route), _) if is_lost => state.route = Some(route),
+                    (Err(fault), _) if is_lost => state.fail(fault),
+                    (Ok(new), Some(old)) if old.epoch < new.epoch => state.has_old_route = true,
+                    _ => {}
                 }
             }
         }
     }
 
-    fn route(&self, copy: &PartitionCopy, topic: Option<&SourceTopic>) -> Result<Route, Fault> {
-        let (topic, import) = topic
+    fn route(
+        &self,
+        copy: &PartitionCopy,
+        found: &Result<SourceTopics, String>,
+    ) -> Result<Route, Fault> {
+        let all = found.as_ref().map_err(String::clone)?;
+        let (topic, import) = all
+            .get(copy.partition.id.topic.as_str())
             .zip(copy.import(&self.node))
             .ok_or(INCOMPLETE.to_owned())?;
+        let topic = topic.as_ref().map_err(String::clone)?;
         if !import.source_id.is_zero() && !topic.id.is_zero() && topic.id != import.source_id {
             return Err(Fault::Stop(format!(
                 "the topic was recreated at the source: its id is {} instead of {}",
@@ -288,6 +297,9 @@ impl Copier {
             let mut idle = BTreeMap::<_, Vec<_>>::new();
             for copy in self.copies.lock().values() {
                 let mut state = copy.state.lock();
+                if state.has_old_route && !state.is_busy {
+                    state.fail("its leader at the source has changed".to_owned().into());
+                }
                 if let Some(route) = state.route.filter(|it| {
                     !state.is_busy && !busy.contains(&it.broker) && copy.obstacle().is_none()
                 }) {

@@ -11,7 +11,7 @@ use crate::run::Failure;
 use crate::tidy::finding::Finding;
 
 /// The workspace crates, lowest layer first, each with the workspace crates that it may import.
-const ALLOWED_IMPORTS: [(&str, &[&str]); 34] = [
+const ALLOWED_IMPORTS: [(&str, &[&str]); 35] = [
     ("types", &[]),
     ("env", &[]),
     ("records", &["types"]),
@@ -90,10 +90,24 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 34] = [
         ],
     ),
     (
+        "client",
+        &[
+            "config",
+            "env",
+            "group-coordinator",
+            "net",
+            "node",
+            "security",
+            "types",
+            "wire",
+        ],
+    ),
+    (
         "commands",
         &[
             "balancer",
             "bucket",
+            "client",
             "config",
             "coordinator",
             "env",
@@ -101,7 +115,6 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 34] = [
             "hosting",
             "log",
             "metadata",
-            "net",
             "node",
             "records",
             "recovery",
@@ -117,10 +130,10 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 34] = [
     (
         "console",
         &[
+            "client",
             "config",
             "coordinator",
             "env",
-            "group-coordinator",
             "hosting",
             "metadata",
             "node",
@@ -135,14 +148,13 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 34] = [
     (
         "import",
         &[
+            "client",
             "config",
             "coordinator",
-            "group-coordinator",
             "env",
             "hosting",
             "log",
             "metadata",
-            "net",
             "node",
             "records",
             "security",

@@ -3,15 +3,17 @@
 //! **Retries**: a leader keeps the request only in memory, so the command repeats it to a new leader.
 
 use serde_json::json;
-use strandline_node::history_messages::{Request, Upload, Uploading};
-use strandline_node::text::position::Position;
+use strandline_client::Router;
+use strandline_client::partitions::{LATEST, Lookup};
+use strandline_node::call::commands::{DescribeUpload, StartUpload};
+use strandline_node::history_messages::{Upload, Uploading};
 use strandline_node::text::printable;
 
-use crate::admin::client::{AdminError, history_reply, history_request};
-use crate::admin::kafka::offsets::{Lookup, Offsets};
-use crate::admin::kafka::router::{Router, To};
+use crate::admin::error::AdminError;
 use crate::admin::manage::listing::Listing;
+use crate::admin::offsets;
 use crate::admin::options::WaitOptions;
+use crate::admin::requests::ask_leaders;
 use crate::admin::session::watch;
 use crate::admin::status::Status;
 use crate::progress::count;
@@ -30,19 +32,22 @@ pub(super) async fn upload(
     topic: &str,
     wait: &WaitOptions,
 ) -> Result<Listing, AdminError> {
-    let partitions = router.partitions(topic, &[]).await?;
-    let ends = Lookup::new(router, topic, &partitions)
-        .resolve(Position::End)
-        .await?;
-    let ask = async |kind: fn(Upload) -> Request| {
-        router
-            .retry(async || ask_leaders(router, topic, &ends, kind).await)
-            .await
+    let partitions = offsets::partitions(router, topic, &[]).await?;
+    let lookup = Lookup::new(router, topic, &partitions);
+    let ends = lookup.list(LATEST).await?;
+    let request = |indexes: Vec<i32>| Upload {
+        topic: topic.to_owned(),
+        ends: indexes
+            .iter()
+            .filter_map(|it| Some((*it, *ends.get(it)?)))
+            .collect(),
     };
-    let mut progress = ask(Request::Upload).await?;
+    let start = async || ask_leaders(&lookup, |it| StartUpload(request(it))).await;
+    let describe = async || ask_leaders(&lookup, |it| DescribeUpload(request(it))).await;
+    let mut progress = Progress::of(start().await?);
     if !wait.no_wait {
-        let query = async || match ask(Request::DescribeUpload).await? {
-            it if it.is_declined && it.obstacles.is_empty() => ask(Request::Upload).await,
+        let query = async || match Progress::of(describe().await?) {
+            it if it.is_declined && it.obstacles.is_empty() => start().await.map(Progress::of),
             it => Ok(it),
         };
         progress = watch(query, Some(wait)).await?;
@@ -58,49 +63,23 @@ pub(super) async fn upload(
     }))
 }
 
-async fn ask_leaders(
-    router: &Router,
-    topic: &str,
-    ends: &Offsets,
-    kind: fn(Upload) -> Request,
-) -> Result<Progress, AdminError> {
-    let mut progress = Progress::default();
-    for (leader, indexes) in router
-        .by_leader(topic, &Vec::from_iter(ends.keys().copied()))
-        .await?
-    {
-        let ends = indexes
-            .iter()
-            .filter_map(|it| Some((*it, *ends.get(it)?)))
-            .collect();
-        let request = history_request(&kind(Upload {
-            topic: topic.to_owned(),
-            ends,
-        }))?;
-        let response = router.send(To::Broker(leader), &request).await?;
-        let partitions: Vec<Uploading> = match history_reply(response)
-            .map_err(AdminError::Unavailable)?
-        {
-            Err(AdminError::OldBroker) => Err(AdminError::Refused(format!(
-                "broker {leader} cannot upload on request: it must be Strandline, and newer than 0.3.3"
-            ))),
-            reply => reply,
-        }?;
+impl Progress {
+    fn of(partitions: Vec<Uploading>) -> Self {
+        let mut progress = Self::default();
         for it in partitions.into_iter().filter(|it| it.remaining_offsets > 0) {
             progress.remaining_offsets = progress
                 .remaining_offsets
                 .saturating_add_signed(it.remaining_offsets);
             progress.is_declined |= !it.is_requested;
-            progress.obstacles.extend(it.obstacle.map(|why| {
-                format!(
-                    "partition {}: {}",
-                    it.partition,
-                    printable::text(why.as_bytes())
-                )
-            }));
+            let why = it
+                .obstacle
+                .as_ref()
+                .map(|it| printable::text(it.as_bytes()));
+            let why = why.map(|why| format!("partition {}: {why}", it.partition));
+            progress.obstacles.extend(why);
         }
+        progress
     }
-    Ok(progress)
 }
 
 impl Status for Progress {

@@ -6,13 +6,12 @@
 use std::collections::VecDeque;
 
 use bytes::Bytes;
+use strandline_client::{Error, check};
 use strandline_records::{BatchBuilder, Compression, Record};
 use strandline_types::{ProducerEpoch, ProducerId, TimestampType};
 use strandline_wire::ErrorCode;
 use strandline_wire::messages::produce_response::PartitionProduceResponse;
 
-use crate::admin::client::AdminError;
-use crate::admin::kafka::codes::check;
 use crate::admin::records::partitioner;
 
 /// A batch ends with the record that reaches this size.
@@ -24,7 +23,7 @@ pub(super) struct Accumulator {
     batch_bytes: usize,
     /// By partition. Never empty.
     queues: Vec<Queue>,
-    /// The partition for records without a key.
+    /// Selects the partition for records without a key.
     sticky: usize,
 }
 
@@ -45,21 +44,22 @@ struct InFlight {
 }
 
 impl Accumulator {
-    pub(super) fn new(
-        producer: (ProducerId, ProducerEpoch),
-        compression: Compression,
-        partitions: usize,
-    ) -> Self {
-        let queues = Vec::from_iter((0..partitions.max(1)).map(|_| Queue::default()));
-        // Short runs then do not all write to the first partition.
-        let sticky = producer.0 as usize % queues.len();
+    pub(super) fn new(producer: (ProducerId, ProducerEpoch), compression: Compression) -> Self {
         Self {
             producer,
             compression,
             batch_bytes: BATCH_BYTES,
-            queues,
-            sticky,
+            queues: vec![Queue::default()],
+            // Short runs then do not all write to the first partition.
+            sticky: producer.0 as usize,
         }
+    }
+
+    /// Spreads later records over this many partitions. Queued records stay in theirs, because they may
+    /// be in flight. A lower count comes from a broker with stale metadata.
+    pub(super) fn grow(&mut self, partitions: usize) {
+        self.queues
+            .resize_with(partitions.max(self.queues.len()), Queue::default);
     }
 
     pub(super) fn add(
@@ -76,7 +76,7 @@ impl Accumulator {
             }
             (Some(index), _) => index as usize,
             (None, Some(key)) => partitioner::of_key(key, self.queues.len()),
-            (None, None) => self.sticky,
+            (None, None) => self.sticky % self.queues.len(),
         };
         self.queues[index].records.push_back((line, record));
         Ok(())
@@ -84,7 +84,7 @@ impl Accumulator {
 
     /// Sends the next records without a key to another partition.
     pub(super) fn rotate(&mut self) {
-        self.sticky = (self.sticky + 1) % self.queues.len();
+        self.sticky = self.sticky.wrapping_add(1);
     }
 
     /// Returns the partitions that have unacknowledged records.
@@ -104,7 +104,7 @@ impl Accumulator {
     }
 
     /// Returns the batch to send for a pending partition.
-    pub(super) fn batch(&mut self, partition: i32) -> Result<Bytes, AdminError> {
+    pub(super) fn batch(&mut self, partition: i32) -> Result<Bytes, Error> {
         let queue = &mut self.queues[partition as usize];
         if let Some(batch) = &queue.in_flight {
             return Ok(batch.bytes.clone());
@@ -123,7 +123,7 @@ impl Accumulator {
                 it.value.as_deref(),
                 &headers,
             );
-            added.map_err(|error| AdminError::Refused(format!("line {line}: {error}")))?;
+            added.map_err(|error| Error::Refused(format!("line {line}: {error}")))?;
             if builder.size_in_bytes() >= self.batch_bytes {
                 break;
             }
@@ -132,7 +132,7 @@ impl Accumulator {
             (builder.record_count() as usize, builder.size_in_bytes());
         let batch = builder
             .build()
-            .map_err(|error| AdminError::Refused(format!("cannot build a batch: {error}")))?;
+            .map_err(|error| Error::Refused(format!("cannot build a batch: {error}")))?;
         let bytes = batch.to_bytes();
         queue.in_flight = Some(InFlight {
             bytes: bytes.clone(),
@@ -147,7 +147,7 @@ impl Accumulator {
         &mut self,
         partition: i32,
         response: &PartitionProduceResponse,
-    ) -> Result<usize, AdminError> {
+    ) -> Result<usize, Error> {
         let queue = &mut self.queues[partition as usize];
         let (Some(batch), Some((line, _))) = (&queue.in_flight, queue.records.front()) else {
             return Ok(0);
@@ -218,7 +218,7 @@ mod tests {
 
     #[test]
     fn a_retry_repeats_the_batch_and_sequences_wrap() {
-        let mut it = Accumulator::new((7, 0), Compression::None, 1);
+        let mut it = Accumulator::new((7, 0), Compression::None);
         it.queues[0].sequence = i32::MAX;
         (1..=2).for_each(|line| add(&mut it, line));
         assert_eq!(
@@ -233,5 +233,24 @@ mod tests {
             (1, 1, Some(1))
         );
         assert!(it.pending().is_empty());
+    }
+
+    #[test]
+    fn only_later_records_use_added_partitions() {
+        let mut it = Accumulator::new((7, 0), Compression::None);
+        let record = Record {
+            offset: 0,
+            timestamp: 1,
+            key: Some("key".into()),
+            value: None,
+            headers: Vec::new(),
+        };
+        it.add(1, record.clone(), None).unwrap();
+        let in_flight = it.batch(0).unwrap();
+        it.grow(6);
+        it.grow(2);
+        it.add(2, record, None).unwrap();
+        assert_eq!(it.pending(), [0, partitioner::of_key(b"key", 6) as i32]);
+        assert_eq!(it.batch(0).unwrap(), in_flight);
     }
 }

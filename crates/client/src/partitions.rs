@@ -1,0 +1,231 @@
+//! Reads offsets and records from the leaders of partitions.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
+use strandline_node::text::position::Position;
+use strandline_types::{LeaderEpoch, Offset, TopicId};
+use strandline_wire::messages::fetch_request::{FetchPartition, FetchTopic};
+use strandline_wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
+use strandline_wire::messages::{FetchRequest, FetchResponse, ListOffsetsRequest};
+
+use crate::client::{Client, Retry, Terms, To, string};
+use crate::error::{Error, Result, check, incomplete, worst};
+
+/// The timestamp of the offset after the last record.
+pub const LATEST: i64 = -1;
+/// The timestamp of the log start offset.
+pub const EARLIEST: i64 = -2;
+/// The timestamp of the first offset on the leader's disk.
+pub const EARLIEST_LOCAL: i64 = -4;
+/// The timestamp of the highest tiered offset.
+pub const LATEST_TIERED: i64 = -5;
+/// How long a report waits for a partition.
+const REPORT_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// An offset for each partition.
+pub type Offsets = BTreeMap<i32, Offset>;
+/// A topic's name, a partition's index, and its leader.
+pub type Place<'a> = (&'a str, i32, Route);
+
+/// A partition's leader. Both fields are -1 if they are unknown.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Route {
+    /// The leader's id.
+    pub broker: i32,
+    /// The leader rejects requests with another epoch.
+    pub epoch: LeaderEpoch,
+}
+
+/// Some partitions of one topic.
+#[derive(Debug)]
+pub struct Lookup<'a, C> {
+    /// Finds their leaders.
+    pub client: &'a C,
+    /// The topic's name.
+    pub topic: &'a str,
+    /// The partitions' indexes.
+    pub partitions: &'a [i32],
+    /// Whether a partition ends at its first open transaction.
+    pub is_committed: bool,
+}
+
+impl<'a, C: Client> Lookup<'a, C> {
+    /// Includes open transactions.
+    pub fn new(client: &'a C, topic: &'a str, partitions: &'a [i32]) -> Self {
+        Self {
+            client,
+            topic,
+            partitions,
+            is_committed: false,
+        }
+    }
+
+    /// Groups the partitions by their leader. A request for those without one is retriable.
+    pub async fn by_leader(&self) -> Result<BTreeMap<i32, Vec<i32>>> {
+        let leaders = self.client.leaders(self.topic).await?;
+        let mut groups = BTreeMap::<_, Vec<_>>::new();
+        for &index in self.partitions {
+            let leader = leaders.get(index as usize).copied().unwrap_or(-1);
+            groups.entry(leader).or_default().push(index);
+        }
+        Ok(groups)
+    }
+
+    /// Returns an offset for every partition, or -1 if no record has reached the timestamp.
+    pub async fn list(&self, timestamp: i64) -> Result<Offsets> {
+        let mut found = Offsets::new();
+        self.fill(timestamp, &mut found).await.map(|()| found)
+    }
+
+    /// Returns an offset within the log for every partition. A time after all records is the end.
+    pub async fn resolve(&self, position: Position) -> Result<Offsets> {
+        let timestamp = match position {
+            Position::Start => return self.list(EARLIEST).await,
+            Position::End => return self.list(LATEST).await,
+            Position::Offset(_) => EARLIEST,
+            Position::Time(ms) => ms,
+        };
+        // The end comes first, so that a record that arrives between the requests is not skipped.
+        let ends = self.list(LATEST).await?;
+        let mut found = self.list(timestamp).await?;
+        for (offset, end) in found.values_mut().zip(ends.into_values()) {
+            match position {
+                Position::Offset(wanted) => *offset = wanted.min(end).max(*offset),
+                _ if *offset < 0 => *offset = end,
+                _ => {}
+            }
+        }
+        Ok(found)
+    }
+
+    /// Returns the offsets that are available soon. A report must also work during an outage.
+    pub async fn available(&self, timestamp: i64) -> Offsets {
+        let mut found = Offsets::new();
+        let filling = self.fill(timestamp, &mut found);
+        let _ = self.client.clock().timeout(REPORT_TIMEOUT, filling).await;
+        found.retain(|_, offset| *offset >= 0);
+        found
+    }
+
+    async fn fill(&self, timestamp: i64, found: &mut Offsets) -> Result<()> {
+        let mut retry = Retry::default();
+        while let Err(error) = Box::pin(self.fill_once(timestamp, found)).await {
+            retry.after(error, self.client).await?;
+        }
+        Ok(())
+    }
+
+    /// Adds the offsets that `found` lacks as they arrive, without retries.
+    pub async fn fill_once(&self, timestamp: i64, found: &mut Offsets) -> Result<()> {
+        let (mut places, mut results) = (Vec::new(), Vec::new());
+        for (broker, mut indexes) in self.by_leader().await? {
+            indexes.retain(|it| !found.contains_key(it));
+            let route = Route { broker, epoch: -1 };
+            places.extend(indexes.into_iter().map(|it| (self.topic, it, route)));
+        }
+        let accept = |at: usize, offset: Result<Offset>| {
+            results.push(offset.map(|it| found.extend([(places[at].1, it)])));
+        };
+        list_offsets(self.client, &places, timestamp, self.is_committed, accept).await;
+        worst(results)
+    }
+}
+
+/// Asks each leader once. `accept` gets each place's position and its result, as soon as that arrives.
+pub async fn list_offsets(
+    client: &impl Client,
+    places: &[Place<'_>],
+    timestamp: i64,
+    is_committed: bool,
+    mut accept: impl FnMut(usize, Result<Offset>),
+) {
+    let mut by_leader = BTreeMap::<_, Vec<_>>::new();
+    for (at, &(topic, index, Route { broker, epoch })) in places.iter().enumerate() {
+        by_leader
+            .entry(broker)
+            .or_default()
+            .push((topic, index, epoch, at));
+    }
+    let mut calls = FuturesUnordered::new();
+    for (leader, mut asked) in by_leader {
+        // A request must not name a topic twice.
+        asked.sort_unstable();
+        let topics = asked.chunk_by(|a, b| a.0 == b.0).map(|same| {
+            let partitions = same.iter().map(|&(_, index, epoch, _)| {
+                ListOffsetsPartition::default()
+                    .with_partition_index(index)
+                    .with_current_leader_epoch(epoch)
+                    .with_timestamp(timestamp)
+            });
+            ListOffsetsTopic::default()
+                .with_name(string(same[0].0).into())
+                .with_partitions(partitions.collect())
+        });
+        let request = ListOffsetsRequest::default()
+            .with_replica_id((-1).into())
+            .with_isolation_level(is_committed.into())
+            .with_topics(topics.collect());
+        calls.push(async move { (asked, client.send(To::Broker(leader), &request).await) });
+    }
+    while let Some((asked, response)) = calls.next().await {
+        let mut found = BTreeMap::new();
+        for topic in response.iter().flat_map(|it| &it.topics) {
+            let each = topic.partitions.iter();
+            found.extend(each.map(|it| ((topic.name.as_str(), it.partition_index), it)));
+        }
+        for (topic, index, _, at) in asked {
+            let title = format!("partition {topic}-{index}");
+            let offset = match (&response, found.get(&(topic, index))) {
+                (Err(Error::NoLeader(_)), _) => Err(Error::NoLeader(title)),
+                (Err(error), _) => Err(error.clone()),
+                (_, Some(it)) => check(&title, it.error_code, None).map(|()| it.offset),
+                (_, None) => Err(incomplete()),
+            };
+            accept(at, offset);
+        }
+    }
+}
+
+/// A partition in a fetch: its topic's name and id, its index, its leader's epoch, and the offset.
+/// The id may be zero, and the epoch -1.
+pub type Wanted<'a> = (&'a str, TopicId, i32, LeaderEpoch, Offset);
+
+/// Fetches once from one leader, which waits up to `wait_ms` for a record. The limits apply to each
+/// partition and to all. The response has either the topics' names or their ids.
+pub async fn fetch(
+    client: &impl Client,
+    leader: i32,
+    mut wanted: Vec<Wanted<'_>>,
+    (wait_ms, partition_bytes, max_bytes): (i32, i32, i32),
+    is_committed: bool,
+) -> Result<FetchResponse> {
+    // The first partitions can fill the response, so they take turns.
+    let first = strandline_env::random::<u32>() as usize % wanted.len().max(1);
+    wanted.rotate_left(first);
+    let topics = wanted.chunk_by(|a, b| a.0 == b.0).map(|same| {
+        let partitions = same.iter().map(|&(_, _, index, epoch, offset)| {
+            FetchPartition::default()
+                .with_partition(index)
+                .with_current_leader_epoch(epoch)
+                .with_fetch_offset(offset)
+                .with_partition_max_bytes(partition_bytes)
+        });
+        FetchTopic::default()
+            .with_topic(string(same[0].0).into())
+            .with_topic_id(same[0].1.0)
+            .with_partitions(partitions.collect())
+    });
+    let request = FetchRequest::default()
+        .with_max_wait_ms(wait_ms)
+        .with_min_bytes(1)
+        .with_max_bytes(max_bytes)
+        .with_isolation_level(is_committed.into())
+        .with_topics(topics.collect());
+    let has_ids = wanted.iter().all(|it| !it.1.is_zero());
+    let terms = if has_ids { Terms::ById } else { Terms::Plain };
+    let response = client.call(To::Broker(leader), &request, terms).await?;
+    check(&format!("broker {leader}"), response.error_code, None).map(|()| response)
+}
