@@ -20,6 +20,7 @@ mod progress;
 mod rebuild;
 mod recover;
 pub mod settings;
+mod table;
 
 pub use arguments::Command;
 pub use dispatch::run;

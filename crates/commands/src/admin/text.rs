@@ -1,4 +1,4 @@
-//! Formats the balancer's plan for people, and aligns tables.
+//! Formats the balancer's plan for people.
 
 use std::collections::BTreeMap;
 
@@ -7,9 +7,7 @@ use strandline_balancer::{BrokerSummary, Cost, Goal, Placement, Plan, Skipped};
 use strandline_types::BrokerId;
 
 use crate::progress::{count, size};
-
-/// A longer cell shifts only the rest of its own row.
-const MAX_COLUMN_WIDTH: usize = 80;
+use crate::table::table;
 
 /// Formats the brokers, the moves and the obstacles.
 pub(super) fn plan(report: &Report) -> String {
@@ -169,27 +167,4 @@ fn cost(cost: &Cost) -> String {
 
 fn ids(ids: &[BrokerId]) -> String {
     Vec::from_iter(ids.iter().map(ToString::to_string)).join(",")
-}
-
-fn table<const N: usize>(head: [&str; N], rows: impl Iterator<Item = [String; N]>) -> String {
-    let rows = [head.map(str::to_owned)].into_iter().chain(rows);
-    align(&Vec::from_iter(rows.map(Vec::from)))
-}
-
-/// Pads the cells of equally long rows, so that they form columns.
-pub(super) fn align(rows: &[Vec<String>]) -> String {
-    let width = |at: usize| {
-        rows.iter()
-            .map(|row| row[at].chars().count())
-            .max()
-            .unwrap_or(0)
-    };
-    let columns = 0..rows.first().map_or(0, Vec::len);
-    let widths = Vec::from_iter(columns.map(|at| width(at).min(MAX_COLUMN_WIDTH)));
-    let lines = rows.iter().map(|row| {
-        let cells = row.iter().zip(&widths);
-        let cells = cells.map(|(cell, width)| format!("{cell:width$}"));
-        Vec::from_iter(cells).join("  ").trim_end().to_owned()
-    });
-    Vec::from_iter(lines).join("\n")
 }

@@ -6,6 +6,7 @@ use chrono::{DateTime, SecondsFormat};
 use strandline_tiering::{Findings, StoredPartition, StoredTopic, VerifyProgress, VerifyReport};
 
 use crate::progress::{count, load, size};
+use crate::table::table;
 
 const COLUMNS: [&str; 7] = [
     "PARTITION",
@@ -73,9 +74,7 @@ pub(super) fn topic(name: &str, url: &str, topic: &StoredTopic) -> String {
             first.topic_id,
             size(bytes)
         ));
-        let mut all = vec![COLUMNS.map(str::to_owned)];
-        all.extend(partitions.iter().flat_map(rows));
-        lines.extend(table(&all));
+        lines.push(table(COLUMNS, partitions.iter().flat_map(rows)));
         lines.push(String::new());
     }
     lines.extend(findings(&topic.findings));
@@ -133,18 +132,6 @@ fn rows(partition: &StoredPartition) -> Vec<Row> {
         ]
     });
     rows.collect()
-}
-
-fn table(rows: &[Row]) -> impl Iterator<Item = String> {
-    let widths: [usize; COLUMNS.len()] =
-        std::array::from_fn(|at| rows.iter().map(|row| row[at].len()).max().unwrap_or(0));
-    rows.iter().map(move |row| {
-        let cells = row.iter().zip(widths);
-        let cells: Vec<_> = cells
-            .map(|(cell, width)| format!("{cell:width$}"))
-            .collect();
-        cells.join("  ").trim_end().to_owned()
-    })
 }
 
 fn time(timestamp_ms: Option<i64>) -> String {

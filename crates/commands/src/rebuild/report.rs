@@ -1,6 +1,5 @@
 //! What `strandline rebuild` prints: the plan, the progress and the result.
 
-use std::fmt::Write as _;
 use std::io::Write as _;
 
 use parking_lot::Mutex;
@@ -29,19 +28,4 @@ impl Progress {
 /// Prints a part of the report.
 pub(super) fn print(text: &str) {
     let _ = writeln!(std::io::stdout(), "{text}");
-}
-
-/// Formats rows in aligned columns.
-pub(super) fn table<const N: usize>(rows: &[[String; N]]) -> String {
-    let width = |column: usize| rows.iter().map(|row| row[column].len()).max();
-    let widths: [usize; N] = std::array::from_fn(|column| width(column).unwrap_or(0));
-    let mut text = String::new();
-    for row in rows {
-        for (cell, width) in row.iter().zip(widths) {
-            let _ = write!(text, "{cell:width$}  ");
-        }
-        text.truncate(text.trim_end().len());
-        text.push('\n');
-    }
-    text
 }

@@ -6,9 +6,9 @@ use strandline_recovery::Content;
 
 use crate::progress::time;
 use crate::rebuild::plan::{Plan, Planned};
-use crate::rebuild::report::table;
 use crate::rebuild::source::Source;
 use crate::rebuild::transactions::{Fate, Transactions};
+use crate::table::align_within;
 
 /// Describes the recovery point of each partition, and what is missing.
 pub(super) fn plan(source: &Source, plan: &Plan) -> String {
@@ -41,7 +41,7 @@ pub(super) fn partitions<'a>(
 ) -> String {
     let head = ["PARTITION", "START", "END", "RECOVERY POINT", "MISSING"].map(str::to_owned);
     let row = |it: &Planned| {
-        [
+        vec![
             it.id.to_string(),
             it.layout.log_start_offset.to_string(),
             it.layout.end_offset.to_string(),
@@ -49,11 +49,8 @@ pub(super) fn partitions<'a>(
             missing(it),
         ]
     };
-    table(
-        &std::iter::once(head)
-            .chain(partitions.map(row))
-            .collect::<Vec<_>>(),
-    )
+    let rows = std::iter::once(Vec::from(head)).chain(partitions.map(row));
+    align_within(&Vec::from_iter(rows), usize::MAX) + "\n"
 }
 
 fn missing(partition: &Planned) -> String {

@@ -5,8 +5,8 @@ use std::time::Duration;
 use strandline_node::import_messages::{Report, State, TopicReport};
 use strandline_node::text::{printable, setting};
 
-use crate::admin::text::align;
 use crate::progress::{count, size};
+use crate::table::align;
 
 /// A longer list is complete only in the JSON.
 const MAX_LINES: usize = 50;

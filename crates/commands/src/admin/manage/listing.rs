@@ -6,8 +6,8 @@ use strandline_node::text::printable;
 use crate::admin::error::AdminError;
 use crate::admin::options::ConnectOptions;
 use crate::admin::session::output;
-use crate::admin::text;
 use crate::exit::Output;
+use crate::table::align;
 
 pub(super) struct Listing {
     json: Value,
@@ -78,7 +78,7 @@ fn table(rows: &[Value], columns: &[&str]) -> String {
         rows.iter()
             .map(|row| columns.iter().map(|it| cell(&row[it])).collect()),
     );
-    text::align(&lines)
+    align(&lines)
 }
 
 fn cell(value: &Value) -> String {
