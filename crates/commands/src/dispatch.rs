@@ -9,22 +9,29 @@ use strandline_types::BrokerId;
 
 use crate::admin::{self, AdminError};
 use crate::arguments::{Command, CopyBucketArgs, FormatArgs, MetadataCommand, RebuildArgs};
-use crate::exit::{EXIT_FAILURE, Output, finish, format_error, print_error, usage_error};
+use crate::exit::{EXIT_FAILURE, Output, fail, finish, usage_error};
 use crate::settings::{ServerArgs, choose, load, load_with_bucket};
 use crate::{copy_bucket, doctor, format, inspect, rebuild, recover};
 
 /// Runs a command. The exit code is 2 for an invalid setting and 1 for a failure.
 pub fn run(command: Command) -> ExitCode {
-    match command {
+    dispatch(command).unwrap_or_else(|lines| usage_error(&lines))
+}
+
+/// Fails with one line for each error in the settings or arguments.
+fn dispatch(command: Command) -> Result<ExitCode, Vec<String>> {
+    Ok(match command {
         Command::Doctor(args) => doctor::run(&args.settings, args.json),
-        Command::CopyBucket(args) => copy_bucket(&args),
-        Command::Rebuild(args) => rebuild(&args),
-        Command::Verify(args) => with_bucket(args.settings, Some(args.bucket), |config| {
-            inspect::verify(config, &args.options)
-        }),
-        Command::Tier(args) => with_bucket(args.settings, args.bucket, |config| {
-            inspect::tier(config, &args.options)
-        }),
+        Command::CopyBucket(args) => copy_bucket(&args)?,
+        Command::Rebuild(args) => rebuild(&args)?,
+        Command::Verify(args) => {
+            let config = load_with_bucket(&args.settings, Some(args.bucket.as_str()))?;
+            finish(inspect::verify(&config, &args.options))
+        }
+        Command::Tier(args) => {
+            let config = load_with_bucket(&args.settings, args.bucket.as_deref())?;
+            finish(inspect::tier(&config, &args.options))
+        }
         Command::Topics(options) => finish_admin(admin::topics(&options)),
         Command::Groups(options) => finish_admin(admin::groups(&options)),
         Command::Configs(options) => finish_admin(admin::configs(&options)),
@@ -41,36 +48,31 @@ pub fn run(command: Command) -> ExitCode {
         Command::Restore(options) => finish_admin(admin::restore(&options)),
         Command::Cut(options) => finish_admin(admin::cut(&options)),
         Command::Format(args) => {
-            with_directories(&args.settings, |config| format_metadata(&config, &args))
+            with_directories(&args.settings, |config| format_metadata(config, &args))?
         }
         Command::Metadata(MetadataCommand::Recover(args)) => {
-            with_directories(&args, |config| finish(recover::run(&config)))
+            with_directories(&args, |config| finish(recover::run(config)))?
         }
         Command::Settings => {
             let text = strandline_config::reference_markdown();
             let done = std::io::stdout().write_all(text.as_bytes());
             done.map_or(ExitCode::from(EXIT_FAILURE), |()| ExitCode::SUCCESS)
         }
-    }
+    })
 }
 
 /// Rebuilds a cluster into the directories that the settings name for that cluster.
-fn rebuild(args: &RebuildArgs) -> ExitCode {
+fn rebuild(args: &RebuildArgs) -> Result<ExitCode, Vec<String>> {
     let is_older = |config: &_| rebuild::is_older_cluster(config, args.options.cluster.as_deref());
-    let mut next =
-        choose(&args.settings, Some(&args.options.from)).and_then(|it| it.legacy_if(is_older));
+    let mut choice = choose(&args.settings, Some(&args.options.from))?.legacy_if(is_older)?;
     loop {
-        let choice = match next {
-            Ok(choice) => choice,
-            Err(lines) => return usage_error(&lines),
-        };
         let config = choice.loaded().config.clone();
         if let Err(error) = strandline_node::check_directories(&config) {
-            return finish(Err(error));
+            return Ok(fail(&error));
         }
         match rebuild::run(config, &args.options) {
-            Err(rebuild::RebuildError::OtherMeaning) => next = choice.switch(),
-            result => return finish(result),
+            Err(rebuild::RebuildError::OtherMeaning) => choice = choice.switch()?,
+            result => return Ok(finish(result)),
         }
     }
 }
@@ -78,16 +80,14 @@ fn rebuild(args: &RebuildArgs) -> ExitCode {
 /// Runs a command that writes to the node's directories.
 fn with_directories(
     settings: &ServerArgs,
-    command: impl FnOnce(BrokerConfig) -> ExitCode,
-) -> ExitCode {
-    let config = match load(settings) {
-        Ok(choice) => choice.loaded().config.clone(),
-        Err(lines) => return usage_error(&lines),
-    };
-    match strandline_node::check_directories(&config) {
+    command: impl FnOnce(&BrokerConfig) -> ExitCode,
+) -> Result<ExitCode, Vec<String>> {
+    let choice = load(settings)?;
+    let config = &choice.loaded().config;
+    Ok(match strandline_node::check_directories(config) {
         Ok(()) => command(config),
-        Err(error) => finish(Err(error)),
-    }
+        Err(error) => fail(&error),
+    })
 }
 
 fn format_metadata(config: &BrokerConfig, args: &FormatArgs) -> ExitCode {
@@ -102,46 +102,21 @@ fn format_metadata(config: &BrokerConfig, args: &FormatArgs) -> ExitCode {
     match strandline_metadata::format(&config.metadata_log_dir, node_id, &credentials) {
         Ok(()) => ExitCode::SUCCESS,
         Err(OpenError::AlreadyFormatted(_)) if args.ignore_formatted => ExitCode::SUCCESS,
-        Err(error) => {
-            print_error(&format_error(&error));
-            ExitCode::from(EXIT_FAILURE)
-        }
+        Err(error) => fail(&error),
     }
 }
 
-fn copy_bucket(args: &CopyBucketArgs) -> ExitCode {
-    let with_url = |url: &String| {
-        load_with_bucket(&args.settings, Some(url)).map(|loaded| loaded.config.store_url)
-    };
-    let loaded = load_with_bucket(&args.settings, None)
-        .and_then(|loaded| Ok((loaded.config, with_url(&args.from)?, with_url(&args.to)?)));
-    let (config, from, to) = match loaded {
-        Ok(loaded) => loaded,
-        Err(lines) => return usage_error(&lines),
-    };
-    match copy_bucket::run(&config, &from, &to) {
+fn copy_bucket(args: &CopyBucketArgs) -> Result<ExitCode, Vec<String>> {
+    let config = load_with_bucket(&args.settings, None)?;
+    let from = load_with_bucket(&args.settings, Some(args.from.as_str()))?.store_url;
+    let to = load_with_bucket(&args.settings, Some(args.to.as_str()))?.store_url;
+    Ok(match copy_bucket::run(&config, &from, &to) {
         Ok(text) => {
             let _ = std::io::stdout().write_all(text.as_bytes());
             ExitCode::SUCCESS
         }
-        Err(error) => {
-            print_error(&format_error(&error));
-            ExitCode::from(EXIT_FAILURE)
-        }
-    }
-}
-
-/// Runs a command that uses a bucket. `url` overrides the bucket in the settings.
-fn with_bucket<E: std::error::Error>(
-    settings: ServerArgs,
-    url: Option<String>,
-    command: impl FnOnce(&BrokerConfig) -> Result<Output, E>,
-) -> ExitCode {
-    let config = match load_with_bucket(&settings, url.as_deref()) {
-        Ok(loaded) => loaded.config,
-        Err(lines) => return usage_error(&lines),
-    };
-    finish(command(&config))
+        Err(error) => fail(&error),
+    })
 }
 
 fn finish_admin(result: Result<Output, AdminError>) -> ExitCode {

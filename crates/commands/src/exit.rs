@@ -45,14 +45,19 @@ pub(crate) struct Output {
 
 /// Prints the result of a command and returns its exit code.
 pub(crate) fn finish(result: Result<Output, impl std::error::Error>) -> ExitCode {
-    match result {
-        Ok(output) => {
-            let printed = writeln!(std::io::stdout(), "{}", output.text);
-            if printed.is_ok() && !output.has_problems {
-                return ExitCode::SUCCESS;
-            }
-        }
-        Err(error) => print_error(&format_error(&error)),
+    let output = match result {
+        Ok(output) => output,
+        Err(error) => return fail(&error),
+    };
+    let printed = writeln!(std::io::stdout(), "{}", output.text);
+    if printed.is_ok() && !output.has_problems {
+        return ExitCode::SUCCESS;
     }
+    ExitCode::from(EXIT_FAILURE)
+}
+
+/// Prints why a command has failed, and returns its exit code.
+pub(crate) fn fail(error: &dyn std::error::Error) -> ExitCode {
+    print_error(&format_error(error));
     ExitCode::from(EXIT_FAILURE)
 }

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use strandline_config::{
-    BrokerConfig, ConfigError, Loaded, Machine, Meaning, Reading, Sources, decode_properties,
+    BrokerConfig, ConfigError, Machine, Meaning, Reading, Sources, decode_properties,
 };
 
 use crate::settings::choice::{Candidate, has_data};
@@ -42,8 +42,8 @@ pub fn load_for_bucket(args: &ServerArgs, url: &str) -> Result<Choice, Vec<Strin
 pub(crate) fn load_with_bucket(
     args: &ServerArgs,
     url: Option<&str>,
-) -> Result<Loaded, Vec<String>> {
-    Ok(choose(args, url)?.loaded().clone())
+) -> Result<BrokerConfig, Vec<String>> {
+    Ok(choose(args, url)?.loaded().config.clone())
 }
 
 /// Reads the settings with both meanings. A `url` from the command's arguments replaces the bucket.
