@@ -70,11 +70,11 @@ pub enum Command {
     ///
     /// The command only reads, and brokers may use the bucket while it runs. It downloads all tiered
     /// data. The exit code is 1 if it finds a problem or cannot finish.
-    Verify(VerifyArgs),
+    Verify(VerifyOptions),
     /// Shows which offsets and times of a topic are in the bucket, and their size.
     ///
     /// The command only reads the bucket, and needs no running broker.
-    Tier(TierArgs),
+    Tier(TierOptions),
     /// Moves all replicas off a broker, and keeps new partitions away from it.
     ///
     /// The cluster does the work, and continues if this command is interrupted. The exit code is 0
@@ -166,29 +166,6 @@ pub struct DoctorArgs {
 pub struct RebuildArgs {
     #[command(flatten)]
     pub(crate) options: RebuildOptions,
-    #[command(flatten)]
-    pub(crate) settings: ServerArgs,
-}
-
-/// The arguments of `strandline verify`.
-#[derive(Debug, Args)]
-pub struct VerifyArgs {
-    /// URL of the bucket, such as s3://bucket/prefix or file:///srv/data/bucket
-    pub(crate) bucket: String,
-    #[command(flatten)]
-    pub(crate) options: VerifyOptions,
-    #[command(flatten)]
-    pub(crate) settings: ServerArgs,
-}
-
-/// The arguments of `strandline tier`.
-#[derive(Debug, Args)]
-pub struct TierArgs {
-    /// URL of the bucket. The default is strandline.store.url.
-    #[arg(long, value_name = "URL")]
-    pub(crate) bucket: Option<String>,
-    #[command(flatten)]
-    pub(crate) options: TierOptions,
     #[command(flatten)]
     pub(crate) settings: ServerArgs,
 }

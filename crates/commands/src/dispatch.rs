@@ -26,11 +26,11 @@ fn dispatch(command: Command) -> Result<ExitCode, Vec<String>> {
         Command::Rebuild(args) => rebuild(&args)?,
         Command::Verify(args) => {
             let config = load_with_bucket(&args.settings, Some(args.bucket.as_str()))?;
-            finish(inspect::verify(&config, &args.options))
+            finish(inspect::verify(&config, &args))
         }
         Command::Tier(args) => {
             let config = load_with_bucket(&args.settings, args.bucket.as_deref())?;
-            finish(inspect::tier(&config, &args.options))
+            finish(inspect::tier(&config, &args))
         }
         Command::Topics(options) => finish_admin(admin::topics(&options)),
         Command::Groups(options) => finish_admin(admin::groups(&options)),

@@ -17,19 +17,29 @@ use strandline_tiering::{
 
 use crate::exit::Output;
 use crate::progress::ProgressDisplay;
+use crate::settings::ServerArgs;
 
+/// The arguments of `strandline verify`.
 #[derive(Debug, Args)]
-pub(crate) struct VerifyOptions {
+pub struct VerifyOptions {
+    /// URL of the bucket, such as s3://bucket/prefix or file:///srv/data/bucket
+    pub(crate) bucket: String,
     /// Prints the report as JSON.
     #[arg(long)]
     json: bool,
     /// Age at which an unreferenced object is an orphan. Use 0 only if all brokers are stopped.
     #[arg(long, value_name = "MINUTES", default_value_t = 60)]
     orphan_age_minutes: u32,
+    #[command(flatten)]
+    pub(crate) settings: ServerArgs,
 }
 
+/// The arguments of `strandline tier`.
 #[derive(Debug, Args)]
-pub(crate) struct TierOptions {
+pub struct TierOptions {
+    /// URL of the bucket. The default is strandline.store.url.
+    #[arg(long, value_name = "URL")]
+    pub(crate) bucket: Option<String>,
     /// Name of the topic.
     topic: String,
     /// Shows each segment object.
@@ -38,6 +48,8 @@ pub(crate) struct TierOptions {
     /// Prints the result as JSON.
     #[arg(long)]
     json: bool,
+    #[command(flatten)]
+    pub(crate) settings: ServerArgs,
 }
 
 /// Why a command has not finished.
