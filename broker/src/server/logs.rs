@@ -1,12 +1,12 @@
 //! Opens the log directories at startup (L-20…L-27).
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::HashSet;
 use std::path::Path;
 use std::sync::Arc;
 
-use strandline_config::{BrokerConfig, LiveConfig, TopicConfig, TopicKind};
+use strandline_config::{BrokerConfig, LiveConfig};
 use strandline_env::{Clock, Pool, open_file_limit};
-use strandline_hosting::{LogDirs, LogDirsError, log_config};
+use strandline_hosting::{LogDirs, LogDirsError, log_config, topic_config};
 use strandline_log::{FailedLog, LogDirOptions, LogError, TailBudget};
 use strandline_metadata::Metadata;
 use strandline_types::{BrokerId, TopicPartition};
@@ -58,13 +58,7 @@ pub(super) async fn open_logs(
             topic
                 .partition(partition.partition)
                 .filter(|_| topic.id() == topic_id)?;
-            let none = BTreeMap::new();
-            let overrides = image
-                .configs()
-                .topic(&partition.topic)
-                .map_or(&none, |map| map);
-            let kind = TopicKind::of(&partition.topic);
-            let (topic, _) = TopicConfig::resolve_stored(overrides, &config, kind);
+            let topic = topic_config(&image, &partition.topic, &config);
             Some(log_config(&topic, live.producer_id_expiration_ms()))
         })?;
         dirs.remove_strays(&|topic_id| image.topics().was_removed(topic_id));

@@ -40,7 +40,7 @@ pub use controller::Controller;
 pub use disks::cleaner_metrics::CleanerMetrics;
 pub use disks::log_cleaner::CleanerThreads;
 pub use disks::log_dirs::{LogDirs, LogDirsError};
-pub use disks::log_settings::log_config;
+pub use disks::log_settings::{log_config, topic_config};
 pub use disks::requested_moves::{RequestedMove, RequestedMoves};
 pub use export::busy::BusyUploads;
 pub use export::captured::Captured;

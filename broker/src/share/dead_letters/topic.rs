@@ -6,8 +6,7 @@
 use std::time::Duration;
 
 use bytes::{Buf, Bytes};
-use strandline_config::{Overrides, TopicConfig, TopicKind};
-use strandline_hosting::Appender;
+use strandline_hosting::{Appender, topic_config};
 use strandline_metadata::{NewTopic, RequestError};
 use strandline_node::call::adapter::Raw;
 use strandline_records::{Batch, validate_produce};
@@ -88,12 +87,7 @@ impl<'a> Target<'a> {
             .topics()
             .by_name(name)
             .ok_or_else(|| TopicError::Missing(name.clone()))?;
-        let (none, overrides) = (Overrides::new(), image.configs().topic(name));
-        let (settings, _) = TopicConfig::resolve_stored(
-            overrides.map_or(&none, |it| it),
-            &config,
-            TopicKind::of(name),
-        );
+        let settings = topic_config(&image, name, &config);
         if !settings.errors_deadletterqueue_group_enable {
             return Err(TopicError::Disabled(name.clone()));
         }

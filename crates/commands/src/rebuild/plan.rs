@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
 use futures::{StreamExt, TryStreamExt, stream};
-use strandline_config::{BrokerConfig, Overrides, TopicConfig, TopicKind};
+use strandline_config::{BrokerConfig, TopicConfig};
+use strandline_hosting::topic_config;
 use strandline_metadata::{Image, Record, RemoveTopicRecord, TopicRecord};
 use strandline_recovery::{ChainRange, Content, ExportedLog, Layout, ObjectId};
 use strandline_tiering::{Leadership, RemotePartition, RemotePartitionId, RemoteTier};
@@ -126,13 +127,6 @@ fn layout(log: Option<&ExportedLog>, chain: Option<&Chain>, lost: &HashSet<Objec
     Layout::of(log.unwrap_or(&ExportedLog::default()), chain, |id| {
         lost.contains(&id)
     })
-}
-
-/// Returns a topic's settings on this node.
-pub(super) fn topic_config(image: &Image, name: &TopicName, config: &BrokerConfig) -> TopicConfig {
-    let none = Overrides::new();
-    let overrides = image.configs().topic(name).map_or(&none, |map| map);
-    TopicConfig::resolve_stored(overrides, config, TopicKind::of(name)).0
 }
 
 /// Makes a plan.

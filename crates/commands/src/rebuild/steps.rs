@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use futures::{StreamExt, TryStreamExt, stream};
 use strandline_config::{BrokerConfig, LiveConfig};
-use strandline_hosting::{log_config, need_of_producers, start_after_chain};
+use strandline_hosting::{log_config, need_of_producers, start_after_chain, topic_config};
 use strandline_log::{LeaderEpochs, RemoteStart};
 use strandline_recovery::{Catalogue, Cut, ObjectId, RecoveryError};
 use strandline_tiering::{RemotePartitionId, RemoteTier, TieringError};
@@ -14,7 +14,7 @@ use tokio::task::spawn_blocking;
 
 use crate::rebuild::error::RebuildError;
 use crate::rebuild::logs::{LogWriter, spooled, stage};
-use crate::rebuild::plan::{Chain, PARALLEL_PARTITIONS, Plan, Planned, topic_config};
+use crate::rebuild::plan::{Chain, PARALLEL_PARTITIONS, Plan, Planned};
 use crate::rebuild::report::{Progress, print};
 
 const PARALLEL_OBJECTS: usize = 16;

@@ -2,7 +2,7 @@
 
 use axum::response::Response;
 use strandline_client::configs;
-use strandline_config::TopicConfig;
+use strandline_config::{Overrides, TopicConfig, TopicKind};
 use strandline_metadata::TopicImage;
 use strandline_node::text::setting;
 use strandline_types::{AclOperation, Resource};
@@ -54,8 +54,13 @@ pub(super) async fn change_settings(call: Call) -> Result<Response> {
         call.topic(call.topic_name(), AclOperation::AlterConfigs)?,
         call.json::<SettingsChange>()?,
     );
-    let mut overrides = topic_rows::overrides(&call, topic);
-    let before = topic_rows::config(&call, topic, &overrides);
+    let (broker, kind) = (
+        call.client.node.host.config.get(),
+        TopicKind::of(topic.name()),
+    );
+    let stored = call.image.configs().topic(topic.name());
+    let mut overrides = stored.map(|it| Overrides::clone(it)).unwrap_or_default();
+    let (before, _) = TopicConfig::resolve_stored(&overrides, &broker, kind);
     let mut changes = Vec::new();
     for (name, value) in &change.settings {
         let value = value
@@ -66,7 +71,7 @@ pub(super) async fn change_settings(call: Call) -> Result<Response> {
         overrides.remove(name);
         overrides.extend(value.map(|it| (name.clone(), it)));
     }
-    let after = topic_rows::config(&call, topic, &overrides);
+    let (after, _) = TopicConfig::resolve_stored(&overrides, &broker, kind);
     let drops_bucket = !after.remote_storage_enable
         && TopicConfig::confirms_deletion(&overrides)
         && (before.remote_storage_enable || !before.remote_log_delete_on_disable);

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use strandline_config::{Overrides, TopicConfig, TopicKind};
+use strandline_hosting::topic_config;
 use strandline_metadata::{HISTORY_LEVEL, Image, METADATA_VERSION, PartitionImage, TopicImage};
 use strandline_types::AclOperation::{Describe, DescribeConfigs};
 use strandline_types::{BrokerId, Resource, TopicId};
@@ -135,7 +135,7 @@ impl<'c> TopicRows<'c> {
         let (groups, lag) = consumers.get(name.as_str()).copied().unwrap_or_default();
         let config = call
             .may(DescribeConfigs, Resource::topic(name))
-            .then(|| config(call, topic, &overrides(call, topic)));
+            .then(|| topic_config(&call.image, name, &call.client.node.host.config.get()));
         Topic {
             name: name.to_string(),
             is_internal: name.is_internal(),
@@ -179,29 +179,10 @@ pub(super) fn in_sync(image: &Image, partition: &PartitionImage) -> impl Iterato
         .map(|it| it.0)
 }
 
-pub(super) fn overrides(call: &Call, topic: &TopicImage) -> Overrides {
-    call.image
-        .configs()
-        .topic(topic.name())
-        .map(|it| Overrides::clone(it))
-        .unwrap_or_default()
-}
-
-pub(super) fn config(call: &Call, topic: &TopicImage, overrides: &Overrides) -> TopicConfig {
-    TopicConfig::resolve_stored(
-        overrides,
-        &call.client.node.host.config.get(),
-        TopicKind::of(topic.name()),
-    )
-    .0
-}
-
 /// Returns for how long the topic's removed records can return.
 pub(super) fn undo_window_ms(call: &Call, topic: &TopicImage) -> i64 {
-    let (own, broker) = (
-        config(call, topic, &overrides(call, topic)),
-        call.client.node.host.config.get(),
-    );
+    let broker = call.client.node.host.config.get();
+    let own = topic_config(&call.image, topic.name(), &broker);
     let is_in_bucket = own.remote_storage_enable && !own.remote_log_copy_disable
         || own.cleanup_policy.compact && broker.strandline.recovery_interval_ms > 0;
     let can_keep = call.image.bucket().is_some()

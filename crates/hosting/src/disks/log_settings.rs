@@ -1,9 +1,17 @@
-//! Converts topic settings into log settings and batch validation options.
+//! Resolves topic settings, and converts them into log settings and batch validation options.
 
-use strandline_config::{CompressionType, TopicConfig};
+use strandline_config::{BrokerConfig, CompressionType, Overrides, TopicConfig, TopicKind};
 use strandline_log::LogConfig;
+use strandline_metadata::Image;
 use strandline_records::{CheckDepth, Compression, TargetCompression, ValidateOptions};
-use strandline_types::size_or_zero;
+use strandline_types::{TopicName, size_or_zero};
+
+/// Returns a topic's settings on this node.
+pub fn topic_config(image: &Image, name: &TopicName, config: &BrokerConfig) -> TopicConfig {
+    let none = Overrides::new();
+    let overrides = image.configs().topic(name).map_or(&none, |map| map);
+    TopicConfig::resolve_stored(overrides, config, TopicKind::of(name)).0
+}
 
 /// Returns the log settings for a topic.
 pub fn log_config(topic: &TopicConfig, producer_id_expiration_ms: i64) -> LogConfig {
