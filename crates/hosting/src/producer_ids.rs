@@ -99,8 +99,7 @@ impl ProducerIds {
 
     /// Records in every online directory that the ids below `next` are allocated.
     async fn save(&self, next: i64) {
-        let online = self.log_dirs.all().iter().filter(|dir| !dir.is_offline());
-        let saves = join_all(online.cloned().map(|dir| {
+        let saves = join_all(self.log_dirs.online().cloned().map(|dir| {
             tokio::task::spawn_blocking(move || {
                 if let Err(error) = dir.note_next_producer_id(next) {
                     tracing::warn!(dir = %dir.path().display(), %error, "cannot save the producer ids in use");

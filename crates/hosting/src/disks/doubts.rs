@@ -7,7 +7,6 @@
 //! until all replicas are settled. A restart in between therefore ends no wait.
 
 use std::collections::HashSet;
-use std::sync::Arc;
 
 use parking_lot::{Mutex, MutexGuard};
 use strandline_log::{LogDir, LogError};
@@ -266,8 +265,7 @@ fn store_unlocked(dirs: &LogDirs, state: MutexGuard<'_, State>) {
 }
 
 fn store(dirs: &LogDirs, doubt: Doubt, generation: u64) {
-    let online = dirs.all().iter().filter(|dir| !dir.is_offline());
-    for dir in online.map(Arc::as_ref) {
+    for dir in dirs.online() {
         match write(dir, doubt, generation) {
             Ok(()) | Err(LogError::Closed) => {}
             Err(error) => {

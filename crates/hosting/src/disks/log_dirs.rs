@@ -134,6 +134,11 @@ impl LogDirs {
         &self.open
     }
 
+    /// Returns the directories that have not failed.
+    pub(crate) fn online(&self) -> impl Iterator<Item = &Arc<LogDir>> {
+        self.open.iter().filter(|dir| !dir.is_offline())
+    }
+
     /// Returns the paths of the directories that could not be opened at startup.
     pub fn lost(&self) -> impl Iterator<Item = &Path> {
         self.lost.iter().map(|lost| lost.path.as_path())
@@ -147,7 +152,7 @@ impl LogDirs {
     /// Removes the strays of deleted topics and counts the remaining strays. A stray is a partition
     /// directory that the metadata does not list. See [`LogDir::remove_strays`].
     pub fn remove_strays(&self, was_deleted: &dyn Fn(TopicId) -> bool) {
-        for dir in self.open.iter().filter(|dir| !dir.is_offline()) {
+        for dir in self.online() {
             if let Err(error) = dir.remove_strays(was_deleted) {
                 tracing::warn!(%error, "cannot remove partitions of deleted topics: they stay on disk for now");
             }
@@ -171,8 +176,7 @@ impl LogDirs {
     /// Checks the free space of all online directories and returns `true` if any is full. See
     /// [`LogDir::poll_disk_full`].
     pub fn poll_disk_full(&self) -> bool {
-        let online = self.open.iter().filter(|dir| !dir.is_offline());
-        online.filter(|dir| dir.poll_disk_full()).count() > 0
+        self.online().filter(|dir| dir.poll_disk_full()).count() > 0
     }
 
     /// Returns `true` if all directories are offline.
@@ -190,6 +194,10 @@ impl LogDirs {
         while !self.is_offline() {
             failed.notified().await;
         }
+        self.first_fault()
+    }
+
+    fn first_fault(&self) -> LogError {
         let fault = self.open.iter().find_map(|dir| dir.fault());
         fault.map_or(LogError::Closed, LogError::Storage)
     }
@@ -241,10 +249,9 @@ impl LogDirs {
         if let Some(dir) = self.open.iter().find(|dir| holds(dir)) {
             return Ok(dir);
         }
-        let online = self.open.iter().filter(|dir| !dir.is_offline());
         let key = (topic_id, partition.partition);
         let preferred = self.preferred.lock().get(&key).cloned();
-        let least = online.min_by_key(|dir| {
+        let least = self.online().min_by_key(|dir| {
             let is_cordoned = self.cordoned.lock().iter().any(|it| it == dir.path());
             let is_other = preferred.as_deref() != Some(dir.path());
             let is_stuck = DiskWatch::of(dir).count(0) >= STUCK_MS;
@@ -256,22 +263,19 @@ impl LogDirs {
                 dir.log_count(),
             )
         });
-        least.ok_or_else(|| {
-            let fault = self.open.iter().find_map(|dir| dir.fault());
-            fault.map_or(LogError::Closed, LogError::Storage)
-        })
+        least.ok_or_else(|| self.first_fault())
     }
 
     /// Deletes an unloaded partition's files in every online directory.
     pub(crate) fn delete_unloaded(&self, partition: &TopicPartition) -> Result<(), LogError> {
-        let mut online = self.open.iter().filter(|dir| !dir.is_offline());
+        let mut online = self.online();
         online.try_for_each(|dir| dir.delete_unloaded(partition))
     }
 
     /// Writes the checkpoints of all online directories. A failure is logged and takes the
     /// directory offline.
     pub fn checkpoint(&self) {
-        for dir in self.open.iter().filter(|dir| !dir.is_offline()) {
+        for dir in self.online() {
             match dir.checkpoint() {
                 Ok(()) | Err(LogError::Closed) => {} // the broker is being stopped
                 Err(error) => {

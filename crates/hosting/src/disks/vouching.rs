@@ -93,10 +93,7 @@ pub async fn confirm(host: &Host, run: LastRun) -> bool {
     let compare = move || {
         let has_ended = run.has_ended && run.broker_epoch >= dirs.last_broker_epoch();
         // A new directory has no earlier run to be rolled back to.
-        let mut used = dirs
-            .all()
-            .iter()
-            .filter(|dir| !dir.is_offline() && dir.last_broker_epoch() >= 0);
+        let mut used = dirs.online().filter(|dir| dir.last_broker_epoch() >= 0);
         used.all(|dir| vouches(dir, Some(run.broker_epoch), has_ended))
             || begin_run(&dirs, Some(run.broker_epoch), has_ended, broker_epoch).is_empty()
     };

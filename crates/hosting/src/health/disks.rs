@@ -86,7 +86,7 @@ pub(super) async fn probe(host: &Host) {
 
 /// Returns `true` if a directory still has a fault, and is not merely waiting for its release.
 pub(super) fn has_fault_now(host: &Host) -> bool {
-    let mut online = host.log_dirs.all().iter().filter(|dir| !dir.is_offline());
+    let mut online = host.log_dirs.online();
     online.any(|dir| dir.is_full() || is_slow(host, dir))
 }
 
