@@ -38,6 +38,7 @@ def audit(stage: Stage) -> Views:
     if stage.mix.has("replay"):
         copies.check_replay(stage, views)
     stage.journal.report(Finding("panic", None, line) for line in stage.site.logged("panicked"))
+    stage.journal.report(Finding("halted", None, line) for line in stage.site.logged("breaks an invariant"))
     stage.journal.note("audited " + ", ".join(f"{it.place} {it.start}..{it.end}" for it in views.values()))
     stage.journal.end_if_broken()
     return views
