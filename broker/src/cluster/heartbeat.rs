@@ -23,8 +23,8 @@ pub(crate) fn start(broker: &Arc<Broker>, shutdown: &Shutdown) {
     }
     let interval_ms = config.settings.broker_heartbeat_interval_ms;
     let interval = Duration::from_millis(u64::try_from(interval_ms).unwrap_or(1));
-    let (broker, shutdown) = (Arc::clone(broker), shutdown.clone());
-    broker.tasks.clone().spawn("send heartbeats", async move {
+    let (tasks, broker) = (&broker.tasks, Arc::clone(broker));
+    tasks.spawn_until("send heartbeats", shutdown, async move {
         let failures = Throttle::new(REPEATED_LINE_INTERVAL_MS);
         loop {
             let result = broker.controller.heartbeat().await;
@@ -42,9 +42,7 @@ pub(crate) fn start(broker: &Arc<Broker>, shutdown: &Shutdown) {
                 true => interval.min(CONTROLLER_INTERVAL),
                 false => interval,
             };
-            if shutdown.run_until(broker.clock.sleep(interval)).await.is_none() {
-                return;
-            }
+            broker.clock.sleep(interval).await;
         }
     });
 }

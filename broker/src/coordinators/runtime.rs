@@ -235,14 +235,15 @@ impl<M: Machine> Runtime<M> {
             .await;
     }
 
-    /// Spawns a task for this coordinator. Can be called from any thread.
+    /// Spawns a task that ends at shutdown. Can be called from any thread.
     pub(super) fn spawn(
         &self,
         name: &'static str,
         task: impl Future<Output = ()> + Send + 'static,
     ) {
         let _runtime = self.handle.enter();
-        self.context.tasks.spawn(name, task);
+        let context = &self.context;
+        context.tasks.spawn_until(name, &context.shutdown, task);
     }
 
     pub(super) fn clock(&self) -> &Clock {
@@ -430,11 +431,7 @@ impl<M: Machine> Runtime<M> {
         }
         let runtime = Arc::clone(self);
         self.spawn("look for late appends", async move {
-            let shutdown = runtime.context.shutdown.clone();
-            tokio::select! {
-                () = shutdown.cancelled() => {}
-                () = runtime.time_out_appends() => {}
-            }
+            runtime.time_out_appends().await;
         });
     }
 

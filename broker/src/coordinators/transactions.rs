@@ -80,11 +80,10 @@ impl TransactionCoordinators {
     pub(crate) fn on_elected(&self, partition: &Arc<Partition>, partition_count: i32) {
         let index = partition.id.partition;
         let writer = Arc::clone(&self.markers);
-        let shutdown = self.context.shutdown.clone();
         let waiters = Arc::clone(&self.waiters);
         let on_order = move |shard: &Arc<Shard>, order: Order| match order {
             Order::WakeWaiters(id) => waiters.wake(&id),
-            Order::WriteMarkers(markers) => markers::send(&writer, shard, markers, &shutdown),
+            Order::WriteMarkers(markers) => markers::send(&writer, shard, markers),
         };
         // Read the epoch now. After the load, it may already belong to this shard's successor.
         let epoch = partition.leader_epoch();

@@ -103,10 +103,10 @@ fn follow_settings(
     live: &Arc<LiveConfig>,
     (_, tasks, shutdown): (&Clock, &Tasks, &Shutdown),
 ) {
-    let (live, shutdown) = (Arc::clone(live), shutdown.clone());
+    let live = Arc::clone(live);
     let (mut images, node_id) = (metadata.subscribe(), BrokerId(live.get().settings.node_id));
-    tasks.spawn("follow the settings", async move {
-        while let Some(Ok(())) = shutdown.run_until(images.changed()).await {
+    tasks.spawn_until("follow the settings", shutdown, async move {
+        while images.changed().await.is_ok() {
             let image = Arc::clone(&images.borrow_and_update());
             configs::follow(&live, &image, node_id);
         }

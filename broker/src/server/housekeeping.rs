@@ -300,16 +300,12 @@ fn free_full_disks(broker: &Arc<Broker>) {
 /// Returns freed memory to the operating system once the broker is quiet. Uses a pool thread only
 /// when there is work to do.
 fn give_back_memory(broker: &Arc<Broker>, shutdown: &Shutdown) {
-    let (broker, shutdown) = (Arc::clone(broker), shutdown.clone());
-    broker.tasks.clone().spawn("give back memory", async move {
+    let (io, clock) = (broker.io.clone(), broker.clock.clone());
+    let tasks = &broker.tasks;
+    tasks.spawn_until("give back memory", shutdown, async move {
         loop {
-            tokio::select! {
-                () = shutdown.cancelled() => return,
-                () = broker.clock.sleep(FREED_MEMORY_CHECK_INTERVAL) => {}
-            }
-            if freed_memory::is_due()
-                && is_pool_stopped(&broker.io.run(freed_memory::give_back).await)
-            {
+            clock.sleep(FREED_MEMORY_CHECK_INTERVAL).await;
+            if freed_memory::is_due() && is_pool_stopped(&io.run(freed_memory::give_back).await) {
                 return;
             }
         }
@@ -318,13 +314,10 @@ fn give_back_memory(broker: &Arc<Broker>, shutdown: &Shutdown) {
 
 /// Runs `work` on the I/O pool at each interval until shutdown.
 fn every(broker: &Arc<Broker>, shutdown: &Shutdown, interval: Duration, work: fn(&Arc<Broker>)) {
-    let (broker, shutdown) = (Arc::clone(broker), shutdown.clone());
-    broker.tasks.clone().spawn("periodic work", async move {
+    let (tasks, broker) = (&broker.tasks, Arc::clone(broker));
+    tasks.spawn_until("periodic work", shutdown, async move {
         loop {
-            tokio::select! {
-                () = shutdown.cancelled() => return,
-                () = broker.clock.sleep(interval) => {}
-            }
+            broker.clock.sleep(interval).await;
             let on_pool = Arc::clone(&broker);
             if is_pool_stopped(&broker.io.run(move || work(&on_pool)).await) {
                 return;

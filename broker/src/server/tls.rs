@@ -21,15 +21,14 @@ pub(super) fn open_tls(
         open_context(&contexts, config, listener)?;
     }
     let interval = Duration::from_millis(config.strandline.ssl_reload_interval_ms);
-    let (all, clock, shutdown) = (Arc::clone(&contexts), clock.clone(), shutdown.clone());
-    tasks.spawn("reload certificates", async move {
-        while shutdown.run_until(clock.sleep(interval)).await.is_some() {
+    let (all, clock) = (Arc::clone(&contexts), clock.clone());
+    tasks.spawn_until("reload certificates", shutdown, async move {
+        loop {
+            clock.sleep(interval).await;
             if !all.is_empty() {
                 // A controller-only node has no I/O pool.
                 let all = Arc::clone(&all);
-                shutdown
-                    .run_until(tokio::task::spawn_blocking(move || all.reload()))
-                    .await;
+                drop(tokio::task::spawn_blocking(move || all.reload()).await);
             }
         }
     });

@@ -18,7 +18,7 @@ use std::task::Poll;
 use std::time::Duration;
 
 use strandline_coordinator::{AppendError, Machine, TransactionEnd};
-use strandline_env::{Clock, Shutdown};
+use strandline_env::Clock;
 use strandline_hosting::{Appender, PartitionError, ReplicaManager};
 use strandline_metadata::Metadata;
 use strandline_transaction_coordinator::{Markers, TransactionShard};
@@ -186,7 +186,6 @@ pub(super) fn send(
     writer: &Arc<MarkerWriter>,
     shard: &Arc<Runtime<TransactionShard>>,
     markers: Markers,
-    shutdown: &Shutdown,
 ) {
     let markers = Arc::new(markers);
     for partition in &markers.partitions {
@@ -195,7 +194,6 @@ pub(super) fn send(
             shard: Arc::clone(shard),
             markers: Arc::clone(&markers),
             partition: partition.clone(),
-            shutdown: shutdown.clone(),
         };
         let (this, partition) = (pending.clone(), partition.clone());
         let is_appended = writer.write_now(&partition, markers.end, move |written| match written {
@@ -215,7 +213,6 @@ struct PendingMarker {
     shard: Arc<Runtime<TransactionShard>>,
     markers: Arc<Markers>,
     partition: TopicPartition,
-    shutdown: Shutdown,
 }
 
 impl PendingMarker {
@@ -228,52 +225,42 @@ impl PendingMarker {
     /// Spawns a task that retries the marker without a time limit.
     fn write_in_background(self) {
         let shard = Arc::clone(&self.shard);
-        shard.spawn("write a marker", async move {
-            let shutdown = self.shutdown.clone();
-            tokio::select! {
-                () = shutdown.cancelled() => {}
-                () = write_with_retry(&self.writer, &self.shard, &self.markers, &self.partition) => {}
-            }
-        });
+        shard.spawn("write a marker", self.write_with_retry());
     }
-}
 
-async fn write_with_retry(
-    writer: &MarkerWriter,
-    shard: &Arc<Runtime<TransactionShard>>,
-    markers: &Markers,
-    partition: &TopicPartition,
-) {
-    let (id, producer) = (&*markers.transactional_id, markers.end.producer);
-    let (mut wait, mut late) = (FIRST_BACKOFF, None);
-    // Once the shard is unloaded, the next coordinator is responsible for its transactions.
-    while shard.read(TransactionShard::is_active) {
-        match writer.write_anywhere(partition, markers.end).await {
-            Ok(()) | Err(MarkerError::Unknown) => break, // T-40: a deleted partition needs no marker
-            Err(MarkerError::Append(AppendError::CoordinatorFenced)) => {
-                // This coordinator was frozen or cut off. Leave the transaction prepared, and let
-                // the newer coordinator complete it.
-                tracing::info!(transactional_id = id, %partition, "a newer transaction coordinator exists: this one leaves the transaction to it");
-                return;
-            }
-            Err(MarkerError::Append(AppendError::InvalidProducerEpoch)) => {
-                // A newer producer epoch has written to the partition, so this transaction was
-                // already completed.
-                tracing::warn!(transactional_id = id, %partition, "skipping a transaction marker: the partition already has a newer producer epoch");
-                break;
-            }
-            Err(error) => {
-                tracing::debug!(transactional_id = id, %partition, %error, "cannot write a marker yet: retrying");
-                let now_ms = writer.clock.monotonic_ms();
-                let late = late.get_or_insert_with(|| writer.late.begin(partition, now_ms));
-                if let Some(warning) = late.failed(now_ms) {
-                    let (markers, late_ms) = (warning.markers, warning.late_ms);
-                    tracing::warn!(transactional_id = id, %partition, %error, markers, late_ms, "transaction markers cannot be written: read_committed consumers of the partition are blocked until a retry succeeds");
+    async fn write_with_retry(self) {
+        let (writer, markers, partition) = (&self.writer, &self.markers, &self.partition);
+        let id = &*markers.transactional_id;
+        let (mut wait, mut late) = (FIRST_BACKOFF, None);
+        // Once the shard is unloaded, the next coordinator is responsible for its transactions.
+        while self.shard.read(TransactionShard::is_active) {
+            match writer.write_anywhere(partition, markers.end).await {
+                Ok(()) | Err(MarkerError::Unknown) => break, // T-40: a deleted partition needs no marker
+                Err(MarkerError::Append(AppendError::CoordinatorFenced)) => {
+                    // This coordinator was frozen or cut off. Leave the transaction prepared, and let
+                    // the newer coordinator complete it.
+                    tracing::info!(transactional_id = id, %partition, "a newer transaction coordinator exists: this one leaves the transaction to it");
+                    return;
                 }
-                writer.clock.sleep(wait).await;
-                wait = (wait * 2).min(MAX_BACKOFF);
+                Err(MarkerError::Append(AppendError::InvalidProducerEpoch)) => {
+                    // A newer producer epoch has written to the partition, so this transaction was
+                    // already completed.
+                    tracing::warn!(transactional_id = id, %partition, "skipping a transaction marker: the partition already has a newer producer epoch");
+                    break;
+                }
+                Err(error) => {
+                    tracing::debug!(transactional_id = id, %partition, %error, "cannot write a marker yet: retrying");
+                    let now_ms = writer.clock.monotonic_ms();
+                    let late = late.get_or_insert_with(|| writer.late.begin(partition, now_ms));
+                    if let Some(warning) = late.failed(now_ms) {
+                        let (markers, late_ms) = (warning.markers, warning.late_ms);
+                        tracing::warn!(transactional_id = id, %partition, %error, markers, late_ms, "transaction markers cannot be written: read_committed consumers of the partition are blocked until a retry succeeds");
+                    }
+                    writer.clock.sleep(wait).await;
+                    wait = (wait * 2).min(MAX_BACKOFF);
+                }
             }
         }
+        self.done();
     }
-    shard.call(|machine, now| machine.on_marker_written(id, producer, partition, now));
 }
