@@ -265,13 +265,7 @@ impl<M: Machine> Runtime<M> {
 
     /// Calls the state machine and applies its effects.
     pub(super) fn call(self: &Arc<Self>, call: impl FnOnce(&mut M, Now) -> Effects<M::Reply>) {
-        let now = self.now();
-        let remaining = {
-            let mut state = self.state.lock();
-            let effects = call(&mut state.machine, now);
-            self.apply_effects(&mut state, effects, None)
-        };
-        self.track_effects(remaining);
+        self.step(None, |state, now| call(&mut state.machine, now));
     }
 
     /// Submits a request and waits for the reply. `guard` is used if the request appends a
@@ -282,16 +276,12 @@ impl<M: Machine> Runtime<M> {
         call: impl FnOnce(&mut M, RequestId, Now) -> Effects<M::Reply>,
     ) -> Option<M::Reply> {
         let (sender, receiver) = oneshot::channel();
-        let now = self.now();
-        let remaining = {
-            let mut state = self.state.lock();
+        self.step(guard, |state, now| {
             let id = RequestId(state.next_request);
             state.next_request += 1;
-            let effects = call(&mut state.machine, id, now);
             state.waiting.insert(id, sender);
-            self.apply_effects(&mut state, effects, guard)
-        };
-        self.track_effects(remaining);
+            call(&mut state.machine, id, now)
+        });
         receiver.await.ok()
     }
 
@@ -300,6 +290,20 @@ impl<M: Machine> Runtime<M> {
         self.is_unloaded.store(true, Ordering::Release);
         self.call(|machine, _| machine.unload());
         self.deadline_changed.notify_one();
+    }
+
+    /// Runs `change` under the lock, and carries out its effects.
+    fn step(
+        self: &Arc<Self>,
+        guard: Option<VerificationGuard>,
+        change: impl FnOnce(&mut State<M>, Now) -> Effects<M::Reply>,
+    ) {
+        let now = self.now();
+        let mut state = self.state.lock();
+        let effects = change(&mut state, now);
+        let remaining = self.apply_effects(&mut state, effects, guard);
+        drop(state);
+        self.track_effects(remaining);
     }
 
     /// Appends records. Appends happen under the lock, in token order.
@@ -414,14 +418,10 @@ impl<M: Machine> Runtime<M> {
     /// Reports the result of an append, even after a timeout, so that the in-memory state matches
     /// the log (G-53, G-61). An unloaded state machine ignores the result.
     fn report(self: &Arc<Self>, token: AppendToken, result: Result<(), AppendError>) {
-        let now = self.now();
-        let remaining = {
-            let mut state = self.state.lock();
+        self.step(None, |state, now| {
             state.in_flight.remove(&token);
-            let effects = state.machine.on_append_result(token, result, now);
-            self.apply_effects(&mut state, effects, None)
-        };
-        self.track_effects(remaining);
+            state.machine.on_append_result(token, result, now)
+        });
     }
 
     /// Starts the task that checks for append timeouts, unless it is already running.
