@@ -227,8 +227,8 @@ async fn run_until_stopped(
 async fn become_ready<T>(broker: &Broker, node: &Node, health: &Health) -> T {
     // Group and transaction requests are rejected until the coordinators are loaded.
     health.set(Phase::Starting("loading groups and transactions"));
-    broker.groups.wait_for_load().await;
-    broker.transactions.wait_for_load().await;
+    broker.groups.shards.wait_for_load().await;
+    broker.transactions.shards.wait_for_load().await;
     health.catch_up(node, &broker.clock).await;
     std::future::pending().await
 }

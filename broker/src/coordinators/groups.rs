@@ -40,7 +40,7 @@ pub(crate) struct GroupCoordinators {
     applied: ArcSwap<Image>,
     /// The view of the newest image that a request has needed.
     cluster: ArcSwap<ClusterView>,
-    shards: Shards<GroupShard>,
+    pub(crate) shards: Shards<GroupShard>,
     share_states: Arc<ShareStates>,
 }
 
@@ -63,11 +63,6 @@ impl GroupCoordinators {
             shards: Shards::default(),
             share_states,
         }
-    }
-
-    /// Waits until each current coordinator has finished its first attempt to load.
-    pub(crate) async fn wait_for_load(&self) {
-        self.shards.wait_for_load().await;
     }
 
     /// Starts loading a partition of `__consumer_offsets` in the background after this broker
@@ -100,16 +95,6 @@ impl GroupCoordinators {
                 start,
             )
         });
-    }
-
-    /// Unloads the coordinator of a partition that this broker no longer leads.
-    pub(crate) fn on_resigned(&self, partition: &Partition) {
-        self.shards.resigned(partition.id.partition);
-    }
-
-    /// Unloads all coordinators after `__consumer_offsets` was deleted.
-    pub(crate) fn on_deleted(&self) {
-        self.shards.on_deleted();
     }
 
     /// Removes the committed offsets of deleted topics, even if they have been recreated (G-61).

@@ -7,10 +7,11 @@ use std::sync::Arc;
 
 use parking_lot::RwLock;
 use strandline_coordinator::{Machine, partition_for_key};
+use strandline_hosting::Partition;
 
 use super::runtime::Runtime;
 
-pub(super) struct Shards<M: Machine>(RwLock<Inner<M>>);
+pub(crate) struct Shards<M: Machine>(RwLock<Inner<M>>);
 
 struct Inner<M: Machine> {
     by_partition: HashMap<i32, Arc<Runtime<M>>>,
@@ -48,16 +49,16 @@ impl<M: Machine> Shards<M> {
         inner.by_partition.entry(index).or_insert_with(start);
     }
 
-    /// Unloads the coordinator of partition `index` after this broker lost its leadership.
-    pub(super) fn resigned(&self, index: i32) {
-        let shard = self.0.write().by_partition.remove(&index);
+    /// Unloads the coordinator of a partition that this broker no longer leads.
+    pub(crate) fn on_resigned(&self, partition: &Partition) {
+        let shard = self.0.write().by_partition.remove(&partition.id.partition);
         if let Some(shard) = shard {
             shard.unload();
         }
     }
 
     /// Unloads all coordinators after the topic was deleted.
-    pub(super) fn on_deleted(&self) {
+    pub(crate) fn on_deleted(&self) {
         let shards = {
             let mut inner = self.0.write();
             inner.partition_count = 0;
@@ -79,7 +80,7 @@ impl<M: Machine> Shards<M> {
     }
 
     /// Waits until each current coordinator has finished its first attempt to load.
-    pub(super) async fn wait_for_load(&self) {
+    pub(crate) async fn wait_for_load(&self) {
         for shard in self.all() {
             shard.wait_for_load().await;
         }

@@ -19,7 +19,7 @@ type Shard = Runtime<StateShard>;
 #[derive(Debug)]
 pub(crate) struct ShareCoordinators {
     context: RuntimeContext,
-    shards: Shards<StateShard>,
+    pub(crate) shards: Shards<StateShard>,
 }
 
 impl ShareCoordinators {
@@ -50,15 +50,6 @@ impl ShareCoordinators {
                     start,
                 )
             });
-    }
-
-    pub(crate) fn on_resigned(&self, partition: &Partition) {
-        self.shards.resigned(partition.id.partition);
-    }
-
-    /// Unloads all coordinators after their topic was deleted.
-    pub(crate) fn on_deleted(&self) {
-        self.shards.on_deleted();
     }
 
     /// Executes a request in the coordinator of partition `index`, if `is_current` holds under its lock.

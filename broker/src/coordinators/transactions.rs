@@ -44,7 +44,7 @@ pub(crate) struct TransactionCoordinators {
     metadata: Metadata,
     producer_ids: Arc<ProducerIds>,
     markers: Arc<MarkerWriter>,
-    shards: Shards<TransactionShard>,
+    pub(crate) shards: Shards<TransactionShard>,
     waiters: Arc<Waiters>,
     remote: RemoteAdmission,
 }
@@ -68,11 +68,6 @@ impl TransactionCoordinators {
             waiters: Arc::default(),
             remote,
         }
-    }
-
-    /// Waits until each current coordinator has finished its first attempt to load.
-    pub(crate) async fn wait_for_load(&self) {
-        self.shards.wait_for_load().await;
     }
 
     /// Starts loading a partition of `__transaction_state` in the background after this broker
@@ -111,16 +106,6 @@ impl TransactionCoordinators {
     fn value_version(&self) -> i16 {
         let image = self.metadata.image();
         i16::from(image.features().level(TRANSACTION_VERSION) >= 1)
-    }
-
-    /// Unloads the coordinator of a partition that this broker no longer leads.
-    pub(crate) fn on_resigned(&self, partition: &Partition) {
-        self.shards.resigned(partition.id.partition);
-    }
-
-    /// Unloads all coordinators after `__transaction_state` was deleted.
-    pub(crate) fn on_deleted(&self) {
-        self.shards.on_deleted();
     }
 
     /// Returns the coordinator of a transactional id if it is on this broker.
@@ -205,7 +190,7 @@ impl TransactionCoordinators {
     ) -> Result<Vec<ListedTransaction>, TransactionError> {
         let now_ms = self.context.clock.now_ms();
         let mut out = Vec::new();
-        for shard in self.all() {
+        for shard in self.shards.all() {
             match shard.read(|machine| machine.list(filter, now_ms)) {
                 Ok(transactions) => out.extend(transactions),
                 // Skip shards that this broker no longer coordinates.
@@ -220,7 +205,7 @@ impl TransactionCoordinators {
     /// Runs expired timers, for tests that advance the clock manually.
     #[cfg(test)]
     pub(crate) fn tick(&self) {
-        for shard in self.all() {
+        for shard in self.shards.all() {
             shard.call(strandline_coordinator::Machine::on_tick);
         }
     }
@@ -228,19 +213,15 @@ impl TransactionCoordinators {
     /// Returns `true` if no coordinator has pending writes or requests.
     #[cfg(test)]
     pub(crate) fn is_settled(&self) -> bool {
-        let shards = self.all();
+        let shards = self.shards.all();
         let mut shards = shards.iter();
         shards.all(|shard| shard.read(TransactionShard::is_settled))
-    }
-
-    fn all(&self) -> Vec<Arc<Shard>> {
-        self.shards.all()
     }
 
     /// Returns the number of transactional ids in each state on this broker.
     pub(crate) fn state_counts(&self) -> BTreeMap<TransactionState, usize> {
         let mut sum = BTreeMap::new();
-        for shard in self.all() {
+        for shard in self.shards.all() {
             for (state, count) in shard.read(TransactionShard::state_counts) {
                 *sum.entry(state).or_insert(0) += count;
             }
@@ -250,7 +231,7 @@ impl TransactionCoordinators {
 
     /// Returns the age of the oldest open transaction in ms, or 0 if there is none.
     pub(crate) fn longest_open_ms(&self) -> i64 {
-        let shards = self.all();
+        let shards = self.shards.all();
         let starts = shards.iter();
         let starts = starts.filter_map(|s| s.read(TransactionShard::oldest_open_start_ms));
         let now_ms = self.context.clock.now_ms();

@@ -111,10 +111,8 @@ pub(crate) async fn apply_image(
         broker.groups.on_applied(followed);
     }
     broker.followed.update(&broker.replicas);
-    if !change.deleted.is_empty() {
-        for topic in &change.deleted {
-            broker.metrics.topics.forget(topic);
-        }
+    for topic in &change.deleted {
+        broker.metrics.topics.forget(topic);
     }
     if !change.stopped.is_empty() {
         deletion::delete_remote(&broker.host(), change.stopped);
@@ -142,57 +140,49 @@ fn move_coordinators(broker: &Broker, image: &Image, change: &Applied) {
             i32::try_from(t.partitions().len()).unwrap_or(i32::MAX)
         })
     };
-    let offsets_count = count_of(CONSUMER_OFFSETS_TOPIC);
-    let transactions_count = count_of(TRANSACTION_STATE_TOPIC);
     // Handle deletions before starting coordinators, because the same image may have recreated the
     // topic.
     let is_gone = |name: &str| {
         let mut deleted = change.deleted.iter();
         deleted.any(|topic: &TopicName| topic.as_str() == name)
     };
+    let (groups, transactions) = (&broker.groups, &broker.transactions);
     if is_gone(CONSUMER_OFFSETS_TOPIC) {
-        broker.groups.on_deleted();
+        groups.shards.on_deleted();
     }
     if is_gone(TRANSACTION_STATE_TOPIC) {
-        broker.transactions.on_deleted();
+        transactions.shards.on_deleted();
     }
     let shares = &broker.share_states.local;
     if is_gone(SHARE_GROUP_STATE_TOPIC) {
-        shares.on_deleted();
+        shares.shards.on_deleted();
     }
     for partition in &change.resigned {
         match partition.id.topic.as_str() {
-            CONSUMER_OFFSETS_TOPIC => broker.groups.on_resigned(partition),
-            SHARE_GROUP_STATE_TOPIC => shares.on_resigned(partition),
-            TRANSACTION_STATE_TOPIC => broker.transactions.on_resigned(partition),
+            CONSUMER_OFFSETS_TOPIC => groups.shards.on_resigned(partition),
+            SHARE_GROUP_STATE_TOPIC => shares.shards.on_resigned(partition),
+            TRANSACTION_STATE_TOPIC => transactions.shards.on_resigned(partition),
             _ => {}
         }
     }
     // Remove the offsets of deleted topics before starting new coordinators. A new coordinator may
     // load offsets for a recreated topic with the same name, and those must be kept.
-    broker.groups.on_topics_deleted(&change.deleted);
+    groups.on_topics_deleted(&change.deleted);
     for partition in &change.reelected {
         // Another broker may have led briefly and written markers with a higher coordinator epoch.
         // Reload the transaction coordinator with the new epoch, or its markers would be fenced.
         // Group coordinators need no reload, because the local log has not changed.
         if partition.id.topic.as_str() == TRANSACTION_STATE_TOPIC {
-            broker.transactions.on_resigned(partition);
-            broker
-                .transactions
-                .on_elected(partition, transactions_count);
+            transactions.shards.on_resigned(partition);
+            transactions.on_elected(partition, count_of(TRANSACTION_STATE_TOPIC));
         }
     }
     for partition in &change.started {
-        match partition.id.topic.as_str() {
-            CONSUMER_OFFSETS_TOPIC => broker.groups.on_elected(partition, offsets_count),
-            SHARE_GROUP_STATE_TOPIC => {
-                shares.on_elected(partition, count_of(SHARE_GROUP_STATE_TOPIC))
-            }
-            TRANSACTION_STATE_TOPIC => {
-                broker
-                    .transactions
-                    .on_elected(partition, transactions_count);
-            }
+        let topic = partition.id.topic.as_str();
+        match topic {
+            CONSUMER_OFFSETS_TOPIC => groups.on_elected(partition, count_of(topic)),
+            SHARE_GROUP_STATE_TOPIC => shares.on_elected(partition, count_of(topic)),
+            TRANSACTION_STATE_TOPIC => transactions.on_elected(partition, count_of(topic)),
             _ => {}
         }
     }

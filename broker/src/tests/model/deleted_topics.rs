@@ -133,7 +133,7 @@ async fn offsets_are_readable_once_coordinators_have_loaded() {
     let mut world = world().await;
     assert!(commit(&world, &image(&world), 3).await);
     world.restart().await;
-    world.broker().groups.wait_for_load().await;
+    world.broker().groups.shards.wait_for_load().await;
     assert_eq!(committed(&world), 3);
 }
 

@@ -374,8 +374,8 @@ impl World {
 
 /// Breaks the coordinators' reference cycles, because the test process outlives the broker.
 fn unload_coordinators(broker: &Broker) {
-    broker.groups.on_deleted();
-    broker.transactions.on_deleted();
+    broker.groups.shards.on_deleted();
+    broker.transactions.shards.on_deleted();
 }
 
 impl Drop for World {
