@@ -294,14 +294,6 @@ impl GroupCoordinators {
             .collect()
     }
 
-    /// Runs expired timers, for tests that advance the clock manually.
-    #[cfg(test)]
-    pub(crate) fn tick(&self) {
-        for shard in self.shards.all() {
-            shard.call(strandline_coordinator::Machine::on_tick);
-        }
-    }
-
     /// Lists the groups that this broker coordinates (G-81).
     pub(crate) fn list(&self, filter: &ListGroupsFilter) -> Result<Vec<ListedGroup>, GroupError> {
         let mut out = Vec::new();
@@ -314,5 +306,17 @@ impl GroupCoordinators {
             }
         }
         Ok(out)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    impl super::GroupCoordinators {
+        /// Runs expired timers, for tests that advance the clock manually.
+        pub(crate) fn tick(&self) {
+            for shard in self.shards.all() {
+                shard.call(strandline_coordinator::Machine::on_tick);
+            }
+        }
     }
 }

@@ -202,22 +202,6 @@ impl TransactionCoordinators {
         Ok(out)
     }
 
-    /// Runs expired timers, for tests that advance the clock manually.
-    #[cfg(test)]
-    pub(crate) fn tick(&self) {
-        for shard in self.shards.all() {
-            shard.call(strandline_coordinator::Machine::on_tick);
-        }
-    }
-
-    /// Returns `true` if no coordinator has pending writes or requests.
-    #[cfg(test)]
-    pub(crate) fn is_settled(&self) -> bool {
-        let shards = self.shards.all();
-        let mut shards = shards.iter();
-        shards.all(|shard| shard.read(TransactionShard::is_settled))
-    }
-
     /// Returns the number of transactional ids in each state on this broker.
     pub(crate) fn state_counts(&self) -> BTreeMap<TransactionState, usize> {
         let mut sum = BTreeMap::new();
@@ -238,5 +222,24 @@ impl TransactionCoordinators {
         starts
             .min()
             .map_or(0, |oldest| now_ms.saturating_sub(oldest).max(0))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    impl super::TransactionCoordinators {
+        /// Runs expired timers, for tests that advance the clock manually.
+        pub(crate) fn tick(&self) {
+            for shard in self.shards.all() {
+                shard.call(strandline_coordinator::Machine::on_tick);
+            }
+        }
+
+        /// Returns `true` if no coordinator has pending writes or requests.
+        pub(crate) fn is_settled(&self) -> bool {
+            let shards = self.shards.all();
+            let mut shards = shards.iter();
+            shards.all(|shard| shard.read(super::TransactionShard::is_settled))
+        }
     }
 }
