@@ -26,12 +26,7 @@ pub(crate) async fn handle(
     let timeout = millis_or_zero(request.timeout_ms);
     let controller = &context.broker.controller;
     let submit = |topics| controller.create_partitions(topics, request.validate_only, timeout);
-    let outcome = within_quota(context, topics, submit).await;
-    let results = match outcome {
-        Ok(results) => results,
-        Err(e) => request.topics.iter().map(|_| Err(e.clone())).collect(),
-    };
-    let mut results = results.into_iter();
+    let mut results = within_quota(context, topics, submit).await.into_iter();
     let results = requested.into_iter().map(|(topic, is_allowed)| {
         let out = CreatePartitionsTopicResult::default().with_name(topic.name.clone());
         if !is_allowed {

@@ -44,10 +44,7 @@ pub(crate) async fn handle(
     let timeout = millis_or_zero(request.timeout_ms);
     let topics = unique.iter().map(|t| new_topic(t)).collect();
     let submit = |topics| broker.controller.create_topics(command(topics), timeout);
-    let results = match within_quota(context, topics, submit).await {
-        Ok(results) => results,
-        Err(e) => unique.iter().map(|_| Err(e.clone())).collect(),
-    };
+    let results = within_quota(context, topics, submit).await;
     for created in results.iter().flatten().filter(|_| !request.validate_only) {
         lines::topic_created(
             created,

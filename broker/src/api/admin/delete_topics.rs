@@ -55,14 +55,7 @@ pub(crate) async fn handle(
         .collect();
     let timeout = millis_or_zero(request.timeout_ms);
     let submit = |targets| context.broker.controller.delete_topics(targets, timeout);
-    let mut results = match within_quota(context, targets.clone(), submit).await {
-        Ok(results) => results.into_iter(),
-        Err(e) => targets
-            .iter()
-            .map(|_| Err(e.clone()))
-            .collect::<Vec<_>>()
-            .into_iter(),
-    };
+    let mut results = within_quota(context, targets, submit).await.into_iter();
     let responses = requested.into_iter().map(|a| {
         let result = match &a.target {
             Ok(_) => results

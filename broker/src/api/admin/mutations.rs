@@ -20,14 +20,16 @@ pub(crate) async fn within_quota<T: Mutation, R, F: Future<Output = PerTopic<R>>
     context: &RequestContext,
     changes: Vec<T>,
     submit: impl FnOnce(Vec<T>) -> F,
-) -> PerTopic<R> {
+) -> Vec<Result<R, RequestError>> {
     // All changes were denied. A client that disconnects during a wait would leave unknown results
     // in the audit log.
     if changes.is_empty() {
-        return Ok(Vec::new());
+        return Vec::new();
     }
     let Some(meter) = &context.meter else {
-        return submit(changes).await;
+        let count = changes.len();
+        let fail_all = |error: RequestError| (0..count).map(|_| Err(error.clone())).collect();
+        return submit(changes).await.unwrap_or_else(fail_all);
     };
     let (image, default) = (
         context.broker.metadata.image(),
@@ -64,7 +66,7 @@ pub(crate) async fn within_quota<T: Mutation, R, F: Future<Output = PerTopic<R>>
         applied.filter(|(_, result)| matches!(result, Ok(_) | Err(RequestError::Timeout)));
     let partitions = applied.map(|(cost, _)| cost).sum();
     meter.mutated(partitions, !is_strict || admitted.contains(&false));
-    Ok(results)
+    results
 }
 
 /// Charges a topic that a Metadata request has created. Such a request is only throttled.
