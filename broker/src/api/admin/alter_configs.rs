@@ -47,17 +47,14 @@ pub(crate) async fn handle_legacy(
         )))
     });
     let outcomes = alter(context, changes.collect(), request.validate_only).await;
-    let responses = request
-        .resources
-        .iter()
-        .zip(outcomes)
-        .map(|(r, (code, message))| {
-            AlterConfigsResourceResponse::default()
-                .with_error_code(code.code())
-                .with_error_message(message.and_then(|why| explain(r.resource_type, code, why)))
-                .with_resource_type(r.resource_type)
-                .with_resource_name(r.resource_name.clone())
-        });
+    let responses = request.resources.iter().zip(outcomes).map(|(r, outcome)| {
+        let (code, message) = explain(r.resource_type, outcome);
+        AlterConfigsResourceResponse::default()
+            .with_error_code(code.code())
+            .with_error_message(message)
+            .with_resource_type(r.resource_type)
+            .with_resource_name(r.resource_name.clone())
+    });
     AlterConfigsResponse::default().with_responses(responses.collect())
 }
 
@@ -91,25 +88,23 @@ pub(crate) async fn handle_incremental(
         Ok(Some((resource, ConfigAlteration::Incremental(changes?))))
     });
     let outcomes = alter(context, changes.collect(), request.validate_only).await;
-    let responses = request
-        .resources
-        .iter()
-        .zip(outcomes)
-        .map(|(r, (code, message))| {
-            IncrementalResourceResponse::default()
-                .with_error_code(code.code())
-                .with_error_message(message.and_then(|why| explain(r.resource_type, code, why)))
-                .with_resource_type(r.resource_type)
-                .with_resource_name(r.resource_name.clone())
-        });
+    let responses = request.resources.iter().zip(outcomes).map(|(r, outcome)| {
+        let (code, message) = explain(r.resource_type, outcome);
+        IncrementalResourceResponse::default()
+            .with_error_code(code.code())
+            .with_error_message(message)
+            .with_resource_type(r.resource_type)
+            .with_resource_name(r.resource_name.clone())
+    });
     IncrementalAlterConfigsResponse::default().with_responses(responses.collect())
 }
 
-/// Kafka explains a denial on the cluster only for client metrics.
-fn explain(kind: i8, code: ErrorCode, why: String) -> Option<StrBytes> {
-    match ConfigResourceType::from_id(kind) {
-        Some(ConfigResourceType::ClientMetrics) => some_text(why),
-        _ => message_of(code, &why),
+/// Returns the code and the message. Kafka explains a denial on the cluster only for client metrics.
+fn explain(kind: i8, outcome: Result<(), Failure>) -> (ErrorCode, Option<StrBytes>) {
+    match (outcome, ConfigResourceType::from_id(kind)) {
+        (Ok(()), _) => (ErrorCode::None, None),
+        (Err((code, why)), Some(ConfigResourceType::ClientMetrics)) => (code, some_text(why)),
+        (Err((code, why)), _) => (code, message_of(code, &why)),
     }
 }
 
@@ -239,7 +234,7 @@ async fn alter(
     context: &RequestContext,
     changes: Vec<Change>,
     validate_only: bool,
-) -> Vec<(ErrorCode, Option<String>)> {
+) -> Vec<Result<(), Failure>> {
     let mut validated = Vec::with_capacity(changes.len());
     for change in changes {
         validated.push(validate_locally(context, change).await);
@@ -268,29 +263,14 @@ async fn alter(
             lines::settings_changed(change, (&before, &after), &principal);
         }
     }
-    let mut results = match altered {
-        Ok(results) => results.into_iter(),
-        Err(e) => resources
-            .iter()
-            .map(|_| Err(e.clone()))
-            .collect::<Vec<_>>()
-            .into_iter(),
+    let mut decided = altered.map(Vec::into_iter);
+    let mut next = || match &mut decided {
+        Ok(each) => each.next().unwrap_or(Err(RequestError::NotController)),
+        Err(error) => Err(error.clone()),
     };
-    let to_outcome = |result: Result<(), Failure>| match result {
-        Ok(()) => (ErrorCode::None, None),
-        Err((code, message)) => (code, Some(message)),
+    let outcome = |change: Change| match change? {
+        Some(_) => next().map_err(|e| failure(&e)),
+        None => Ok(()),
     };
-    changes
-        .into_iter()
-        .map(|change| match change {
-            Ok(None) => to_outcome(Ok(())),
-            Ok(Some(_)) => to_outcome(
-                results
-                    .next()
-                    .unwrap_or(Err(RequestError::NotController))
-                    .map_err(|e| failure(&e)),
-            ),
-            Err(e) => to_outcome(Err(e)),
-        })
-        .collect()
+    changes.into_iter().map(outcome).collect()
 }
