@@ -4,7 +4,8 @@ use strandline_types::BrokerId;
 use strandline_wire::ErrorCode;
 use strandline_wire::messages::{RemoveRaftVoterRequest, RemoveRaftVoterResponse};
 
-use crate::api::context::{RequestContext, some_text};
+use crate::api::context::RequestContext;
+use crate::api::refusals::Refusal;
 use crate::error_codes;
 
 pub(crate) async fn handle(
@@ -13,15 +14,14 @@ pub(crate) async fn handle(
 ) -> RemoveRaftVoterResponse {
     let broker = &context.broker;
     let is_other = |id: &strandline_wire::StrBytes| id.as_str() != broker.cluster_id;
+    let refuse = |code, why: &str| request.refusal(context.version(), code, why);
     if request.cluster_id.as_ref().is_some_and(is_other) {
-        return RemoveRaftVoterResponse::default()
-            .with_error_code(ErrorCode::InconsistentClusterId.code())
-            .with_error_message(some_text(format!("this is cluster {}", broker.cluster_id)));
+        let why = format!("this is cluster {}", broker.cluster_id);
+        return refuse(ErrorCode::InconsistentClusterId, &why);
     }
     if request.voter_id < 0 || request.voter_directory_id.is_nil() {
-        return RemoveRaftVoterResponse::default()
-            .with_error_code(ErrorCode::InvalidRequest.code())
-            .with_error_message(some_text("the request needs a node id and a directory id"));
+        let why = "the request needs a node id and a directory id";
+        return refuse(ErrorCode::InvalidRequest, why);
     }
     let (raft_id, _) = request.voter_directory_id.as_u64_pair();
     let removed = broker
@@ -29,8 +29,6 @@ pub(crate) async fn handle(
         .remove_voter(BrokerId(request.voter_id), raft_id);
     match removed.await {
         Ok(()) => RemoveRaftVoterResponse::default(),
-        Err(error) => RemoveRaftVoterResponse::default()
-            .with_error_code(error_codes::for_metadata(&error).code())
-            .with_error_message(some_text(error.to_string())),
+        Err(error) => refuse(error_codes::for_metadata(&error), &error.to_string()),
     }
 }

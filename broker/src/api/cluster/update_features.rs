@@ -6,6 +6,7 @@ use strandline_wire::messages::update_features_response::UpdatableFeatureResult;
 use strandline_wire::messages::{UpdateFeaturesRequest, UpdateFeaturesResponse};
 
 use crate::api::context::{RequestContext, some_text};
+use crate::api::refusals::Refusal;
 use crate::error_codes;
 
 pub(crate) async fn handle(
@@ -18,29 +19,21 @@ pub(crate) async fn handle(
         allow_downgrade: update.allow_downgrade || matches!(update.upgrade_type, 2 | 3),
     });
     let metadata = &context.broker.metadata;
-    let response = UpdateFeaturesResponse::default().with_error_message(None);
+    let refuse = |code, why: String| request.refusal(context.version(), code, &why);
     let mut types = request.feature_updates.iter().map(|it| it.upgrade_type);
     if let Some(unknown) = types.find(|it| !(1..=3).contains(it)) {
-        return response
-            .with_error_code(ErrorCode::InvalidUpdateVersion.code())
-            .with_error_message(some_text(format!("upgrade type {unknown} is unknown")));
+        let why = format!("upgrade type {unknown} is unknown");
+        return refuse(ErrorCode::InvalidUpdateVersion, why);
     }
-    match metadata
-        .update_features(updates.collect(), request.validate_only)
-        .await
-    {
-        Ok(()) => {
-            // Kafka sends the name of the code 0.
-            let result = UpdatableFeatureResult::default().with_error_message(some_text("NONE"));
-            let updates = request.feature_updates.into_iter();
-            response.with_results(
-                updates
-                    .map(|it| result.clone().with_feature(it.feature))
-                    .collect(),
-            )
-        }
-        Err(error) => response
-            .with_error_code(error_codes::for_metadata(&error).code())
-            .with_error_message(some_text(error.to_string())),
+    let updated = metadata.update_features(updates.collect(), request.validate_only);
+    if let Err(error) = updated.await {
+        return refuse(error_codes::for_metadata(&error), error.to_string());
     }
+    // Kafka sends the name of the code 0.
+    let result = UpdatableFeatureResult::default().with_error_message(some_text("NONE"));
+    let updates = request.feature_updates.iter();
+    let results = updates.map(|it| result.clone().with_feature(it.feature.clone()));
+    UpdateFeaturesResponse::default()
+        .with_error_message(None)
+        .with_results(results.collect())
 }
