@@ -41,17 +41,15 @@ pub(crate) async fn topics(
     let mut out = Vec::with_capacity(names.len());
     let mut first_failure = None;
     for name in names {
-        let created = if !broker.config.auto_create_topics_enable() {
+        // The first share group creates its coordinators' topic.
+        let is_reserved = name.is_internal() && !is_coordinator_topic(name);
+        if is_reserved || !broker.config.auto_create_topics_enable() {
             out.push(AutoCreation::NotCreated);
             continue;
-        } else if is_coordinator_topic(name) {
-            create_internal(broker, name).await
-        } else if name.is_internal() {
-            // The first share group creates its coordinators' topic.
-            out.push(AutoCreation::NotCreated);
-            continue;
-        } else {
-            create_plain(broker, name, principal).await
+        }
+        let created = match is_coordinator_topic(name) {
+            true => create_internal(broker, name).await,
+            false => create_plain(broker, name, principal).await,
         };
         out.push(match created {
             Ok(()) | Err(RequestError::Timeout) => AutoCreation::InProgress,
@@ -105,11 +103,6 @@ fn brokers_to_wait_for(broker: &Broker) -> usize {
 
 fn is_coordinator_topic(name: &str) -> bool {
     matches!(name, CONSUMER_OFFSETS_TOPIC | TRANSACTION_STATE_TOPIC)
-}
-
-/// Creates `__consumer_offsets` with its own settings, unless it exists.
-pub(crate) async fn create_consumer_offsets(broker: &Broker) -> Result<(), RequestError> {
-    create_internal(broker, CONSUMER_OFFSETS_TOPIC).await
 }
 
 /// Creates an internal topic with its own settings, unless it exists.

@@ -1,7 +1,6 @@
 //! Validates, describes and applies the dynamic settings stored in the metadata.
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::sync::Arc;
 
 use strandline_config::{
@@ -22,16 +21,11 @@ use crate::broker::Broker;
 
 /// Validates settings for the controller (D-4, D-43, D-44). A broker also uses it to check changes
 /// to its own settings before it sends them to the controller.
+#[derive(Debug)]
 pub(crate) struct Validator {
     config: Arc<LiveConfig>,
     /// Only the controller's validator has one, to time the undo windows.
     clock: Option<Clock>,
-}
-
-impl fmt::Debug for Validator {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Validator")
-    }
 }
 
 impl Validator {
@@ -262,19 +256,6 @@ pub(crate) fn describe_named(
     };
     let overrides = broker.metadata.image().configs().get(resource).cloned();
     describe(&overrides.unwrap_or_default(), &broker.config.get(), keys)
-}
-
-/// Describes this broker's settings.
-pub(crate) fn describe_broker(broker: &Broker, keys: Option<&[String]>) -> Vec<ConfigEntry> {
-    strandline_config::describe_broker(&broker.config.get(), keys)
-}
-
-/// Describes the dynamic settings that all brokers share (D-31).
-pub(crate) fn describe_default_broker(
-    broker: &Broker,
-    keys: Option<&[String]>,
-) -> Vec<ConfigEntry> {
-    strandline_config::describe_broker_defaults(&broker.config.get(), keys)
 }
 
 /// Applies the dynamic settings that `image` holds for a broker. Returns `false` if nothing

@@ -43,7 +43,6 @@ use crate::server::housekeeping;
 use crate::server::logs::open_logs;
 use crate::server::metadata::open_metadata;
 use crate::server::registration::{Run, begin_run};
-use crate::server::sasl::scram_users;
 use crate::server::security::{NodeSecurity, open_security};
 use crate::server::tier::open_tier;
 use crate::share::queues::Queues;
@@ -274,7 +273,7 @@ fn network(
 ) -> Arc<Network> {
     let security = Security {
         tls: Arc::clone(&security.tls),
-        scram: scram_users(served),
+        scram: Arc::new(served.clone()),
         sasl_metrics: security.sasl_metrics.clone(),
         audit: security.authorization.audit.clone(),
     };

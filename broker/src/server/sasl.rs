@@ -1,6 +1,5 @@
 //! Checks the SASL settings and provides the SCRAM credentials.
 
-use std::fmt;
 use std::sync::Arc;
 
 use strandline_config::BrokerConfig;
@@ -32,26 +31,13 @@ pub(super) fn check_sasl(config: &BrokerConfig, metrics: &SaslMetrics) -> Result
     Ok(())
 }
 
-/// Returns the SCRAM credentials in the metadata.
-pub(super) fn scram_users(metadata: &Served) -> Arc<dyn ScramUsers> {
-    Arc::new(StoredUsers(metadata.clone()))
-}
-
 pub(super) fn unusable(listener: &str) -> impl FnOnce(SaslError) -> ServerError {
     let listener = listener.to_owned();
     |source| ServerError::Sasl { listener, source }
 }
 
-struct StoredUsers(Served);
-
-impl ScramUsers for StoredUsers {
+impl ScramUsers for Served {
     fn credential(&self, user: &str, mechanism: ScramMechanism) -> Option<ScramCredential> {
-        self.0.image().scram().get(user, mechanism).cloned()
-    }
-}
-
-impl fmt::Debug for StoredUsers {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("StoredUsers").finish_non_exhaustive()
+        self.image().scram().get(user, mechanism).cloned()
     }
 }

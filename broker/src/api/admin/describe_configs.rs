@@ -1,6 +1,6 @@
 //! DescribeConfigs (32). Rules: D-30 … D-37.
 
-use strandline_config::ConfigEntry;
+use strandline_config::{ConfigEntry, describe_broker, describe_broker_defaults};
 use strandline_metadata::{ConfigResource, ConfigResourceType};
 use strandline_types::AclOperation::DescribeConfigs;
 use strandline_types::TopicName;
@@ -96,11 +96,12 @@ fn entries(
             Ok(configs::describe_topic(broker, name, &overrides, keys))
         }
         Some(ConfigResourceType::Broker) if name.is_empty() => {
-            Ok(configs::describe_default_broker(broker, keys))
+            // D-31: the dynamic settings that all brokers share.
+            Ok(describe_broker_defaults(&broker.config.get(), keys))
         }
         Some(ConfigResourceType::Broker) => {
             context.require_this_broker(name)?;
-            Ok(configs::describe_broker(broker, keys))
+            Ok(describe_broker(&broker.config.get(), keys))
         }
         Some(_) if name.is_empty() => Err((
             ErrorCode::InvalidRequest,

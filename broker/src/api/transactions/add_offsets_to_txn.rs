@@ -49,7 +49,7 @@ pub(crate) async fn offsets_partition(
 ) -> Result<TopicPartition, ErrorCode> {
     let broker = &context.broker;
     if broker.groups.partition_of(group_id).is_none() {
-        auto_create::create_consumer_offsets(broker)
+        auto_create::create_internal(broker, CONSUMER_OFFSETS_TOPIC)
             .await
             .map_err(|_| ErrorCode::CoordinatorNotAvailable)?;
     }
