@@ -4,6 +4,8 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use prometheus_client::metrics::family::Family;
+use prometheus_client::metrics::gauge::Gauge;
 use strandline_hosting::Partition;
 
 use crate::broker::Broker;
@@ -13,8 +15,8 @@ use crate::observability::metrics::{StateLabel, TopicLabel};
 /// find-hanging`.
 const LATE_SLACK_MS: i64 = 5 * 60 * 1000;
 
-pub(crate) fn signed(n: u64) -> i64 {
-    i64::try_from(n).unwrap_or(i64::MAX)
+pub(crate) fn signed(n: impl TryInto<i64>) -> i64 {
+    n.try_into().unwrap_or(i64::MAX)
 }
 
 /// Updates all gauges and removes those of deleted topics.
@@ -27,30 +29,16 @@ pub(crate) fn refresh(broker: &Broker) {
         let topic = partition.id.topic.to_string();
         *log_bytes.entry(topic).or_default() += partition.log.size_in_bytes();
     }
-    sizes.log_bytes.clear();
-    for (topic, bytes) in log_bytes {
-        sizes
-            .log_bytes
-            .get_or_create(&TopicLabel { topic })
-            .set(signed(bytes));
-    }
+    set_by_topic(&sizes.log_bytes, log_bytes);
     broker.cleaner.refresh();
-    sizes
-        .offline_log_dirs
-        .set(signed(broker.log_dirs.offline_count() as u64));
-    sizes
-        .full_log_dirs
-        .set(signed(broker.log_dirs.full_count() as u64));
-    let strays = broker.log_dirs.strays();
+    let (dirs, strays) = (&broker.log_dirs, broker.log_dirs.strays());
+    sizes.offline_log_dirs.set(signed(dirs.offline_count()));
+    sizes.full_log_dirs.set(signed(dirs.full_count()));
     sizes.stray_folders.set(signed(strays.folders));
     sizes.stray_bytes.set(signed(strays.bytes));
-    sizes
-        .tail_bytes
-        .set(signed(broker.tail.used_bytes() as u64));
+    sizes.tail_bytes.set(signed(broker.tail.used_bytes()));
     refresh_transactions(broker, &partitions, now_ms);
-    sizes
-        .fetch_sessions
-        .set(signed(broker.sessions.len() as u64));
+    sizes.fetch_sessions.set(signed(broker.sessions.len()));
     broker.network.refresh_metrics();
 }
 
@@ -62,7 +50,7 @@ fn refresh_transactions(broker: &Broker, partitions: &[Arc<Partition>], now_ms: 
         gauges
             .ids
             .get_or_create(&StateLabel { state })
-            .set(signed(count as u64));
+            .set(signed(count));
     }
     gauges
         .longest_seconds
@@ -70,7 +58,7 @@ fn refresh_transactions(broker: &Broker, partitions: &[Arc<Partition>], now_ms: 
     let max_ms = i64::from(broker.config.get().settings.transaction_max_timeout_ms);
     let late_before = now_ms.saturating_sub(max_ms + LATE_SLACK_MS);
     let mut open: HashMap<String, u64> = HashMap::new();
-    let mut late = 0;
+    let mut late = 0_u64;
     for partition in partitions {
         let transactions = partition.log.open_transactions();
         if transactions.count > 0 {
@@ -78,14 +66,15 @@ fn refresh_transactions(broker: &Broker, partitions: &[Arc<Partition>], now_ms: 
             late += u64::from(transactions.oldest_append_ms < late_before);
         }
     }
-    gauges.open.clear();
-    for (topic, count) in open {
-        gauges
-            .open
-            .get_or_create(&TopicLabel { topic })
-            .set(signed(count));
-    }
+    set_by_topic(&gauges.open, open);
     gauges.late_partitions.set(signed(late));
     let without_marker = broker.markers.late.partitions();
-    gauges.without_marker.set(signed(without_marker as u64));
+    gauges.without_marker.set(signed(without_marker));
+}
+
+fn set_by_topic(gauges: &Family<TopicLabel, Gauge>, values: HashMap<String, u64>) {
+    gauges.clear();
+    for (topic, n) in values {
+        gauges.get_or_create(&TopicLabel { topic }).set(signed(n));
+    }
 }
