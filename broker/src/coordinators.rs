@@ -10,6 +10,7 @@ mod transactions;
 
 pub(crate) use groups::GroupCoordinators;
 pub(crate) use runtime::RuntimeContext;
+pub(crate) use shards::coordinator_of;
 pub(crate) use shares::ShareCoordinators;
 pub(crate) use transactions::{
     LEADER_EPOCH_TAG, MarkerError, MarkerWriter, RAISES_EPOCH_TAG, RemoteAdmission, RemoteMarkers,

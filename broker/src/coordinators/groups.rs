@@ -23,7 +23,7 @@ use strandline_types::{BrokerId, CONSUMER_OFFSETS_TOPIC, LeaderEpoch, TopicId, T
 use crate::cluster::served::Served;
 use crate::coordinators::groups::cluster::ClusterView;
 use crate::coordinators::runtime::{Runtime, RuntimeContext};
-use crate::coordinators::shards::Shards;
+use crate::coordinators::shards::{Shards, coordinator_of};
 use crate::share::states::ShareStates;
 
 type Shard = Runtime<GroupShard>;
@@ -155,11 +155,9 @@ impl GroupCoordinators {
     /// broker again.
     fn missing_shard_error(&self, group_id: &str) -> GroupError {
         let image = self.metadata.image();
-        let topic = image.topics().by_name(CONSUMER_OFFSETS_TOPIC);
-        let index = self.partition_of(group_id);
-        let partition = index.and_then(|index| topic?.partition(index));
+        let coordinator = coordinator_of(&image, CONSUMER_OFFSETS_TOPIC, group_id);
         let is_lagging = self.applied.load().offset() < image.offset();
-        if is_lagging && partition.is_some_and(|partition| partition.leader == Some(self.node_id)) {
+        if is_lagging && coordinator == Some(self.node_id) {
             GroupError::CoordinatorLoadInProgress
         } else {
             GroupError::NotCoordinator

@@ -8,8 +8,17 @@ use std::sync::Arc;
 use parking_lot::RwLock;
 use strandline_coordinator::{Machine, partition_for_key};
 use strandline_hosting::Partition;
+use strandline_metadata::Image;
+use strandline_types::BrokerId;
 
 use super::runtime::Runtime;
+
+/// Returns the broker that coordinates a group id or a transactional id in an internal topic.
+pub(crate) fn coordinator_of(image: &Image, topic: &str, key: &str) -> Option<BrokerId> {
+    let topic = image.topics().by_name(topic)?;
+    let count = i32::try_from(topic.partitions().len()).ok()?;
+    topic.partition(partition_for_key(key, count))?.leader
+}
 
 pub(crate) struct Shards<M: Machine>(RwLock<Inner<M>>);
 

@@ -7,7 +7,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
-use strandline_coordinator::partition_for_key;
 use strandline_env::Shutdown;
 use strandline_group_coordinator::GroupError;
 use strandline_metadata::Image;
@@ -17,6 +16,7 @@ use strandline_wire::{ErrorCode, StrBytes};
 
 use crate::broker::Broker;
 use crate::cluster::peers::{Peers, SENDER_TAG};
+use crate::coordinators::coordinator_of;
 
 /// The pause between two rounds.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -49,14 +49,9 @@ async fn track(broker: &Broker) {
 
 /// Omits the groups that have no coordinator.
 fn by_coordinator(image: &Image, groups: Vec<String>) -> BTreeMap<BrokerId, Vec<String>> {
-    let coordinator = |group: &str| {
-        let topic = image.topics().by_name(CONSUMER_OFFSETS_TOPIC)?;
-        let count = i32::try_from(topic.partitions().len()).ok()?;
-        topic.partition(partition_for_key(group, count))?.leader
-    };
     let mut found: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for group in groups {
-        if let Some(id) = coordinator(&group) {
+        if let Some(id) = coordinator_of(image, CONSUMER_OFFSETS_TOPIC, &group) {
             found.entry(id).or_default().push(group);
         }
     }

@@ -5,14 +5,13 @@
 use std::time::Duration;
 
 use futures::future::join_all;
-use strandline_coordinator::partition_for_key;
 use strandline_env::Clock;
 use strandline_metadata::Metadata;
 use strandline_share::{ShareKey, StateError, StateReply, StateRequest, StateSummary};
 use strandline_types::{BrokerId, CONSUMER_OFFSETS_TOPIC, SHARE_GROUP_STATE_TOPIC};
 
 use crate::cluster::peers::{Bundles, Peers, RequestOrder, Sender};
-use crate::coordinators::ShareCoordinators;
+use crate::coordinators::{ShareCoordinators, coordinator_of};
 
 strandline_node::calls! {
     /// Executes requests on their coordinators, and returns the replies in order.
@@ -101,10 +100,11 @@ impl ShareStates {
         );
         let is_current = |key: &ShareKey| {
             let coordinator = || {
-                self.route(CONSUMER_OFFSETS_TOPIC, |count| {
-                    partition_for_key(&key.group_id, count)
-                })?
-                .1
+                coordinator_of(
+                    &self.metadata.image(),
+                    CONSUMER_OFFSETS_TOPIC,
+                    &key.group_id,
+                )
             };
             sender.is_none_or(|it| self.order.run(it, || ()).is_some())
                 && (!is_order
@@ -114,7 +114,7 @@ impl ShareStates {
     }
 
     async fn attempt(&self, key: ShareKey, request: StateRequest) -> StateReply {
-        match self.route(SHARE_GROUP_STATE_TOPIC, |count| key.state_partition(count)) {
+        match self.route(&key) {
             Some((index, Some(leader))) if leader == self.node_id => {
                 self.execute(None, (index, key, request)).await
             }
@@ -134,10 +134,10 @@ impl ShareStates {
     }
 
     /// Returns the coordinator's partition and its leader, if the topic exists.
-    fn route(&self, topic: &str, choose: impl Fn(i32) -> i32) -> Option<(i32, Option<BrokerId>)> {
+    fn route(&self, key: &ShareKey) -> Option<(i32, Option<BrokerId>)> {
         let image = self.metadata.image();
-        let topic = image.topics().by_name(topic)?;
-        let index = choose(i32::try_from(topic.partitions().len()).ok()?);
+        let topic = image.topics().by_name(SHARE_GROUP_STATE_TOPIC)?;
+        let index = key.state_partition(i32::try_from(topic.partitions().len()).ok()?);
         Some((index, topic.partition(index)?.leader))
     }
 

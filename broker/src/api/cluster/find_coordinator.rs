@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use strandline_coordinator::partition_for_key;
 use strandline_metadata::Image;
 use strandline_types::AclOperation::Describe;
 use strandline_types::{CONSUMER_OFFSETS_TOPIC, Resource, TRANSACTION_STATE_TOPIC};
@@ -15,6 +14,7 @@ use crate::api::context::{RequestContext, text};
 use crate::api::once::once;
 use crate::api::security::access::DENIED;
 use crate::cluster::auto_create;
+use crate::coordinators::coordinator_of;
 
 const KEY_TYPE_GROUP: i8 = 0;
 const KEY_TYPE_TRANSACTION: i8 = 1;
@@ -126,9 +126,7 @@ impl Coordinators {
             Self::Topic { image, name } => (image, *name),
             Self::None { code, why } => return reject(key, *code, why.clone()),
         };
-        let endpoint = image.topics().by_name(name).and_then(|topic| {
-            let count = i32::try_from(topic.partitions().len()).unwrap_or(i32::MAX);
-            let leader = topic.partition(partition_for_key(&key, count))?.leader?;
+        let endpoint = coordinator_of(image, name, &key).and_then(|leader| {
             let broker = image.cluster().broker(leader)?;
             Some((broker.id, context.endpoint(broker)?))
         });

@@ -11,7 +11,7 @@
 
 use std::time::Duration;
 
-use strandline_coordinator::{Producer, partition_for_key};
+use strandline_coordinator::Producer;
 use strandline_env::Clock;
 use strandline_metadata::Metadata;
 use strandline_transaction_coordinator::{AddPartitionsRequest, TransactionError};
@@ -25,6 +25,7 @@ use strandline_wire::messages::{
 use strandline_wire::{ErrorCode, StrBytes};
 
 use crate::cluster::peers::{Bundles, Peers, SENDER_TAG};
+use crate::coordinators::shards::coordinator_of;
 use crate::coordinators::transactions::retry::RetryPolicy;
 
 /// The first version with TRANSACTION_ABORTABLE.
@@ -74,10 +75,8 @@ impl RemoteAdmission {
     /// Returns the coordinator of a transactional id if it is another broker.
     pub(super) fn coordinator(&self, transactional_id: &str) -> Option<BrokerId> {
         let image = self.metadata.image();
-        let topic = image.topics().by_name(TRANSACTION_STATE_TOPIC)?;
-        let count = i32::try_from(topic.partitions().len()).ok()?;
-        let partition = topic.partition(partition_for_key(transactional_id, count))?;
-        partition.leader.filter(|leader| *leader != self.node_id)
+        coordinator_of(&image, TRANSACTION_STATE_TOPIC, transactional_id)
+            .filter(|leader| *leader != self.node_id)
     }
 
     /// Sends one query to a coordinator, without retries.
