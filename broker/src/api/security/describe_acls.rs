@@ -5,7 +5,8 @@ use strandline_wire::ErrorCode;
 use strandline_wire::messages::describe_acls_response::{AclDescription, DescribeAclsResource};
 use strandline_wire::messages::{DescribeAclsRequest, DescribeAclsResponse};
 
-use crate::api::context::{RequestContext, some_text, text};
+use crate::api::context::{RequestContext, text};
+use crate::api::refusals::Refusal;
 use crate::api::security::acl_filter::{self, NO_AUTHORIZER};
 
 pub(crate) async fn handle(
@@ -13,7 +14,11 @@ pub(crate) async fn handle(
     request: DescribeAclsRequest,
 ) -> DescribeAclsResponse {
     if context.authorizer().is_none() {
-        return failed(ErrorCode::SecurityDisabled, NO_AUTHORIZER);
+        return request.refusal(
+            context.version(),
+            ErrorCode::SecurityDisabled,
+            NO_AUTHORIZER,
+        );
     }
     let Some(filter) = acl_filter::parse(&acl_filter::of_description(request)) else {
         // No ACL has an unknown id.
@@ -36,10 +41,4 @@ pub(crate) async fn handle(
             .with_acls(entries.collect())
     });
     DescribeAclsResponse::default().with_resources(resources.collect())
-}
-
-fn failed(code: ErrorCode, message: &str) -> DescribeAclsResponse {
-    DescribeAclsResponse::default()
-        .with_error_code(code.code())
-        .with_error_message(some_text(message))
 }
