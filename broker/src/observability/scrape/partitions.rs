@@ -139,7 +139,7 @@ fn write_halts(page: &mut Page, broker: &Broker, led: &[Labelled]) {
         (Kind::Export.name(), count(Kind::Export) + refused),
         ("restore", restore_task::halted(&broker.host())),
     ];
-    let halted = halted.map(|(work, count)| (Labels::of("work", &work), count));
+    let halted = halted.map(|(work, count)| (Labels::of("work", work), count));
     page.gauges(
         &["strandline_halted_partitions"],
         "Partitions whose work has stopped, because it would have broken an invariant",
