@@ -72,7 +72,9 @@ pub(super) fn serve<'a, C: Operation>(
             Err(refusal) => Err(refusal),
         };
         record.code = match &result {
-            Ok(reply) if record.change.is_some() && C::is_rejected(reply) => ErrorCode::InvalidRequest,
+            Ok(reply) if record.change.is_some() && C::is_rejected(reply) => {
+                ErrorCode::InvalidRequest
+            }
             Ok(_) => ErrorCode::None,
             Err(refusal) => refusal.code(),
         };
