@@ -7,7 +7,7 @@ import wire
 from client_commands import Commands
 from operated import eventually, numbered, succeeded
 
-# The session of a frozen broker, the client's patience and a busy machine fit in this. A request's timeout does not.
+# The session of a frozen broker, the client's probes and a busy machine fit in this. A request's timeout does not.
 SOON_S = 25
 
 
