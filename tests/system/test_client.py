@@ -1,11 +1,14 @@
 """The commands and the import outlast frozen brokers, and follow changed metadata."""
 
 import os
+import socket
 import time
+
+import pytest
 
 import wire
 from client_commands import Commands
-from operated import eventually, numbered, succeeded
+from operated import LIMIT_S, eventually, numbered, succeeded
 
 # The session of a frozen broker, the client's probes and a busy machine fit in this. A request's timeout does not.
 SOON_S = 25
@@ -21,6 +24,22 @@ def test_a_cut_outlasts_a_frozen_exporter_that_is_the_first_bootstrap_server(ope
     for line in ("undelete", "restore --dry-run", "balance --plan", "import status"):
         commands.run(line)
     assert time.monotonic() - began < SOON_S
+    site.kill(1)
+
+
+@pytest.mark.parametrize("asked", [1, 2], ids=["directly", "forwarded"])
+def test_a_long_call_outlasts_an_exporter_that_freezes_during_it(operate, asked):
+    site = operate(3).start()
+    site.cluster.await_voters()
+    commands = Commands(site.nodes[asked].bootstrap)
+    with socket.create_server(("127.0.0.1", 0)) as source:
+        source.settimeout(LIMIT_S)
+        with commands.start(f"import plan --topics orders --from 127.0.0.1:{source.getsockname()[1]}") as plan:
+            # The exporter is executing the call once it connects to the silent source.
+            with source.accept()[0]:
+                site.nodes[1].freeze()
+            source.close()
+            assert b"the source is unreachable" in b"".join(plan.communicate(timeout=SOON_S))
     site.kill(1)
 
 

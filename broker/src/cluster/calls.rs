@@ -45,8 +45,7 @@ impl Broker {
         join_all(ids.into_iter().map(ask)).await
     }
 
-    /// Calls the broker that takes the cuts. The timeout may be long, so the call also ends if the
-    /// controller fences that broker.
+    /// Calls the broker that takes the cuts.
     pub(crate) async fn ask_exporter<C: Local>(
         &self,
         call: C,
@@ -54,11 +53,6 @@ impl Broker {
     ) -> Result<C::Reply, Refusal> {
         let exporter = self.metadata.image().cluster().exporter();
         let id = exporter.unwrap_or(self.node_id);
-        let (peers, mut images) = (self.peers(), self.metadata.subscribe());
-        let fenced = images.wait_for(|it| id != self.node_id && !it.cluster().is_alive(id));
-        tokio::select! {
-            reply = self.ask(&peers, id, call, timeout) => reply,
-            _ = fenced => Err(unavailable(format_args!("broker {id} has stopped responding"))),
-        }
+        self.ask(&self.peers(), id, call, timeout).await
     }
 }
