@@ -1,5 +1,4 @@
-//! The requests of `strandline undelete`, `restore`, `cut`, `import` and `topics`. They travel as JSON
-//! in a tagged field of CreateTopics; see `docs/formats/broker-requests.md`.
+//! What the calls of `strandline undelete`, `restore`, `cut` and `topics` carry.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -7,55 +6,6 @@ use std::ops::Range;
 use serde::{Deserialize, Serialize};
 use strandline_metadata::UndoKey;
 use strandline_types::{Offset, TopicId};
-
-use crate::import_messages;
-use crate::table_messages::RepairTable;
-
-/// The field's tag, in requests and in responses.
-pub const HISTORY_TAG: i32 = 21_370;
-
-/// A command's request. Each variant names the type of its reply.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Request {
-    /// Lists what can be undone, of one topic or of all: `Vec<Undoable>`.
-    ListUndo(Option<String>),
-    /// Undoes a change: `()`.
-    Undo {
-        /// The change.
-        key: UndoKey,
-        /// The name of a restored topic.
-        name: String,
-    },
-    /// Makes a change final: `()`.
-    Purge(UndoKey),
-    /// Lists the partitions that wait for a restore: `Vec<Waiting>`.
-    ListWaiting,
-    /// Lets those partitions continue from the bucket: `()`.
-    Restore {
-        /// Whether they may do without damaged or missing objects.
-        accepts_loss: bool,
-    },
-    /// Takes a cut: [`TakenCut`].
-    TakeCut,
-    /// Lists the kept cuts: `Vec<KeptCut>`.
-    ListKeptCuts,
-    /// Removes a kept cut: `()`.
-    PurgeCut(u64),
-    /// Makes the leader upload records now: `Vec<Uploading>`.
-    Upload(Upload),
-    /// Reports the progress of such an upload: `Vec<Uploading>`.
-    DescribeUpload(Upload),
-    /// Makes the leader check and repair a table: `Vec<Repairing>`.
-    RepairTable(RepairTable),
-    /// Reports the progress of such a repair: `Vec<Repairing>`.
-    DescribeRepair(RepairTable),
-    /// A request of `strandline import`: [`import_messages::Report`].
-    Import(Box<import_messages::Command>),
-}
-
-/// The refusal of a request from a newer version. Released brokers send exactly this text.
-pub const UNKNOWN_REQUEST: &str = "the broker does not know this request";
 
 /// Records that must reach the bucket.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -77,18 +27,6 @@ pub struct Uploading {
     pub is_requested: bool,
     /// Why the upload waits.
     pub obstacle: Option<String>,
-}
-
-/// Why a request has failed.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Refusal {
-    /// The client lacks a permission.
-    Denied(String),
-    /// A retry cannot succeed.
-    Invalid(String),
-    /// A retry may succeed.
-    Unavailable(String),
 }
 
 /// A change that can be undone.
