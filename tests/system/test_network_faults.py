@@ -6,10 +6,11 @@ import pytest
 from confluent_kafka import Producer
 
 import wire
+from client_commands import Commands
 from cluster import FOUR_BROKERS
 from histories import ailments
 from hosts import Hosts
-from operated import LIMIT_S, eventually, numbered
+from operated import LIMIT_S, eventually, numbered, succeeded
 
 DEFAULT_SESSION = dict.fromkeys(("broker.session.timeout.ms", "broker.heartbeat.interval.ms"))
 HOUR_MS = 3_600_000
@@ -65,6 +66,20 @@ def test_a_controller_that_returns_to_its_quorum_fences_no_broker(hosts, operate
     eventually(lambda: wire.create_topic(site.bootstrap, "later")[0] in (0, TOPIC_ALREADY_EXISTS), "a working quorum")
     site.write("orders", numbered("after"))
     assert site.cluster.logged("fenced a broker") == []
+
+
+@pytest.mark.expected_lines("this broker is unhealthy")
+def test_an_import_leaves_a_leader_of_the_source_that_is_cut_off(hosts, operate):
+    source, ours = operate(4, hosts=hosts, roles=FOUR_BROKERS).start(), operate(1).start()
+    source.create("orders", {}, [4, 1, 2])
+    source.write("orders", numbered("before"))
+    succeeded(ours.command("import", "start", "--from", source.nodes[4].bootstrap, "--topics", "orders"))
+    eventually(lambda: ours.offset("orders", wire.LATEST) == 20, "the copy")
+    # The old leader still responds to the import's fetches and requests for metadata, without an error.
+    with ailments.cut_off(hosts, 4, "both_ways"):
+        eventually(lambda: wire.partitions(source.nodes[1].bootstrap)["orders", 0].leader != 4, "a new leader")
+        Commands(source.nodes[1].bootstrap).run("produce orders", stdin=b"after\n")
+        eventually(lambda: ours.offset("orders", wire.LATEST) == 21, "the copy from the new leader")
 
 
 @pytest.mark.expected_lines("instead of node", "this broker is unhealthy", "most voters cannot connect")

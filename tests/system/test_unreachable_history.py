@@ -12,7 +12,10 @@ COLD_TIER, CONFIRM = "remote.log.storage.system.enable", "remote.log.delete.on.d
 OFFLINE, NO_PRODUCERS = "the partition stays offline", "the state of the producers is lost"
 UPLOADS_STOP = {"strandline.tier.max.delay.ms": 0, "remote.copy.lag.ms": 3_600_000, "local.retention.ms": None}
 
-pytestmark = pytest.mark.expected_lines("partitions are offline, because their logs", *EXPECTED_AFTER_LOST_LOGS)
+# A sweep may run while an object is away.
+REFUSED_SWEEP = "the sweep failed.*is not in the bucket"
+
+pytestmark = pytest.mark.expected_lines("partitions are offline, because their logs", REFUSED_SWEEP, *EXPECTED_AFTER_LOST_LOGS)
 
 
 def take_away(path):

@@ -67,9 +67,14 @@ impl<T: Transport> Link<T> {
 
     async fn silence(&self) {
         let (probe, mut heard) = (ApiVersionsRequest::default(), self.clock.instant());
+        let mut was_admitted = false;
         while self.clock.since(heard) < MAX_SILENCE {
             self.clock.sleep(PROBE_INTERVAL).await;
-            if T::call(&self.probes, 0, &probe, MAX_SILENCE).await.is_ok() {
+            let sent = self.clock.instant();
+            let responded = T::call(&self.probes, 0, &probe, MAX_SILENCE).await.is_ok();
+            was_admitted |= responded;
+            // A broker at its limit of connections closes the probe's at once. A frozen one cannot.
+            if responded || !was_admitted && self.clock.since(sent) < PROBE_INTERVAL {
                 heard = self.clock.instant();
             }
         }

@@ -30,6 +30,8 @@ struct World {
     frozen: Vec<u16>,
     /// These ports belong to another cluster.
     foreign: Vec<u16>,
+    /// Whether the brokers close new connections.
+    is_full: bool,
     leaders: Vec<i32>,
     /// How long a fetch or a creation takes.
     work: Duration,
@@ -41,8 +43,8 @@ struct World {
 struct Connection {
     fake: Fake,
     port: u16,
-    /// Keeps the responses in order.
-    turn: tokio::sync::Mutex<()>,
+    /// Keeps the responses in order, and says whether the connection is open.
+    turn: tokio::sync::Mutex<bool>,
 }
 
 impl Transport for Fake {
@@ -70,8 +72,12 @@ impl Transport for Fake {
 
 impl Connection {
     async fn respond(&self, api: Api, version: i16) -> std::result::Result<Vec<u8>, CallError> {
-        let _turn = self.turn.lock().await;
+        let mut is_open = self.turn.lock().await;
         self.hang_if_frozen().await;
+        if !*is_open && self.fake.0.lock().is_full {
+            return Err(CallError::MaybeDone("closed".to_owned()));
+        }
+        *is_open = true;
         let (bytes, work) = self.fake.0.lock().execute(self.port, api, version)?;
         sleep(work).await;
         self.hang_if_frozen().await;
@@ -235,6 +241,21 @@ async fn a_live_broker_may_take_long() {
     world.lock().work = HOUR - SECOND;
     create(&router, To::Any).await.unwrap();
     assert_eq!(world.lock().creations, [1]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_broker_at_its_limit_of_connections_is_left_only_if_it_freezes() {
+    let (router, world) = connect(&[1]);
+    router.metadata(None).await.unwrap();
+    world.lock().is_full = true;
+    world.lock().work = HOUR / 2;
+    create(&router, To::Any).await.unwrap();
+
+    let began = Instant::now();
+    world.lock().frozen = vec![1];
+    let result = create(&router, To::Any).await;
+    assert!(matches!(result, Err(Error::MaybeDone(_))));
+    assert!(began.elapsed() < 8 * SECOND);
 }
 
 #[tokio::test(start_paused = true)]
