@@ -1,5 +1,6 @@
 """The commands and the import outlast frozen brokers, and follow changed metadata."""
 
+import json
 import os
 import socket
 import time
@@ -85,3 +86,22 @@ def test_an_import_leaves_a_frozen_broker_of_the_source(operate):
     eventually(lambda: ours.offset("orders", wire.LATEST) == 21, "the copy from the new leader")
     assert time.monotonic() - began < SOON_S
     source.kill(1)
+
+
+def test_one_connection_is_enough_for_consume(operate):
+    site = operate(1).start()
+    site.create("orders")
+    site.write("orders", numbered("only", 2))
+    site.edit_files({"max.connections.per.ip": 1})
+    # The connection that has waited for the start may still be open.
+    assert len(eventually(lambda: site.command("consume", "orders").stdout, "the records").splitlines()) == 2
+
+
+def test_a_refused_deletion_is_audited_with_the_name(operate, tmp_path):
+    audit = tmp_path / "audit.log"
+    site = operate(1, {"strandline.audit.log.file": audit, "delete.topic.enable": "false"}).start()
+    site.create("orders")
+    assert site.command("topics", "delete", "orders").returncode == 1
+    site.stop(1)
+    [line] = [json.loads(it) for it in audit.read_text().splitlines() if "DeleteTopics" in it]
+    assert line["target"]["topic"] == "orders"

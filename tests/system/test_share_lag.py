@@ -20,6 +20,7 @@ def test_the_lag_omits_finished_records_until_a_reset(operate):
     queue.write(4, age_ms=2 * DAY_MS)
     queue.write(6, age_ms=DAY_MS)
     assert "strandline_group_lag_records" not in series(site, "jobs")
+    assert [it["offset"] for it in api("group", name="jobs")["partitions"]] == [None]
     site.commit("plain", "jobs", 4)
     for member in "ab":
         queue.group.join(member, "jobs")

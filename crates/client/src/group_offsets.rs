@@ -65,7 +65,11 @@ pub async fn committed(
     Ok(all)
 }
 
-pub(crate) async fn starts(client: &impl Client, name: &str) -> Result<ByTopic<Progress>> {
+pub(crate) async fn starts(
+    client: &impl Client,
+    name: &str,
+    unstarted: &mut Vec<(String, i32)>,
+) -> Result<ByTopic<Progress>> {
     let group = DescribeShareGroupOffsetsRequestGroup::default()
         .with_group_id(string(name).into())
         .with_topics(None);
@@ -75,11 +79,11 @@ pub(crate) async fn starts(client: &impl Client, name: &str) -> Result<ByTopic<P
     check(&title, group.error_code, group.error_message.as_deref())?;
     for topic in group.topics {
         // A report must also work while a partition has no leader.
-        for it in topic
-            .partitions
-            .iter()
-            .filter(|it| it.error_code != 0 || it.start_offset >= 0)
-        {
+        for it in &topic.partitions {
+            if it.error_code == 0 && it.start_offset < 0 {
+                unstarted.push((topic.topic_name.to_string(), it.partition_index));
+                continue;
+            }
             let known = |value| Some(value).filter(|value| it.error_code == 0 && *value >= 0);
             let offsets = all.entry(topic.topic_name.to_string()).or_default();
             let progress = offsets.entry(it.partition_index).or_default();

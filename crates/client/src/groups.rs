@@ -26,6 +26,8 @@ pub struct Group {
     pub members: Vec<Member>,
     /// Its offsets.
     pub progress: ByTopic<Progress>,
+    /// The partitions of a share group that have no start offset yet.
+    pub unstarted: Vec<(String, i32)>,
 }
 
 /// The protocol of a group.
@@ -110,7 +112,7 @@ impl Group {
         let to = To::Coordinator(name);
         let mut group = Self::describe(client, to, name).await?;
         group.progress = match group.kind {
-            GroupType::Share => group_offsets::starts(client, name).await?,
+            GroupType::Share => group_offsets::starts(client, name, &mut group.unstarted).await?,
             _ => group_offsets::committed(client, to, name, |_| true, false).await?,
         };
         Ok(group)
@@ -122,6 +124,7 @@ impl Group {
             state: state.to_owned(),
             members: members.collect(),
             progress: ByTopic::new(),
+            unstarted: Vec::new(),
         }
     }
 }

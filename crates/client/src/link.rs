@@ -3,6 +3,7 @@
 //! A request may take an hour, so its timeout cannot detect a frozen broker. While a response is
 //! outstanding, the link therefore sends ApiVersions on another connection.
 
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use strandline_config::HostPort;
@@ -28,6 +29,8 @@ pub(crate) struct Link<T: Transport> {
     requests: T::Connection,
     /// A fetch waits for records, and must not delay other requests.
     fetches: T::Connection,
+    /// Whether the first fetch succeeded. A broker at its limit of connections gets them on `requests`.
+    admits_fetches: OnceLock<bool>,
     probes: T::Connection,
     clock: Clock,
 }
@@ -43,6 +46,7 @@ impl<T: Transport> Link<T> {
             clock: clock.clone(),
             requests,
             fetches,
+            admits_fetches: OnceLock::new(),
             probes,
         })
     }
@@ -53,16 +57,27 @@ impl<T: Transport> Link<T> {
         request: &R,
         timeout: Duration,
     ) -> Result<R::Response> {
-        let on = match R::KEY {
-            FetchRequest::KEY => &self.fetches,
-            _ => &self.requests,
-        };
         let response = tokio::select! {
             biased;
-            response = T::call(on, version, request, timeout) => response,
+            response = self.send(version, request, timeout) => response,
             () = self.silence() => Err(CallError::MaybeDone("the broker has stopped responding".to_owned())),
         };
         response.map_err(|it| failure(&self.address, it))
+    }
+
+    async fn send<R: Message>(
+        &self,
+        version: i16,
+        request: &R,
+        timeout: Duration,
+    ) -> std::result::Result<R::Response, CallError> {
+        if R::KEY == FetchRequest::KEY && self.admits_fetches.get() != Some(&false) {
+            let response = T::call(&self.fetches, version, request, timeout).await;
+            if *self.admits_fetches.get_or_init(|| response.is_ok()) {
+                return response;
+            }
+        }
+        T::call(&self.requests, version, request, timeout).await
     }
 
     async fn silence(&self) {

@@ -4,7 +4,7 @@
 //! caller's step with new metadata, but fails at once if no broker has ever responded.
 //! **Cancellation**: dropping a call does not cancel its request.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures::StreamExt;
@@ -35,6 +35,8 @@ pub struct Router<T: Transport = Sockets> {
     /// Opens its connections.
     pub transport: T,
     settings: Settings,
+    /// An advertised address may lead to another cluster, for example behind a port forward.
+    first_cluster_id: OnceLock<String>,
     clock: Clock,
     routes: Mutex<Routes>,
     links: Mutex<Vec<Arc<Link<T>>>>,
@@ -43,7 +45,7 @@ pub struct Router<T: Transport = Sockets> {
 /// What differs between the users of a [`Router`].
 #[derive(Debug)]
 pub struct Settings {
-    /// The only cluster that may respond, if any.
+    /// The only cluster that may respond. `None` stands for the first one that does.
     pub cluster_id: Option<String>,
     /// Restricts the APIs and their versions.
     pub oldest: Oldest,
@@ -58,6 +60,7 @@ impl<T: Transport> Router<T> {
         Self {
             transport,
             settings,
+            first_cluster_id: OnceLock::new(),
             clock,
             routes,
             links,
@@ -224,7 +227,9 @@ impl<T: Transport> Router<T> {
     ) -> Result<MetadataResponse> {
         let response = self.call_on(link, request, Terms::Plain).await?;
         let found = response.cluster_id.as_deref().unwrap_or_default();
-        if let Some(expected) = self.settings.cluster_id.as_ref().filter(|it| *it != found) {
+        let first = || self.first_cluster_id.get_or_init(|| found.to_owned());
+        let expected = self.settings.cluster_id.as_ref().unwrap_or_else(first);
+        if expected != found {
             self.discard(link);
             let at = &link.address;
             return Err(Error::Unavailable(format!(

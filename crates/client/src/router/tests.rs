@@ -172,7 +172,7 @@ fn connect(bootstrap: &[u16]) -> (Router<Fake>, Arc<Mutex<World>>) {
         ..World::default()
     }));
     let settings = Settings {
-        cluster_id: Some("ours".to_owned()),
+        cluster_id: None,
         oldest: |_| Some(0),
         on_retry: |_, _| {},
     };
@@ -248,6 +248,8 @@ async fn a_broker_at_its_limit_of_connections_is_left_only_if_it_freezes() {
     let (router, world) = connect(&[1]);
     router.metadata(None).await.unwrap();
     world.lock().is_full = true;
+    let fetch = FetchRequest::default();
+    router.send(To::Broker(1), &fetch).await.unwrap();
     world.lock().work = HOUR / 2;
     create(&router, To::Any).await.unwrap();
 
@@ -319,12 +321,25 @@ async fn a_retry_follows_a_new_leader_to_its_new_address() {
 
 #[tokio::test(start_paused = true)]
 async fn an_address_of_another_cluster_gets_no_request() {
-    let (router, world) = connect(&[9, 1]);
+    let (mut router, world) = connect(&[9, 1]);
+    router.settings.cluster_id = Some("ours".to_owned());
     world.lock().foreign = vec![9, 2];
     create(&router, To::Any).await.unwrap();
     let error = create(&router, To::Broker(2)).await.unwrap_err();
     assert!(error.to_string().contains("belongs to cluster other"));
     assert_eq!(world.lock().creations, [1]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_router_stays_with_the_first_cluster_that_responds() {
+    let (router, world) = connect(&[1]);
+    world.lock().foreign = vec![2, 3];
+    router.metadata(None).await.unwrap();
+    world.lock().frozen = vec![1];
+    let step = async || create(&router, To::Any).await;
+    let error = router.retry(step).await.unwrap_err();
+    assert!(error.to_string().contains("belongs to cluster other"));
+    assert!(world.lock().creations.is_empty());
 }
 
 #[tokio::test(start_paused = true)]

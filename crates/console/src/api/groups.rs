@@ -143,10 +143,13 @@ pub(super) async fn read(call: &Call, name: &str) -> Result<GroupState> {
     group.ok_or_else(|| ErrorKind::NotFound.with(format!("group {name} does not exist")))
 }
 
-/// Returns the partitions that have an offset or a member. Only a share group's have their lag.
+/// Returns the partitions that the group knows or reads. Only a share group's have their lag.
 fn positions(group: &GroupState) -> Vec<Position> {
-    let mut all = Vec::new();
-    for (topic, partitions) in group.partitions() {
+    let (mut all, mut known) = (Vec::new(), group.partitions());
+    for (topic, index) in group.unstarted.iter().cloned() {
+        known.entry(topic).or_default().entry(index).or_default();
+    }
+    for (topic, partitions) in known {
         for (partition, readers) in partitions {
             let progress = group.progress_in(&topic, partition);
             let owner = readers.last().filter(|_| group.kind != GroupType::Share);

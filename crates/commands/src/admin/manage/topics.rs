@@ -265,9 +265,15 @@ async fn delete(router: &Router, name: &str, is_dry_run: bool) -> Result<Listing
         return Ok(describe(router, name).await?.outcome(true, &done));
     }
     let topic = router.retry(async || router.topic(name).await).await?;
-    let step = async || match topics::delete(router, name, TopicId(topic.topic_id)).await {
+    // The audit log needs the name. After an unconfirmed attempt, the id spares a new topic of that name.
+    let mut id = TopicId::ZERO;
+    let step = async || match topics::delete(router, name, id).await {
         // The topic existed, so an attempt without a response has deleted it.
         Err(Error::Missing(_)) => Ok(()),
+        Err(error) if error.may_have_run() => {
+            id = TopicId(topic.topic_id);
+            Err(error)
+        }
         result => result,
     };
     router.retry(step).await?;
