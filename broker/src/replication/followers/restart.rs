@@ -33,6 +33,8 @@ const PARALLEL: usize = 32;
 /// Tiered partitions leave this many to the others, which need no store.
 const WITHOUT_STORE: usize = 8;
 
+type Request = (FollowerPosition, Option<FirstBatch>);
+
 /// Asks for a restart of the partition's log. The follower repeats this while it needs one.
 pub(super) fn ask(partition: &Partition, position: &FollowerPosition, first: Option<FirstBatch>) {
     partition.remember(Kind::Restart, Some(Arc::new((*position, first))));
@@ -69,9 +71,11 @@ impl Work for Restarts {
     }
 
     fn need(&mut self, partition: &Arc<Partition>) -> Option<Need> {
+        let asked = partition.memory::<Request>(Kind::Restart, || None);
         Some(Need {
             rank: 0,
-            is_heavy: partition.config().remote_storage_enable,
+            is_heavy: partition.config().remote_storage_enable
+                && asked.is_none_or(|it| it.1.is_none()),
         })
     }
 
@@ -83,8 +87,7 @@ impl Work for Restarts {
 impl Restarts {
     async fn run(self, partition: Arc<Partition>) -> Outcome {
         let asked = partition.remember(Kind::Restart, None);
-        let asked =
-            asked.and_then(|it| it.downcast::<(FollowerPosition, Option<FirstBatch>)>().ok());
+        let asked = asked.and_then(|it| it.downcast::<Request>().ok());
         let Some((position, first)) = asked.map(Arc::unwrap_or_clone) else {
             return Outcome::SKIPPED;
         };

@@ -1,6 +1,8 @@
 //! One partition's table during one term. The term keeps it, so it ends with the leadership.
 
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use parking_lot::Mutex;
 use strandline_lake::LakeError;
@@ -21,6 +23,8 @@ pub(super) struct Table {
     gauges: Arc<Mutex<Gauges>>,
     /// Locked during a step. Each leader epoch has its own worker.
     worker: tokio::sync::Mutex<Worker>,
+    /// Stays set if a step panics, which can leave the worker half changed.
+    is_in_step: AtomicBool,
     /// Ends last, so that the next table of this partition finds no state of this one.
     _membership: Membership,
 }
@@ -45,6 +49,7 @@ impl Table {
                 shared: Arc::clone(shared),
                 exchange,
                 gauges,
+                is_in_step: AtomicBool::new(false),
                 _membership: membership,
             })
         })
@@ -52,14 +57,18 @@ impl Table {
 
     /// Updates the gauges, and returns `true` if a step is needed and none is running.
     pub(super) fn is_due(&self) -> bool {
-        self.gauges.lock().update(self.shared.host.clock.now_ms());
-        let worker = self.worker.try_lock();
-        worker.is_ok_and(|mut it| !it.is_leader() || it.is_due())
+        let check = || {
+            self.gauges.lock().update(self.shared.host.clock.now_ms());
+            let worker = self.worker.try_lock();
+            worker.is_ok_and(|mut it| !it.is_leader() || it.is_due())
+        };
+        // This runs in the scheduler's task, where a panic would end the broker.
+        catch_unwind(AssertUnwindSafe(check)).unwrap_or(true)
     }
 
     pub(super) async fn step(&self, partition: &Arc<Partition>) -> Outcome {
         let mut worker = self.worker.lock().await;
-        if !worker.is_leader() {
+        if self.is_in_step.swap(true, Relaxed) || !worker.is_leader() {
             let Some(led) =
                 LedPartition::of(partition).filter(|_| self.partition.current_epoch().is_some())
             else {
@@ -67,7 +76,9 @@ impl Table {
             };
             *worker = Worker::new(&self.shared, led, &self.exchange, &self.gauges);
         }
-        let error = match worker.step().await {
+        let next = worker.step().await;
+        self.is_in_step.store(false, Relaxed);
+        let error = match next {
             // Some steps may succeed between the failures of another.
             Ok(Next::Continue) => return Outcome::Inconclusive { has_more: true },
             Ok(Next::Wait) => return Outcome::DONE,
@@ -82,7 +93,7 @@ impl Table {
         // Tiering handles these.
         use TieringError::{Fenced, LeadershipOver, Locked};
         if let LakeError::Tiering(Fenced { .. } | LeadershipOver { .. } | Locked) = error {
-            return Outcome::SKIPPED;
+            return Outcome::failed("", false);
         }
         // A first failure is often a race with retention, a leader change or the topic's deletion.
         if partition.failure(Kind::Table).is_some() {

@@ -206,7 +206,9 @@ impl<W: Work> Scheduler<W> {
         let (partition, work) = (&partition.id, kind.name());
         match (outcome, failure) {
             (Outcome::Violated(why), _) => log_violation(partition, work, why),
-            (Outcome::Failed { why, .. }, Some(it)) if kind.must_warn(it.attempts) => {
+            (Outcome::Failed { why, .. }, Some(it))
+                if kind.must_warn(it.attempts) && !why.is_empty() =>
+            {
                 let (attempts, wait_ms) = (it.attempts, it.retry_ms - now_ms);
                 tracing::warn!(%partition, work, error = %why, attempts, wait_ms, "{}", W::FAILURE);
             }

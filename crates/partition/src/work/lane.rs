@@ -53,7 +53,7 @@ pub enum Outcome {
     },
     /// It has failed, and the partition backs off.
     Failed {
-        /// The error.
+        /// The error. It is empty if other work reports it.
         why: String,
         /// Whether a retry does not repair it.
         is_permanent: bool,
@@ -232,7 +232,10 @@ impl Lane {
     }
 
     fn may_start(&self, jobs: &Jobs, now_ms: i64) -> bool {
-        let is_waiting = |it: Failure| now_ms < it.retry_ms && it.recoveries == self.recoveries;
+        // A damaged chain stays damaged when the store is back, and each attempt downloads it.
+        let is_own = |it: Failure| it.is_permanent && self.kind == Kind::Compaction;
+        let is_waiting =
+            |it: Failure| now_ms < it.retry_ms && (it.recoveries == self.recoveries || is_own(it));
         !jobs.is_halted(self.kind) && !jobs.failure(self.kind).is_some_and(is_waiting)
     }
 

@@ -119,6 +119,19 @@ fn backoff_delays_only_failed_partitions_and_ends_when_one_recovers() {
 }
 
 #[test]
+fn a_permanent_failure_of_compaction_outlasts_the_recovery_of_another_partition() {
+    let mut rig = Rig::new(Kind::Compaction);
+    rig.start_all(&[1, 2, 3]);
+    rig.end(1, &failed(false));
+    rig.now_ms = 60_000;
+    rig.end(2, &failed(true));
+    rig.end(3, &failed(false));
+    rig.start_all(&[1]);
+    rig.end(1, &DONE);
+    assert_eq!(rig.start_all(&[2, 3]), [3]);
+}
+
+#[test]
 fn each_kind_backs_off_up_to_its_own_limit() {
     for (kind, is_permanent, first_ms, last_ms) in [
         (Kind::Tiering, true, 500, 30_000),
