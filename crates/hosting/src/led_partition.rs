@@ -208,7 +208,7 @@ impl LedPartition {
     }
 
     /// Returns the data that a kind of work keeps in the term. Creates it if there is none.
-    pub fn memory<T: Any + Send + Sync>(
+    pub(crate) fn memory<T: Any + Send + Sync>(
         &self,
         kind: Kind,
         create: impl FnOnce() -> Option<T>,

@@ -226,6 +226,11 @@ impl Partition {
         memory
     }
 
+    /// Returns the data that a kind of work has kept.
+    pub fn memory(&self, kind: Kind) -> Option<Memory> {
+        self.with_jobs(kind, |it| it.memory(kind))?
+    }
+
     /// Returns `None` unless the role's last job of this kind has failed.
     pub(crate) fn failure(&self, kind: Kind) -> Option<Failure> {
         self.with_jobs(kind, |it| it.failure(kind))?

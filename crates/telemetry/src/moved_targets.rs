@@ -5,6 +5,7 @@ const MOVED: [(&str, &[(&str, &str)]); 2] = [
     (
         "strandline_broker",
         &[
+            ("api::admin::history", "api::calls::commands"),
             ("api::fetch", "api::records::fetch"),
             (
                 "api::init_producer_id",
@@ -48,7 +49,12 @@ const MOVED: [(&str, &[(&str, &str)]); 2] = [
             ("replica_manager::restored_log", "restore::chain_log"),
             ("restored_log", "restore::chain_log"),
             ("table_scheduler", "tables"),
-            ("tier_scheduler", "tiering::scheduler"),
+            ("tier_scheduler", "tiering::deletion"),
+            ("tier_scheduler", "tiering::fencing"),
+            ("tier_scheduler", "work::scheduler"),
+            ("tiering::scheduler", "tiering::deletion"),
+            ("tiering::scheduler", "tiering::fencing"),
+            ("tiering::scheduler", "work::scheduler"),
             ("vouching", "disks::vouching"),
         ],
     ),
@@ -103,7 +109,7 @@ mod tests {
         let targets: Targets = with_current_paths(filter).parse().unwrap();
         for (target, is_debug) in [
             ("strandline_hosting::tiering::upload", true),
-            ("strandline_hosting::tiering::scheduler", false),
+            ("strandline_hosting::work::scheduler", false),
             ("strandline_hosting::export::captured", false),
             ("strandline_broker::replication::followers::restart", true),
             ("strandline_broker::replication::followers", false),

@@ -71,7 +71,8 @@ impl Work for Restarts {
     }
 
     fn need(&mut self, partition: &Arc<Partition>) -> Option<Need> {
-        let asked = partition.memory::<Request>(Kind::Restart, || None);
+        let asked = partition.memory(Kind::Restart);
+        let asked = asked.and_then(|it| it.downcast::<Request>().ok());
         Some(Need {
             rank: 0,
             is_heavy: partition.config().remote_storage_enable
