@@ -88,6 +88,7 @@ def test_an_import_leaves_a_frozen_broker_of_the_source(operate):
     source.kill(1)
 
 
+@pytest.mark.expected_lines("connection refused: max.connections")
 def test_one_connection_is_enough_for_consume(operate):
     site = operate(1).start()
     site.create("orders")
