@@ -35,7 +35,7 @@ pub struct Router<T: Transport = Sockets> {
     /// Opens its connections.
     pub transport: T,
     settings: Settings,
-    /// An advertised address may lead to another cluster, for example behind a port forward.
+    /// An advertised address may lead to another cluster, for example if the command uses a port forward.
     first_cluster_id: OnceLock<String>,
     clock: Clock,
     routes: Mutex<Routes>,
