@@ -165,7 +165,7 @@ def test_a_partition_that_cannot_upload_does_not_stop_the_others(start, store):
     for name in ("denied", "healthy"):
         site.create(name, {}, [1, 3])
     topic_id = (site.disk(1, "log") / "denied-0/partition.metadata").read_text().split()[-1]
-    store.hook = lambda request: DENY if request.operation == "upload" and topic_id in request.key else None
+    store.hook = lambda request: DENY if request.operation in ("upload", "begin") and topic_id in request.key else None
     denied, healthy = BulkTopic(site, "denied", 1), BulkTopic(site, "healthy", 1)
     denied.send(70)
     healthy.send(100)
