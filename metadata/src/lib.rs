@@ -78,8 +78,8 @@ pub use record::{
     UserScramCredentialRecord,
 };
 pub use record::{
-    BrokerRetentionRecord, HISTORY_LEVEL, HideRecordsRecord, KeptTopicRecord, RetentionHoldRecord,
-    UndoKey, UndoWindow,
+    BrokerRetentionRecord, HISTORY_LEVEL, HideRecordsRecord, KeptTopicRecord, REWIND_LEVEL,
+    RetentionHoldRecord, UndoKey, UndoWindow,
 };
 pub use record::{ClientQuotaRecord, EntityType, QuotaEntity, QuotaKey, QuotaValue};
 pub use record::{ImportRecord, SourceAccess, TopicImport};

@@ -42,10 +42,13 @@ pub const SETTINGS_VERSION: &str = "strandline.settings.version";
 pub const SHARE_VERSION: &str = "share.version";
 
 /// The highest level of [`METADATA_VERSION`] that this release can read.
-pub const LATEST_METADATA_VERSION: i16 = 2;
+pub const LATEST_METADATA_VERSION: i16 = 3;
 
 /// The level of [`METADATA_VERSION`] from which the cluster agrees on its retention, and can undo.
 pub const HISTORY_LEVEL: i16 = 2;
+
+/// The level of [`METADATA_VERSION`] from which partitions rewind as a whole, and cuts have version 2.
+pub const REWIND_LEVEL: i16 = 3;
 
 /// An advertised listener of a broker.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

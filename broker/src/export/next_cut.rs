@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
-use strandline_metadata::Image;
+use strandline_metadata::{Image, METADATA_VERSION, PartitionImage, REWIND_LEVEL};
 use strandline_recovery::invariants::{self, Violation};
 use strandline_recovery::{Content, Cut, ExportedLog, ExportedTopic, ObjectId, Update};
 use strandline_types::TopicId;
@@ -35,15 +35,16 @@ pub(super) fn combine(
     }
     let (mut topics, none) = (kept_topics(image, old), ExportedLog::default());
     let (mut set_back, mut refused, mut erased) = (Vec::new(), Vec::new(), HashSet::new());
+    let has_epochs = image.features().level(METADATA_VERSION) >= REWIND_LEVEL;
     for topic in image.topics().iter() {
-        let next = |index| {
+        let next = |(index, state): (i32, &PartitionImage)| {
             let log = old.log(topic.id(), index).unwrap_or(&none);
             let update = updates.remove(&(topic.id(), index)).filter(|update| {
                 let checked = invariants::check_update((log, update), &objects, old.number + 1);
                 let name = || format!("{}-{index}", topic.name());
                 checked.map_err(|why| refused.push((name(), why))).is_ok()
             });
-            let Some(update) = update else {
+            let Some(mut update) = update else {
                 let stale_since_ms = log.stale_since_ms.or(Some(confirmed_ms));
                 return ExportedLog {
                     stale_since_ms,
@@ -53,9 +54,10 @@ pub(super) fn combine(
             if log.is_better_than(&update) {
                 set_back.push(format!("{}-{index}", topic.name()));
             }
+            update.log.leader_epoch = has_epochs.then_some(state.leader_epoch);
             apply(log, update, &mut erased)
         };
-        let partitions = (0..).take(topic.partitions().len()).map(next).collect();
+        let partitions = (0..).zip(topic.partitions()).map(next).collect();
         let name = topic.name().clone();
         topics.insert(topic.id(), ExportedTopic { name, partitions });
     }

@@ -11,8 +11,8 @@ use crate::cut::{Content, Cut, ExportedLog, ExportedTopic, ObjectId, Piece, Stor
 use crate::error::RecoveryError;
 
 const MAGIC: &[u8; 8] = b"SLRECCUT";
-/// The format version that this program writes, and the oldest version that can read it.
-const VERSION: u16 = 1;
+/// The newest format version. A reader of version 1 ignores its fields.
+const VERSION: u16 = 2;
 /// The magic and the two versions.
 const HEAD_BYTES: usize = 12;
 /// Sizes and offsets stay below this value, so that their sums cannot overflow.
@@ -33,8 +33,9 @@ impl Cut {
     pub fn encode(&self) -> Bytes {
         let mut out = Writer(Vec::new());
         out.0.put_slice(MAGIC);
-        out.0.put_u16(VERSION);
-        out.0.put_u16(VERSION);
+        let has_epochs = self.logs().any(|it| it.leader_epoch.is_some());
+        out.0.put_u16(if has_epochs { VERSION } else { 1 });
+        out.0.put_u16(1);
         out.unsigned(self.number);
         out.0.put_slice(self.bucket_id.as_bytes());
         let Retention { ms, bytes } = self.retention;
@@ -58,6 +59,9 @@ impl Cut {
             for log in &topic.partitions {
                 out.log(log, &indexes);
             }
+        }
+        for log in self.logs().filter(|_| has_epochs) {
+            out.numbers([log.leader_epoch.unwrap_or(-1).into(), log.is_final.into()]);
         }
         let crc = crc32c::crc32c(&out.0);
         out.0.put_u32(crc);
@@ -86,7 +90,8 @@ impl Cut {
             return Err(RecoveryError::Newer { key, version });
         }
         // A newer version may add fields at the end.
-        Reader(rest).cut().map_err(damaged)
+        let written = u16::from_be_bytes([head[8], head[9]]);
+        Reader(rest).cut(written).map_err(damaged)
     }
 }
 
@@ -173,7 +178,7 @@ impl Reader<'_> {
         (0..self.unsigned()?).map(|_| item(self)).collect()
     }
 
-    fn cut(&mut self) -> Parsed<Cut> {
+    fn cut(&mut self, version: u16) -> Parsed<Cut> {
         let mut cut = Cut {
             number: self.unsigned()?,
             bucket_id: Uuid::from_bytes(self.array()?),
@@ -192,6 +197,10 @@ impl Reader<'_> {
         cut.objects = objects.iter().map(|object| (object.id, *object)).collect();
         if cut.objects.len() != objects.len() {
             return Err("an object is listed twice");
+        }
+        for log in cut.logs_mut().filter(|_| version >= 2) {
+            log.leader_epoch = Some(self.narrow()?).filter(|epoch| *epoch >= 0);
+            log.is_final = self.number()? == 1;
         }
         Ok(cut)
     }
@@ -239,6 +248,7 @@ impl Reader<'_> {
                 previous = piece.next_offset;
                 Ok(piece)
             })?,
+            ..ExportedLog::default()
         })
     }
 

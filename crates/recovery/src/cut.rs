@@ -96,6 +96,12 @@ pub struct ExportedLog {
     pub stale_since_ms: Option<i64>,
     /// The records, oldest first.
     pub pieces: Vec<Piece>,
+    /// The leader epoch in which the records were exported, and so known to be committed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub leader_epoch: Option<LeaderEpoch>,
+    /// Whether the topic is deleted, and the bucket has all records that were committed before that.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_final: bool,
 }
 
 impl ExportedLog {

@@ -320,7 +320,10 @@ fn may_join(join: Join, next: &ExportedLog, facts: &Facts) -> bool {
 fn goes_back(next: &ExportedLog, resume: &Resume, facts: &Facts) -> bool {
     let exported = &resume.offsets;
     exported.end > next.log_start_offset.max(exported.start)
-        && (exported.end > next.end_offset || facts.resumed_epoch > Some(resume.last_epoch))
+        && (exported.end > next.end_offset
+            || facts
+                .resumed_epoch
+                .is_some_and(|it| it != resume.last_epoch))
 }
 
 #[cfg(test)]

@@ -111,8 +111,8 @@ pub fn check_restored(
     cut: Option<&ExportedLog>,
     tiered_end: Offset,
 ) -> Result<(), Violation> {
-    // A log with a later epoch has replaced the cut's records.
-    let cut = cut.filter(|it| log.epoch <= Some(it.last_epoch));
+    // Only a leader that came after the export can have replaced the cut's records.
+    let cut = cut.filter(|it| log.epoch <= it.leader_epoch.max(Some(it.last_epoch)));
     let exported_end = cut
         .and_then(|it| it.pieces.last())
         .map_or(0, |it| it.next_offset);

@@ -48,16 +48,24 @@ pub struct LogEnd {
 }
 
 impl LogEnd {
-    /// Returns `true` if the cut has records or offsets that come after this log's.
-    pub fn is_before(self, exported: &ExportedLog, tiered_end: Offset) -> bool {
-        match exported
-            .pieces
-            .last()
-            .filter(|it| it.next_offset > tiered_end)
-        {
-            Some(last) => (self.epoch, self.offset) < (Some(exported.last_epoch), last.next_offset),
-            None => self.is_empty && self.offset < exported.end_offset,
-        }
+    /// Returns `true` if the cut has records or offsets that come after this log's, or replace them.
+    /// `epoch_at` returns the epoch of the log's record at an offset.
+    pub fn is_before(
+        self,
+        exported: &ExportedLog,
+        tiered_end: Offset,
+        epoch_at: impl Fn(Offset) -> Option<LeaderEpoch>,
+    ) -> bool {
+        let last = exported.pieces.last();
+        let Some(last) = last.filter(|it| it.next_offset > tiered_end) else {
+            return self.is_empty && self.offset < exported.end_offset;
+        };
+        // Records of a later epoch than the cut's are not always newer. A still later leader may have
+        // truncated them elsewhere, and committed the cut's.
+        let is_other = self.offset < last.next_offset
+            || epoch_at(last.next_offset - 1).is_some_and(|it| it != exported.last_epoch);
+        (self.epoch, self.offset) < (Some(exported.last_epoch), last.next_offset)
+            || is_other && self.epoch <= exported.leader_epoch
     }
 }
 
@@ -145,13 +153,23 @@ mod tests {
             pieces: vec![piece],
             ..ExportedLog::default()
         };
-        let end = |epoch, offset| LogEnd {
-            offset,
-            epoch: Some(epoch),
-            is_empty: false,
+        // The log has the epoch `before` up to offset 20.
+        let is_before = |cut: &ExportedLog, (before, epoch), offset, tiered_end| {
+            let end = LogEnd {
+                offset,
+                epoch: Some(epoch),
+                is_empty: false,
+            };
+            end.is_before(cut, tiered_end, |_| Some(before))
         };
-        assert!(end(5, 19).is_before(&cut, 10) && end(4, 99).is_before(&cut, 10));
-        assert!(!end(5, 20).is_before(&cut, 10) && !end(6, 12).is_before(&cut, 10));
-        assert!(!end(4, 25).is_before(&cut, 20));
+        assert!(is_before(&cut, (5, 5), 19, 10) && is_before(&cut, (4, 4), 99, 10));
+        assert!(!is_before(&cut, (5, 5), 20, 10) && !is_before(&cut, (6, 6), 12, 10));
+        assert!(!is_before(&cut, (4, 4), 25, 20));
+        let cut = ExportedLog {
+            leader_epoch: Some(7),
+            ..cut
+        };
+        assert!(is_before(&cut, (6, 6), 12, 10) && is_before(&cut, (6, 6), 25, 10));
+        assert!(!is_before(&cut, (5, 6), 25, 10) && !is_before(&cut, (8, 8), 12, 10));
     }
 }

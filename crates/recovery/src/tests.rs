@@ -85,6 +85,9 @@ async fn a_cut_survives_encoding_and_any_damage_is_detected() {
     let mut cut = advance(&catalogue, &advance(&catalogue, &Cut::default()).await).await;
     cut.retention = Retention { ms: -1, bytes: 9 };
     cut.logs_mut().for_each(|log| log.stale_since_ms = Some(5));
+    assert_eq!(cut.encode()[8..12], [0, 1, 0, 1]);
+    let log = cut.logs_mut().last().unwrap();
+    (log.leader_epoch, log.is_final) = (Some(7), true);
     let bytes = cut.encode().to_vec();
     assert_eq!(Cut::decode("k", &bytes).unwrap(), cut);
     for at in 0..bytes.len() {
@@ -95,14 +98,14 @@ async fn a_cut_survives_encoding_and_any_damage_is_detected() {
         let _ = Cut::decode("k", &with_checksum(changed));
     }
     let mut newer = [&bytes[..], b"field"].concat();
-    newer[9] = 2;
+    newer[9] = 3;
     assert_eq!(
         Cut::decode("k", &with_checksum(newer.clone())).unwrap(),
         cut
     );
-    newer[11] = 2;
+    newer[11] = 3;
     let error = Cut::decode("k", &with_checksum(newer)).unwrap_err();
-    assert!(matches!(error, RecoveryError::Newer { version: 2, .. }));
+    assert!(matches!(error, RecoveryError::Newer { version: 3, .. }));
 }
 
 #[test]
@@ -117,6 +120,17 @@ fn the_first_format_stays_readable() {
             .values()
             .any(|it| it.partitions.iter().any(|log| !log.pieces.is_empty()))
     );
+}
+
+#[test]
+fn the_second_format_stays_readable() {
+    let sample = include_bytes!("../../../fuzz/seeds/recovery_cut/version-2");
+    let cut = Cut::decode("seed", sample).unwrap();
+    assert!(
+        cut.logs()
+            .all(|it| it.leader_epoch == Some(7) && it.is_final)
+    );
+    assert_eq!(cut.encode(), &sample[..]);
 }
 
 #[tokio::test]

@@ -77,7 +77,8 @@ impl Catalogue {
     ) -> Option<LeaderEpoch> {
         let mut attempt = self.attempt.take()?;
         let broker = &mut brokers[attempt.broker];
-        if let Stage::Exporting(_, Step::Done(update)) = attempt.stage {
+        if let Stage::Exporting(_, Step::Done(mut update)) = attempt.stage {
+            update.log.leader_epoch = Some(attempt.epoch);
             self.commit(update);
             let is_complete = self.newest.stale_since_ms.is_none();
             if let Some(term) = broker
@@ -214,7 +215,8 @@ impl Catalogue {
             is_empty: disk.local_start >= disk.written,
         };
         let tiered_end = offset(bucket.entries.len());
-        if end(leader).is_before(&self.newest, tiered_end) {
+        let epoch_at = |at| leader.log.get(len(at)).map(|it| it.epoch);
+        if end(leader).is_before(&self.newest, tiered_end, epoch_at) {
             leader.restart_after(&bucket.entries);
             for entry in self.records(bucket).into_iter().skip(bucket.entries.len()) {
                 leader.push(entry);

@@ -35,6 +35,12 @@ fn no_committed_record_is_lost() {
     );
 }
 
+// H-3: in this history, a stale replica whose last epoch is later than that of the cut's records leads.
+#[test]
+fn a_later_epoch_does_not_replace_the_records_of_a_cut() {
+    assert!(World::run(5125, retries).counts()[0] > 0);
+}
+
 #[test]
 fn the_simulated_defaults_are_those_of_a_new_cluster() {
     let machine = Machine {

@@ -42,8 +42,8 @@ pub(super) fn end_of(log: &Log) -> LogEnd {
 }
 
 /// Returns `true` if the cut has records or offsets that come after the log's.
-pub(super) fn is_ahead(exported: &ExportedLog, log: Option<&Log>) -> bool {
-    log.is_none_or(|log| end_of(log).is_before(exported, 0))
+pub(super) fn is_ahead(exported: &ExportedLog, log: Option<&Log>, tiered_end: Offset) -> bool {
+    log.is_none_or(|log| end_of(log).is_before(exported, tiered_end, |at| log.epoch_for_offset(at)))
 }
 
 /// Fails if the chain lacks records that it had at the cut, unless the end of the topic's tiering
@@ -86,10 +86,8 @@ impl CutLoad<'_> {
     /// Returns the log with the cut's records.
     pub(super) async fn run(&self, log: Arc<Log>) -> Result<Arc<Log>, RestoreError> {
         let (end, exported) = (end_of(&log), self.exported);
-        if !end.is_before(
-            exported,
-            self.tiered.as_ref().map_or(0, |it| it.next_offset),
-        ) {
+        let tiered_end = self.tiered.as_ref().map_or(0, |it| it.next_offset);
+        if !is_ahead(exported, Some(&log), tiered_end) {
             // The chain may not know of the latest DeleteRecords.
             if end.is_empty
                 && (log.stored_start_offset() + 1..=end.offset).contains(&exported.log_start_offset)

@@ -88,7 +88,7 @@ async fn compare(
     }
     let exported = found.and_then(|it| it.cut.log(key.0, key.1));
     // What the partition must get back from the bucket.
-    let needed = exported.filter(|it| !accepts_loss && cut_log::is_ahead(it, local.as_deref()));
+    let needed = exported.filter(|it| !accepts_loss && cut_log::is_ahead(it, local.as_deref(), 0));
     let tiered = match continues_chain(queued, local.as_deref(), exported) {
         true => {
             if let Some(needed) = needed {
