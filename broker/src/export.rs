@@ -11,6 +11,7 @@ mod next_cut;
 mod participant;
 mod schedule;
 mod sweeper;
+pub(crate) mod tails;
 #[cfg(test)]
 pub(crate) mod tests;
 mod write;

@@ -1,12 +1,15 @@
 //! The broker's part in protecting history: the work that needs other brokers, and the log lines that
-//! tell where data went. Rules: H-1 to H-7.
+//! tell where data went. Rules: H-1 to H-13.
 
 pub(crate) mod calls;
 pub(crate) mod erasure;
 pub(crate) mod lines;
 pub(crate) mod listing;
+mod orphans;
 pub(crate) mod repair_table;
+pub(crate) mod rewinds;
 mod tasks;
+pub(crate) mod undeleting;
 pub(crate) mod upload;
 pub(crate) mod waiting;
 

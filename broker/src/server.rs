@@ -28,6 +28,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::history::rewinds::AllCoordinators;
 use strandline_config::{BrokerConfig, HTTP_LISTENER, HostPort};
 use strandline_console::Console;
 use strandline_env::{Clock, Shutdown, Tasks};
@@ -258,7 +259,11 @@ fn start_tasks(
     broker.quotas.start(&broker.tasks, shutdown);
     broker.balancer.start(shutdown);
     isr::start(&broker.host(), shutdown);
-    restore_task::start(&broker.host(), shutdown);
+    restore_task::start(
+        &broker.host(),
+        Arc::new(AllCoordinators::of(broker)),
+        shutdown,
+    );
     log_moves::start(&broker.host(), shutdown);
     import::start(broker, registry, shutdown);
     console::start(broker, shutdown)

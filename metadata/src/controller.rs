@@ -11,6 +11,7 @@ pub(crate) mod cluster;
 pub(crate) mod configs;
 pub(crate) mod drains;
 pub(crate) mod features;
+pub(crate) mod gone;
 pub(crate) mod health;
 pub(crate) mod import;
 pub(crate) mod partitions;
@@ -18,6 +19,7 @@ pub(crate) mod placement;
 pub(crate) mod producer_ids;
 pub(crate) mod quotas;
 pub(crate) mod reassignments;
+pub(crate) mod rewinds;
 pub(crate) mod scram;
 pub(crate) mod throttles;
 pub(crate) mod topics;
@@ -64,6 +66,11 @@ pub trait ConfigValidator: Send + Sync + std::fmt::Debug {
 
     /// Returns the replica rules for topics that do not override them.
     fn replica_rules(&self) -> ReplicaRules;
+
+    /// Returns the time in ms since the Unix epoch, or 0.
+    fn now_ms(&self) -> i64 {
+        0
+    }
 
     /// Returns the undo window of a change that is made now, or `None` if changes are final.
     fn undo_window(&self) -> Option<UndoWindow> {

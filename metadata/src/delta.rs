@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use strandline_types::TopicId;
+
 use crate::error::ReplayError;
 use crate::image::{Change, Image, TopicImage};
 use crate::record::{ConfigResource, Record, UndoKey};
@@ -10,12 +12,15 @@ use crate::record::{ConfigResource, Record, UndoKey};
 #[derive(Debug)]
 pub(crate) struct Delta {
     image: Image,
+    /// The topics that were deleted or purged. A later record may keep them.
+    removed: Vec<TopicId>,
 }
 
 impl Delta {
     pub(crate) fn new(image: &Image) -> Self {
         Self {
             image: image.clone(),
+            removed: Vec::new(),
         }
     }
 
@@ -41,9 +46,15 @@ impl Delta {
             Record::EndUndo(key) => {
                 if let UndoKey::Topic(id) = key {
                     image.topics.forget_removal(*id);
+                    self.removed.push(*id);
                 }
                 image.undo.end(*key);
             }
+            Record::BrokerDefaults(record) => image.cluster.set_defaults(record)?,
+            Record::Rewind(record) => image.past.rewind(record),
+            Record::KeptOutcome(record) => image.past.keep_outcome(*record),
+            Record::RestoredTopic(record) => image.past.restore(record),
+            Record::AbandonReplicas(id, index) => image.topics.abandon_replicas(*id, *index)?,
             Record::Import(record) => image.import = record.clone().map(Arc::from),
             Record::TopicImport(id, import) => image.topics.set_import(*id, import.as_deref())?,
             Record::BrokerLeaderships(record) => image.topics.begin_leaderships(record),
@@ -52,6 +63,7 @@ impl Delta {
             Record::PartitionChange(record) => image.topics.change_partition(record)?,
             Record::RemoveTopic(record) => {
                 let name = image.topics.remove(record)?;
+                self.removed.push(record.topic_id);
                 image.configs.remove_all(&ConfigResource::topic(&name));
             }
             Record::AccessControlEntry(acl) => image.acls.add(acl),
@@ -81,6 +93,11 @@ impl Delta {
 
     /// Returns the finished image. `offset` and `epoch` identify the last applied entry.
     pub(crate) fn finish(mut self, offset: i64, epoch: u64) -> Image {
+        for id in self.removed {
+            if self.image.topics.by_id(id).is_none() && self.image.undo.topic(id).is_none() {
+                self.image.past.forget(id);
+            }
+        }
         self.image.offset = offset;
         self.image.epoch = epoch;
         self.image

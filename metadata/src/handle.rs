@@ -288,7 +288,16 @@ impl Metadata {
         &self,
         topics: Vec<TopicRef>,
     ) -> Result<PerTopic<DeletedTopic>, RequestError> {
-        self.member.submit(DeleteTopics { topics }).await
+        self.delete_topics_as(topics, String::new()).await
+    }
+
+    /// Like [`Metadata::delete_topics`], and notes who has deleted the topics.
+    pub async fn delete_topics_as(
+        &self,
+        topics: Vec<TopicRef>,
+        principal: String,
+    ) -> Result<PerTopic<DeletedTopic>, RequestError> {
+        self.member.submit(DeleteTopics { topics, principal }).await
     }
 
     /// Adds partitions. Returns one result per topic, in request order.

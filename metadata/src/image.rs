@@ -8,6 +8,7 @@ mod cluster;
 mod configs;
 mod features;
 mod partition;
+mod past;
 mod producer_ids;
 mod quotas;
 pub(crate) mod retention;
@@ -16,6 +17,7 @@ mod sorted_map;
 mod topics;
 mod undo;
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use strandline_types::{BrokerId, Retention};
@@ -28,6 +30,7 @@ pub use cluster::{BrokerImage, ClusterImage};
 pub use configs::{ConfigMap, ConfigsImage};
 pub use features::FeaturesImage;
 pub use partition::PartitionImage;
+pub use past::PastImage;
 pub use producer_ids::ProducerIdsImage;
 pub use quotas::{AppliedQuota, QuotaValues, QuotasImage};
 pub use scram::ScramImage;
@@ -56,6 +59,7 @@ pub struct Image {
     pub(crate) features: FeaturesImage,
     pub(crate) scram: ScramImage,
     pub(crate) undo: UndoImage,
+    pub(crate) past: PastImage,
     pub(crate) import: Option<Arc<ImportRecord>>,
 }
 
@@ -78,6 +82,7 @@ impl Image {
             features: FeaturesImage::default(),
             scram: ScramImage::default(),
             undo: UndoImage::default(),
+            past: PastImage::default(),
             import: None,
         }
     }
@@ -180,6 +185,16 @@ impl Image {
         all.reduce(Retention::longest)
     }
 
+    /// Returns the values that the brokers have for their other defaults that remove data (H-12).
+    pub fn broker_defaults(&self) -> BTreeMap<String, BTreeSet<String>> {
+        retention::values(&self.cluster, &self.configs)
+    }
+
+    /// Returns the partitions' rewinds.
+    pub fn past(&self) -> &PastImage {
+        &self.past
+    }
+
     /// Calls `each` with the records that rebuild this image, in replay order. These records form
     /// the body of a snapshot.
     pub(crate) fn for_each_record(&self, mut each: impl FnMut(Record)) {
@@ -203,6 +218,7 @@ impl Image {
         self.quotas.records(&mut each);
         self.scram.records(&mut each);
         self.undo.records(&mut each);
+        self.past.records(&mut each);
         if let Some(import) = &self.import {
             each(Record::Import(Some(Box::new((**import).clone()))));
         }

@@ -37,6 +37,7 @@ pub use controller::balancing::{BalancerStep, PlannedMove};
 pub use controller::cluster::BrokerRegistration;
 pub use controller::configs::{AlterConfigs, ConfigAlteration, ConfigChange, ConfigOp, altered};
 pub use controller::features::FeatureUpdate;
+pub use controller::gone::stranded;
 pub use controller::health::HandOver;
 pub use controller::import::ChangeImport;
 pub use controller::partitions::{AlterPartition, Election, ElectionResult, ReplicaEnd};
@@ -59,7 +60,7 @@ pub use image::{
     PartitionImage, ProducerIdsImage, ScramImage, TopicImage, TopicsImage,
 };
 pub use image::{AppliedQuota, QuotaValues, QuotasImage};
-pub use image::{RetentionHold, UndoImage};
+pub use image::{PastImage, RetentionHold, UndoImage};
 pub use invariants::check as check_invariants;
 pub use options::{ClusterOptions, FormationGate, MetadataOptions, Permit};
 pub use quorum::has_legacy_quorum;
@@ -70,6 +71,10 @@ pub use rebuild::{
 };
 pub use record::{BalanceRecord, BrokerDrainRecord, BrokerHealth, BrokerHealthRecord};
 pub use record::{
+    BrokerDefaultsRecord, BrokerRetentionRecord, HISTORY_LEVEL, HideRecordsRecord, KeptTopicRecord,
+    REWIND_LEVEL, RetentionHoldRecord, UndoKey, UndoWindow,
+};
+pub use record::{
     BrokerLeadershipsRecord, BrokerRegistrationChangeRecord, BucketRecord, ConfigRecord,
     ConfigResource, ConfigResourceType, FeatureLevelRecord, GenerationRecord,
     LATEST_METADATA_VERSION, Listener, METADATA_VERSION, PartitionChangeRecord, PartitionRecord,
@@ -77,12 +82,9 @@ pub use record::{
     SHARE_VERSION, SupportedFeature, TopicRecord, UnregisterBrokerRecord,
     UserScramCredentialRecord,
 };
-pub use record::{
-    BrokerRetentionRecord, HISTORY_LEVEL, HideRecordsRecord, KeptTopicRecord, REWIND_LEVEL,
-    RetentionHoldRecord, UndoKey, UndoWindow,
-};
 pub use record::{ClientQuotaRecord, EntityType, QuotaEntity, QuotaKey, QuotaValue};
 pub use record::{ImportRecord, SourceAccess, TopicImport};
+pub use record::{KeptOutcomeRecord, RestoredTopicRecord, RewindRecord, RewindReport};
 pub use recover::{recover, stored_cluster_id};
 pub use strandline_peer::{ClusterSecret, PeerEncryption, PeerStream, Secured};
 pub use strandline_replication::Reassignment;

@@ -11,6 +11,7 @@ mod import;
 mod kinds;
 mod levels;
 mod quota;
+mod rewind;
 mod scram;
 
 use serde::{Deserialize, Serialize};
@@ -23,11 +24,12 @@ use strandline_types::BrokerList;
 pub(crate) use encoding::{decode_records, encode_record, encode_records};
 pub use health::{BrokerHealth, BrokerHealthRecord};
 pub use history::{
-    BrokerRetentionRecord, HideRecordsRecord, KeptTopicRecord, RetentionHoldRecord, UndoKey,
-    UndoWindow,
+    BrokerDefaultsRecord, BrokerRetentionRecord, HideRecordsRecord, KeptTopicRecord,
+    RetentionHoldRecord, UndoKey, UndoWindow,
 };
 pub use import::{ImportRecord, SourceAccess, TopicImport};
 pub use quota::{ClientQuotaRecord, EntityType, QuotaEntity, QuotaKey, QuotaValue};
+pub use rewind::{KeptOutcomeRecord, RestoredTopicRecord, RewindRecord, RewindReport};
 pub use scram::UserScramCredentialRecord;
 
 /// The feature that says which record types the controller may write. A node that is too old for
@@ -436,4 +438,14 @@ pub enum Record {
     Import(Option<Box<ImportRecord>>),
     /// Marks a topic as a copy, or makes it writable.
     TopicImport(TopicId, Option<Box<TopicImport>>),
+    /// Registers a broker's other defaults that remove data.
+    BrokerDefaults(Box<BrokerDefaultsRecord>),
+    /// A partition continues from an earlier end.
+    Rewind(Box<RewindRecord>),
+    /// Keeps a transaction's outcome for a deleted topic.
+    KeptOutcome(KeptOutcomeRecord),
+    /// Describes the past of an undeleted topic.
+    RestoredTopic(Box<RestoredTopicRecord>),
+    /// Forgets a partition's former replicas, which then keep their logs.
+    AbandonReplicas(TopicId, i32),
 }

@@ -13,12 +13,14 @@ use crate::controller::balancing::{self, BalancerStep};
 use crate::controller::cluster::{self, BrokerRegistration};
 use crate::controller::configs::{self, AlterConfigs};
 use crate::controller::features::{self, FeatureUpdate};
+use crate::controller::gone::{self, Abandon};
 use crate::controller::health::{self, HandOver};
 use crate::controller::import::{self, ChangeImport};
 use crate::controller::partitions::{self, AlterPartition, Election, ElectionResult, ReplicaEnd};
 use crate::controller::producer_ids::{self, ProducerIdBlock};
 use crate::controller::quotas::{self, AlterQuotas};
 use crate::controller::reassignments::{self, Reassign};
+use crate::controller::rewinds::{self, KeepOutcomes, Rewind};
 use crate::controller::topics::{
     self, CreateTopics, CreatedTopic, DeletedTopic, NewPartitions, PerTopic, TopicRef,
 };
@@ -27,8 +29,8 @@ use crate::controller::{ConfigValidator, Decision, drains, scram, throttles};
 use crate::error::RequestError;
 use crate::image::Image;
 use crate::record::{
-    BrokerHealthRecord, BrokerRetentionRecord, BucketRecord, FeatureLevelRecord, Listener,
-    METADATA_VERSION, Record, UserScramCredentialRecord,
+    BrokerDefaultsRecord, BrokerHealthRecord, BrokerRetentionRecord, BucketRecord,
+    FeatureLevelRecord, Listener, METADATA_VERSION, Record, UserScramCredentialRecord,
 };
 
 /// A request to the controller.
@@ -97,7 +99,8 @@ macro_rules! requests {
                     })*
                 };
                 let decision = health::relieve(image, validator, decision);
-                let decision = undo::keep(image, validator, throttles::lift(image, decision));
+                let decision = throttles::lift(image, decision);
+                let decision = undo::keep(image, validator, self.deleted_by(), decision);
                 features::gate(image, decision)
             }
 
@@ -215,13 +218,30 @@ requests! {
         |request, image, _validator| health::hand_over(image, request);
     SetRetention(BrokerRetentionRecord) -> (), true,
         |request, image, _validator| cluster::set_retention(image, request);
-    Undo(Undo) -> (), false, |request, image, _validator| undo::decide(image, request);
+    SetDefaults(BrokerDefaultsRecord) -> (), true,
+        |request, image, _validator| cluster::set_defaults(image, request);
+    Undo(Undo) -> (), false, |request, image, validator| undo::decide(image, request, validator);
+    Rewind(Rewind) -> (), true, |request, image, validator| rewinds::rewind(image, request, validator);
+    KeepOutcomes(KeepOutcomes) -> (), true,
+        |request, image, _validator| rewinds::keep_outcomes(image, request);
+    Abandon(Abandon) -> (), true, |request, image, _validator| gone::abandon(image, request);
     ChangeImport(ChangeImport) -> Vec<String>, true,
         |request, image, validator| import::decide(image, request, validator);
     UpdateFeatures(UpdateFeatures) -> (), true,
         |request, image, _validator| {
             features::update(image, &request.updates, request.validate_only)
         };
+}
+
+impl AnyRequest {
+    /// Returns the principal for which the request deletes topics, or an empty string.
+    fn deleted_by(&self) -> &str {
+        match self {
+            Self::DeleteTopics(DeleteTopics { principal, .. })
+            | Self::Undo(Undo::ReplaceTopic { principal, .. }) => principal,
+            _ => "",
+        }
+    }
 }
 
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
@@ -338,6 +358,8 @@ pub(crate) struct DeleteAcls {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct DeleteTopics {
     pub(crate) topics: Vec<TopicRef>,
+    #[serde(default)]
+    pub(crate) principal: String,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]

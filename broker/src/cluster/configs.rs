@@ -178,10 +178,14 @@ impl ConfigValidator for Validator {
         }
     }
 
+    fn now_ms(&self) -> i64 {
+        self.clock.as_ref().map_or(0, Clock::now_ms)
+    }
+
     fn undo_window(&self) -> Option<UndoWindow> {
         let (since_ms, length_ms) = (
             self.clock.as_ref()?.now_ms(),
-            self.config.get().strandline.undo_window_ms,
+            self.config.get().undo_window_ms(),
         );
         (length_ms > 0).then(|| UndoWindow {
             since_ms,

@@ -39,10 +39,18 @@ impl LoadError {
 /// Calls `feed` for every batch in log order. Blocks on disk I/O.
 pub(super) fn for_each(
     partition: &Partition,
+    feed: impl FnMut(&Batch) -> Result<(), LoadError>,
+) -> Result<(), LoadError> {
+    for_each_from(partition, partition.log.log_start_offset(), feed)
+}
+
+/// Like [`for_each`], from the batch with the offset `at`.
+pub(super) fn for_each_from(
+    partition: &Partition,
+    mut at: Offset,
     mut feed: impl FnMut(&Batch) -> Result<(), LoadError>,
 ) -> Result<(), LoadError> {
     let mut end = partition.log.log_end_offset();
-    let mut at = partition.log.log_start_offset();
     while at < end {
         let read = partition.log.read(at, CHUNK_BYTES, end, true)?;
         if read.end_offset <= at {

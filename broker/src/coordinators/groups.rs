@@ -18,7 +18,7 @@ use strandline_group_coordinator::{
 use strandline_hosting::Partition;
 use strandline_log::VerificationGuard;
 use strandline_metadata::Image;
-use strandline_types::{BrokerId, CONSUMER_OFFSETS_TOPIC, LeaderEpoch, TopicId, TopicName};
+use strandline_types::{BrokerId, CONSUMER_OFFSETS_TOPIC, LeaderEpoch, Offset, TopicId, TopicName};
 
 use crate::cluster::served::Served;
 use crate::coordinators::groups::cluster::ClusterView;
@@ -73,7 +73,7 @@ impl GroupCoordinators {
         let cluster = self.cluster();
         let image = Arc::clone(&cluster.image);
         let start = move |shard: &Arc<Shard>, mut loader: Loader| {
-            loader.drop_replaced_topics(|name| Some(image.topics().by_name(name)?.id()));
+            loader.drop_replaced_topics(&*cluster);
             let mut gone = loader.topics_with_offsets();
             gone.retain(|topic| image.topics().by_name(topic).is_none());
             let gone: Vec<String> = gone.into_iter().collect();
@@ -101,7 +101,7 @@ impl GroupCoordinators {
     pub(crate) fn on_topics_deleted(&self, deleted: &[TopicName]) {
         if !deleted.is_empty() {
             let names: Vec<String> = deleted.iter().map(ToString::to_string).collect();
-            for shard in self.shards.all() {
+            for shard in self.current_shards() {
                 shard.call(|machine, now| machine.on_topics_deleted(&names, now));
             }
         }
@@ -110,7 +110,33 @@ impl GroupCoordinators {
     /// Records that all elections and deletions in this image have been applied to the
     /// coordinators.
     pub(crate) fn on_applied(&self, image: Arc<Image>) {
-        self.applied.store(image);
+        let stamp = image.past().last_stamp();
+        if self.applied.swap(image).past().last_stamp() != stamp {
+            self.current_shards();
+        }
+    }
+
+    /// Gives a shard the newest view, on which its offsets depend (H-10).
+    fn refresh(&self, shard: &Arc<Shard>) {
+        let cluster = self.cluster();
+        if shard.read(GroupShard::cluster_version) < cluster.version() {
+            shard.call(|machine, now| machine.follow(cluster, now));
+        }
+    }
+
+    /// Returns all shards, after they have applied the newest rewinds.
+    fn current_shards(&self) -> Vec<Arc<Shard>> {
+        let shards = self.shards.all();
+        shards.iter().for_each(|shard| self.refresh(shard));
+        shards
+    }
+
+    /// Applies the newest rewinds, and returns the offsets that rewinds have lowered.
+    pub(crate) fn lowered_offsets(&self) -> Vec<(Arc<str>, (TopicId, i32), Offset)> {
+        let shards = self.current_shards().into_iter();
+        shards
+            .flat_map(|it| it.read(GroupShard::lowered_offsets))
+            .collect()
     }
 
     /// Returns the view of the newest image.
@@ -209,6 +235,7 @@ impl GroupCoordinators {
                 Request::TxnOffsetCommit(commit) => commit.topics.retain(|t| same(&t.name)),
                 _ => {}
             }
+            machine.set_cluster(self.cluster());
             machine.handle(id, request, now)
         });
         reply.await.ok_or(GroupError::NotCoordinator)
@@ -240,8 +267,9 @@ impl GroupCoordinators {
         &self,
         query: &OffsetFetchQuery,
     ) -> Result<Vec<FetchedTopic>, GroupError> {
-        self.shard(&query.group_id)?
-            .read(|machine| machine.fetch_offsets(query))
+        let shard = self.shard(&query.group_id)?;
+        self.refresh(&shard);
+        shard.read(|machine| machine.fetch_offsets(query))
     }
 
     /// Describes a classic group. Fails if it does not exist or its coordinator is not on this

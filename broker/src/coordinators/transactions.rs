@@ -8,6 +8,7 @@ mod markers;
 mod remote_admission;
 mod remote_markers;
 mod retry;
+mod rewinds;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -32,6 +33,8 @@ pub(crate) use retry::RetryPolicy;
 use crate::coordinators::runtime::{Runtime, RuntimeContext};
 use crate::coordinators::shards::Shards;
 use retry::Waiters;
+use rewinds::KnownRewinds;
+use strandline_hosting::coordinators::{Answer, Question};
 
 type Shard = Runtime<TransactionShard>;
 
@@ -47,6 +50,7 @@ pub(crate) struct TransactionCoordinators {
     pub(crate) shards: Shards<TransactionShard>,
     waiters: Arc<Waiters>,
     remote: RemoteAdmission,
+    rewinds: Arc<KnownRewinds>,
 }
 
 impl TransactionCoordinators {
@@ -61,6 +65,7 @@ impl TransactionCoordinators {
         Self {
             config,
             context,
+            rewinds: Arc::new(KnownRewinds::new(metadata.clone())),
             metadata,
             producer_ids,
             markers,
@@ -82,7 +87,9 @@ impl TransactionCoordinators {
         };
         // Read the epoch now. After the load, it may already belong to this shard's successor.
         let epoch = partition.leader_epoch();
+        let rewinds = Arc::clone(&self.rewinds);
         let start = move |shard: &Arc<Shard>, loader: Loader| {
+            rewinds.tell(shard);
             shard.call(|machine, now| machine.start(loader, epoch, now));
         };
         let config = TransactionConfig {
@@ -99,6 +106,35 @@ impl TransactionCoordinators {
                 start,
             )
         });
+    }
+
+    /// Makes the coordinators apply the newest rewinds (H-10).
+    pub(crate) fn follow_rewinds(&self) {
+        self.shards
+            .all()
+            .iter()
+            .for_each(|it| self.rewinds.tell(it));
+    }
+
+    /// Adds what the coordinators know to the answers. Skips the partitions of `__transaction_state` in
+    /// `skipped`, and those that are not ready. Returns the others. Blocks.
+    pub(crate) fn answer(
+        &self,
+        questions: &[Question],
+        skipped: &[i32],
+        answers: &mut [Answer],
+    ) -> Vec<i32> {
+        let image = self.metadata.image();
+        let mut shards = self.shards.all();
+        shards.retain(|shard| {
+            !skipped.contains(&shard.partition.id.partition)
+                && strandline_hosting::Leader::of(&shard.partition).is_high_watermark_current()
+                && shard.read(|it| it.has_applied(image.past().last_stamp()))
+                && rewinds::answer(shard, &image, questions, answers)
+                    .inspect_err(|error| tracing::warn!(partition = %shard.partition.id, %error, "cannot read the outcomes of past transactions"))
+                    .is_ok()
+        });
+        shards.iter().map(|it| it.partition.id.partition).collect()
     }
 
     /// Returns the format version of the values in `__transaction_state`. The flexible format
@@ -133,6 +169,7 @@ impl TransactionCoordinators {
         // T-1, T-2: these checks apply even if another broker is the coordinator.
         self.config.validate_request(&request)?;
         let shard = self.shard(request.transactional_id())?;
+        self.rewinds.tell(&shard);
         let fresh = if shard.read(|machine| machine.wants_producer_id(&request)) {
             let id = self.producer_ids.next(&self.metadata).await;
             Some(id.map_err(|_| TransactionError::CoordinatorNotAvailable)?)

@@ -44,6 +44,8 @@ pub(super) struct Capture {
     pub(super) is_complete: bool,
     /// Changes when any offset changes.
     pub(super) state: u64,
+    /// The brokers that keep logs of deleted topics.
+    pub(super) with_tails: Vec<BrokerId>,
 }
 
 impl Brokers {
@@ -87,6 +89,13 @@ impl Attempt<'_> {
             taken_ms,
             is_complete: sum(|reply| reply.leaderships) == leaderships(&image),
             state: sum(|reply| reply.state),
+            with_tails: self
+                .members
+                .iter()
+                .zip(&replies)
+                .filter(|it| it.1.has_tails)
+                .map(|it| *it.0)
+                .collect(),
             image,
         })
     }
@@ -107,8 +116,18 @@ impl Attempt<'_> {
         named.collect()
     }
 
+    /// Executes each step on its broker, if that takes part. Returns the replies of those that succeed.
+    pub(super) async fn on_some(
+        &self,
+        steps: impl Iterator<Item = (BrokerId, Step)>,
+    ) -> Vec<(BrokerId, Reply)> {
+        let steps = steps.filter(|it| self.members.contains(&it.0));
+        let calls = steps.map(async |(id, step)| Some((id, self.call(id, step).await.ok()?)));
+        join_all(calls).await.into_iter().flatten().collect()
+    }
+
     async fn call(&self, broker: BrokerId, step: Step) -> Response {
-        let is_long = matches!(step, Step::Write { .. });
+        let is_long = matches!(step, Step::Write { .. } | Step::Tails { .. });
         let request = Request {
             attempt: self.id,
             step,

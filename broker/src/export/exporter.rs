@@ -9,14 +9,15 @@ use std::sync::atomic::Ordering;
 use strandline_config::Secret;
 use strandline_node::exported_image;
 use strandline_recovery::{
-    Catalogue, Cut, ExportedLog, Joins, KeptCuts, ObjectId, RecoveryError, StoredObject,
+    Catalogue, Cut, ExportedLog, Joins, KeptCuts, ObjectId, RecoveryError, Resume, StoredObject,
 };
 use strandline_tiering::BucketIdentity;
-use strandline_types::BrokerId;
+use strandline_types::{BrokerId, TopicId};
 
 use crate::export::capture::{Attempt, Brokers, Capture};
 use crate::export::messages::Step;
 use crate::export::next_cut::{self, NextCut};
+use crate::export::tails;
 
 /// An idle cluster commits a cut this often, so that repacking and sweeping continue.
 const MAX_IDLE_MS: i64 = 3_600_000;
@@ -49,6 +50,9 @@ pub(super) struct Newest {
     /// The metadata's records before their encryption.
     records: Vec<u8>,
     swept: (u64, i64),
+    /// The cut's objects that the last sweep has missed, or that were unreadable since.
+    lost: HashSet<ObjectId>,
+    tails: tails::Search,
     /// The times from which a sweep deletes erased records, earliest first.
     erasures: VecDeque<i64>,
 }
@@ -70,12 +74,13 @@ impl Newest {
     }
 
     /// Records a successful sweep from the cut of `taken_ms`, which lacks the objects `missing`.
-    pub(super) fn end_sweep(&mut self, taken_ms: i64, missing: &HashSet<ObjectId>) {
+    pub(super) fn end_sweep(&mut self, taken_ms: i64, missing: HashSet<ObjectId>) {
         self.erasures.retain(|at_ms| *at_ms > taken_ms);
         if !missing.is_empty() {
-            self.cut.forget(missing);
+            self.cut.mark_stale(&missing);
             self.state = None;
         }
+        self.lost = missing;
     }
 
     fn is_erasure_due(&self, now_ms: i64) -> bool {
@@ -115,27 +120,32 @@ impl Exporter<'_> {
         result
     }
 
+    /// Reads the newest cut. If it is damaged, continues from an older one, which may have the only
+    /// copy of waiting partitions and deleted topics (H-11).
     async fn load(&self) -> Result<Newest, ExportFailure> {
-        let Some(number) = self.catalogue.numbers().await?.pop() else {
+        let numbers = self.catalogue.numbers().await?;
+        let Some(&number) = numbers.last() else {
             return Ok(Newest::default());
         };
         self.brokers.own.count_kept_cuts().await?;
-        let BucketIdentity { id, originals } = self.identity;
-        let cut = match self.catalogue.read(number).await {
-            Ok(cut) if cut.bucket_id == *id || originals.contains(&cut.bucket_id) => cut,
-            Ok(_) => return Err(ExportFailure::TakenOver),
-            Err(error @ RecoveryError::Damaged { .. }) => {
-                tracing::warn!(%error, "the recovery catalogue is damaged: exporting everything again");
-                Cut {
-                    number,
-                    ..Cut::default()
+        let (BucketIdentity { id, originals }, mut cut) = (self.identity, Cut::default());
+        for older in numbers.into_iter().rev() {
+            match self.catalogue.read(older).await {
+                Ok(read) if read.bucket_id == *id || originals.contains(&read.bucket_id) => {
+                    cut = read;
+                    break;
                 }
+                Ok(_) if older == number => return Err(ExportFailure::TakenOver),
+                Ok(_) => break,
+                Err(error @ RecoveryError::Damaged { .. }) => {
+                    tracing::warn!(%error, "the recovery catalogue is damaged: continuing from an older cut");
+                }
+                Err(error) => return Err(error.into()),
             }
-            Err(error) => return Err(error.into()),
-        };
+        }
         Ok(Newest {
             confirmed_ms: cut.taken_ms,
-            cut,
+            cut: Cut { number, ..cut },
             ..Newest::default()
         })
     }
@@ -147,26 +157,51 @@ impl Exporter<'_> {
         may_be_incomplete: bool,
     ) -> Result<(), ExportFailure> {
         let capture = attempt.capture().await.map_err(ExportFailure::Brokers)?;
+        self.write(attempt, &capture, newest, may_be_incomplete)
+            .await?;
+        let covered = |id: &BrokerId| (*id, tails::covered(&capture.image, &newest.cut));
+        attempt
+            .on_some(capture.with_tails.iter().map(covered))
+            .await;
+        Ok(())
+    }
+
+    async fn write(
+        &self,
+        attempt: &Attempt<'_>,
+        capture: &Capture,
+        newest: &mut Newest,
+        may_be_incomplete: bool,
+    ) -> Result<(), ExportFailure> {
         // This saves the uploads. With stale partitions, only the check after them can decide.
         if !capture.is_complete && !may_be_incomplete && newest.cut.stale_since_ms().is_none() {
             return Err(ExportFailure::Incomplete);
         }
         let state = Some((capture.state, capture.image.offset()));
         let is_recent = (0..MAX_IDLE_MS).contains(&(capture.taken_ms - newest.cut.taken_ms));
+        let config = self.brokers.own.host.config.get();
+        let tails = newest
+            .tails
+            .find(attempt, (&capture.image, &newest.cut), &config)
+            .await;
         // Another broker may have been the exporter for a while, but then the metadata has changed.
-        if state == newest.state && is_recent && !newest.is_erasure_due(capture.taken_ms) {
+        if state == newest.state
+            && is_recent
+            && tails.is_empty()
+            && !newest.is_erasure_due(capture.taken_ms)
+        {
             newest.confirmed_ms = capture.taken_ms;
             return Ok(());
         }
-        let number = newest.cut.number + 1;
-        let mut requests = requests(&capture, newest);
-        let responses = attempt.on_each(|id| {
-            requests.remove(&id).unwrap_or(Step::Write {
-                cut: number,
-                logs: Vec::new(),
-            })
-        });
-        let responses = responses.await;
+        let mut requests = requests(capture, newest, &tails);
+        let write = |id| {
+            let ((logs, tails), cut) = (
+                requests.remove(&id).unwrap_or_default(),
+                newest.cut.number + 1,
+            );
+            Step::Write { cut, logs, tails }
+        };
+        let responses = attempt.on_each(write).await;
         let failure = responses.iter().find_map(|it| it.as_ref().err().cloned());
         let replies = responses.into_iter().flatten().collect();
         let next = next_cut::combine(&capture.image, (&newest.cut, newest.confirmed_ms), replies);
@@ -187,7 +222,7 @@ impl Exporter<'_> {
                 "the cut keeps an older state of a broker's partitions"
             );
         }
-        self.commit(&capture, newest, next).await?;
+        self.commit(capture, newest, next).await?;
         let is_final = newest.cut.stale_since_ms().is_none() && !newest.cut.awaits_erasure();
         newest.state = state.filter(|_| is_final);
         Ok(())
@@ -226,7 +261,10 @@ impl Exporter<'_> {
             metadata,
             ..next.cut
         };
-        for error in self.catalogue.repack(&mut cut, &own.background).await? {
+        let repacked = self
+            .catalogue
+            .repack(&mut cut, &mut newest.lost, &own.background);
+        for error in repacked.await? {
             tracing::warn!(%error, "the recovery catalogue is damaged: exporting the affected partitions again");
         }
         self.catalogue.index_topics(&newest.cut, &cut).await?;
@@ -274,25 +312,42 @@ impl Exporter<'_> {
     }
 }
 
-/// Returns the `Write` step of each leader.
-fn requests(capture: &Capture, newest: &Newest) -> HashMap<BrokerId, Step> {
-    let (mut logs, none) = (HashMap::<_, Vec<_>>::new(), ExportedLog::default());
+type Logs = Vec<(TopicId, i32, Resume)>;
+
+/// Returns the led and the deleted partitions that each broker exports.
+fn requests(
+    capture: &Capture,
+    newest: &Newest,
+    tails: &[(BrokerId, (TopicId, i32))],
+) -> HashMap<BrokerId, (Logs, Logs)> {
+    let (mut requests, none) = (HashMap::<_, (Logs, Logs)>::new(), ExportedLog::default());
     let joins = Joins::after(&newest.cut);
+    let request = |(id, index), may_join: bool| {
+        let log = newest.cut.log(id, index).unwrap_or(&none);
+        let mut resume = log.resume(log.complete_ms.unwrap_or(newest.confirmed_ms));
+        resume.join = joins.of((id, index), log).filter(|_| may_join);
+        if log.uses(&newest.lost) {
+            resume.start_over();
+        }
+        (id, index, resume)
+    };
     for topic in capture.image.topics().iter() {
         for (index, partition) in (0..).zip(topic.partitions()) {
-            let log = newest.cut.log(topic.id(), index).unwrap_or(&none);
             if let Some(leader) = partition.leader {
-                let mut resume = log.resume(newest.confirmed_ms);
-                resume.join = joins.of((topic.id(), index), log);
-                logs.entry(leader)
+                requests
+                    .entry(leader)
                     .or_default()
-                    .push((topic.id(), index, resume));
+                    .0
+                    .push(request((topic.id(), index), true));
             }
         }
     }
-    let cut = newest.cut.number + 1;
-    let steps = logs
-        .into_iter()
-        .map(|(id, logs)| (id, Step::Write { cut, logs }));
-    steps.collect()
+    for (holder, key) in tails {
+        requests
+            .entry(*holder)
+            .or_default()
+            .1
+            .push(request(*key, false));
+    }
+    requests
 }

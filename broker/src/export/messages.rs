@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use strandline_recovery::{Resume, StoredObject, Update};
-use strandline_types::{LeaderEpoch, TopicId};
+use strandline_types::{LeaderEpoch, Offset, TopicId};
 
 strandline_node::calls! {
     /// Executes a step.
@@ -31,11 +31,21 @@ pub(crate) enum Step {
     Records,
     /// Lets the commits continue. Fails if the hold has expired.
     Release,
-    /// Uploads the new records of these partitions.
+    /// Reports the ends of the kept logs of these deleted partitions, once the metadata at `offset` applies.
+    Tails {
+        offset: i64,
+        partitions: Vec<(TopicId, i32)>,
+    },
+    /// Uploads the new records of these partitions, and all remaining ones of `tails`.
     Write {
         cut: u64,
         logs: Vec<(TopicId, i32, Resume)>,
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        tails: Vec<(TopicId, i32, Resume)>,
     },
+    /// Removes the kept logs of these deleted topics, because a committed cut has all their records. Each
+    /// comes with the time of its deletion.
+    Covered(Vec<(TopicId, i64)>),
     /// Ends the attempt. It has a recovery point if it succeeded.
     End { recovery_point_ms: Option<i64> },
 }
@@ -55,6 +65,12 @@ pub(crate) struct Reply {
     pub(crate) updates: Vec<(TopicId, i32, Update)>,
     /// After `Write`: the new objects.
     pub(crate) objects: Vec<StoredObject>,
+    /// After `Tails`: the last epoch and the end of each log, or `None` if the broker has none. A log that
+    /// cannot be read is left out.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) tails: Vec<(TopicId, i32, Option<(LeaderEpoch, Offset)>)>,
+    /// After `Release`: whether the broker has kept logs.
+    pub(crate) has_tails: bool,
 }
 
 /// Hashes a partition and its leader epoch. All versions must compute the same value.

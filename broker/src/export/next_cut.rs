@@ -33,7 +33,15 @@ pub(super) fn combine(
         let all = reply.updates.into_iter();
         updates.extend(all.map(|(id, index, it)| ((id, index), it)));
     }
-    let (mut topics, none) = (kept_topics(image, old), ExportedLog::default());
+    let mut tail = |key, log: &ExportedLog| {
+        let is_valid =
+            |it: &Update| invariants::check_update((log, it), &objects, old.number + 1).is_ok();
+        updates.remove(&key).filter(is_valid)
+    };
+    let (mut topics, none) = (
+        kept_topics(image, (old, confirmed_ms), &mut tail),
+        ExportedLog::default(),
+    );
     let (mut set_back, mut refused, mut erased) = (Vec::new(), Vec::new(), HashSet::new());
     let has_epochs = image.features().level(METADATA_VERSION) >= REWIND_LEVEL;
     for topic in image.topics().iter() {
@@ -110,16 +118,48 @@ fn objects_of(log: &ExportedLog) -> impl Iterator<Item = ObjectId> {
     log.pieces.iter().map(|piece| piece.object)
 }
 
-/// Returns the topics in their undo window, as the predecessor has them.
-fn kept_topics(image: &Image, old: &Cut) -> BTreeMap<TopicId, ExportedTopic> {
+/// Returns the topics in their undo window: the predecessor's state, and the last records that `tail` returns.
+fn kept_topics(
+    image: &Image,
+    (old, confirmed_ms): (&Cut, i64),
+    tail: &mut impl FnMut((TopicId, i32), &ExportedLog) -> Option<Update>,
+) -> BTreeMap<TopicId, ExportedTopic> {
     let kept = image.undo().topics().filter(|it| !it.window.is_purging);
     let kept = kept.filter_map(|kept| {
         let source = || old.topics.get(&kept.source?);
-        let mut topic = old.topics.get(&kept.topic_id).or_else(source)?.clone();
-        topic
-            .partitions
-            .iter_mut()
-            .for_each(|log| log.stale_since_ms = None);
+        let found = old.topics.get(&kept.topic_id).or_else(source).cloned();
+        let new = || ExportedTopic {
+            name: kept.name.clone(),
+            partitions: Vec::new(),
+        };
+        let mut topic = found.or_else(|| (!kept.holders.is_empty()).then(new))?;
+        let count = topic.partitions.len().max(kept.holders.len());
+        topic.partitions.resize_with(count, ExportedLog::default);
+        for (index, log) in (0..).zip(&mut topic.partitions) {
+            let point_ms = log.stale_since_ms.take().unwrap_or(confirmed_ms);
+            let Some(epoch) = kept
+                .leader_epochs
+                .get(index)
+                .filter(|_| !kept.holders.is_empty())
+            else {
+                continue;
+            };
+            log.complete_ms.get_or_insert(point_ms);
+            let update = i32::try_from(index)
+                .ok()
+                .and_then(|index| tail((kept.topic_id, index), log));
+            // A holder that has lost records must not replace those of the cut.
+            if let Some(update) =
+                update.filter(|it| !it.goes_back && it.log.end_offset >= log.end_offset)
+            {
+                *log = ExportedLog {
+                    leader_epoch: Some(*epoch),
+                    is_final: true,
+                    complete_ms: Some(kept.window.since_ms),
+                    ..log.updated(update)
+                };
+            }
+        }
         Some((kept.topic_id, topic))
     });
     kept.collect()

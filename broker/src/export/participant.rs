@@ -23,7 +23,7 @@ use tokio::sync::{Notify, oneshot};
 
 use crate::export::messages::{self, Reply, Request, Response, Step};
 use crate::export::metrics::ExportMetrics;
-use crate::export::write;
+use crate::export::{tails, write};
 
 /// The longest time that a cut may delay transactions.
 const MAX_HOLD: Duration = Duration::from_secs(1);
@@ -136,9 +136,16 @@ impl Participant {
             })?,
             Step::Records => self.capture(id, |topic| !is_internal_topic(topic))?,
             Step::Release => return self.release(id),
-            Step::Write { cut, logs } => {
+            Step::Tails { offset, partitions } => {
                 return tokio::select! {
-                    response = self.write(id, cut, logs) => response,
+                    response = tails::report_ends(&self.host, offset, partitions) => response,
+                    why = self.stuck() => Err(why),
+                };
+            }
+            Step::Covered(topics) => tails::release(&self.host, topics).await,
+            Step::Write { cut, logs, tails } => {
+                return tokio::select! {
+                    response = self.write(id, cut, logs, tails) => response,
                     why = self.stuck() => Err(why),
                 };
             }
@@ -216,7 +223,10 @@ impl Participant {
         let (holds, captured) = self.with(id, |it| (it.holds.take(), Arc::clone(&it.captured)))?;
         drop(holds.ok_or("the hold on the transactions has expired")?);
         let with_untiered = self.host.config.get().strandline.recovery_untiered_enable;
-        let mut reply = Reply::default();
+        let mut reply = Reply {
+            has_tails: !self.host.replicas.tails.is_empty(),
+            ..Reply::default()
+        };
         for ((topic_id, index), it) in captured.iter() {
             let leadership = messages::leadership(*topic_id, *index, it.partition.epoch());
             let content = it.content(with_untiered) as i64;
@@ -233,7 +243,13 @@ impl Participant {
         Ok(reply)
     }
 
-    async fn write(&self, id: u64, cut: u64, logs: Vec<(TopicId, i32, Resume)>) -> Response {
+    async fn write(
+        &self,
+        id: u64,
+        cut: u64,
+        logs: Vec<(TopicId, i32, Resume)>,
+        tails: Vec<(TopicId, i32, Resume)>,
+    ) -> Response {
         self.with(id, |attempt| attempt.exported = Some(HashSet::new()))?;
         let is_locked = self.host.replicas.tier().is_none_or(|it| it.is_locked());
         let catalogue = self.catalogue.as_ref().filter(|_| !is_locked);
@@ -243,7 +259,7 @@ impl Participant {
         let logs = logs
             .into_iter()
             .filter_map(|(id, index, resume)| Some((captured.get(&(id, index))?, resume)));
-        let written = write::export_all(&self.host, logs.collect(), packer).await;
+        let written = write::export_all(&self.host, (logs.collect(), tails), packer).await;
         let reply = written.map_err(|error| error.to_string())?;
         self.metrics
             .bytes

@@ -1,10 +1,10 @@
 //! Decides when this broker takes a cut and writes a heartbeat, and notices a rebuild of the cluster.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use strandline_config::BrokerConfig;
-use strandline_metadata::{BucketRecord, Metadata};
+use strandline_metadata::{BucketRecord, Image, Metadata};
 use strandline_node::call::Refusal;
 use strandline_node::history_messages::TakenCut;
 use strandline_node::place;
@@ -23,6 +23,8 @@ use crate::export::sweeper::Sweeper;
 const DISABLED_INTERVAL: Duration = Duration::from_secs(30);
 /// The delay after a failed attempt. It doubles up to the interval, because attempts can upload much.
 const RETRY_DELAY: Duration = Duration::from_secs(2);
+/// Deletions cause at most one cut in this time.
+const DELETION_DELAY: Duration = Duration::from_secs(5);
 /// The other brokers write heartbeats too if a cut is this late.
 const LATE_MS: i64 = 1000;
 /// A broker warns when the recovery point is older than this, and than two intervals.
@@ -57,6 +59,7 @@ pub(crate) async fn run(own: &Arc<Participant>, metadata: &Metadata, peers: Peer
     };
     let clock = &own.host.clock;
     let (mut began, mut longest) = (clock.instant(), Duration::MAX);
+    let mut deletions = 0;
     loop {
         let delay = interval(&own.host.config.get()).min(longest);
         let remaining = delay.saturating_sub(clock.since(began));
@@ -66,12 +69,13 @@ pub(crate) async fn run(own: &Arc<Participant>, metadata: &Metadata, peers: Peer
                 () = own.demanded.notified() => {}
                 // A disk does not shorten the delay after a failure.
                 () = own.host.until_cut_is_needed(), if longest == Duration::MAX => {}
+                () = until_deletion(&brokers, deletions, began), if longest == Duration::MAX => {}
             }
         });
         if woken.await.is_err() && remaining > DISABLED_INTERVAL {
             continue;
         }
-        began = clock.instant();
+        (began, deletions) = (clock.instant(), metadata.image().undo().deletions());
         let demands = std::mem::take(&mut *own.demands.lock());
         schedule.exported = None;
         let tick = schedule.tick().await;
@@ -87,6 +91,20 @@ pub(crate) async fn run(own: &Arc<Participant>, metadata: &Metadata, peers: Peer
             Tick::Rebuilt => return,
         };
     }
+}
+
+/// Waits until the exporter should take the last records of a deleted topic, which frees the disks.
+async fn until_deletion(brokers: &Brokers, known: u64, last_cut: Instant) {
+    let (mut images, clock) = (brokers.metadata.subscribe(), &brokers.own.host.clock);
+    let is_due = |it: &Arc<Image>| {
+        it.undo().deletions() != known && it.cluster().exporter() == Some(brokers.node_id)
+    };
+    if images.wait_for(is_due).await.is_err() {
+        return std::future::pending().await;
+    }
+    clock
+        .sleep(DELETION_DELAY.saturating_sub(clock.since(last_cut)))
+        .await;
 }
 
 fn interval(config: &BrokerConfig) -> Duration {

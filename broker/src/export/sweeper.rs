@@ -79,7 +79,7 @@ impl Sweeper {
             return;
         };
         match running.missing.try_recv() {
-            Ok(missing) => newest.end_sweep(running.taken_ms, &missing),
+            Ok(missing) => newest.end_sweep(running.taken_ms, missing),
             Err(TryRecvError::Closed) => {}
             Err(TryRecvError::Empty) => return,
         }

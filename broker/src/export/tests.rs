@@ -44,7 +44,7 @@ async fn take(broker: &Broker, may_be_incomplete: bool) -> Cut {
     if let Some(cut) = newest.begin_sweep()
         && let Some(missing) = sweep(exporter.catalogue, &cut, delay_ms).await
     {
-        newest.end_sweep(cut.taken_ms, &missing);
+        newest.end_sweep(cut.taken_ms, missing);
     }
     newest.cut
 }

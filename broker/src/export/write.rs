@@ -1,7 +1,8 @@
 //! Exports the partitions that a broker has captured, in the order that needs the fewest uploads.
 
-use strandline_hosting::{BusyUploads, Captured, ExportError, Host};
+use strandline_hosting::{BusyUploads, Captured, ExportError, Host, export_tail};
 use strandline_recovery::{Packer, Resume};
+use strandline_types::TopicId;
 
 use crate::export::messages::Reply;
 
@@ -16,10 +17,13 @@ enum Phase {
     Busy,
 }
 
+/// The deleted partitions to export.
+type Tails = Vec<(TopicId, i32, Resume)>;
+
 /// Uploads the new records. Fails only if the cut must do without all of them.
 pub(super) async fn export_all(
     host: &Host,
-    logs: Vec<(&Captured, Resume)>,
+    (logs, tails): (Vec<(&Captured, Resume)>, Tails),
     mut packer: Packer,
 ) -> Result<Reply, ExportError> {
     let (mut busy, mut ordered) = (BusyUploads::new(host), Vec::new());
@@ -54,6 +58,15 @@ pub(super) async fn export_all(
             }
         }
         tokio::task::coop::consume_budget().await;
+    }
+    for (topic_id, index, resume) in tails {
+        match export_tail(host, (topic_id, index), &resume, &mut packer).await {
+            Ok(update) => reply.updates.push((topic_id, index, update)),
+            Err(error @ ExportError::Upload(_)) => return Err(error),
+            Err(error) => {
+                tracing::warn!(%topic_id, partition = index, %error, "cannot export the last records of a deleted topic yet")
+            }
+        }
     }
     reply.objects = packer.finish().await?;
     Ok(reply)

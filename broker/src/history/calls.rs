@@ -27,6 +27,10 @@ strandline_node::calls! {
     pub(crate) OnlyInBucket(TopicId) -> i64, Peer "only_in_bucket";
     /// Reports whether a topic's led partitions have files of a table.
     pub(crate) HasTableFiles(TopicId) -> bool, Peer "has_table_files";
+    /// Lists the partitions of a deleted topic whose logs the broker still keeps.
+    pub(crate) KeptLogs(TopicId) -> Vec<i32>, Peer "kept_logs";
+    /// Lists the consumer groups that have reached one of these offsets of a topic's partitions.
+    pub(crate) GroupsAt((String, Vec<(i32, Offset)>)) -> Vec<String>, Peer "groups_at";
     /// Returns a leader's producer snapshot at an offset of its local log.
     pub(crate) Producers((TopicId, i32, Offset)) -> Vec<u8>, Peer "producers";
 }
@@ -42,6 +46,18 @@ pub(crate) fn starts(broker: &Broker, keys: &[(TopicId, i32)]) -> Vec<Option<(Of
     let followed = followed.map(|it| ((it.log.topic_id(), it.id.partition), it));
     let followed: HashMap<_, _> = followed.collect();
     Vec::from_iter(keys.iter().map(|key| leaving::starts(followed.get(key)?)))
+}
+
+pub(crate) fn groups_at(
+    broker: &Broker,
+    (topic, offsets): &(String, Vec<(i32, Offset)>),
+) -> Vec<String> {
+    let offsets: HashMap<_, _> = offsets.iter().copied().collect();
+    let groups = broker.groups.summaries().into_iter().filter(|group| {
+        let mut own = group.offsets.iter().filter(|it| *it.0 == **topic);
+        own.any(|(_, index, offset)| offsets.get(index).is_some_and(|it| offset >= it))
+    });
+    groups.map(|it| it.id.to_string()).collect()
 }
 
 pub(crate) fn only_in_bucket(broker: &Broker, id: TopicId) -> i64 {

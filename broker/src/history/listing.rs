@@ -7,8 +7,8 @@ use futures::{StreamExt, TryStreamExt, stream};
 use strandline_metadata::{Image, UndoKey};
 use strandline_node::call::{Refusal, unavailable};
 use strandline_node::history_messages::{Cause, KeptCut, Undoable};
-use strandline_recovery::{Cut, KeptCuts};
-use strandline_tiering::{Leadership, RemotePartitionId};
+use strandline_recovery::{ChainRange, Cut, ExportedLog, KeptCuts, Layout};
+use strandline_tiering::{Leadership, ManifestView, RemotePartitionId};
 use strandline_types::{Offset, TopicId};
 
 use crate::broker::Broker;
@@ -45,6 +45,13 @@ pub(crate) fn undoable(image: &Image) -> Vec<Undoable> {
             until_ms: window.until_ms,
             is_purging: window.is_purging,
             offsets: None,
+            unexported: None,
+            starts_compaction: cause == Cause::LoweredRetention
+                && image
+                    .undo()
+                    .hold(topic_id)
+                    .is_some_and(|it| it.record.delays_compaction),
+            groups: Vec::new(),
         })
     });
     let mut entries: Vec<_> = entries.collect();
@@ -93,29 +100,32 @@ pub(crate) async fn offsets(
         .map_or(0, |it| it.partitions().len());
     let partitions = (0..).take(kept.map_or(live, |it| it.leader_epochs.len()));
     let ranges = stream::iter(partitions).map(|index| async move {
-        let tiered = tiered(broker, entry, (id, index)).await?;
+        let (view, none) = (
+            chain(broker, entry, (id, index)).await?,
+            ExportedLog::default(),
+        );
         let Some(kept) = kept else {
             let hidden = image
                 .undo()
                 .hold(id)
                 .and_then(|it| it.hidden.get(&index).copied());
-            return Ok(tiered.start..hidden.unwrap_or(0).max(tiered.start));
+            return Ok(view.log_start_offset()..hidden.unwrap_or(0).max(view.log_start_offset()));
         };
-        let log = cut.log(id, index).or_else(|| cut.log(kept.source?, index));
-        let end = log
-            .and_then(|it| it.pieces.last())
-            .map_or(0, |it| it.next_offset);
-        let start = tiered.start.max(log.map_or(0, |it| it.log_start_offset));
-        Ok(start..end.max(tiered.end).max(start))
+        let log = cut
+            .log(id, index)
+            .or_else(|| cut.log(kept.source?, index))
+            .unwrap_or(&none);
+        let layout = Layout::of(log, ChainRange::of(&view, log), |_| false);
+        Ok(layout.log_start_offset..layout.end_offset)
     });
     ranges.buffered(PARALLEL).try_collect().await
 }
 
-async fn tiered(
+async fn chain(
     broker: &Broker,
     entry: &Undoable,
     (topic_id, partition): (TopicId, i32),
-) -> Result<Range<Offset>, Refusal> {
+) -> Result<ManifestView, Refusal> {
     let tier = broker
         .replicas
         .tier()
@@ -135,8 +145,7 @@ async fn tiered(
             "the records are already purged".to_owned(),
         ));
     }
-    let start = view.log_start_offset();
-    Ok(start..view.end_offset().unwrap_or(start))
+    Ok(view)
 }
 
 /// Returns the kept cuts, oldest first.

@@ -7,7 +7,9 @@ use std::time::Duration;
 use futures::future::join_all;
 use strandline_env::Shutdown;
 use strandline_hosting::tiering::leaving::{self, Leaving};
-use strandline_metadata::{HISTORY_LEVEL, Image, METADATA_VERSION};
+use strandline_metadata::{
+    BrokerDefaultsRecord, HISTORY_LEVEL, Image, METADATA_VERSION, REWIND_LEVEL,
+};
 use strandline_node::exported_image::own_retention;
 use strandline_telemetry::data_log;
 use strandline_types::{BrokerId, Offset, Retention};
@@ -16,6 +18,8 @@ use crate::broker::Broker;
 use crate::cluster::calls::TIMEOUT;
 use crate::cluster::peers::Peers;
 use crate::history::calls::ReplicaStarts;
+use crate::history::orphans::end_orphans;
+use crate::history::rewinds::AllCoordinators;
 
 const SUMMARY_INTERVAL: Duration = Duration::from_secs(10);
 const RETRY_DELAY: Duration = Duration::from_secs(1);
@@ -28,13 +32,17 @@ pub(crate) fn start(broker: &Arc<Broker>, shutdown: &Shutdown) {
     strandline_hosting::history::start(&broker.host(), &broker.metadata, shutdown);
     let (of, shutdown) = (Arc::clone(broker), shutdown.clone());
     broker.tasks.spawn("watch over history", async move {
-        let work = futures::future::join4(
+        let work = futures::future::join5(
+            compare_defaults(&of),
             summarise(&of),
             compare_retention(&of),
             leave_bucket(&of),
             check_lifecycle(&of),
         );
-        shutdown.run_until(work).await;
+        let coordinators = AllCoordinators::of(&of);
+        shutdown
+            .run_until(futures::future::join(work, end_orphans(&of, &coordinators)))
+            .await;
     });
 }
 
@@ -84,6 +92,41 @@ async fn compare_retention(broker: &Broker) {
         if defaults != known {
             warn_of_differences(&image, &defaults);
             known = defaults;
+        }
+        if images.changed().await.is_err() {
+            return;
+        }
+    }
+}
+
+/// Registers this broker's other defaults that remove data, and warns when the brokers' differ (H-12).
+async fn compare_defaults(broker: &Broker) {
+    let (mut images, mut known) = (broker.metadata.subscribe(), BTreeMap::new());
+    loop {
+        let image = Arc::clone(&images.borrow_and_update());
+        let (broker_id, defaults) = (broker.node_id, broker.config.get().own_defaults());
+        let registered = image.cluster().broker(broker_id);
+        let is_news = image.features().level(METADATA_VERSION) >= REWIND_LEVEL
+            && registered
+                .is_some_and(|it| it.epoch == broker.broker_epoch && it.defaults != defaults);
+        let record = BrokerDefaultsRecord {
+            broker_id,
+            defaults,
+        };
+        if is_news && broker.metadata.set_defaults(record).await.is_err() {
+            broker.clock.sleep(RETRY_DELAY).await;
+            continue;
+        }
+        let mut values = image.broker_defaults();
+        values.retain(|_, it| it.len() > 1);
+        if !is_news && values != known {
+            if !values.is_empty() {
+                tracing::warn!(
+                    ?values,
+                    "the brokers have different defaults that remove data, so the safest applies: give all of them the same settings"
+                );
+            }
+            known = values;
         }
         if images.changed().await.is_err() {
             return;

@@ -1,11 +1,12 @@
-//! Describes this broker's partitions that wait for a restore.
+//! Describes the partitions that wait for a restore.
 
 use std::time::Duration;
 
 use strandline_hosting::Obstacle;
+use strandline_metadata::{Image, METADATA_VERSION, REWIND_LEVEL};
 use strandline_node::history_messages::Waiting;
 use strandline_recovery::{Content, Cut};
-use strandline_types::TopicPartition;
+use strandline_types::{BrokerId, TopicPartition};
 
 use crate::broker::Broker;
 
@@ -13,6 +14,62 @@ const CUT_WAIT: Duration = Duration::from_secs(3);
 
 pub(crate) async fn list(broker: &Broker) -> Vec<Waiting> {
     let all = broker.replicas.waiting_for_restore();
+    describe(broker, all).await
+}
+
+/// Lists the partitions that wait for unregistered brokers, or for those in `gone`.
+pub(crate) async fn stranded(broker: &Broker, gone: &[BrokerId]) -> Vec<Waiting> {
+    let image = broker.metadata.image();
+    let all = strandline_metadata::stranded(&image, gone);
+    let all = all.map(|(topic, index, _)| {
+        (
+            TopicPartition::new(topic.name().clone(), index),
+            Obstacle::Consent,
+        )
+    });
+    let mut all = describe(broker, all.collect()).await;
+    for it in &mut all {
+        "its brokers are gone: it waits for 'strandline restore'".clone_into(&mut it.reason);
+    }
+    all
+}
+
+/// Lists the partitions that need no decision, and whose next leader may not know of them yet.
+pub(crate) fn starting(image: &Image) -> Vec<Waiting> {
+    let (cluster, mut all) = (image.cluster(), Vec::new());
+    let topics = image
+        .topics()
+        .iter()
+        .filter(|_| image.features().level(METADATA_VERSION) >= REWIND_LEVEL);
+    for topic in topics {
+        for (index, it) in (0..).zip(topic.partitions()) {
+            let rewind = image
+                .past()
+                .last_rewind(topic.id(), index)
+                .filter(|it| it.report.is_some());
+            let is_starting = match it.leader {
+                Some(leader) => {
+                    cluster.is_alive(leader)
+                        && rewind.map(|it| it.leader_epoch) < it.unclean_epoch()
+                        && it.unclean_epoch() == Some(it.leader_epoch)
+                }
+                None => {
+                    it.state().awaits_log_ends()
+                        && it.replicas.iter().all(|id| cluster.is_alive(*id))
+                }
+            };
+            all.extend(is_starting.then(|| Waiting {
+                partition: format!("{}-{index}", topic.name()),
+                is_blocked: false,
+                reason: "its leader is starting".to_owned(),
+                recovery_point_ms: None,
+            }));
+        }
+    }
+    all
+}
+
+async fn describe(broker: &Broker, all: Vec<(TopicPartition, Obstacle)>) -> Vec<Waiting> {
     let cut = match all.iter().any(|it| it.1 == Obstacle::Consent) {
         true => broker
             .clock

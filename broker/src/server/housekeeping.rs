@@ -168,6 +168,7 @@ fn move_coordinators(broker: &Broker, image: &Image, change: &Applied) {
     // Remove the offsets of deleted topics before starting new coordinators. A new coordinator may
     // load offsets for a recreated topic with the same name, and those must be kept.
     groups.on_topics_deleted(&change.deleted);
+    transactions.follow_rewinds();
     for partition in &change.reelected {
         // Another broker may have led briefly and written markers with a higher coordinator epoch.
         // Reload the transaction coordinator with the new epoch, or its markers would be fenced.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use strandline_config::{BrokerConfig, LiveConfig};
 use strandline_env::{Clock, Pool, open_file_limit};
+use strandline_hosting::history::tails::kept_config;
 use strandline_hosting::{LogDirs, LogDirsError, log_config, topic_config};
 use strandline_log::{FailedLog, LogDirOptions, LogError, TailBudget};
 use strandline_metadata::Metadata;
@@ -54,11 +55,14 @@ pub(super) async fn open_logs(
     let opened = io.run(move || {
         let mut dirs = LogDirs::open(&config.log_dirs, &options)?;
         let loaded = dirs.load(&|partition, topic_id| {
-            let topic = image.topics().by_name(&partition.topic)?;
-            topic
-                .partition(partition.partition)
-                .filter(|_| topic.id() == topic_id)?;
-            let topic = topic_config(&image, &partition.topic, &config);
+            let topic = image
+                .topics()
+                .by_name(&partition.topic)
+                .filter(|it| it.id() == topic_id);
+            let topic = match topic.and_then(|it| it.partition(partition.partition)) {
+                Some(_) => topic_config(&image, &partition.topic, &config),
+                None => kept_config(&image, (topic_id, partition.partition), &config)?,
+            };
             Some(log_config(&topic, live.producer_id_expiration_ms()))
         })?;
         dirs.remove_strays(&|topic_id| image.topics().was_removed(topic_id));

@@ -110,12 +110,12 @@ async fn keep(broker: &Broker, queue: &Queue) -> Result<Infallible, Closed> {
 fn tick(broker: &Broker, queue: &Queue, now_ms: i64, saved_ms: i64) -> Result<i64, Closed> {
     let group = &queue.key.group_id;
     let limits = settings::limits(&settings::of_group(&broker.config, &broker.image(), group));
-    let (saved, log_start) = (queue.saved()?, queue.retained_start());
+    let (saved, hidden) = (queue.saved()?, queue.hidden(&broker.image()));
     let is_unused = now_ms - queue.used_ms.load(Ordering::Relaxed) > IDLE_MS;
     let ticked = queue.with(|machine| {
         machine.limits = limits;
         machine.expire(now_ms);
-        machine.skip_to(log_start);
+        machine.follow_start(hidden);
         let deadline_ms = machine.next_deadline_ms();
         let has_work = deadline_ms.is_some()
             || machine.ticket() > saved

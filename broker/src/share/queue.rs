@@ -146,4 +146,17 @@ impl Queue {
             false => log.retained_start_offset(),
         }
     }
+
+    /// Returns the offsets below [`Self::retained_start`] that an undo may bring back (H-13).
+    pub(crate) fn hidden(&self, image: &strandline_metadata::Image) -> std::ops::Range<Offset> {
+        use strandline_metadata::{METADATA_VERSION, REWIND_LEVEL};
+        let (stored, start) = (
+            self.partition.log.stored_start_offset(),
+            self.retained_start(),
+        );
+        match stored < start && image.features().level(METADATA_VERSION) >= REWIND_LEVEL {
+            true => stored..start,
+            false => start..start,
+        }
+    }
 }

@@ -14,6 +14,7 @@ mod records;
 mod replicas;
 mod requests;
 mod restore;
+mod rewinds;
 mod session;
 mod status;
 mod text;

@@ -2,6 +2,7 @@
 
 mod text;
 
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use clap::Args;
@@ -10,10 +11,12 @@ use strandline_bucket::{Bucket, OpenBucketError};
 use strandline_config::BrokerConfig;
 use strandline_env::Clock;
 use strandline_node::bucket_options;
-use strandline_recovery::verify_catalogues;
+use strandline_recovery::{Catalogue, verify_catalogues, verify_chains};
 use strandline_tiering::{
-    InspectError, VerifyProgress, VerifyReport, describe_topic, verify_bucket,
+    InspectError, RemoteTier, RemoteTierOptions, VerifyProgress, VerifyReport, describe_topic,
+    verify_bucket,
 };
+use strandline_types::BrokerId;
 
 use crate::exit::Output;
 use crate::progress::ProgressDisplay;
@@ -98,6 +101,14 @@ async fn verify_all(
 ) -> Result<VerifyReport, InspectError> {
     let mut report = verify_bucket(bucket, orphan_before_ms, progress).await?;
     verify_catalogues(bucket, &mut report.findings).await;
+    for cluster_id in Catalogue::clusters(bucket).await.unwrap_or_default() {
+        let mut options =
+            RemoteTierOptions::new(Arc::clone(bucket), &cluster_id, BrokerId(0), PathBuf::new());
+        options.cache_disk_bytes = Some(0);
+        if let Ok(tier) = RemoteTier::open(options, &mut Registry::default()) {
+            verify_chains(&tier, &mut report.findings).await;
+        }
+    }
     Ok(report)
 }
 

@@ -226,7 +226,7 @@ impl BrokerConfig {
         layers.dynamic = DynamicConfigs {
             cluster: usable(self, &dynamic.cluster, &mut errors),
             broker: usable(self, &dynamic.broker, &mut errors),
-            ..*dynamic
+            ..dynamic.clone()
         };
         derive_from_cluster(&mut layers);
         let (settings, strandline, consumer_groups, share_groups, read_errors) = read(&layers);

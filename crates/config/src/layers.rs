@@ -5,7 +5,7 @@
 //!
 //! Rules: D-33, D-34 (precedence).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use strandline_types::Retention;
@@ -27,6 +27,8 @@ pub struct DynamicConfigs {
     pub has_three_brokers: bool,
     /// The longest default retention of all brokers, if they have registered theirs (H-2).
     pub longest_retention: Option<Retention>,
+    /// The values that all brokers have for their other defaults that remove data (H-12).
+    pub broker_defaults: BTreeMap<String, BTreeSet<String>>,
     /// Whether the cluster was created with an undo window and the cheap defaults of tiering.
     pub has_new_defaults: bool,
     /// Whether the feature level allows compaction in the bucket.

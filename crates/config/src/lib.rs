@@ -36,6 +36,7 @@ mod providers;
 mod quorum;
 mod reference;
 mod rules;
+mod safest;
 mod sasl;
 mod secrets;
 mod sources;

@@ -175,6 +175,7 @@ mod tests {
             may_compact_in_bucket: false,
             has_three_brokers: false,
             longest_retention: None,
+            broker_defaults: BTreeMap::new(),
             has_new_defaults: false,
             cluster: BTreeMap::new(),
             broker: BTreeMap::from([

@@ -17,7 +17,8 @@ pub(crate) use join::join;
 pub(crate) use leave::leave;
 pub(crate) use member::Member;
 pub(crate) use rebalance::{
-    dissolve, on_join_timer, on_member_timer, on_sync_timer, prepare_if_too_large, rebalance,
+    dissolve, evict_all, on_join_timer, on_member_timer, on_sync_timer, prepare_if_too_large,
+    rebalance,
 };
 pub(crate) use static_join::{fail_static_rejoin, finish_static_rejoin};
 pub(crate) use sync::{finish_assignment, sync};

@@ -4,7 +4,7 @@
 
 use std::fmt;
 
-use strandline_types::TopicId;
+use strandline_types::{Offset, TopicId};
 
 /// An immutable view of the cluster's metadata.
 pub trait Cluster: fmt::Debug + Send + Sync {
@@ -22,6 +22,26 @@ pub trait Cluster: fmt::Debug + Send + Sync {
     fn share_timing(&self, group_id: &str) -> ShareTiming;
     /// Returns true if the topic does not exist and cannot be undeleted.
     fn is_purged(&self, id: TopicId) -> bool;
+    /// Returns true if the topic is deleted, and can be undeleted.
+    fn is_kept(&self, _: TopicId) -> bool {
+        false
+    }
+    /// Returns the stamp of the latest rewind of a topic's partitions, or 0 (H-10).
+    fn last_rewind(&self, _: TopicId) -> i64 {
+        0
+    }
+    /// Returns the topics that have a rewind with a higher stamp.
+    fn rewound_after(&self, _stamp: i64) -> Vec<TopicId> {
+        Vec::new()
+    }
+    /// Returns the lowest end from which a partition has continued after the rewind with this stamp.
+    fn lowest_end_after(&self, _: (TopicId, i32), _stamp: i64) -> Option<Offset> {
+        None
+    }
+    /// Returns the longest `offsets.retention.minutes` of all brokers in ms, or 0 (H-12).
+    fn offsets_retention_ms(&self) -> i64 {
+        0
+    }
 }
 
 /// The settings of a share group's membership. All are in ms.

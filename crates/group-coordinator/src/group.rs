@@ -28,6 +28,8 @@ pub(crate) struct Group {
     /// Offsets were removed. As in Kafka, the group then exists until the next scan for expired
     /// offsets, even if it has no record in the log (G-60).
     pub(crate) awaits_expiry: bool,
+    /// True if an offset must get another key once a pending commit has ended.
+    pub(crate) has_waiting_moves: bool,
 }
 
 /// The protocol that distributes partitions among the members.
@@ -49,6 +51,7 @@ impl Group {
             offsets: GroupOffsets::default(),
             writer: GroupWriter::default(),
             awaits_expiry: false,
+            has_waiting_moves: false,
         }
     }
 

@@ -16,6 +16,7 @@ mod consumer;
 mod context;
 mod error;
 mod group;
+mod history;
 mod invariants;
 mod load;
 mod offsets;

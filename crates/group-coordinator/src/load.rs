@@ -6,13 +6,14 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
 use crate::classic::ClassicGroup;
+use crate::cluster::Cluster;
 use crate::consumer::StoredGroup;
 use crate::group::{Group, Groups, Protocol};
 use crate::offsets::GroupOffsets;
 use crate::records::{CommittedOffset, GroupMetadata, RecordKey};
 use crate::share::StoredShareGroup;
 use strandline_coordinator::{AppendToken, RecordError};
-use strandline_types::{ProducerId, TopicId};
+use strandline_types::ProducerId;
 
 #[derive(Debug, Default)]
 struct LoadedGroup {
@@ -154,12 +155,12 @@ impl Loader {
     }
 
     /// Drops the offsets of topics that were deleted and created again (G-61). The previous
-    /// coordinator may have missed the deletion. `id_of` returns the current id for a topic name.
-    pub fn drop_replaced_topics(&mut self, id_of: impl Fn(&str) -> Option<TopicId>) {
+    /// coordinator may have missed the deletion. Offsets that can move to another key stay.
+    pub fn drop_replaced_topics(&mut self, cluster: &dyn Cluster) {
         for group in self.groups.values_mut() {
             group.offsets.retain(|topic, offset| {
-                let ids = offset.topic_id.zip(id_of(topic));
-                ids.is_none_or(|(stored, current)| stored == current)
+                let stored = offset.topic_id.filter(|_| cluster.topic(topic).is_some());
+                stored.is_none_or(|id| cluster.topic_name(id).is_some() || cluster.is_kept(id))
             });
         }
     }

@@ -4,6 +4,7 @@
 
 mod commit;
 mod expire;
+mod places;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,11 +12,11 @@ use std::sync::Arc;
 use strandline_coordinator::{AppendToken, CoordinatorRecord, RecordError};
 use strandline_types::ProducerId;
 
-use crate::query::FetchedOffset;
 use crate::records::{CommittedOffset, RecordKey};
 
-pub(crate) use commit::{CommitPlan, plan, validate, validate_transactional};
+pub(crate) use commit::{CommitPlan, plan, record, validate, validate_transactional};
 pub(crate) use expire::expired;
+pub(crate) use places::{Move, Places};
 
 /// The offset state of one partition.
 #[derive(Debug, Default)]
@@ -265,19 +266,12 @@ impl GroupOffsets {
         })
     }
 
-    /// Returns the OffsetFetch result for one partition (G-55, G-56). An in-flight commit counts as
-    /// unstable, because it may become durable even if its client received an error.
-    pub(crate) fn fetch(&self, topic: &str, partition: i32, require_stable: bool) -> FetchedOffset {
-        if require_stable && self.has_pending_commit(topic, partition) {
-            return FetchedOffset::unstable(partition);
-        }
-        let slot = self.slot(topic, partition);
-        let committed = slot.and_then(|slot| slot.committed.as_ref());
-        FetchedOffset::new(partition, committed.map(|(_, offset)| offset))
+    fn get(&self, topic: &str, partition: i32) -> Option<&CommittedOffset> {
+        Some(&self.slot(topic, partition)?.committed.as_ref()?.1)
     }
 
     /// Returns true if a commit for the partition is in flight or pending in a transaction.
-    fn has_pending_commit(&self, topic: &str, partition: i32) -> bool {
+    pub(crate) fn has_pending_commit(&self, topic: &str, partition: i32) -> bool {
         let slot = self.slot(topic, partition);
         slot.is_some_and(|slot| slot.in_flight > 0 || !slot.pending.is_empty())
     }

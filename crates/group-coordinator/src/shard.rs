@@ -26,6 +26,7 @@ use crate::consumer;
 use crate::context::Context;
 use crate::error::GroupError;
 use crate::group::{Group, Groups, Protocol, get_or_insert};
+use crate::history;
 use crate::load::Loader;
 use crate::query::GroupState;
 use crate::reply::Effects;
@@ -63,6 +64,8 @@ pub struct GroupShard {
     /// Topics that were deleted during loading. The loaded state may still contain their offsets
     /// (G-61).
     deleted_while_loading: BTreeSet<String>,
+    /// The stamp of the latest rewind for which members were fenced (H-10).
+    seen_rewind: i64,
 }
 
 impl fmt::Debug for GroupShard {
@@ -93,6 +96,7 @@ impl GroupShard {
             next_id,
             open_transactions: BTreeMap::new(),
             deleted_while_loading: BTreeSet::new(),
+            seen_rewind: 0,
         }
     }
 
@@ -126,7 +130,36 @@ impl GroupShard {
             group.flush(&mut context);
         }
         self.remove_offsets_of(&deleted, now_ms, &mut effects);
+        self.follow_rewinds(true, now_ms, &mut effects);
         self.finish(effects)
+    }
+
+    /// Like [`Self::set_cluster`], and applies the view's rewinds at once.
+    pub fn follow(&mut self, cluster: Arc<dyn Cluster>, now: Now) -> Effects {
+        let (now_ms, mut effects) = (self.begin(now), Effects::default());
+        self.set_cluster(cluster);
+        self.follow_rewinds(false, now_ms, &mut effects);
+        self.finish(effects)
+    }
+
+    /// Returns the [`Cluster::version`] of the shard's view.
+    pub fn cluster_version(&self) -> i64 {
+        self.cluster.version()
+    }
+
+    /// Fences the members that read rewound topics. An undeleted topic rewinds too, and gets its offsets back.
+    fn follow_rewinds(&mut self, is_loaded: bool, now_ms: i64, effects: &mut Effects) {
+        let rewound = self.cluster.rewound_after(self.seen_rewind);
+        let stamps = rewound.iter().map(|id| self.cluster.last_rewind(*id));
+        let Some(stamp) = stamps.max().filter(|_| self.phase == Phase::Active) else {
+            return;
+        };
+        self.seen_rewind = stamp;
+        let (groups, mut context) = self.split(now_ms, effects);
+        for group in groups.values_mut() {
+            history::move_offsets(group, &mut context);
+            history::fence_members(group, &mut context, &rewound, is_loaded);
+        }
     }
 
     /// Replaces the settings. Existing deadlines do not change.
@@ -139,6 +172,7 @@ impl GroupShard {
     pub fn handle(&mut self, id: RequestId, request: Request, now: Now) -> Effects {
         let now_ms = self.begin(now);
         let mut effects = Effects::default();
+        self.follow_rewinds(false, now_ms, &mut effects);
         match self.precheck(&request) {
             Some(reply) => effects.reply(id, reply),
             None => self.dispatch(id, request, now_ms, &mut effects),

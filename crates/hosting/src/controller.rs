@@ -1,13 +1,14 @@
 //! The broker's client for requests to the controller. Rules: D-15.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use strandline_env::Clock;
 use strandline_metadata::{
     AlterConfigs, AlterPartition, AlterQuotas, BrokerHealth, BrokerHealthRecord, CreateTopics,
-    CreatedTopic, DeletedTopic, Election, ElectionResult, Metadata, NewPartitions, Reassign,
-    ReplicaEnd, RequestError, TopicRef,
+    CreatedTopic, DeletedTopic, Election, ElectionResult, Image, Metadata, NewPartitions, Reassign,
+    ReplicaEnd, RequestError, RewindRecord, TopicRef,
 };
 use strandline_types::{BrokerId, TopicId};
 use tokio::sync::watch;
@@ -105,6 +106,27 @@ impl Controller {
         self.metadata.report_health(report).await
     }
 
+    /// Returns the newest metadata.
+    pub fn image(&self) -> Arc<Image> {
+        self.metadata.image()
+    }
+
+    /// Waits for a while until this broker has applied the metadata at `offset` to its partitions.
+    pub async fn has_applied(&self, offset: i64) -> bool {
+        let mut applied = self.applied.clone();
+        let caught_up = async { applied.wait_for(|it| *it >= offset).await.is_ok() };
+        self.clock
+            .timeout(DEFAULT_TIMEOUT, caught_up)
+            .await
+            .unwrap_or(false)
+    }
+
+    /// Begins rewinds, or adds their reports; see [`Metadata::rewind`].
+    pub(crate) async fn rewind(&self, rewinds: Vec<RewindRecord>) -> Result<(), RequestError> {
+        self.await_applied(DEFAULT_TIMEOUT, self.metadata.rewind(rewinds))
+            .await
+    }
+
     /// Returns the cluster's bucket according to the metadata.
     pub(crate) fn bucket(&self) -> Option<strandline_metadata::BucketRecord> {
         self.metadata.image().bucket().cloned()
@@ -191,10 +213,10 @@ impl Controller {
     /// Deletes topics; see [`Metadata::delete_topics`].
     pub async fn delete_topics(
         &self,
-        topics: Vec<TopicRef>,
+        (topics, principal): (Vec<TopicRef>, String),
         timeout: Duration,
     ) -> Result<PerTopic<DeletedTopic>, RequestError> {
-        self.await_for_client(timeout, self.metadata.delete_topics(topics))
+        self.await_for_client(timeout, self.metadata.delete_topics_as(topics, principal))
             .await
     }
 

@@ -4,3 +4,4 @@ pub(crate) mod busy;
 pub(crate) mod captured;
 pub(crate) mod error;
 mod source;
+pub(crate) mod tail;

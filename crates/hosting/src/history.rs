@@ -3,6 +3,7 @@
 mod empty_holds;
 pub(crate) mod hiding;
 mod purging;
+pub mod tails;
 mod time_checks;
 
 use strandline_env::Shutdown;
@@ -20,6 +21,7 @@ pub fn start(host: &Host, metadata: &Metadata, shutdown: &Shutdown) {
     tasks.spawn_until("protect history", shutdown, async move {
         tokio::join!(
             empty_holds::run(&host, &metadata, &tier),
+            tails::run(&host),
             time_checks::run(&host, source),
             purging::end_windows(&host, &metadata),
             purging::delete_records(&host, &metadata, &tier),

@@ -45,6 +45,7 @@ pub use disks::requested_moves::{RequestedMove, RequestedMoves};
 pub use export::busy::BusyUploads;
 pub use export::captured::Captured;
 pub use export::error::ExportError;
+pub use export::tail::{export_tail, tail_end};
 pub use host::Host;
 pub use led_partition::{CommitHold, LedPartition};
 pub use partition::chain::Chain;
@@ -60,7 +61,9 @@ pub use replication::follower::{Followed, Follower, FollowerPosition, LeaderOffs
 pub use replication::leader::Leader;
 pub use replication::throttles::{Side, Throttles};
 pub use restore::chain_log::{TieredEnd, remote_start, start_after_chain};
+pub use restore::coordinators;
 pub use restore::error::RestoreError;
+pub use restore::open_transactions::open_transactions;
 pub use restore::producers::need_of_producers;
 pub use restore::task as restore_task;
 pub use restore::waiting::Obstacle;

@@ -59,6 +59,8 @@ pub struct Partition {
     pub(crate) is_after_unclean_election: AtomicBool,
     /// Tombstones below this offset may have expired with a shorter `delete.retention.ms` than today's.
     pub(crate) tombstone_retention_start: AtomicI64,
+    /// Whether the log had no records when the topic's compaction was last turned on.
+    was_empty_before_compaction: AtomicBool,
     replica: Mutex<Replica>,
     /// Held during a change of role, and while a follower changes its log.
     role_changes: Mutex<()>,
@@ -86,6 +88,7 @@ impl Partition {
             log,
             config: ArcSwap::new(Arc::clone(&settings.topic)),
             settings: ArcSwap::new(Arc::clone(&settings)),
+            was_empty_before_compaction: AtomicBool::new(false),
             setting_changes: Mutex::default(),
             is_after_unclean_election: AtomicBool::new(image.unclean_epoch().is_some()),
             replica: Mutex::new(replica),
@@ -172,12 +175,23 @@ impl Partition {
 
     /// Stops, and then deletes the local log.
     pub fn delete(&self) -> Result<(), LogError> {
+        self.stop_deleted();
+        self.log.delete()
+    }
+
+    pub(crate) fn stop_deleted(&self) {
         // Only the leader tells clients that a partition is gone.
         match self.term_epoch() {
             Some(_) => self.stop_for(StopReason::Deleted, CommitError::Deleted),
             None => self.stop(),
         }
-        self.log.delete()
+    }
+
+    /// Returns `true` while the change to `cleanup.policy=compact` can be undone, and has records to lose.
+    pub(crate) fn delays_compaction(&self) -> bool {
+        let hold = self.settings().hold.as_ref().map(|it| it.record);
+        hold.is_some_and(|it| it.delays_compaction && !it.window.is_purging)
+            && !self.was_empty_before_compaction.load(Ordering::Relaxed)
     }
 
     fn stop_for(&self, reason: StopReason, error: CommitError) {
@@ -343,6 +357,12 @@ impl Partition {
         if let Some((offset, true)) = settings.hidden(self.id.partition) {
             // This fails only if the log is closed.
             let _ = self.log.set_log_start_offset(offset);
+        }
+        if settings.topic.cleanup_policy.compact && !self.settings().topic.cleanup_policy.compact {
+            let is_empty = self.log.stored_start_offset() >= self.log.log_end_offset();
+            let is_known = self.term_epoch().is_some();
+            self.was_empty_before_compaction
+                .store(is_empty && is_known, Ordering::Relaxed);
         }
         self.settings.store(Arc::clone(&settings));
         // Local retention may delete a segment until it has the new settings.

@@ -15,7 +15,10 @@ use parking_lot::Mutex;
 use strandline_config::LiveConfig;
 use strandline_env::Clock;
 use strandline_log::Log;
-use strandline_metadata::{Image, PartitionImage, RetentionHold, TopicImage, UndoImage};
+use strandline_metadata::{
+    Image, METADATA_VERSION, PartitionImage, PastImage, REWIND_LEVEL, RetentionHold, TopicImage,
+    UndoImage,
+};
 use strandline_telemetry::Throttle;
 use strandline_tiering::{RemotePartitionId, RemoteTier};
 use strandline_types::{BrokerId, LeaderEpoch, TopicId, TopicName, TopicPartition};
@@ -23,6 +26,7 @@ use tokio::sync::Notify;
 
 use crate::disks::doubts::Doubts;
 use crate::disks::log_dirs::LogDirs;
+use crate::history::tails::Tails;
 use crate::partition::chain::Chain;
 use crate::partition::neighbours::Neighbours;
 use crate::partition::settings::TopicSettings;
@@ -113,6 +117,10 @@ pub struct ReplicaManager {
     pub(crate) obstacles: Obstacles,
     /// What can be undone, at least as new as the broker's settings.
     undo: ArcSwap<UndoImage>,
+    /// The rewinds in the applied image, if its feature level has them.
+    past: Mutex<Option<PastImage>>,
+    /// The logs of deleted topics whose last records the bucket lacks.
+    pub tails: Tails,
     /// Partitions whose logs could not be opened. Requests for them fail.
     broken: Mutex<HashSet<TopicPartition>>,
     neighbours: Arc<Neighbours>,
@@ -151,6 +159,8 @@ impl ReplicaManager {
             restored: Notify::new(),
             obstacles: Obstacles::default(),
             undo: ArcSwap::default(),
+            past: Mutex::default(),
+            tails: Tails::default(),
             broken: Mutex::new(broken),
             create_errors: Throttle::new(REPEATED_LINE_INTERVAL_MS),
             clock,
@@ -203,9 +213,12 @@ impl ReplicaManager {
     pub fn apply(&self, image: &Image) -> Applied {
         let _changing = self.changing.lock();
         self.neighbours.set_cluster(image.cluster());
+        let has_rewinds = image.features().level(METADATA_VERSION) >= REWIND_LEVEL;
+        *self.past.lock() = has_rewinds.then(|| image.past().clone());
         let old = self.index.load_full();
         let mut applied = Applied::default();
         if self.restoring.lock().is_first_time {
+            self.tails.load(&self.log_dirs);
             self.remove_deleted(image);
         }
         self.remove_gone(image, &old, &mut applied);

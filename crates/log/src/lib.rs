@@ -68,7 +68,8 @@ pub use log::{
     Appended, Log, LogSuffix, OnWritten, RetentionOutcome, SegmentStatus, TimestampedOffset,
 };
 pub use log_dir::{
-    FailedLog, LoadedLogs, LogDir, LogDirOptions, LogMove, MoveProgress, RemoteStart, Strays,
+    FailedLog, KeptLog, LoadedLogs, LogDir, LogDirOptions, LogMove, MoveProgress, OpenKeptLog,
+    RemoteStart, Strays,
 };
 pub use log_range::{Damage, LogPosition, LogRange};
 pub use offsets::LogOffsets;

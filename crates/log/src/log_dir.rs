@@ -2,6 +2,7 @@
 //! S-24).
 
 mod folders;
+mod kept;
 mod load;
 mod moving;
 mod restore;
@@ -37,6 +38,7 @@ use crate::segment::{Segment, SegmentFile};
 use crate::segments::Segments;
 use crate::stop_summary::StopSummary;
 use crate::tail::TailBudget;
+pub use kept::{KeptLog, OpenKeptLog};
 pub use load::{FailedLog, LoadedLogs};
 
 use crate::janitor::{Janitor, Task};

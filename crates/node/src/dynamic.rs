@@ -16,6 +16,7 @@ pub fn dynamic_configs(image: &Image, id: BrokerId) -> DynamicConfigs {
         broker: map(image.configs().broker(id)),
         has_three_brokers: image.cluster().brokers().count() >= 3,
         longest_retention: image.default_retention(),
+        broker_defaults: image.broker_defaults(),
         has_new_defaults: image.features().level(DEFAULTS_VERSION) >= 1,
         may_compact_in_bucket: image.features().level(METADATA_VERSION) >= HISTORY_LEVEL,
     }

@@ -37,6 +37,7 @@ pub fn encode(image: &Image, is_encrypted: bool) -> Vec<u8> {
         | Record::BrokerDrain(_)
         | Record::BrokerHealth(_)
         | Record::BrokerRetention(_)
+        | Record::BrokerDefaults(_)
         | Record::Balance(_) => false,
         Record::Config(it) if it.resource.kind == ConfigResourceType::Broker => {
             it.value

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
-use strandline_metadata::UndoKey;
+use strandline_metadata::{RewindReport, UndoKey};
 use strandline_types::{Offset, TopicId};
 
 /// Records that must reach the bucket.
@@ -48,6 +48,38 @@ pub struct Undoable {
     pub is_purging: bool,
     /// The offsets that can return, by partition. `None` if the bucket did not tell in time.
     pub offsets: Option<Vec<Range<Offset>>>,
+    /// Why a deleted topic returns without its newest records, whatever the brokers do.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unexported: Option<String>,
+    /// Whether the change has turned compaction on.
+    #[serde(default)]
+    pub starts_compaction: bool,
+    /// The consumer groups whose offsets are beyond the hidden records. They may have skipped them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub groups: Vec<String>,
+}
+
+/// The partitions that have continued from an earlier end.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct Rewinds {
+    /// The highest stamp so far, or `None` if the feature level has no rewinds.
+    pub last_stamp: Option<i64>,
+    /// The latest rewind of each partition.
+    pub partitions: Vec<Rewound>,
+}
+
+/// A partition that has continued from an earlier end.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Rewound {
+    /// The topic's name.
+    pub topic: String,
+    /// The partition's index.
+    pub partition: i32,
+    /// The offset after the records that returned.
+    pub end_offset: Offset,
+    /// What did not return.
+    #[serde(flatten)]
+    pub report: RewindReport,
 }
 
 /// What has removed the records.

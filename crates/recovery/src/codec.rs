@@ -33,7 +33,9 @@ impl Cut {
     pub fn encode(&self) -> Bytes {
         let mut out = Writer(Vec::new());
         out.0.put_slice(MAGIC);
-        let has_epochs = self.logs().any(|it| it.leader_epoch.is_some());
+        let has_epochs = self
+            .logs()
+            .any(|it| it.leader_epoch.is_some() || it.complete_ms.is_some());
         out.0.put_u16(if has_epochs { VERSION } else { 1 });
         out.0.put_u16(1);
         out.unsigned(self.number);
@@ -61,7 +63,11 @@ impl Cut {
             }
         }
         for log in self.logs().filter(|_| has_epochs) {
-            out.numbers([log.leader_epoch.unwrap_or(-1).into(), log.is_final.into()]);
+            out.numbers([
+                log.leader_epoch.unwrap_or(-1).into(),
+                log.is_final.into(),
+                log.complete_ms.unwrap_or(-1),
+            ]);
         }
         let crc = crc32c::crc32c(&out.0);
         out.0.put_u32(crc);
@@ -201,6 +207,7 @@ impl Reader<'_> {
         for log in cut.logs_mut().filter(|_| version >= 2) {
             log.leader_epoch = Some(self.narrow()?).filter(|epoch| *epoch >= 0);
             log.is_final = self.number()? == 1;
+            log.complete_ms = Some(self.number()?).filter(|ms| *ms >= 0);
         }
         Ok(cut)
     }

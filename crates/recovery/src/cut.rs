@@ -102,6 +102,9 @@ pub struct ExportedLog {
     /// Whether the topic is deleted, and the bucket has all records that were committed before that.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_final: bool,
+    /// Set if the topic is deleted: all records that were acknowledged before this time are in the bucket.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub complete_ms: Option<i64>,
 }
 
 impl ExportedLog {
@@ -123,6 +126,16 @@ impl ExportedLog {
     /// Returns the first offset that is neither deleted nor tiered.
     pub(crate) fn first_needed(&self) -> Offset {
         self.log_start_offset.max(self.tiered_end)
+    }
+
+    /// Returns `true` if the bucket has all records up to a deletion in this leader epoch.
+    pub fn is_final_in(&self, epoch: LeaderEpoch) -> bool {
+        self.is_final && self.leader_epoch == Some(epoch)
+    }
+
+    /// Returns `true` if a piece is in one of `objects`.
+    pub fn uses(&self, objects: &HashSet<ObjectId>) -> bool {
+        !objects.is_empty() && self.pieces.iter().any(|it| objects.contains(&it.object))
     }
 
     /// Returns the size of the pieces.
@@ -206,17 +219,13 @@ impl Cut {
         self.objects.values().any(|object| object.created_ms == 0)
     }
 
-    /// Removes all pieces of the partitions that use a lost object, so that their leaders export
-    /// them again.
-    pub fn forget(&mut self, lost: &HashSet<ObjectId>) {
+    /// Marks the partitions that use a lost object as stale. Their pieces stay until a leader has
+    /// replaced them, because the object may return (H-11).
+    pub fn mark_stale(&mut self, lost: &HashSet<ObjectId>) {
         let taken_ms = self.taken_ms;
-        for log in self.logs_mut() {
-            if log.pieces.iter().any(|piece| lost.contains(&piece.object)) {
-                log.pieces.clear();
-                log.stale_since_ms.get_or_insert(taken_ms);
-            }
+        for log in self.logs_mut().filter(|log| log.uses(lost)) {
+            log.stale_since_ms.get_or_insert(taken_ms);
         }
-        self.drop_unused_objects();
     }
 
     /// Returns the metadata's object and the objects of the pieces.

@@ -1,8 +1,9 @@
-//! Decides how a rebuild or a restore assembles one partition from its chain and its pieces. This
-//! module does no I/O.
+//! Joins a partition's chain and its pieces, for a rebuild, a restore, an undelete, a replay and
+//! `strandline verify`. This module does no I/O. Rules: H-8.
 
 use std::ops::Range;
 
+use strandline_tiering::ManifestView;
 use strandline_types::{LeaderEpoch, Offset};
 
 use crate::cut::{Content, ExportedLog, ObjectId, Piece};
@@ -14,6 +15,35 @@ pub struct ChainRange {
     pub log_start_offset: Offset,
     /// The offset after the last segment, if there is one.
     pub end_offset: Option<Offset>,
+    /// The leader epoch of the last record whose offset the cut has too, if it is known.
+    pub shared_epoch: Option<LeaderEpoch>,
+}
+
+impl ChainRange {
+    /// Describes a chain for the partition's state in a cut.
+    pub fn of(view: &ManifestView, log: &ExportedLog) -> Self {
+        let shared_end = view
+            .end_offset()
+            .zip(log.pieces.last())
+            .map(|(end, it)| end.min(it.next_offset));
+        Self {
+            log_start_offset: view.log_start_offset(),
+            end_offset: view.end_offset(),
+            shared_epoch: shared_end.and_then(|end| view.epoch_for_offset(end - 1)),
+        }
+    }
+
+    /// Returns `true` if a later leader has used the offsets of the pieces again.
+    pub fn has_other_records(self, log: &ExportedLog) -> bool {
+        !log.pieces.is_empty() && self.shared_epoch > Some(log.last_epoch)
+    }
+
+    /// Returns where the chain must end for a kept cut to return its own records, unless the chain has them.
+    pub fn end_for_kept(self, log: &ExportedLog) -> Option<Offset> {
+        let first = log.pieces.first()?.base_offset;
+        let has_expired = self.log_start_offset > first.max(log.first_needed());
+        (self.has_other_records(log) || has_expired).then_some(first)
+    }
 }
 
 /// The offsets of a rebuilt partition.
@@ -70,7 +100,7 @@ impl LogEnd {
 }
 
 impl Layout {
-    /// Combines a partition's state in the cut with its chain.
+    /// Combines a partition's state in the cut with its chain. If they have different records, the chain's are newer.
     pub fn of(log: &ExportedLog, chain: ChainRange, is_lost: impl Fn(ObjectId) -> bool) -> Self {
         let mut log_start_offset = log.log_start_offset.max(chain.log_start_offset);
         // K-4: a log that was compacted on its disk may lack the tombstones of the chain's records.
@@ -84,7 +114,11 @@ impl Layout {
             && !log.pieces.iter().any(|it| is_lost(it.object));
         let tiered_end = chain.end_offset.filter(|_| !is_whole).unwrap_or(0);
         let covered = tiered_end.max(log_start_offset);
-        let needed = log.pieces.iter().filter(|it| it.next_offset > covered);
+        let is_same_log = is_whole || !chain.has_other_records(log);
+        let needed = log
+            .pieces
+            .iter()
+            .filter(|it| is_same_log && it.next_offset > covered);
         let resume = needed
             .clone()
             .next()

@@ -40,4 +40,4 @@ pub use packer::Packer;
 pub use pulse::{Life, Pulse};
 pub use traces::{BrokerRun, Traces};
 pub use update::{Resume, Update};
-pub use verify::verify_catalogues;
+pub use verify::{verify_catalogues, verify_chains};

@@ -8,7 +8,7 @@ use futures::{StreamExt, stream};
 use strandline_env::Background;
 
 use crate::catalogue::{Catalogue, PARALLEL_REQUESTS};
-use crate::cut::{Content, Cut, StoredObject};
+use crate::cut::{Content, Cut, ObjectId, StoredObject};
 use crate::error::RecoveryError;
 use crate::packer::Packer;
 
@@ -27,28 +27,29 @@ const UNUSED_FOR_MS: i64 = 24 * 3_600_000;
 pub(crate) const MAX_BYTES: u64 = 128 << 20;
 
 impl Catalogue {
-    /// Moves pieces of `cut`, which is not committed yet, into new objects. Partitions with a lost
-    /// object lose their pieces; the errors about these objects are returned. After a failure,
-    /// discard `cut`.
+    /// Moves pieces of `cut`, which is not committed yet, into new objects. Skips the objects in
+    /// `lost`, adds those that it cannot read, and returns their errors. After a failure, discard `cut`.
     pub async fn repack(
         &self,
         cut: &mut Cut,
+        lost: &mut HashSet<ObjectId>,
         background: &Background,
     ) -> Result<Vec<RecoveryError>, RecoveryError> {
-        let downloads = stream::iter(select(cut, MAX_BYTES.min(self.memory_bytes / 2)))
+        let downloads = stream::iter(select(cut, lost, MAX_BYTES.min(self.memory_bytes / 2)))
             .map(|object| async move { (object.id, self.get(&object).await) })
             .buffer_unordered(PARALLEL_REQUESTS);
-        let (mut contents, mut lost, mut errors) = (HashMap::new(), HashSet::new(), Vec::new());
+        let (mut contents, mut found, mut errors) = (HashMap::new(), HashSet::new(), Vec::new());
         for (id, content) in downloads.collect::<Vec<_>>().await {
             match content {
                 Err(error) if error.is_loss() => {
-                    lost.insert(id);
+                    found.insert(id);
                     errors.push(error);
                 }
                 content => drop(contents.insert(id, content?)),
             }
         }
-        cut.forget(&lost);
+        cut.mark_stale(&found);
+        lost.extend(found);
         let mut packer = Packer::new(self, cut.number, background);
         let logs: Vec<_> = cut.logs_mut().collect();
         for log in logs {
@@ -70,7 +71,7 @@ impl Catalogue {
 }
 
 /// Returns the objects to replace.
-pub(crate) fn select(cut: &Cut, max_bytes: u64) -> Vec<StoredObject> {
+pub(crate) fn select(cut: &Cut, lost: &HashSet<ObjectId>, max_bytes: u64) -> Vec<StoredObject> {
     let used = cut.used_bytes();
     let untiered = cut.logs().filter(|log| log.content == Content::Untiered);
     let waiting: HashSet<_> = untiered
@@ -78,7 +79,7 @@ pub(crate) fn select(cut: &Cut, max_bytes: u64) -> Vec<StoredObject> {
         .map(|it| it.object)
         .collect();
     let (mut chosen, mut by_size) = (Vec::new(), BTreeMap::<u32, Vec<_>>::new());
-    for object in cut.objects.values() {
+    for object in cut.objects.values().filter(|it| !lost.contains(&it.id)) {
         let used = used.get(&object.id).copied().unwrap_or(0);
         let age_ms = cut.taken_ms.saturating_sub(object.created_ms);
         let is_sparse = match waiting.contains(&object.id) {

@@ -58,7 +58,10 @@ async fn advance(catalogue: &Catalogue, previous: &Cut) -> Cut {
         .put(id, vec![Bytes::from_static(b"image")])
         .await
         .unwrap();
-    catalogue.repack(&mut cut, &background).await.unwrap();
+    catalogue
+        .repack(&mut cut, &mut HashSet::new(), &background)
+        .await
+        .unwrap();
     catalogue.index_topics(previous, &cut).await.unwrap();
     catalogue.commit(&cut).await.unwrap();
     cut
@@ -87,7 +90,7 @@ async fn a_cut_survives_encoding_and_any_damage_is_detected() {
     cut.logs_mut().for_each(|log| log.stale_since_ms = Some(5));
     assert_eq!(cut.encode()[8..12], [0, 1, 0, 1]);
     let log = cut.logs_mut().last().unwrap();
-    (log.leader_epoch, log.is_final) = (Some(7), true);
+    (log.leader_epoch, log.is_final, log.complete_ms) = (Some(7), true, Some(9));
     let bytes = cut.encode().to_vec();
     assert_eq!(Cut::decode("k", &bytes).unwrap(), cut);
     for at in 0..bytes.len() {
@@ -128,7 +131,7 @@ fn the_second_format_stays_readable() {
     let cut = Cut::decode("seed", sample).unwrap();
     assert!(
         cut.logs()
-            .all(|it| it.leader_epoch == Some(7) && it.is_final)
+            .all(|it| it.is_final_in(7) && it.complete_ms == Some(9))
     );
     assert_eq!(cut.encode(), &sample[..]);
 }
@@ -222,8 +225,18 @@ async fn lost_objects_are_reported() {
     assert_eq!(kinds, [FindingKind::Missing, FindingKind::Corrupt]);
     let missing = catalogue.sweep(&cut, 0).await.unwrap();
     assert_eq!(missing, HashSet::from([ids[0]]));
-    cut.forget(&missing);
-    assert!(cut.objects.is_empty() && cut.stale_since_ms().is_some());
+    let (before, mut lost) = (cut.clone(), HashSet::new());
+    cut.mark_for_erasure(&ids.iter().copied().collect());
+    let errors = catalogue
+        .repack(&mut cut, &mut lost, &Background::default())
+        .await;
+    assert_eq!((errors.unwrap().len(), lost.len()), (2, 2));
+    assert!(cut.stale_since_ms().is_some());
+    assert!(
+        cut.logs()
+            .zip(before.logs())
+            .all(|(a, b)| a.pieces == b.pieces)
+    );
 }
 
 #[test]
@@ -250,6 +263,7 @@ fn a_layout_uses_every_record_that_continues_the_log() {
         let chain = ChainRange {
             log_start_offset,
             end_offset,
+            shared_epoch: None,
         };
         let it = Layout::of(log, chain, |id| id.cut == lost);
         let missing: Vec<_> = it.missing().map(|it| (it.start, it.end)).collect();
@@ -263,6 +277,26 @@ fn a_layout_uses_every_record_that_continues_the_log() {
     assert_eq!(layout(&log, 0, Some(25), 0), ((5, 25, 50), vec![], false));
     assert_eq!(layout(&log, 9, Some(40), 30), ((9, 40, 50), vec![], false));
     assert_eq!(layout(&log, 0, Some(70), 40), ((5, 70, 70), vec![], false));
+    // A later leader has used the offsets again.
+    let reused = ChainRange {
+        log_start_offset: 0,
+        end_offset: Some(40),
+        shared_epoch: Some(1),
+    };
+    let it = Layout::of(&log, reused, |_| false);
+    assert_eq!(
+        (it.pieces.len(), it.missing_at_end, it.is_damaged),
+        (0, Some(40..50), false)
+    );
+    assert_eq!(reused.end_for_kept(&log), Some(20));
+    assert_eq!(
+        ChainRange {
+            shared_epoch: Some(0),
+            ..reused
+        }
+        .end_for_kept(&log),
+        None
+    );
     // All segments have expired.
     assert_eq!(layout(&log, 70, None, 0), ((70, 70, 70), vec![], false));
     // An object is lost, the chain is too short, or the chain is lost.

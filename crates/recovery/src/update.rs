@@ -48,6 +48,14 @@ pub struct Update {
     pub joined_from: Option<Offset>,
 }
 
+impl Resume {
+    /// Asks the leader for all its records, because an object of the pieces is lost. The offsets stay,
+    /// so that only a complete export replaces the pieces, and a log that has gone back is noticed.
+    pub fn start_over(&mut self) {
+        (self.content, self.join) = (Content::Nothing, None);
+    }
+}
+
 impl ExportedLog {
     /// Describes this partition for its leader. `cut_ms` is the time of its cut.
     pub fn resume(&self, cut_ms: i64) -> Resume {

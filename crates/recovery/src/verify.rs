@@ -1,4 +1,4 @@
-//! Checks the newest cut of each catalogue and its objects, for `strandline verify`.
+//! Checks the newest cut of each catalogue, its objects and its fit with the chains, for `strandline verify`.
 //!
 //! **Consistency**: brokers may write and sweep at the same time. A missing object counts only if
 //! the newest cut still names it.
@@ -7,13 +7,67 @@ use std::sync::Arc;
 
 use futures::{StreamExt, stream};
 use strandline_bucket::Bucket;
-use strandline_tiering::{Finding, FindingKind, Findings};
+use strandline_tiering::{
+    Finding, FindingKind, Findings, Leadership, PartitionKeys, RemotePartitionId, RemoteTier,
+};
 
 use crate::catalogue::Catalogue;
 use crate::cut::Cut;
 use crate::error::RecoveryError;
+use crate::layout::{ChainRange, Layout};
 
 const PARALLEL_OBJECTS: usize = 8;
+
+/// Adds a finding for each chain that lacks records which it had at the cluster's newest cut.
+pub async fn verify_chains(tier: &RemoteTier, findings: &mut Findings) {
+    // Unreadable cuts and manifests have their own findings.
+    let Ok(cut) = Catalogue::new(Arc::clone(tier.bucket()), tier.cluster_id())
+        .newest()
+        .await
+    else {
+        return;
+    };
+    let logs = cut.topics.iter().flat_map(|(id, topic)| {
+        (0..)
+            .zip(&topic.partitions)
+            .map(move |it| (*id, &topic.name, it))
+    });
+    let tiered = logs.filter(|(.., (_, log))| log.tiered_end > log.log_start_offset);
+    let checks = stream::iter(tiered).map(|(topic_id, name, (partition, log))| async move {
+        let id = RemotePartitionId {
+            topic_id,
+            topic: name.to_string(),
+            partition,
+        };
+        let view = tier
+            .open_partition(id, Leadership::default())
+            .await
+            .ok()?
+            .view();
+        // A deletion or the end of the topic's tiering may have emptied the chain since.
+        let is_emptied =
+            view.manifest().deleted || view.manifest().number > 0 && view.end_offset().is_none();
+        let gap = Layout::of(log, ChainRange::of(&view, log), |_| false).missing_in_chain;
+        let gap = gap.filter(|it| !is_emptied && it.start < log.tiered_end)?;
+        let keys = PartitionKeys::new(tier.cluster_id(), topic_id, partition).ok()?;
+        let why = format!(
+            "the chain of {name}-{partition} lacks the offsets {} to {}, which it had at cut {}",
+            gap.start,
+            gap.end - 1,
+            cut.number
+        );
+        Some(Finding::new(FindingKind::Missing, keys.prefix(), why))
+    });
+    for finding in checks
+        .buffered(PARALLEL_OBJECTS)
+        .collect::<Vec<_>>()
+        .await
+        .into_iter()
+        .flatten()
+    {
+        findings.add(finding);
+    }
+}
 
 /// Adds a finding for each problem that would affect a rebuild.
 pub async fn verify_catalogues(bucket: &Arc<Bucket>, findings: &mut Findings) {

@@ -11,6 +11,7 @@
 mod partition;
 mod progress;
 mod sessions;
+mod skipped;
 mod spans;
 mod state;
 

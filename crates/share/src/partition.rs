@@ -18,6 +18,7 @@ use self::acknowledgement::{AcknowledgeError, Acknowledgements, MAX_WINDOW, Verd
 use self::demand::{Acquired, Choice, Demand, Extent};
 use self::record::{InFlight, Limits, Lock};
 use crate::progress::{Mark, Progress};
+use crate::skipped;
 use crate::spans::Spans;
 use crate::state::messages::{Lease, Save};
 
@@ -73,6 +74,8 @@ pub struct SharePartition {
     /// The events since the caller last took them.
     pub tally: Tally,
     records: Spans<InFlight>,
+    /// See [`Progress::skipped`].
+    skipped: Vec<Range<Offset>>,
     lease: Lease,
     ticket: Ticket,
 }
@@ -88,6 +91,7 @@ impl SharePartition {
             limits,
             tally: Tally::default(),
             records,
+            skipped: progress.skipped,
             lease,
             ticket: 0,
         };
@@ -133,6 +137,7 @@ impl SharePartition {
     /// Returns the request that stores all changes. `log_epoch` is the partition's leader epoch.
     pub fn save(&self, log_epoch: LeaderEpoch) -> Save {
         let mut progress = Progress::at(self.records.start());
+        progress.skipped.clone_from(&self.skipped);
         self.records
             .iter()
             .for_each(|(range, it)| progress.push(range, it.mark));
@@ -257,6 +262,34 @@ impl SharePartition {
             .iter()
             .filter_map(|(_, it)| it.deadline_ms())
             .min()
+    }
+
+    /// Follows the start of the log. `hidden` runs from the first stored offset to the first visible one.
+    /// Hidden records are skipped, and delivered after all if they become visible again (H-13).
+    pub fn follow_start(&mut self, hidden: Range<Offset>) {
+        let from = self.records.start().max(hidden.start);
+        let known = self.records.within(from..hidden.end.max(from));
+        let open = known
+            .filter(|(_, it)| !it.mark.is_complete())
+            .map(|it| it.0);
+        let open: Vec<_> = open
+            .chain(std::iter::once(from.max(self.records.end())..hidden.end))
+            .collect();
+        let back = skipped::update(&mut self.skipped, open, &hidden);
+        self.skip_to(hidden.end);
+        let Some(first) = back.first() else { return };
+        let mut records = Spans::<InFlight>::new(first.start);
+        records.update(first.start..self.records.start(), |it, _| {
+            it.mark = Mark::Archived
+        });
+        for range in back {
+            records.update(range, |it, _| *it = InFlight::default());
+        }
+        for (range, known) in self.records.iter() {
+            records.update(range, |it, _| *it = known.clone());
+        }
+        self.records = records;
+        self.touch();
     }
 
     /// Skips the records that the log no longer has.

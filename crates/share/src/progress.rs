@@ -37,6 +37,9 @@ pub struct Progress {
     pub start_offset: Offset,
     /// Ascending ranges from the start offset on. Other records have no finished delivery.
     pub marks: Vec<(Range<Offset>, Mark)>,
+    /// Ascending ranges below the start offset that were not complete when an undo window hid them (H-13).
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub skipped: Vec<Range<Offset>>,
 }
 
 impl Progress {
@@ -45,12 +48,17 @@ impl Progress {
         Self {
             start_offset,
             marks: Vec::new(),
+            skipped: Vec::new(),
         }
     }
 
     /// Forgets everything from `end` on, because the log has other records there now.
     pub fn truncate(&mut self, end: Offset) {
         self.start_offset = self.start_offset.min(end);
+        self.skipped.retain_mut(|range| {
+            range.end = range.end.min(end);
+            range.start < range.end
+        });
         self.marks.retain_mut(|(range, _)| {
             range.end = range.end.min(end);
             range.start < range.end
@@ -78,6 +86,9 @@ impl Progress {
             .try_fold(self.start_offset, |end, (range, _)| {
                 (end <= range.start && range.start < range.end).then_some(range.end)
             });
-        self.start_offset >= 0 && end.is_some()
+        let skipped_end = self.skipped.iter().try_fold(0, |end, range| {
+            (end <= range.start && range.start < range.end).then_some(range.end)
+        });
+        end.is_some() && skipped_end.is_some_and(|it| it <= self.start_offset)
     }
 }

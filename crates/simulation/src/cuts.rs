@@ -190,6 +190,7 @@ impl Catalogue {
         let chain = ChainRange {
             log_start_offset: offset(bucket.log_start),
             end_offset: (all.len() > bucket.log_start).then(|| offset(all.len())),
+            shared_epoch: None,
         };
         let layout = Layout::of(&self.newest, chain, |_| false);
         assert!(

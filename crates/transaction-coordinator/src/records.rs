@@ -1,4 +1,4 @@
-//! Keys and values of `__transaction_state` in Kafka's format, with one additional tagged field.
+//! Keys and values of `__transaction_state` in Kafka's format, with two additional tagged fields.
 //!
 //! A value has version 0 or 1. Version 1 uses the flexible encoding, which allows tagged fields.
 
@@ -19,6 +19,7 @@ const TAG_CLIENT_VERSION: u32 = 2;
 /// Without this field, a producer that retries InitProducerId after a coordinator failover would be
 /// fenced.
 const TAG_LAST_EPOCH: u32 = 21_335;
+const TAG_SEEN_REWIND: u32 = 21_336;
 
 /// Key of a record.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -66,6 +67,8 @@ pub fn encode_value(transaction: &Transaction, version: i16) -> Result<Bytes, Re
     if !(0..=1).contains(&version) {
         return Err(RecordError::ValueVersion(version));
     }
+    // Every release that knows rewinds reads version 1.
+    let version = version.max((transaction.seen_rewind != 0).into());
     let mut writer = Writer::default();
     writer.i16(version);
     writer.set_flexible(version >= 1);
@@ -101,6 +104,10 @@ pub fn encode_value(transaction: &Transaction, version: i16) -> Result<Bytes, Re
         && transaction.last_producer_epoch != NO_PRODUCER_EPOCH
     {
         tags.push((TAG_LAST_EPOCH, &last_epoch));
+    }
+    let seen_rewind = transaction.seen_rewind.to_be_bytes();
+    if transaction.seen_rewind != 0 {
+        tags.push((TAG_SEEN_REWIND, &seen_rewind));
     }
     writer.tags(&tags);
     Ok(writer.finish())
@@ -156,6 +163,7 @@ pub fn decode_value(bytes: &[u8]) -> Result<Transaction, RecordError> {
         last_update_ms: reader.i64("last update")?,
         start_ms: reader.i64("start")?,
         client_version: TransactionVersion::V0,
+        seen_rewind: 0,
     };
     reader.each_tag(|tag, field| {
         match tag {
@@ -169,6 +177,7 @@ pub fn decode_value(bytes: &[u8]) -> Result<Transaction, RecordError> {
             TAG_LAST_EPOCH => {
                 transaction.last_producer_epoch = field.i16("last producer epoch")?;
             }
+            TAG_SEEN_REWIND => transaction.seen_rewind = field.i64("rewind stamp")?,
             _ => {}
         }
         Ok(())

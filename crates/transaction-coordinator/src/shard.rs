@@ -4,6 +4,7 @@
 
 mod apply;
 mod query;
+mod rewind;
 mod scan;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,6 +20,7 @@ use crate::load::Loader;
 use crate::marker::Order;
 use crate::reply::{Effects, Reply};
 use crate::request::{AddPartitionsRequest, EndTxnRequest, InitProducerIdRequest, Request};
+use crate::rewinds::Rewinds;
 use crate::transaction::Transaction;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -84,6 +86,11 @@ pub struct TransactionShard {
     staged: BTreeMap<AppendToken, Change>,
     last_token: u64,
     orders: Vec<Order>,
+    rewinds: Arc<Rewinds>,
+    /// The shard's partition, once there are rewinds.
+    own: Option<TopicPartition>,
+    /// The last stamp and the partitions of the transactions that rewinds have aborted.
+    fenced: BTreeMap<Arc<str>, (i64, BTreeSet<TopicPartition>)>,
 }
 
 impl TransactionShard {
@@ -99,6 +106,9 @@ impl TransactionShard {
             staged: BTreeMap::new(),
             last_token: 0,
             orders: Vec::new(),
+            rewinds: Arc::default(),
+            own: None,
+            fenced: BTreeMap::new(),
         }
     }
 
@@ -128,6 +138,7 @@ impl TransactionShard {
         for id in prepared {
             self.send_markers(&id, now_ms, &mut effects);
         }
+        self.abort_rewound(now_ms, &mut effects);
         self.arm_abort_scan_if_needed();
         self.finish(effects)
     }
@@ -217,6 +228,9 @@ impl TransactionShard {
         now_ms: i64,
         effects: &mut Effects,
     ) -> Result<(), TransactionError> {
+        if self.rewinds.last_stamp > 0 {
+            self.apply_rewinds_to(request, now_ms, effects);
+        }
         match request {
             Request::InitProducerId(r) => self.init_producer_id(id, r, fresh, now_ms, effects),
             Request::AddPartitions(r) => self.add_partitions(id, r, now_ms, effects),

@@ -59,6 +59,8 @@ pub struct Transaction {
     pub last_update_ms: i64,
     /// The transaction version of the client's last request.
     pub client_version: TransactionVersion,
+    /// The stamp of the cluster's latest rewind when the producer or its transaction began, or 0 (H-10).
+    pub seen_rewind: i64,
 }
 
 impl Transaction {
@@ -78,6 +80,7 @@ impl Transaction {
             start_ms: NO_START_MS,
             last_update_ms: now_ms,
             client_version: TransactionVersion::V0,
+            seen_rewind: 0,
         }
     }
 

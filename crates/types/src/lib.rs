@@ -11,6 +11,7 @@ mod declaration;
 mod id;
 mod isolation;
 mod offset;
+mod open_transaction;
 mod principal;
 mod retention;
 mod scram;
@@ -35,6 +36,7 @@ pub use offset::{
     LeaderEpoch, ListOffsetsTimestamp, NO_PARTITION_LEADER_EPOCH, NO_PRODUCER_EPOCH,
     NO_PRODUCER_ID, NO_SEQUENCE, NO_TIMESTAMP, Offset, ProducerEpoch, ProducerId, UNKNOWN_OFFSET,
 };
+pub use open_transaction::{OpenTransaction, Outcome};
 pub use principal::Principal;
 pub use retention::{Retention, TIERED_COMPACTION};
 pub use scram::{ScramCredential, ScramMechanism};

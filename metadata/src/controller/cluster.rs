@@ -13,9 +13,9 @@ use crate::controller::{ConfigValidator, Decision};
 use crate::error::RequestError;
 use crate::image::{BrokerImage, Image};
 use crate::record::{
-    BrokerLeadershipsRecord, BrokerRegistrationChangeRecord, BrokerRetentionRecord, BucketRecord,
-    HISTORY_LEVEL, Listener, METADATA_VERSION, Record, RegisterBrokerRecord, SupportedFeature,
-    UnregisterBrokerRecord,
+    BrokerDefaultsRecord, BrokerLeadershipsRecord, BrokerRegistrationChangeRecord,
+    BrokerRetentionRecord, BucketRecord, HISTORY_LEVEL, Listener, METADATA_VERSION, Record,
+    RegisterBrokerRecord, SupportedFeature, UnregisterBrokerRecord,
 };
 
 /// A request to register a broker.
@@ -114,6 +114,16 @@ pub(crate) fn set_retention(image: &Image, request: &BrokerRetentionRecord) -> D
     let id = request.broker_id;
     let is_registered = image.cluster().broker(id).is_some();
     let record = retention_record(image, id, request.retention).filter(|_| is_registered);
+    Ok((record.into_iter().collect(), ()))
+}
+
+/// Registers a broker's other defaults that remove data.
+pub(crate) fn set_defaults(image: &Image, request: &BrokerDefaultsRecord) -> Decision<()> {
+    let changed = image
+        .cluster()
+        .broker(request.broker_id)
+        .filter(|it| it.defaults != request.defaults);
+    let record = changed.map(|_| Record::BrokerDefaults(request.clone().into()));
     Ok((record.into_iter().collect(), ()))
 }
 

@@ -2,16 +2,21 @@
 
 mod keep;
 
+use std::sync::Arc;
+
 use serde::{Deserialize, Serialize};
 use strandline_types::{TopicId, size_or_zero};
 
-use crate::controller::Decision;
+use crate::controller::cluster::draft;
 use crate::controller::topics::{auto_replicas, new_name};
+use crate::controller::{ConfigValidator, Decision};
 use crate::error::RequestError;
+use crate::image::retention::POLICY;
 use crate::image::{Image, RetentionHold, retention};
 use crate::record::{
-    ConfigRecord, ConfigResource, HideRecordsRecord, KeptTopicRecord, PartitionRecord, Record,
-    TopicRecord, UndoKey,
+    ConfigRecord, ConfigResource, HideRecordsRecord, KeptTopicRecord, METADATA_VERSION,
+    PartitionRecord, REWIND_LEVEL, Record, RemoveTopicRecord, RestoredTopicRecord, TopicRecord,
+    UndoKey,
 };
 
 pub(crate) use keep::keep;
@@ -31,7 +36,16 @@ pub enum Undo {
         /// Its name from now on.
         name: String,
     },
-    /// Shows a topic's hidden records again, and gives it the earlier retention.
+    /// Like `RestoreTopic`, but first deletes the topic that has the name. That topic enters the undo window.
+    ReplaceTopic {
+        /// The kept topic.
+        topic_id: TopicId,
+        /// The topic whose name it takes.
+        replaced: TopicId,
+        /// Who deletes that topic.
+        principal: String,
+    },
+    /// Shows a topic's hidden records again, and gives it the earlier retention and cleanup policy.
     RestoreRetention(TopicId),
     /// Makes the changes final. The brokers then delete the records.
     Purge(Vec<UndoKey>),
@@ -39,7 +53,11 @@ pub enum Undo {
     Purged(Vec<UndoKey>),
 }
 
-pub(crate) fn decide(image: &Image, request: &Undo) -> Decision<()> {
+pub(crate) fn decide(
+    image: &Image,
+    request: &Undo,
+    validator: &dyn ConfigValidator,
+) -> Decision<()> {
     let undo = image.undo();
     let records = match request {
         Undo::Hide(all) => {
@@ -55,6 +73,12 @@ pub(crate) fn decide(image: &Image, request: &Undo) -> Decision<()> {
             let kept = undo.topic(*topic_id).filter(|it| !it.window.is_purging);
             restore_topic(image, kept.ok_or_else(too_late)?, name)?
         }
+        Undo::ReplaceTopic {
+            topic_id, replaced, ..
+        } => {
+            let kept = undo.topic(*topic_id).filter(|it| !it.window.is_purging);
+            replace_topic(image, kept.ok_or_else(too_late)?, *replaced, validator)?
+        }
         Undo::RestoreRetention(id) => {
             let hold = undo.hold(*id).filter(|it| !it.record.window.is_purging);
             restore_retention(image, hold.ok_or_else(too_late)?)?
@@ -67,6 +91,26 @@ pub(crate) fn decide(image: &Image, request: &Undo) -> Decision<()> {
 
 fn too_late() -> RequestError {
     RequestError::InvalidRequest("the records are already restored or purged".to_owned())
+}
+
+fn replace_topic(
+    image: &Image,
+    kept: &KeptTopicRecord,
+    topic_id: TopicId,
+    validator: &dyn ConfigValidator,
+) -> Result<Vec<Record>, RequestError> {
+    let replaced = image.topics().by_id(topic_id);
+    let name = replaced
+        .ok_or(RequestError::UnknownTopicId(topic_id))?
+        .name();
+    if validator.undo_window().is_none() || name.is_internal() {
+        return Err(RequestError::PolicyViolation(format!(
+            "replacing '{name}' would delete its records for good, because it gets no undo window: set strandline.undo.window.ms, or restore under another name"
+        )));
+    }
+    let mut records = vec![Record::RemoveTopic(RemoveTopicRecord { topic_id })];
+    records.extend(restore_topic(&draft(image, &records)?, kept, name)?);
+    Ok(records)
 }
 
 fn restore_topic(
@@ -102,6 +146,18 @@ fn restore_topic(
             ..PartitionRecord::new(topic_id, index, replicas, isr)
         }));
     }
+    if image.features().level(METADATA_VERSION) >= REWIND_LEVEL {
+        records.push(Record::RestoredTopic(Box::new(RestoredTopicRecord {
+            topic_id,
+            former_name: kept.name.clone(),
+            deleted_ms: kept.window.since_ms,
+            leader_epochs: kept
+                .leader_epochs
+                .iter()
+                .map(|it| it.saturating_add(1))
+                .collect(),
+        })));
+    }
     records.push(Record::EndUndo(UndoKey::Topic(topic_id)));
     Ok(records)
 }
@@ -111,7 +167,14 @@ fn restore_retention(image: &Image, hold: &RetentionHold) -> Result<Vec<Record>,
     let topic = image.topics().by_id(id);
     let name = topic.ok_or(RequestError::UnknownTopicId(id))?.name();
     let default = image.default_retention().unwrap_or_default();
-    let current = retention::of_topic(image.configs().topic(name), default);
+    let mut own = image.configs().topic(name).cloned();
+    let ends_compaction =
+        hold.record.delays_compaction && retention::has_policy(own.as_ref(), "compact");
+    if let Some(own) = own.as_mut().filter(|_| ends_compaction) {
+        Arc::make_mut(own).insert(POLICY.to_owned(), "delete".to_owned());
+    }
+    let policy = ends_compaction.then(|| set(name, POLICY, "delete".to_owned()));
+    let current = retention::of_topic(own.as_ref(), default);
     let wanted = current.longest(previous);
     let limits = [
         ("retention.ms", current.ms, wanted.ms),
@@ -120,7 +183,7 @@ fn restore_retention(image: &Image, hold: &RetentionHold) -> Result<Vec<Record>,
     let changed = limits.into_iter().filter(|(_, now, wanted)| now != wanted);
     let settings = changed.map(|(setting, _, value)| set(name, setting, value.to_string()));
     let end = Record::EndUndo(UndoKey::Retention(id));
-    Ok(settings.chain([end]).collect())
+    Ok(settings.chain(policy).chain([end]).collect())
 }
 
 fn set(topic: &str, name: &str, value: String) -> Record {

@@ -5,12 +5,14 @@ use std::time::Duration;
 use futures::future::join_all;
 use strandline_types::{BrokerId, Retention, VoterAddress};
 
+use crate::controller::gone::Abandon;
 use crate::controller::import::ChangeImport;
+use crate::controller::rewinds::{KeepOutcomes, Rewind};
 use crate::controller::undo::Undo;
 use crate::error::RequestError;
 use crate::handle::Metadata;
 use crate::quorum::calls::fetch_status;
-use crate::record::BrokerRetentionRecord;
+use crate::record::{BrokerDefaultsRecord, BrokerRetentionRecord, KeptOutcomeRecord, RewindRecord};
 
 const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -26,6 +28,29 @@ impl Metadata {
             retention,
         };
         self.member.submit(request).await
+    }
+
+    /// Registers the other defaults in a broker's own settings that remove data (H-12).
+    pub async fn set_defaults(&self, request: BrokerDefaultsRecord) -> Result<(), RequestError> {
+        self.member.submit(request).await
+    }
+
+    /// Begins rewinds, or adds their reports (H-10). Ignores those of former leaders.
+    pub async fn rewind(&self, rewinds: Vec<RewindRecord>) -> Result<(), RequestError> {
+        self.member.submit(Rewind(rewinds)).await
+    }
+
+    /// Keeps the outcomes of transactions for deleted topics (H-10).
+    pub async fn keep_outcomes(
+        &self,
+        outcomes: Vec<KeptOutcomeRecord>,
+    ) -> Result<(), RequestError> {
+        self.member.submit(KeepOutcomes(outcomes)).await
+    }
+
+    /// Moves the [`stranded`](crate::stranded) partitions to running brokers.
+    pub async fn abandon(&self, gone: Vec<BrokerId>) -> Result<(), RequestError> {
+        self.member.submit(Abandon(gone)).await
     }
 
     /// Hides, restores or purges records in their undo window.

@@ -9,9 +9,9 @@ use uuid::Uuid;
 
 use crate::error::ReplayError;
 use crate::record::{
-    BrokerDrainRecord, BrokerHealth, BrokerHealthRecord, BrokerRegistrationChangeRecord,
-    BrokerRetentionRecord, Listener, Record, RegisterBrokerRecord, SupportedFeature,
-    UnregisterBrokerRecord,
+    BrokerDefaultsRecord, BrokerDrainRecord, BrokerHealth, BrokerHealthRecord,
+    BrokerRegistrationChangeRecord, BrokerRetentionRecord, Listener, Record, RegisterBrokerRecord,
+    SupportedFeature, UnregisterBrokerRecord,
 };
 
 /// A registered broker.
@@ -37,6 +37,8 @@ pub struct BrokerImage {
     pub is_draining: bool,
     /// The default retention in the broker's own settings. A new registration keeps this.
     pub retention: Option<Retention>,
+    /// Its other defaults that remove data. A new registration keeps them.
+    pub defaults: Vec<(String, String)>,
     /// The faults that the broker has reported in this epoch.
     pub health: BrokerHealth,
     /// The `directory.id` of each log directory.
@@ -151,6 +153,9 @@ impl ClusterImage {
             in_controlled_shutdown: false,
             is_draining: self.is_draining(record.broker_id),
             retention: self.broker(record.broker_id).and_then(|it| it.retention),
+            defaults: self
+                .broker(record.broker_id)
+                .map_or_else(Vec::new, |it| it.defaults.clone()),
             log_dirs: record.log_dirs.clone(),
             features: record.features.clone(),
         };
@@ -211,6 +216,20 @@ impl ClusterImage {
         Ok(())
     }
 
+    pub(crate) fn set_defaults(
+        &mut self,
+        record: &BrokerDefaultsRecord,
+    ) -> Result<(), ReplayError> {
+        let broker = Arc::make_mut(&mut self.brokers)
+            .get_mut(&record.broker_id)
+            .ok_or(ReplayError::UnknownBroker {
+                record: "BrokerDefaultsRecord",
+                broker_id: record.broker_id.0,
+            })?;
+        Arc::make_mut(broker).defaults.clone_from(&record.defaults);
+        Ok(())
+    }
+
     pub(crate) fn set_health(&mut self, record: &BrokerHealthRecord) -> Result<(), ReplayError> {
         let broker = Arc::make_mut(&mut self.brokers)
             .get_mut(&record.broker_id)
@@ -239,6 +258,12 @@ impl ClusterImage {
                     broker_id: broker.id,
                     retention,
                 }));
+            }
+            if !broker.defaults.is_empty() {
+                each(Record::BrokerDefaults(Box::new(BrokerDefaultsRecord {
+                    broker_id: broker.id,
+                    defaults: broker.defaults.clone(),
+                })));
             }
             if !broker.health.is_healthy() {
                 each(Record::BrokerHealth(Box::new(BrokerHealthRecord {

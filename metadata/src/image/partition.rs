@@ -122,6 +122,13 @@ impl PartitionImage {
         }
     }
 
+    pub(super) fn forget_former_replicas(&mut self) {
+        self.rare = self.rare.take().and_then(|rare| {
+            let former = BrokerList::default();
+            RareFields { former, ..*rare }.unless_empty()
+        });
+    }
+
     pub(super) fn change(&mut self, record: &PartitionChangeRecord) {
         let mut rare = self.rare.take().map(|rare| *rare).unwrap_or_default();
         if record.is_unclean {

@@ -1,5 +1,6 @@
-//! Computes the retention that the cluster applies. Rules: H-2.
+//! Computes the retention and the other defaults that the cluster applies. Rules: H-2, H-12.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use strandline_types::{BrokerId, Retention};
@@ -21,6 +22,23 @@ pub(super) fn defaults(
     })
 }
 
+/// Returns the values that the brokers have for each registered default.
+pub(super) fn values(
+    cluster: &ClusterImage,
+    configs: &ConfigsImage,
+) -> BTreeMap<String, BTreeSet<String>> {
+    let mut values = BTreeMap::<_, BTreeSet<_>>::new();
+    for broker in cluster.brokers() {
+        let layers = [configs.broker(broker.id), configs.default_broker()];
+        for (name, own) in &broker.defaults {
+            let dynamic = layers.iter().flatten().find_map(|it| it.get(name));
+            let value = dynamic.unwrap_or(own).trim().to_owned();
+            values.entry(name.clone()).or_default().insert(value);
+        }
+    }
+    values
+}
+
 /// Returns the limits that delete a topic's records. `default` is the cluster's.
 pub(crate) fn of_topic(own: Option<&Arc<ConfigMap>>, default: Retention) -> Retention {
     match own.is_none_or(|it| !it.contains_key(POLICY)) || has_policy(own, "delete") {
@@ -32,7 +50,7 @@ pub(crate) fn of_topic(own: Option<&Arc<ConfigMap>>, default: Retention) -> Rete
 pub(crate) const POLICY: &str = "cleanup.policy";
 
 /// Returns `true` if the topic's own `cleanup.policy` has this item.
-fn has_policy(own: Option<&Arc<ConfigMap>>, item: &str) -> bool {
+pub(crate) fn has_policy(own: Option<&Arc<ConfigMap>>, item: &str) -> bool {
     let policy = own.and_then(|it| it.get(POLICY));
     policy.is_some_and(|list| list.split(',').any(|it| it.trim() == item))
 }

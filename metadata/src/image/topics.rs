@@ -197,6 +197,17 @@ impl TopicsImage {
         Ok(())
     }
 
+    pub(crate) fn abandon_replicas(&mut self, id: TopicId, index: i32) -> Result<(), ReplayError> {
+        let partitions = &mut self.topic_mut(id, "AbandonReplicasRecord")?.partitions;
+        let partition = usize::try_from(index)
+            .ok()
+            .and_then(|at| partitions.get_mut(at));
+        partition
+            .into_iter()
+            .for_each(PartitionImage::forget_former_replicas);
+        Ok(())
+    }
+
     pub(crate) fn set_import(
         &mut self,
         id: TopicId,

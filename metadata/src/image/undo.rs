@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use strandline_types::{Offset, TopicId};
+use strandline_types::{Offset, TopicId, TopicName};
 
 use crate::image::sorted_map::SortedMap;
 use crate::record::{
@@ -24,6 +24,9 @@ pub struct RetentionHold {
 pub struct UndoImage {
     topics: SortedMap<TopicId, Arc<KeptTopicRecord>>,
     holds: SortedMap<TopicId, Arc<RetentionHold>>,
+    /// The kept topics that have holders, by name.
+    names: SortedMap<TopicName, Vec<TopicId>>,
+    deletions: u64,
 }
 
 impl UndoImage {
@@ -35,6 +38,16 @@ impl UndoImage {
     /// Returns those topics, sorted by id.
     pub fn topics(&self) -> impl Iterator<Item = &Arc<KeptTopicRecord>> {
         self.topics.iter().map(|(_, topic)| topic)
+    }
+
+    /// Returns the deleted topics with this name that keep the outcomes of their transactions.
+    pub fn deleted_as(&self, name: &TopicName) -> impl Iterator<Item = TopicId> {
+        self.names.get(name).into_iter().flatten().copied()
+    }
+
+    /// Returns a number that changes when such a topic is added. It differs between nodes.
+    pub fn deletions(&self) -> u64 {
+        self.deletions
     }
 
     /// Returns the hold on a topic's retention.
@@ -57,6 +70,11 @@ impl UndoImage {
     }
 
     pub(crate) fn keep(&mut self, record: &KeptTopicRecord) {
+        if !record.holders.is_empty() && self.topic(record.topic_id).is_none() {
+            let ids = self.deleted_as(&record.name).chain([record.topic_id]);
+            self.names.insert(record.name.clone(), ids.collect());
+            self.deletions += 1;
+        }
         self.topics
             .insert(record.topic_id, Arc::new(record.clone()));
     }
@@ -77,7 +95,16 @@ impl UndoImage {
 
     pub(crate) fn end(&mut self, key: UndoKey) {
         match key {
-            UndoKey::Topic(id) => drop(self.topics.remove(&id)),
+            UndoKey::Topic(id) => {
+                let Some(kept) = self.topics.remove(&id) else {
+                    return;
+                };
+                let others: Vec<_> = self.deleted_as(&kept.name).filter(|it| *it != id).collect();
+                self.names.remove(&kept.name);
+                if !others.is_empty() {
+                    self.names.insert(kept.name.clone(), others);
+                }
+            }
             UndoKey::Retention(id) => drop(self.holds.remove(&id)),
         }
     }

@@ -11,17 +11,18 @@ mod history;
 mod import;
 mod partition;
 mod quota;
+mod rewind;
 mod scram;
 
 use strandline_types::{BrokerId, SecurityProtocol, TopicId, TopicName};
 
 use crate::codec::{DecodeError, Reader, Writer};
 use crate::record::kinds::{
-    ACL, BALANCE, BROKER_CHANGE, BROKER_DRAIN, BROKER_HEALTH, BROKER_LEADERSHIPS, BROKER_RETENTION,
-    BUCKET, CLIENT_QUOTA, CONFIG, END_UNDO, FEATURE_LEVEL, GENERATION, HIDE_RECORDS, IMPORT,
-    KEPT_TOPIC, KINDS, Kind, PARTITION, PARTITION_CHANGE, PRODUCER_IDS, REGISTER_BROKER,
-    REMOVE_ACL, REMOVE_TOPIC, RETENTION_HOLD, TOPIC, TOPIC_IMPORT, UNREGISTER_BROKER,
-    USER_SCRAM_CREDENTIAL, kind_of,
+    ABANDON_REPLICAS, ACL, BALANCE, BROKER_CHANGE, BROKER_DEFAULTS, BROKER_DRAIN, BROKER_HEALTH,
+    BROKER_LEADERSHIPS, BROKER_RETENTION, BUCKET, CLIENT_QUOTA, CONFIG, END_UNDO, FEATURE_LEVEL,
+    GENERATION, HIDE_RECORDS, IMPORT, KEPT_OUTCOME, KEPT_TOPIC, KINDS, Kind, PARTITION,
+    PARTITION_CHANGE, PRODUCER_IDS, REGISTER_BROKER, REMOVE_ACL, REMOVE_TOPIC, RESTORED_TOPIC,
+    RETENTION_HOLD, REWIND, TOPIC, TOPIC_IMPORT, UNREGISTER_BROKER, USER_SCRAM_CREDENTIAL, kind_of,
 };
 use crate::record::{
     BalanceRecord, BrokerDrainRecord, BrokerLeadershipsRecord, BrokerRegistrationChangeRecord,
@@ -36,6 +37,8 @@ fn version_of(record: &Record) -> u64 {
     match record {
         Record::Partition(it) => partition::version(it),
         Record::PartitionChange(it) => partition::change_version(it),
+        Record::KeptTopic(it) => it.has_new_fields().into(),
+        Record::RetentionHold(it) => it.delays_compaction.into(),
         _ => 0,
     }
 }
@@ -93,12 +96,7 @@ fn decode_record(reader: &mut Reader<'_>) -> Result<Record, DecodeError> {
 fn encode_fields(record: &Record, out: &mut Writer) {
     match record {
         Record::RegisterBroker(it) => encode_broker(it, out),
-        Record::BrokerRegistrationChange(it) => {
-            out.varint(it.broker_id.0.into());
-            out.varint(it.broker_epoch);
-            out.u8(tri_state(it.fenced));
-            out.u8(tri_state(it.in_controlled_shutdown));
-        }
+        Record::BrokerRegistrationChange(it) => encode_change(it, out),
         Record::BrokerLeaderships(it) => out.varint(it.broker_id.0.into()),
         Record::AccessControlEntry(it) | Record::RemoveAccessControlEntry(it) => {
             acl::encode(it, out)
@@ -139,6 +137,11 @@ fn encode_fields(record: &Record, out: &mut Writer) {
         Record::Import(it) => import::encode(it.as_deref(), out),
         Record::TopicImport(id, it) => import::encode_topic(*id, it.as_deref(), out),
         Record::EndUndo(key) => history::encode_key(*key, out),
+        Record::BrokerDefaults(it) => history::encode_defaults(it, out),
+        Record::Rewind(it) => rewind::encode(it, out),
+        Record::KeptOutcome(it) => rewind::encode_outcome(it, out),
+        Record::RestoredTopic(it) => rewind::encode_restored(it, out),
+        Record::AbandonReplicas(id, index) => rewind::encode_partition(*id, *index, out),
         Record::Generation(it) => out.uvarint(it.generation),
         Record::Bucket(it) => {
             out.uuid(it.id);
@@ -200,13 +203,8 @@ fn decode_fields(kind: &Kind, version: u64, from: &mut Reader<'_>) -> Result<Rec
             next_producer_id: from.varint()?,
         }),
         BROKER_HEALTH => Record::BrokerHealth(Box::new(health::decode(from)?)),
-        BROKER_RETENTION => Record::BrokerRetention(history::decode_default(from)?),
-        KEPT_TOPIC => Record::KeptTopic(history::decode_topic(from)?.into()),
-        RETENTION_HOLD => Record::RetentionHold(history::decode_hold(from)?),
-        HIDE_RECORDS => Record::HideRecords(history::decode_hide(from)?),
         IMPORT => Record::Import(import::decode(from)?),
         TOPIC_IMPORT => Record::TopicImport(TopicId(from.uuid()?), import::decode_topic(from)?),
-        END_UNDO => Record::EndUndo(history::decode_key(from)?),
         USER_SCRAM_CREDENTIAL => Record::UserScramCredential(scram::decode(from)?),
         BROKER_DRAIN => Record::BrokerDrain(BrokerDrainRecord {
             broker_id: BrokerId(from.i32()?),
@@ -215,8 +213,31 @@ fn decode_fields(kind: &Kind, version: u64, from: &mut Reader<'_>) -> Result<Rec
         BALANCE => Record::Balance(BalanceRecord {
             request: Some(from.varint()?).filter(|id| *id >= 0),
         }),
+        _ => decode_history(kind, version, from)?,
+    })
+}
+
+fn decode_history(kind: &Kind, version: u64, from: &mut Reader<'_>) -> Result<Record, DecodeError> {
+    Ok(match *kind {
+        BROKER_RETENTION => Record::BrokerRetention(history::decode_default(from)?),
+        BROKER_DEFAULTS => Record::BrokerDefaults(history::decode_defaults(from)?.into()),
+        KEPT_TOPIC => Record::KeptTopic(history::decode_topic(version, from)?.into()),
+        RETENTION_HOLD => Record::RetentionHold(history::decode_hold(version, from)?),
+        HIDE_RECORDS => Record::HideRecords(history::decode_hide(from)?),
+        END_UNDO => Record::EndUndo(history::decode_key(from)?),
+        REWIND => Record::Rewind(rewind::decode(from)?.into()),
+        KEPT_OUTCOME => Record::KeptOutcome(rewind::decode_outcome(from)?),
+        RESTORED_TOPIC => Record::RestoredTopic(rewind::decode_restored(from)?.into()),
+        ABANDON_REPLICAS => Record::AbandonReplicas(TopicId(from.uuid()?), from.i32()?),
         _ => return Err(DecodeError::UnknownRecord { kind: kind.id }),
     })
+}
+
+fn encode_change(it: &BrokerRegistrationChangeRecord, out: &mut Writer) {
+    out.varint(it.broker_id.0.into());
+    out.varint(it.broker_epoch);
+    out.u8(tri_state(it.fenced));
+    out.u8(tri_state(it.in_controlled_shutdown));
 }
 
 fn encode_broker(it: &RegisterBrokerRecord, out: &mut Writer) {

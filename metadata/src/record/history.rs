@@ -12,6 +12,15 @@ pub struct BrokerRetentionRecord {
     pub retention: Retention,
 }
 
+/// Registers the other defaults in a broker's own settings that remove data (H-12).
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BrokerDefaultsRecord {
+    /// The broker.
+    pub broker_id: BrokerId,
+    /// The names and values, without the dynamic settings.
+    pub defaults: Vec<(String, String)>,
+}
+
 /// The time in which a change can be undone, in ms since the Unix epoch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct UndoWindow {
@@ -40,9 +49,21 @@ pub struct KeptTopicRecord {
     pub replication_factor: i32,
     /// The last leader epoch of each partition.
     pub leader_epochs: Vec<LeaderEpoch>,
+    /// For each partition, the brokers that had all committed records. They keep their logs until a
+    /// cut has the records. Empty for a copy, and below `REWIND_LEVEL`.
+    pub holders: Vec<Vec<BrokerId>>,
+    /// The principal that has deleted the topic, or an empty string.
+    pub deleted_by: String,
 }
 
-/// Keeps the tiered records that a topic's lowered retention removes. Replaces an earlier record
+impl KeptTopicRecord {
+    /// Returns `true` if the record needs version 1.
+    pub(crate) fn has_new_fields(&self) -> bool {
+        !self.holders.is_empty() || !self.deleted_by.is_empty()
+    }
+}
+
+/// Keeps the tiered records that a topic's lowered retention or new compaction removes. Replaces an earlier record
 /// of the topic, and leaves its hidden offsets as they are.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RetentionHoldRecord {
@@ -52,6 +73,8 @@ pub struct RetentionHoldRecord {
     pub previous: Retention,
     /// The window.
     pub window: UndoWindow,
+    /// Whether the topic was not compacted before. Its compaction waits for the window.
+    pub delays_compaction: bool,
 }
 
 /// Hides the records of a partition that only a [`RetentionHoldRecord`] keeps.

@@ -1,6 +1,6 @@
 //! The id, the newest version and the feature level of each record type.
 
-use crate::record::{HISTORY_LEVEL, Record};
+use crate::record::{HISTORY_LEVEL, REWIND_LEVEL, Record};
 
 /// The id, newest version and name of a record type.
 #[derive(PartialEq, Eq)]
@@ -53,15 +53,26 @@ pub(super) const BROKER_DRAIN: Kind = Kind::new(1003, "BrokerDrainRecord").level
 pub(super) const BALANCE: Kind = Kind::new(1004, "BalanceRecord").level(1);
 pub(super) const BROKER_RETENTION: Kind =
     Kind::new(1005, "BrokerRetentionRecord").level(HISTORY_LEVEL);
-pub(super) const KEPT_TOPIC: Kind = Kind::new(1006, "KeptTopicRecord").level(HISTORY_LEVEL);
-pub(super) const RETENTION_HOLD: Kind = Kind::new(1007, "RetentionHoldRecord").level(HISTORY_LEVEL);
+pub(super) const KEPT_TOPIC: Kind = Kind::new(1006, "KeptTopicRecord")
+    .newest(1)
+    .level(HISTORY_LEVEL);
+pub(super) const RETENTION_HOLD: Kind = Kind::new(1007, "RetentionHoldRecord")
+    .newest(1)
+    .level(HISTORY_LEVEL);
 pub(super) const HIDE_RECORDS: Kind = Kind::new(1008, "HideRecordsRecord").level(HISTORY_LEVEL);
 pub(super) const END_UNDO: Kind = Kind::new(1009, "EndUndoRecord").level(HISTORY_LEVEL);
 pub(super) const BROKER_HEALTH: Kind = Kind::new(1010, "BrokerHealthRecord").level(HISTORY_LEVEL);
 pub(super) const IMPORT: Kind = Kind::new(1011, "ImportRecord").level(HISTORY_LEVEL);
 pub(super) const TOPIC_IMPORT: Kind = Kind::new(1012, "TopicImportRecord").level(HISTORY_LEVEL);
+pub(super) const BROKER_DEFAULTS: Kind =
+    Kind::new(1013, "BrokerDefaultsRecord").level(REWIND_LEVEL);
+pub(super) const REWIND: Kind = Kind::new(1014, "RewindRecord").level(REWIND_LEVEL);
+pub(super) const KEPT_OUTCOME: Kind = Kind::new(1015, "KeptOutcomeRecord").level(REWIND_LEVEL);
+pub(super) const RESTORED_TOPIC: Kind = Kind::new(1016, "RestoredTopicRecord").level(REWIND_LEVEL);
+pub(super) const ABANDON_REPLICAS: Kind =
+    Kind::new(1017, "AbandonReplicasRecord").level(REWIND_LEVEL);
 
-pub(super) const KINDS: [Kind; 27] = [
+pub(super) const KINDS: [Kind; 32] = [
     REGISTER_BROKER,
     UNREGISTER_BROKER,
     TOPIC,
@@ -89,6 +100,11 @@ pub(super) const KINDS: [Kind; 27] = [
     BROKER_HEALTH,
     IMPORT,
     TOPIC_IMPORT,
+    BROKER_DEFAULTS,
+    REWIND,
+    KEPT_OUTCOME,
+    RESTORED_TOPIC,
+    ABANDON_REPLICAS,
 ];
 
 pub(super) fn kind_of(record: &Record) -> Kind {
@@ -120,5 +136,10 @@ pub(super) fn kind_of(record: &Record) -> Kind {
         Record::BrokerHealth(_) => BROKER_HEALTH,
         Record::Import(_) => IMPORT,
         Record::TopicImport(..) => TOPIC_IMPORT,
+        Record::BrokerDefaults(_) => BROKER_DEFAULTS,
+        Record::Rewind(_) => REWIND,
+        Record::KeptOutcome(_) => KEPT_OUTCOME,
+        Record::RestoredTopic(_) => RESTORED_TOPIC,
+        Record::AbandonReplicas(..) => ABANDON_REPLICAS,
     }
 }

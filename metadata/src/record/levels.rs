@@ -3,7 +3,7 @@
 use strandline_types::TIERED_COMPACTION;
 
 use crate::record::kinds::kind_of;
-use crate::record::{ConfigResourceType, HISTORY_LEVEL, Record};
+use crate::record::{ConfigResourceType, HISTORY_LEVEL, REWIND_LEVEL, Record};
 
 impl Record {
     /// Returns the name of the record type. Types that exist in Kafka have Kafka's name.
@@ -51,6 +51,8 @@ impl Record {
             {
                 HISTORY_LEVEL
             }
+            Self::KeptTopic(it) if it.has_new_fields() => REWIND_LEVEL,
+            Self::RetentionHold(it) if it.delays_compaction => REWIND_LEVEL,
             _ => kind_of(self).level,
         }
     }

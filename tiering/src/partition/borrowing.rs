@@ -5,7 +5,7 @@
 //! safety**: a repeated call replaces the segments of an interrupted one.
 
 use futures::{StreamExt, TryStreamExt, stream};
-use strandline_types::LeaderEpoch;
+use strandline_types::{LeaderEpoch, Offset};
 
 use super::RemotePartition;
 use super::merge::may_be_merged;
@@ -20,29 +20,11 @@ impl RemotePartition {
     /// another cluster. It takes neither the table nor the pending deletes.
     ///
     /// The newest small objects are copied, because their cluster may soon merge and delete them.
+    /// With `copies_all`, all objects are, because compaction replaces them. Segments that end after `end` are left out.
     pub async fn borrow(
         &self,
         original: &Self,
-        epoch: LeaderEpoch,
-        now_ms: i64,
-    ) -> Result<(), TieringError> {
-        self.continue_from(original, false, epoch, now_ms).await
-    }
-
-    /// Like [`RemotePartition::borrow`], but copies all objects, because compaction replaces them.
-    pub async fn copy_compacted(
-        &self,
-        original: &Self,
-        epoch: LeaderEpoch,
-        now_ms: i64,
-    ) -> Result<(), TieringError> {
-        self.continue_from(original, true, epoch, now_ms).await
-    }
-
-    async fn continue_from(
-        &self,
-        original: &Self,
-        copies_all: bool,
+        (copies_all, end): (bool, Offset),
         epoch: LeaderEpoch,
         now_ms: i64,
     ) -> Result<(), TieringError> {
@@ -52,6 +34,8 @@ impl RemotePartition {
         let newest = source.inline.iter().rev();
         let small = newest.take_while(|entry| may_be_merged(entry)).count();
         let (first_small, mut copies) = (entries.len() - small, Vec::new());
+        entries.retain(|it| it.next_offset() <= end);
+        let taken_end = entries.last().map_or(0, |it| it.next_offset());
         for (at, entry) in entries.iter_mut().enumerate() {
             if entry.is_gap() || entry.lender().is_some() {
                 continue;
@@ -77,7 +61,19 @@ impl RemotePartition {
             manifest.set_cleaning(source.cleaning());
             manifest.inline = first.to_vec();
             manifest.epochs.clone_from(&source.epochs);
-            manifest.log_start_offset = source.log_start_offset;
+            manifest.log_start_offset = source.log_start_offset.min(end);
+            if view.end_offset().unwrap_or(source.log_start_offset) > end {
+                manifest.epochs.retain(|it| it.start_offset < taken_end);
+                let mut cleaning = source.cleaning();
+                for offset in [
+                    &mut cleaning.cleaned_end,
+                    &mut cleaning.round_end,
+                    &mut cleaning.decided_end,
+                ] {
+                    *offset = taken_end.min(*offset);
+                }
+                manifest.set_cleaning(cleaning);
+            }
             // The original may have expired records since an interrupted call.
             Ok(Verdict::Remove(Removal::Retention))
         })

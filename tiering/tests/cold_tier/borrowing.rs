@@ -54,7 +54,9 @@ async fn a_copy_reads_the_original_objects_and_never_changes_them() {
     };
     let copy = lead(&tier(of_copy), id(0), 1).await;
     for _ in 0..2 {
-        copy.borrow(&original, 1, 0).await.unwrap();
+        copy.borrow(&original, (false, i64::MAX), 1, 0)
+            .await
+            .unwrap();
     }
     assert!(!copy.has_table());
     assert_eq!(read_all(&copy, 7).await, read_all(&original, 7).await);
@@ -85,7 +87,10 @@ async fn a_copy_reads_the_original_objects_and_never_changes_them() {
         ..options()
     };
     let second = lead(&tier(second), id(0), 1).await;
-    second.borrow(&original, 1, 0).await.unwrap();
+    second
+        .borrow(&original, (false, i64::MAX), 1, 0)
+        .await
+        .unwrap();
     let keys = [lost.key.clone()];
     bucket.delete_many(&keys).await.unwrap();
     let report = verify_bucket(&bucket, 0, &VerifyProgress::default()).await;

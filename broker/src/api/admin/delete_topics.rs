@@ -54,7 +54,12 @@ pub(crate) async fn handle(
         .filter_map(|a| a.target.clone().ok())
         .collect();
     let timeout = millis_or_zero(request.timeout_ms);
-    let submit = |targets| context.broker.controller.delete_topics(targets, timeout);
+    let submit = |targets| {
+        context
+            .broker
+            .controller
+            .delete_topics((targets, context.client.principal.to_string()), timeout)
+    };
     let mut results = within_quota(context, targets, submit).await.into_iter();
     let responses = requested.into_iter().map(|a| {
         let result = match &a.target {

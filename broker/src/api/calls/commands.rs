@@ -2,22 +2,22 @@
 //! lines of `strandline import`.
 
 use serde_json::{Value, json};
-use strandline_metadata::{RequestError, Undo, UndoKey};
+use strandline_metadata::{Image, METADATA_VERSION, REWIND_LEVEL, RequestError, Undo, UndoKey};
 use strandline_node::call::adapter::BALANCER_TIMEOUT_MS;
-use strandline_node::call::commands::{self, Consent};
+use strandline_node::call::commands::{self, Consent, Gone};
 use strandline_node::call::{Refusal, unavailable};
-use strandline_node::history_messages::{Cause, Undoable, Waiting};
+use strandline_node::history_messages::{Cause, Rewinds, Rewound, Undoable, Waiting};
 use strandline_node::import_messages::Command;
 use strandline_security::short_name;
-use strandline_types::AclOperation::{AlterConfigs, Create, Describe};
+use strandline_types::AclOperation::{AlterConfigs, Create, Delete, Describe};
 use strandline_types::{AclOperation, Resource, millis_or_zero};
 
 use crate::api::context::RequestContext;
 use crate::broker::Broker;
 use crate::cluster::calls::{LONG_TIMEOUT, TIMEOUT};
 use crate::error_codes;
-use crate::history::calls::{self, DemandCut, GiveConsent, RemoveCut};
-use crate::history::listing;
+use crate::history::calls::{self, DemandCut, GiveConsent, GroupsAt, RemoveCut};
+use crate::history::{listing, undeleting, waiting};
 
 /// Checks a permission. The refusal names only the type of the resource, followed by `detail`.
 pub(super) fn require(
@@ -46,7 +46,70 @@ pub(super) async fn list_undoable(context: &RequestContext, topic: Option<&str>)
     if !entries.is_empty() {
         listing::add_offsets(&context.broker, &image, &mut entries).await;
     }
+    let config = context.broker.config.get();
+    for entry in &mut entries {
+        let kept = image
+            .undo()
+            .topic(entry.topic_id)
+            .filter(|_| entry.cause == Cause::Deletion);
+        entry.unexported = kept
+            .and_then(|it| undeleting::unexported(it, &config))
+            .map(str::to_owned);
+        if topic.is_some() && entry.cause == Cause::LoweredRetention {
+            entry.groups = groups_beyond(context, entry).await;
+        }
+    }
     entries
+}
+
+/// Returns the consumer groups that may have skipped the hidden records (H-13).
+async fn groups_beyond(context: &RequestContext, entry: &Undoable) -> Vec<String> {
+    let hidden = (0..)
+        .zip(entry.offsets.iter().flatten())
+        .filter(|it| !it.1.is_empty());
+    let ends: Vec<_> = hidden.map(|(index, it)| (index, it.end)).collect();
+    if ends.is_empty() {
+        return Vec::new();
+    }
+    let replies = context
+        .broker
+        .ask_all(GroupsAt((entry.topic.clone(), ends)))
+        .await;
+    let mut groups: Vec<_> = replies.into_iter().flatten().flatten().collect();
+    groups.retain(|it| context.may_quietly(Describe, Resource::group(it)));
+    groups.sort();
+    groups
+}
+
+pub(super) fn list_rewinds(context: &RequestContext, after: i64) -> Rewinds {
+    let (image, may_see) = (context.broker.metadata.image(), |it: Resource<'_>| {
+        context.may_quietly(Describe, it)
+    });
+    let partitions = image.past().rewinds_after(after).filter_map(|it| {
+        let topic = image.topics().by_id(it.topic_id)?.name();
+        let mut report = it
+            .report
+            .clone()
+            .filter(|_| may_see(Resource::topic(topic)))?;
+        report.lowered.retain(|it| may_see(Resource::group(&it.0)));
+        report
+            .fenced
+            .retain(|it| may_see(Resource::transactional_id(it)));
+        report
+            .torn
+            .retain(|it| may_see(Resource::transactional_id(it)));
+        Some(Rewound {
+            topic: topic.to_string(),
+            partition: it.partition,
+            end_offset: it.end_offset,
+            report,
+        })
+    });
+    Rewinds {
+        last_stamp: (image.features().level(METADATA_VERSION) >= REWIND_LEVEL)
+            .then(|| image.past().last_stamp()),
+        partitions: partitions.collect(),
+    }
 }
 
 pub(super) fn find(context: &RequestContext, key: UndoKey) -> Result<Undoable, Refusal> {
@@ -58,8 +121,13 @@ pub(super) fn find(context: &RequestContext, key: UndoKey) -> Result<Undoable, R
         .ok_or_else(gone)
 }
 
-/// Also checks the permission that depends on what has removed the records.
-pub(super) async fn undo(context: &RequestContext, undo: commands::Undo) -> Result<(), Refusal> {
+/// Also checks the permission that depends on what has removed the records. With `replaces`, the topic
+/// that has the name is deleted first.
+pub(super) async fn undo(
+    context: &RequestContext,
+    undo: commands::Undo,
+    replaces: bool,
+) -> Result<(), Refusal> {
     let (entry, name) = (find(context, undo.key)?, undo.name.as_str());
     let (broker, topic_id) = (&*context.broker, entry.topic_id);
     let request = if entry.cause == Cause::LoweredRetention {
@@ -69,6 +137,28 @@ pub(super) async fn undo(context: &RequestContext, undo: commands::Undo) -> Resu
         if !context.may_quietly(Create, Resource::CLUSTER) {
             require(context, Create, Resource::topic(name), "'s new name")?;
         }
+        // Under a name of their own, a reader could delete and purge the only copy.
+        if name != entry.topic && !context.may_quietly(Delete, Resource::CLUSTER) {
+            require(
+                context,
+                Delete,
+                Resource::topic(&entry.topic),
+                "'s old name",
+            )?;
+        }
+        let image = broker.metadata.image();
+        let replaced = image
+            .topics()
+            .by_name(name)
+            .filter(|_| replaces)
+            .map(|it| it.id());
+        if replaced.is_some() {
+            check_replacement(context, &image, name)?;
+        }
+        if let Some(kept) = image.undo().topic(topic_id) {
+            let exported = undeleting::export_last_records(broker, kept).await;
+            exported.or_else(|it| if undo.accepts_loss { Ok(()) } else { Err(it) })?;
+        }
         let cut = listing::newest_cut(broker).await?;
         listing::offsets(broker, &broker.metadata.image(), &cut, &entry).await?;
         if entry.cause == Cause::LoweredRetentionOfCompacted && !cut.topics.contains_key(&topic_id)
@@ -76,15 +166,71 @@ pub(super) async fn undo(context: &RequestContext, undo: commands::Undo) -> Resu
             // The first cut after the change makes the copy.
             broker.ask_exporter(DemandCut, LONG_TIMEOUT).await?;
         }
-        Undo::RestoreTopic {
-            topic_id,
-            name: name.to_owned(),
+        let (name, principal) = (name.to_owned(), context.client.principal.to_string());
+        match replaced {
+            Some(replaced) => Undo::ReplaceTopic {
+                topic_id,
+                replaced,
+                principal,
+            },
+            None => Undo::RestoreTopic { topic_id, name },
         }
     };
     broker.metadata.undo(request).await.map_err(refusal)?;
     let principal = context.client.principal.to_string();
     tracing::info!(topic = entry.topic, %topic_id, new_name = short_name(name), undone = ?entry.cause, principal, "restored records from the undo window");
     Ok(())
+}
+
+fn check_replacement(context: &RequestContext, image: &Image, name: &str) -> Result<(), Refusal> {
+    if !context.may_quietly(Delete, Resource::CLUSTER) {
+        require(
+            context,
+            Delete,
+            Resource::topic(name),
+            " that it would replace",
+        )?;
+    }
+    if !context.broker.config.delete_topic_enable() {
+        return Err(Refusal::Invalid(
+            "--replace deletes a topic, but delete.topic.enable is false".to_owned(),
+        ));
+    }
+    require_level(image, "--replace")
+}
+
+fn require_level(image: &Image, what: &str) -> Result<(), Refusal> {
+    match image.features().level(METADATA_VERSION) >= REWIND_LEVEL {
+        true => Ok(()),
+        false => Err(Refusal::Invalid(format!(
+            "{what} needs {METADATA_VERSION}={REWIND_LEVEL}: raise the feature level"
+        ))),
+    }
+}
+
+pub(super) async fn abandon(context: &RequestContext, gone: Gone) -> Result<Vec<Waiting>, Refusal> {
+    let (broker, image) = (&*context.broker, context.broker.metadata.image());
+    if let Some(id) = gone
+        .brokers
+        .iter()
+        .find(|id| image.cluster().broker(**id).is_some_and(|it| !it.fenced))
+    {
+        return Err(Refusal::Invalid(format!(
+            "broker {id} is not gone: its session has not ended"
+        )));
+    }
+    let stranded = waiting::stranded(broker, &gone.brokers).await;
+    if !gone.is_dry_run && !stranded.is_empty() {
+        require_level(&image, "moving partitions off brokers that are gone")?;
+        let principal = context.client.principal.to_string();
+        tracing::warn!(principal, gone = ?gone.brokers, partitions = stranded.len(), "partitions give up their replicas on brokers that are gone");
+        broker
+            .metadata
+            .abandon(gone.brokers)
+            .await
+            .map_err(refusal)?;
+    }
+    Ok(stranded)
 }
 
 pub(super) async fn purge(context: &RequestContext, key: UndoKey) -> Result<(), Refusal> {
@@ -98,6 +244,8 @@ pub(super) async fn purge(context: &RequestContext, key: UndoKey) -> Result<(), 
 pub(super) async fn list_waiting(broker: &Broker) -> Result<Vec<Waiting>, Refusal> {
     let replies = broker.ask_all(calls::Waiting).await;
     let mut all = replies.into_iter().collect::<Result<Vec<_>, _>>()?.concat();
+    all.extend(waiting::stranded(broker, &[]).await);
+    all.extend(waiting::starting(&broker.metadata.image()));
     all.sort_by(|a, b| (&a.partition, b.is_blocked).cmp(&(&b.partition, a.is_blocked)));
     all.dedup_by(|a, b| a.partition == b.partition);
     Ok(all)
@@ -110,7 +258,12 @@ pub(super) async fn restore(context: &RequestContext, consent: Consent) -> Resul
         "partitions without logs may continue from the bucket"
     );
     let replies = context.broker.ask_all(GiveConsent(consent)).await;
-    replies.into_iter().collect()
+    replies.into_iter().collect::<Result<(), _>>()?;
+    let unregistered = Gone {
+        brokers: Vec::new(),
+        is_dry_run: false,
+    };
+    abandon(context, unregistered).await.map(drop)
 }
 
 pub(super) async fn purge_cut(context: &RequestContext, cut: u64) -> Result<(), Refusal> {
@@ -159,9 +312,9 @@ pub(super) fn import_change(command: &Command) -> Option<Value> {
 fn refusal(error: RequestError) -> Refusal {
     match error {
         RequestError::Timeout | RequestError::NotController => unavailable(error),
-        RequestError::TopicAlreadyExists(_) => {
-            Refusal::Invalid(format!("{error}: choose another name with --as"))
-        }
+        RequestError::TopicAlreadyExists(_) => Refusal::Invalid(format!(
+            "{error}: take the name back with --replace, or choose another with --as"
+        )),
         _ => Refusal::Invalid(error.to_string()),
     }
 }

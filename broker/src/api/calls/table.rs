@@ -24,6 +24,7 @@ use crate::cluster::calls::{LONG_TIMEOUT, Local};
 use crate::cluster::peers::Sender;
 use crate::cluster::siblings::AskHealth;
 use crate::export::messages::ExportStep;
+use crate::history::rewinds::{self, Settle};
 use crate::history::{calls as history, erasure, listing, repair_table, upload, waiting};
 use crate::import::{self, CommitImported, ExecuteImport, ImportProgress};
 use crate::share::dead_letters::topic::{self as letters, AppendLetters};
@@ -90,14 +91,22 @@ table! {
     history::ReplicaStarts as Local: "replica_starts", Broker, Ok(history::starts(broker, &call.0));
     history::OnlyInBucket as Local: "only_in_bucket", Broker, Ok(history::only_in_bucket(broker, call.0));
     history::HasTableFiles as Local: "has_table_files", Broker, Ok(erasure::has_table_files(broker, call.0));
+    history::KeptLogs as Local: "kept_logs", Broker, Ok(broker.replicas.tails.partitions_of(call.0));
+    history::GroupsAt as Local: "groups_at", Broker, Ok(history::groups_at(broker, &call.0));
     history::Producers as Local: "producer_snapshot", Broker, history::producers(broker, call.0).await;
+    Settle as Local: "settle_rewinds", Broker, rewinds::answer(broker, call.0).await;
     ExecuteImport as Local: "exporter_import", Broker, import::importer(broker)?.execute(*call.0).await;
     ImportProgress as Local: "import_progress", Broker, import::importer(broker)?.progress(call.0).await;
     CommitImported as Local: "import_commit", Broker, Ok(import::commit_all(broker, &call.0).await);
 
     cli::ListUndo: "undelete_list", Filtered, Ok(commands::list_undoable(context, call.0.as_deref()).await);
-    cli::Undelete: "undelete", OnEntry(Read, call.0.key), commands::undo(context, call.0).await,
+    cli::Undelete: "undelete", OnEntry(Read, call.0.key), commands::undo(context, call.0, false).await,
         audit json!({"undo": call.0});
+    cli::Replace: "undelete_replace", OnEntry(Read, call.0.key), commands::undo(context, call.0, true).await,
+        audit json!({"replace": call.0});
+    cli::ListRewinds: "rewind_list", Filtered, Ok(commands::list_rewinds(context, call.0));
+    cli::Abandon: "restore_gone", On(Alter, CLUSTER), commands::abandon(context, call.0).await,
+        audit (!call.0.is_dry_run).then(|| json!({"gone": call.0.brokers}));
     cli::Purge: "purge", OnEntry(Delete, call.0), commands::purge(context, call.0).await,
         audit json!({"purge": call.0});
     cli::ListWaiting: "restore_list", On(Describe, CLUSTER), commands::list_waiting(broker).await;

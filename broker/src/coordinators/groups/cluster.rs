@@ -5,7 +5,7 @@ use std::sync::Arc;
 use strandline_config::LiveConfig;
 use strandline_group_coordinator::{Cluster, ShareTiming, Timing};
 use strandline_metadata::{ConfigResource, Image, ImageChanges};
-use strandline_types::{ResourceType, TopicId};
+use strandline_types::{Offset, ResourceType, TopicId};
 
 #[derive(Debug)]
 pub(crate) struct ClusterView {
@@ -73,6 +73,29 @@ impl Cluster for ClusterView {
 
     fn is_purged(&self, id: TopicId) -> bool {
         self.image.topics().by_id(id).is_none() && self.image.undo().topic(id).is_none()
+    }
+
+    fn is_kept(&self, id: TopicId) -> bool {
+        self.image
+            .undo()
+            .topic(id)
+            .is_some_and(|it| !it.window.is_purging)
+    }
+
+    fn last_rewind(&self, id: TopicId) -> i64 {
+        self.image.past().last_stamp_of(id)
+    }
+
+    fn rewound_after(&self, stamp: i64) -> Vec<TopicId> {
+        self.image.past().topics_after(stamp).collect()
+    }
+
+    fn lowest_end_after(&self, (id, index): (TopicId, i32), stamp: i64) -> Option<Offset> {
+        self.image.past().lowest_end_after(id, index, stamp)
+    }
+
+    fn offsets_retention_ms(&self) -> i64 {
+        self.config.get().offsets_retention_ms()
     }
 
     fn share_timing(&self, group_id: &str) -> ShareTiming {

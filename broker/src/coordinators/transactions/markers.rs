@@ -20,7 +20,7 @@ use std::time::Duration;
 use strandline_coordinator::{AppendError, Machine, TransactionEnd};
 use strandline_env::Clock;
 use strandline_hosting::{Appender, PartitionError, ReplicaManager};
-use strandline_metadata::Metadata;
+use strandline_metadata::{KeptOutcomeRecord, Metadata};
 use strandline_transaction_coordinator::{Markers, TransactionShard};
 use strandline_types::{
     BrokerId, CONSUMER_OFFSETS_TOPIC, LeaderEpoch, RequiredAcks, TopicPartition,
@@ -84,6 +84,31 @@ impl MarkerWriter {
         }
     }
 
+    /// Returns the records that keep an outcome for the deleted topics with this name, unless the
+    /// metadata has an earlier one (H-10).
+    fn outcomes_to_keep(
+        &self,
+        partition: &TopicPartition,
+        end: TransactionEnd,
+    ) -> Vec<KeptOutcomeRecord> {
+        let image = self.metadata.image();
+        let kept = image.undo().deleted_as(&partition.topic);
+        let news = kept.filter(|id| {
+            image
+                .past()
+                .outcome(*id, partition.partition, end.producer.id)
+                .is_none()
+        });
+        let record = |topic_id| KeptOutcomeRecord {
+            topic_id,
+            partition: partition.partition,
+            producer_id: end.producer.id,
+            producer_epoch: end.producer.epoch,
+            is_commit: end.committed,
+        };
+        news.map(record).collect()
+    }
+
     /// Writes one marker locally or sends it to the partition's leader.
     async fn write_anywhere(
         &self,
@@ -104,6 +129,20 @@ impl MarkerWriter {
             }
             None => Err(MarkerError::NotLeader),
         }
+    }
+
+    /// Like [`Self::write_anywhere`], and keeps the outcome if the topic was deleted before or meanwhile.
+    async fn write_and_keep(
+        &self,
+        partition: &TopicPartition,
+        end: TransactionEnd,
+    ) -> Result<(), MarkerError> {
+        let written = self.write_anywhere(partition, end).await;
+        let outcomes = self.outcomes_to_keep(partition, end);
+        if !outcomes.is_empty() && self.metadata.keep_outcomes(outcomes).await.is_err() {
+            return Err(MarkerError::NotLeader);
+        }
+        written
     }
 
     /// Writes one marker locally and waits until it is committed (T-41, T-44). The append happens
@@ -147,7 +186,9 @@ impl MarkerWriter {
         end: TransactionEnd,
         then: impl FnOnce(Result<(), AppendError>) + Send + 'static,
     ) -> bool {
-        if partition.topic.as_str() == CONSUMER_OFFSETS_TOPIC {
+        if partition.topic.as_str() == CONSUMER_OFFSETS_TOPIC
+            || !self.outcomes_to_keep(partition, end).is_empty()
+        {
             return false;
         }
         let found = self.replicas.by_name(&partition.topic, partition.partition);
@@ -234,7 +275,7 @@ impl PendingMarker {
         let (mut wait, mut late) = (FIRST_BACKOFF, None);
         // Once the shard is unloaded, the next coordinator is responsible for its transactions.
         while self.shard.read(TransactionShard::is_active) {
-            match writer.write_anywhere(partition, markers.end).await {
+            match writer.write_and_keep(partition, markers.end).await {
                 Ok(()) | Err(MarkerError::Unknown) => break, // T-40: a deleted partition needs no marker
                 Err(MarkerError::Append(AppendError::CoordinatorFenced)) => {
                     // This coordinator was frozen or cut off. Leave the transaction prepared, and let

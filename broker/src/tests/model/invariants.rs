@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use crate::history::rewinds::AllCoordinators;
 use strandline_hosting::work::Kind;
 use strandline_hosting::{Obstacle, restore_task};
 use strandline_records::{BatchBuilder, Compression};
@@ -87,7 +88,12 @@ async fn a_restore_that_would_reuse_offsets_of_the_cut_waits_for_an_operator() {
     let host = world.broker().host();
     host.replicas.consent_to_restore(false);
     for _ in 0..3 {
-        restore_task::restore_waiting(&host, &mut Default::default()).await;
+        restore_task::restore_waiting(
+            &host,
+            &AllCoordinators::of(world.broker()),
+            &mut Default::default(),
+        )
+        .await;
     }
     let why = "the restored log lacks the offsets 1..3, which have records in the bucket";
     assert_eq!(

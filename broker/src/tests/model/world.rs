@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::history::rewinds::AllCoordinators;
 use bytes::{BufMut, Bytes, BytesMut};
 use strandline_config::testing::broker_config;
 use strandline_env::{Clock, ManualClock, Shutdown, Tasks};
@@ -226,9 +227,13 @@ impl World {
     pub(super) async fn restore(&self) {
         let mut backoffs = HashMap::new();
         let deadline = Deadline::begin();
-        while restore_task::restore_waiting(&self.broker().host(), &mut backoffs)
-            .await
-            .is_some()
+        while restore_task::restore_waiting(
+            &self.broker().host(),
+            &AllCoordinators::of(self.broker()),
+            &mut backoffs,
+        )
+        .await
+        .is_some()
         {
             let waiting = self.broker().replicas.waiting_for_restore();
             let is_stuck = waiting.iter().any(|it| !matches!(it.1, Obstacle::Other(_)));

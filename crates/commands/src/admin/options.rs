@@ -78,7 +78,13 @@ pub struct UndeleteOptions {
     /// Brings the records back. Needs READ on the old name, and CREATE on the new one or ALTER_CONFIGS on a topic that exists.
     #[arg(long, requires = "topic")]
     pub(super) restore: bool,
-    /// Restores the topic under this name.
+    /// Deletes the topic that has the name now, and takes the name back. That topic enters the undo window. Needs DELETE on it.
+    #[arg(long, requires = "restore")]
+    pub(super) replace: bool,
+    /// Restores the topic although a broker that is down or failing may have its last records.
+    #[arg(long, requires = "restore")]
+    pub(super) accept_loss: bool,
+    /// Restores the topic under this name. Needs DELETE on the old name too.
     #[arg(long = "as", value_name = "NAME", requires = "restore")]
     pub(super) new_name: Option<String>,
     /// Deletes the records from the bucket now. This is final. Needs DELETE on the topic.
@@ -97,7 +103,10 @@ pub struct RestoreOptions {
     /// Changes nothing. Lists the partitions that wait, and why.
     #[arg(long, conflicts_with_all = ["accept_loss", "no_wait", "timeout"])]
     pub(super) dry_run: bool,
-    /// Continues although objects are damaged or missing.
+    /// Brokers that will never return, separated by commas. The partitions that wait for them move to running brokers.
+    #[arg(long, value_name = "ID", value_delimiter = ',')]
+    pub(super) gone: Vec<i32>,
+    /// Continues although objects are damaged or missing, or a transaction's coordinator is offline.
     #[arg(long)]
     pub(super) accept_loss: bool,
     #[command(flatten)]

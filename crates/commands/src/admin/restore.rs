@@ -1,26 +1,32 @@
 //! The `strandline restore` command.
 
-use std::collections::BTreeMap;
+use std::collections::HashSet;
 
 use serde::Serialize;
-use strandline_node::call::commands::{Consent, ListWaiting, Restore};
-use strandline_node::history_messages::Waiting;
+use strandline_client::{Client, Router};
+use strandline_node::call::commands::{Abandon, Consent, Gone, ListWaiting, Restore};
+use strandline_node::history_messages::{Rewound, Waiting};
+use strandline_types::BrokerId;
 
 use crate::admin::connect::with_router;
 use crate::admin::error::AdminError;
 use crate::admin::options::RestoreOptions;
 use crate::admin::requests::ask;
+use crate::admin::rewinds;
 use crate::admin::session::{output, watch};
 use crate::admin::status::Status;
 use crate::exit::Output;
 use crate::progress::{count, time};
 
-/// The number of partitions that the text names for each reason.
-const MAX_NAMES: usize = 10;
+/// A dry run also lists the rewinds of this time.
+const RECENT_MS: i64 = 86_400_000;
 
 #[derive(Debug, Serialize)]
 struct RestoreStatus {
     partitions: Vec<Waiting>,
+    /// The partitions that have continued from an earlier end.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    rewound: Vec<Rewound>,
     #[serde(skip)]
     reasons: Vec<String>,
 }
@@ -32,6 +38,7 @@ impl RestoreStatus {
         let reasons = grouped(&partitions, |it| Some(it.reason.clone()));
         Self {
             partitions,
+            rewound: Vec::new(),
             reasons,
         }
     }
@@ -51,19 +58,11 @@ impl RestoreStatus {
 
 /// Returns a line for each text, with the partitions that have it.
 fn grouped(partitions: &[Waiting], text_of: impl Fn(&Waiting) -> Option<String>) -> Vec<String> {
-    let mut names = BTreeMap::<_, Vec<_>>::new();
-    for (text, it) in partitions.iter().filter_map(|it| Some((text_of(it)?, it))) {
-        names.entry(text).or_default().push(it.partition.as_str());
-    }
-    let line = |(text, names): (String, Vec<&str>)| match names.split_at_checked(MAX_NAMES) {
-        Some((first, [_, ..])) => format!(
-            "{} and {} more: {text}",
-            first.join(", "),
-            names.len() - MAX_NAMES
-        ),
-        _ => format!("{}: {text}", names.join(", ")),
-    };
-    names.into_iter().map(line).collect()
+    rewinds::grouped(
+        partitions
+            .iter()
+            .filter_map(|it| Some((it.partition.clone(), text_of(it)?))),
+    )
 }
 
 impl Status for RestoreStatus {
@@ -98,24 +97,46 @@ impl Status for RestoreStatus {
 pub(crate) fn restore(options: &RestoreOptions) -> Result<Output, AdminError> {
     with_router(&options.connect, async |router| {
         let query = async || ask(router, ListWaiting).await.map(RestoreStatus::of);
-        let before = query().await?;
+        let before = before(router, options).await?;
         if options.dry_run {
+            let rewound = rewinds::after(router, router.clock().now_ms() - RECENT_MS)
+                .await
+                .partitions;
+            let recent = rewinds::losses(&rewound) + &rewinds::effects(&rewound);
+            let mut text = before.line() + &before.losses();
+            if !recent.is_empty() {
+                text = format!(
+                    "{text}\nThese partitions have continued from an earlier end in the last day:{recent}"
+                );
+            }
             return output(
                 &options.connect,
-                &before,
-                before.line() + &before.losses(),
+                &RestoreStatus { rewound, ..before },
+                text,
                 false,
             );
         }
+        let stamp = rewinds::after(router, i64::MAX).await.last_stamp;
+        if !options.gone.is_empty() {
+            ask(router, abandon(options, false)).await?;
+        }
         let accepts_loss = options.accept_loss;
         ask(router, Restore(Consent { accepts_loss })).await?;
-        let status = watch(query, (!options.wait.no_wait).then_some(&options.wait)).await?;
+        let mut status = watch(query, (!options.wait.no_wait).then_some(&options.wait)).await?;
+        status.rewound = rewinds::after(router, stamp.unwrap_or(i64::MAX))
+            .await
+            .partitions;
+        let losses = match status.rewound.is_empty() {
+            true => before.losses(),
+            false => rewinds::losses(&status.rewound) + &rewinds::effects(&status.rewound),
+        };
         let text = match (status.partitions.is_empty(), before.partitions.len()) {
-            (true, restored @ 1..) => format!(
-                "restored {}{}",
-                count(restored as u64, "partition"),
-                before.losses()
-            ),
+            (true, restored @ 1..) => {
+                format!("restored {}{losses}", count(restored as u64, "partition"))
+            }
+            (false, _) if !status.rewound.is_empty() => {
+                format!("{}\nThese partitions are restored:{losses}", status.line())
+            }
             _ => status.line(),
         };
         output(
@@ -125,4 +146,24 @@ pub(crate) fn restore(options: &RestoreOptions) -> Result<Output, AdminError> {
             !status.partitions.is_empty() && !options.wait.no_wait,
         )
     })
+}
+
+fn abandon(options: &RestoreOptions, is_dry_run: bool) -> Abandon {
+    let brokers = options.gone.iter().copied().map(BrokerId).collect();
+    Abandon(Gone {
+        brokers,
+        is_dry_run,
+    })
+}
+
+/// Lists the partitions that wait, and those that wait for the brokers named as gone.
+async fn before(router: &Router, options: &RestoreOptions) -> Result<RestoreStatus, AdminError> {
+    let mut waiting = ask(router, ListWaiting).await?;
+    if !options.gone.is_empty() {
+        let stranded = ask(router, abandon(options, true)).await?;
+        let names: HashSet<_> = stranded.iter().map(|it| &it.partition).collect();
+        waiting.retain(|it| !names.contains(&it.partition));
+        waiting.extend(stranded);
+    }
+    Ok(RestoreStatus::of(waiting))
 }

@@ -1,19 +1,27 @@
 //! The `strandline undelete` command.
 
-use strandline_client::Router;
-use strandline_node::call::commands::{ListUndo, Purge, Undelete, Undo};
-use strandline_node::history_messages::{Cause, Undoable};
+use std::time::Duration;
+
+use serde::Serialize;
+use strandline_client::partitions::Lookup;
+use strandline_client::{Client, Router};
+use strandline_node::call::commands::{ListUndo, Purge, Replace, Undelete, Undo};
+use strandline_node::history_messages::{Cause, Rewound, Undoable};
+use strandline_node::text::position::Position;
 
 use crate::admin::connect::with_router;
 use crate::admin::error::AdminError;
 use crate::admin::options::UndeleteOptions;
-use crate::admin::requests;
 use crate::admin::session::output;
+use crate::admin::{offsets, requests, rewinds};
 use crate::exit::Output;
-use crate::progress::time;
+use crate::progress::{count, time};
 
 /// The number of partitions whose offsets the text shows.
 const MAX_PARTITIONS: usize = 8;
+/// How long a restore waits for the partitions to report what they lack.
+const MAX_WAIT: Duration = Duration::from_secs(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Lists, restores or purges what the undo window keeps.
 pub(crate) fn undelete(options: &UndeleteOptions) -> Result<Output, AdminError> {
@@ -43,12 +51,10 @@ pub(crate) fn undelete(options: &UndeleteOptions) -> Result<Output, AdminError> 
         entries.retain(|it| !it.is_purging);
         match entries.as_slice() {
             [] => Err(AdminError::Refused(nothing(options))),
-            [entry] => output(
-                &options.connect,
-                entry,
-                change(router, options, entry).await?,
-                false,
-            ),
+            [entry] => {
+                let (text, changed) = change(router, options, entry.clone()).await?;
+                output(&options.connect, &changed, text, false)
+            }
             _ => Err(AdminError::Refused(format!(
                 "several entries have this name: choose one with --id\n{}",
                 list(&entries)
@@ -67,44 +73,184 @@ fn nothing(options: &UndeleteOptions) -> String {
     )
 }
 
+/// The result of a restore or a purge.
+#[derive(Debug, Serialize)]
+struct Changed {
+    #[serde(flatten)]
+    entry: Undoable,
+    /// The partitions that serve again.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    rewound: Vec<Rewound>,
+    /// The number of offsets in the topic that had the name.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    displaced: Option<u64>,
+}
+
 async fn change(
     router: &Router,
     options: &UndeleteOptions,
-    entry: &Undoable,
-) -> Result<String, AdminError> {
-    let (key, topic) = (entry.key, &entry.topic);
+    entry: Undoable,
+) -> Result<(String, Changed), AdminError> {
+    let (key, topic) = (entry.key, entry.topic.clone());
+    let mut changed = Changed {
+        entry,
+        rewound: Vec::new(),
+        displaced: None,
+    };
     if options.purge {
         requests::change(router, Purge(key)).await?;
-        return Ok(format!(
-            "the kept records of topic {topic} are being deleted from the bucket"
-        ));
+        let text = match changed.entry.starts_compaction && has_no_records(&changed.entry) {
+            true => format!("the compaction of topic {topic} is final, and can begin"),
+            false => format!("the kept records of topic {topic} are being deleted from the bucket"),
+        };
+        return Ok((text, changed));
     }
-    let name = options.new_name.as_ref().unwrap_or(topic);
-    if entry.cause == Cause::LoweredRetention && name != topic {
-        return Err(AdminError::Refused(format!(
-            "these records can only return to topic {topic}: leave out --as"
-        )));
-    }
+    let name = options.new_name.as_ref().unwrap_or(&topic);
     let undo = Undo {
         key,
         name: name.clone(),
+        accepts_loss: options.accept_loss,
     };
-    requests::change(router, Undelete(undo)).await?;
-    let offsets = offsets(entry);
-    Ok(match entry.cause {
-        Cause::LoweredRetention if has_no_records(entry) => format!(
-            "topic {topic} has at least its earlier retention again, and had lost no records"
-        ),
-        Cause::LoweredRetention => {
-            format!("topic {topic} has at least its earlier retention again, and {offsets}")
+    if changed.entry.cause == Cause::LoweredRetention {
+        if *name != topic || options.replace {
+            return Err(AdminError::Refused(format!(
+                "these records can only return to topic {topic}: leave out --as and --replace"
+            )));
         }
-        Cause::LoweredRetentionOfCompacted => format!(
-            "topic {name} is restored with {offsets}, as of the last cut before the change.\nTopic {topic} keeps its settings: correct its retention."
+        requests::change(router, Undelete(undo)).await?;
+        return Ok((restored_settings(&changed.entry), changed));
+    }
+    let stamp = rewinds::after(router, i64::MAX).await.last_stamp;
+    if options.replace {
+        changed.displaced = count_offsets(router, name).await;
+        requests::change(router, Replace(undo)).await?;
+    } else {
+        requests::change(router, Undelete(undo)).await?;
+    }
+    let mut text = match stamp {
+        Some(stamp) => restored_topic(router, &mut changed, (name, stamp)).await,
+        None => format!(
+            "topic {name} is restored with {}.\nBelow feature level 3, records after the last cut do not return, nor do the offsets of consumer groups: set those before the consumers start.",
+            offsets(&changed.entry)
         ),
-        Cause::Deletion => format!(
-            "topic {name} is restored with {offsets}.\nRecords after the last cut do not return, nor do the offsets of consumer groups: set those before the consumers start. Share groups continue by themselves."
+    };
+    if changed.entry.cause == Cause::LoweredRetentionOfCompacted {
+        text += &format!(
+            "\nThis is topic {topic} as of the last cut before the change. That topic keeps its settings: correct its retention."
+        );
+    }
+    if options.replace {
+        text += &displaced(router, name, &changed).await;
+    }
+    Ok((text, changed))
+}
+
+fn restored_settings(entry: &Undoable) -> String {
+    let topic = &entry.topic;
+    let what = if entry.starts_compaction {
+        "cleanup.policy=delete and at least its earlier retention"
+    } else {
+        "at least its earlier retention"
+    };
+    let mut text = match has_no_records(entry) {
+        true if entry.starts_compaction => format!(
+            "topic {topic} has {what} again. It has lost no records, unless max.compaction.lag.ms has made it compact"
         ),
-    })
+        true => format!("topic {topic} has {what} again, and had lost no records"),
+        false => format!("topic {topic} has {what} again, and {}", offsets(entry)),
+    };
+    for group in &entry.groups {
+        text += &format!(
+            "\nGroup {group:?} is beyond these records, and may have skipped them. To replay them, stop it and run 'strandline groups reset --topic {topic} --to start' with its name."
+        );
+    }
+    text
+}
+
+/// Waits a while for the partitions, and says what they lack.
+async fn restored_topic(
+    router: &Router,
+    changed: &mut Changed,
+    (name, stamp): (&str, i64),
+) -> String {
+    let (clock, entry) = (router.clock(), &mut changed.entry);
+    let began = clock.instant();
+    let partitions = offsets::partitions(router, name, &[])
+        .await
+        .map(|it| it.len());
+    let partitions = entry
+        .offsets
+        .as_ref()
+        .map(Vec::len)
+        .or(partitions.ok())
+        .unwrap_or(usize::MAX);
+    while changed.rewound.len() < partitions && clock.since(began) < MAX_WAIT {
+        clock.sleep(POLL_INTERVAL).await;
+        changed.rewound = rewinds::after(router, stamp).await.partitions;
+        changed.rewound.retain(|it| it.topic == name);
+    }
+    for it in &changed.rewound {
+        let range = entry
+            .offsets
+            .as_mut()
+            .and_then(|all| all.get_mut(usize::try_from(it.partition).ok()?));
+        // A log without records continues after the lost offsets.
+        if let Some(range) = range.filter(|_| it.report.recovery_point_ms > 0) {
+            range.end = it.end_offset;
+        }
+    }
+    let mut text = format!("topic {name} is restored with {}.", offsets(entry));
+    let losses = rewinds::losses(&changed.rewound);
+    if entry.cause == Cause::Deletion && !losses.is_empty() {
+        let why = entry.unexported.as_deref().unwrap_or(
+            "no running broker had its logs any more, for example because a disk was full",
+        );
+        text += &format!("\nIts newest records did not return, because {why}:{losses}");
+    } else if entry.cause == Cause::Deletion && changed.rewound.len() >= partitions {
+        text +=
+            "\nEvery acknowledged record has returned, and its groups continue at their offsets.";
+    }
+    text += &rewinds::effects(&changed.rewound);
+    if changed.rewound.len() < partitions {
+        text += "\nSome partitions are still loading. 'strandline restore --dry-run' shows why, and later what they lack.";
+    }
+    text
+}
+
+/// Returns the number of offsets in a topic, or `None` if it is absent or offline.
+async fn count_offsets(router: &Router, topic: &str) -> Option<u64> {
+    let partitions = offsets::partitions(router, topic, &[]).await.ok()?;
+    let lookup = Lookup::new(router, topic, &partitions);
+    let starts = lookup.resolve(Position::Start).await.ok()?;
+    let ends = lookup.resolve(Position::End).await.ok()?;
+    Some(
+        ends.values()
+            .zip(starts.values())
+            .map(|(end, start)| end.abs_diff(*start))
+            .sum(),
+    )
+}
+
+/// Says how to keep the records of the topic that had the name.
+async fn displaced(router: &Router, name: &str, changed: &Changed) -> String {
+    let entries = requests::ask(router, ListUndo(Some(name.to_owned())))
+        .await
+        .unwrap_or_default();
+    let newest = entries
+        .iter()
+        .rfind(|it| it.cause == Cause::Deletion && it.since_ms >= changed.entry.since_ms);
+    let Some(it) = newest.filter(|it| !it.is_purging) else {
+        return String::new();
+    };
+    let records = changed.displaced.map_or_else(
+        || "an unknown number of records".to_owned(),
+        |it| format!("at least {}", count(it, "record")),
+    );
+    format!(
+        "\nThe topic that had the name is deleted, with {records}. To keep them, run this before {}:\n  strandline undelete {name} --id={} --restore --as {name}-displaced",
+        time(it.until_ms),
+        it.topic_id
+    )
 }
 
 fn has_no_records(entry: &Undoable) -> bool {
@@ -118,6 +264,7 @@ fn list(entries: &[Undoable]) -> String {
     let lines = entries.iter().map(|it| {
         let cause = match it.cause {
             Cause::Deletion => "deleted",
+            Cause::LoweredRetention if it.starts_compaction => "compaction turned on",
             Cause::LoweredRetention => "retention lowered",
             Cause::LoweredRetentionOfCompacted => {
                 "retention lowered (returns as a second topic, with --as)"

@@ -192,6 +192,7 @@ impl Rebuild<'_> {
             ));
             self.check_damage(&source, &plan)?;
         }
+        steps::split_segments(&mut plan, target.spool(), &lost).await?;
         let bucket_id = random_uuid();
         if !self.options.as_copy {
             claim(&catalogue, &source, bucket_id).await?;
@@ -325,12 +326,11 @@ impl Rebuild<'_> {
             lost.iter()
                 .map(|id| format!("'{}' is missing", catalogue.object_key(*id))),
         );
-        for number in KeptCuts(catalogue)
-            .numbers()
-            .await?
-            .into_iter()
-            .filter(|it| *it != source.cut.number)
-        {
+        let kept = KeptCuts(catalogue).numbers().await?;
+        if self.options.cut.is_some_and(|it| kept.contains(&it)) {
+            plan.start_from_kept_cut(self.options.as_copy, &lost);
+        }
+        for number in kept.into_iter().filter(|it| *it != source.cut.number) {
             plan.notes.push(format!("cut {number} is kept because it has records that later cuts lack: --cut {number} starts from it"));
         }
         let without_producers = steps::check_producers(catalogue, &plan).await?;

@@ -101,11 +101,7 @@ impl LogWriter {
         open.wait_until(|| log.written_end_offset() >= log.log_end_offset())?;
         // K-4: a log that repeats the offsets of its chain must replace it.
         if partition.is_compacted
-            && partition
-                .chain
-                .as_ref()
-                .and_then(|it| it.range().end_offset)
-                > Some(start.next_offset)
+            && partition.chain.as_ref().and_then(|it| it.end_offset()) > Some(start.next_offset)
         {
             log.note_removed_tombstones(end)?;
         }

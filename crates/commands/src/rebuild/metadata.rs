@@ -52,7 +52,12 @@ impl Changes<'_> {
                 it.resource.name.is_empty()
             }
             // Only the original's chains and cuts have these records.
-            Record::KeptTopic(_) | Record::RetentionHold(_) | Record::HideRecords(_) if is_copy => {
+            Record::KeptTopic(_)
+            | Record::RetentionHold(_)
+            | Record::HideRecords(_)
+            | Record::KeptOutcome(_)
+                if is_copy =>
+            {
                 false
             }
             // A drill must not put load on the source of an import.

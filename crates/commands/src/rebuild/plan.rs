@@ -9,7 +9,7 @@ use strandline_hosting::topic_config;
 use strandline_metadata::{Image, Record, RemoveTopicRecord, TopicRecord};
 use strandline_recovery::{ChainRange, Content, ExportedLog, Layout, ObjectId};
 use strandline_tiering::{Leadership, RemotePartition, RemotePartitionId, RemoteTier};
-use strandline_types::{BrokerId, LeaderEpoch, TopicId, TopicName, TopicPartition};
+use strandline_types::{BrokerId, LeaderEpoch, Offset, TopicId, TopicName, TopicPartition};
 
 use crate::rebuild::error::RebuildError;
 use crate::rebuild::metadata::{brokers_of, new_partition, topic_setting};
@@ -43,6 +43,8 @@ pub(super) struct Planned {
     pub(super) layout: Layout,
     pub(super) is_importing: bool,
     pub(super) is_compacted: bool,
+    /// Set if a copy from a kept cut takes only the chain's records below this offset (H-8).
+    pub(super) chain_end: Option<Offset>,
 }
 
 /// The rebuilt cluster.
@@ -59,6 +61,29 @@ pub(super) struct Plan {
 
 type Chains = BTreeMap<(TopicId, i32), Chain>;
 
+impl Plan {
+    /// Lets a copy prefer the records of a kept cut to those of the chains. The cluster itself would
+    /// have to give up one or the other (H-8).
+    pub(super) fn start_from_kept_cut(&mut self, is_copy: bool, lost: &HashSet<ObjectId>) {
+        for it in &mut self.partitions {
+            let end = it
+                .chain_range()
+                .and_then(|(chain, log)| chain.end_for_kept(log));
+            if is_copy && end.is_some() {
+                self.notes.push(format!(
+                    "{} has the records of the cut, and none that were tiered later",
+                    it.id
+                ));
+                it.chain_end = end;
+                it.lay_out(lost);
+            } else if it.has_other_records() {
+                self.notes.push(format!("the cut's records of {} are left out, because its chain has others at their offsets: --as-copy returns them", it.id));
+                self.is_damaged = true;
+            }
+        }
+    }
+}
+
 impl Chain {
     pub(super) async fn open(
         tier: &RemoteTier,
@@ -69,19 +94,31 @@ impl Chain {
         Ok(Self { remote, leadership })
     }
 
-    pub(super) fn range(&self) -> ChainRange {
-        let view = self.remote.view();
-        ChainRange {
-            log_start_offset: view.log_start_offset(),
-            end_offset: view.end_offset(),
-        }
+    pub(super) fn end_offset(&self) -> Option<Offset> {
+        self.remote.view().end_offset()
     }
 }
 
 impl Planned {
     /// Computes the layout from the chain as it is known now.
     pub(super) fn lay_out(&mut self, lost: &HashSet<ObjectId>) {
-        self.layout = layout(self.exported.as_ref(), self.chain.as_ref(), lost);
+        self.layout = layout(
+            self.exported.as_ref(),
+            self.chain.as_ref(),
+            self.chain_end,
+            lost,
+        );
+    }
+
+    fn chain_range(&self) -> Option<(ChainRange, &ExportedLog)> {
+        let (chain, log) = self.chain.as_ref().zip(self.exported.as_ref())?;
+        Some((ChainRange::of(&chain.remote.view(), log), log))
+    }
+
+    /// Returns `true` if a later leader has tiered other records at the offsets of the cut's.
+    pub(super) fn has_other_records(&self) -> bool {
+        self.chain_range()
+            .is_some_and(|(chain, log)| chain.has_other_records(log))
     }
 
     /// Returns `true` if the partition lacks records that were committed before the recovery point.
@@ -122,11 +159,28 @@ impl Planned {
     }
 }
 
-fn layout(log: Option<&ExportedLog>, chain: Option<&Chain>, lost: &HashSet<ObjectId>) -> Layout {
-    let chain = chain.map(Chain::range).unwrap_or_default();
-    Layout::of(log.unwrap_or(&ExportedLog::default()), chain, |id| {
-        lost.contains(&id)
-    })
+fn layout(
+    log: Option<&ExportedLog>,
+    chain: Option<&Chain>,
+    chain_end: Option<Offset>,
+    lost: &HashSet<ObjectId>,
+) -> Layout {
+    let none = ExportedLog::default();
+    let log = log.unwrap_or(&none);
+    let mut chain = chain
+        .map(|it| ChainRange::of(&it.remote.view(), log))
+        .unwrap_or_default();
+    if let Some(end) = chain_end {
+        chain = ChainRange {
+            log_start_offset: chain.log_start_offset.min(end),
+            end_offset: chain
+                .end_offset
+                .map(|it| it.min(end))
+                .filter(|it| *it > chain.log_start_offset),
+            shared_epoch: None,
+        };
+    }
+    Layout::of(log, chain, |id| lost.contains(&id))
 }
 
 /// Makes a plan.
@@ -180,7 +234,8 @@ impl Planner<'_> {
                     id: TopicPartition::new(topic.name().clone(), index),
                     topic_id: topic.id(),
                     epoch: seen.max(partition.leader_epoch).saturating_add(margin),
-                    layout: layout(exported.as_ref(), chain.as_ref(), lost),
+                    layout: layout(exported.as_ref(), chain.as_ref(), None, lost),
+                    chain_end: None,
                     is_importing: topic.import().is_some(),
                     is_compacted: config.cleanup_policy.compact,
                     exported,
@@ -193,7 +248,7 @@ impl Planner<'_> {
             partitions,
             notes,
             is_damaged: chains.iter().any(|((id, _), chain)| {
-                chain.range().end_offset.is_some()
+                chain.end_offset().is_some()
                     && !image.topics().was_removed(*id)
                     && !deleted.contains(id)
             }),
@@ -264,11 +319,7 @@ impl Planner<'_> {
                 .map(|index| (topic.id(), index));
             let content = |(id, index)| self.source.cut.log(id, index).map(|it| it.content);
             let config = topic_config(image, topic.name(), self.config);
-            let has_segments = |key| {
-                chains
-                    .get(&key)
-                    .is_some_and(|it| it.range().end_offset.is_some())
-            };
+            let has_segments = |key| chains.get(&key).is_some_and(|it| it.end_offset().is_some());
             let was_tiered = keys
                 .clone()
                 .any(|key| content(key).map_or(has_segments(key), Content::is_tiered));
@@ -297,7 +348,7 @@ impl Planner<'_> {
                     .map_or(log.end_offset, |it| it.base_offset);
                 log.content == Content::Compacted && first <= log.log_start_offset
             });
-            chain.range().end_offset.is_some() && !is_given_up && !is_whole
+            chain.end_offset().is_some() && !is_given_up && !is_whole
         };
         chains
             .iter()

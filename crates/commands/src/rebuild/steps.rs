@@ -8,8 +8,9 @@ use futures::{StreamExt, TryStreamExt, stream};
 use strandline_config::{BrokerConfig, LiveConfig};
 use strandline_hosting::{log_config, need_of_producers, start_after_chain, topic_config};
 use strandline_log::{LeaderEpochs, RemoteStart};
-use strandline_recovery::{Catalogue, Cut, ObjectId, RecoveryError};
+use strandline_recovery::{Catalogue, Cut, ObjectId, Piece, RecoveryError};
 use strandline_tiering::{RemotePartitionId, RemoteTier, TieringError};
+use strandline_types::Offset;
 use tokio::task::spawn_blocking;
 
 use crate::rebuild::error::RebuildError;
@@ -18,6 +19,7 @@ use crate::rebuild::plan::{Chain, PARALLEL_PARTITIONS, Plan, Planned};
 use crate::rebuild::report::{Progress, print};
 
 const PARALLEL_OBJECTS: usize = 16;
+const SPLIT_BYTES: usize = 16 << 20;
 
 /// Downloads the objects that the plan needs. Returns those that are missing or damaged.
 pub(super) async fn download(
@@ -51,6 +53,61 @@ pub(super) async fn download(
     Ok(lost.into_iter().flatten().collect())
 }
 
+/// Downloads the records of each segment that a kept cut's pieces begin in, and makes them a piece too.
+/// The copy cannot take that segment, whose later records are not the cut's.
+pub(super) async fn split_segments(
+    plan: &mut Plan,
+    spool: &Path,
+    lost: &HashSet<ObjectId>,
+) -> Result<(), RebuildError> {
+    for partition in &mut plan.partitions {
+        let (Some(end), Some(chain), Some(log)) = (
+            partition.chain_end,
+            &partition.chain,
+            &mut partition.exported,
+        ) else {
+            continue;
+        };
+        let view = chain.remote.view();
+        let segment = view.segment_for_offset(end - 1).await?;
+        let Some(segment) =
+            segment.filter(|it| it.base_offset < end && it.next_offset() > end && !it.is_gap())
+        else {
+            continue;
+        };
+        let (mut at, mut pieces) = (segment.base_offset.max(view.log_start_offset()), Vec::new());
+        while at < end {
+            let read = chain.remote.read_range(at..end, SPLIT_BYTES, true).await?;
+            let object = ObjectId {
+                cut: 0,
+                random: strandline_env::random(),
+            };
+            let (path, bytes) = (spooled(spool, object), read.parts.concat());
+            let next_offset = if bytes.is_empty() {
+                end
+            } else {
+                read.end_offset.clamp(at + 1, end)
+            };
+            pieces.push(Piece {
+                object,
+                position: 0,
+                bytes: bytes.len() as u64,
+                base_offset: at,
+                next_offset,
+            });
+            blocking(move || std::fs::write(&path, bytes).map_err(RebuildError::io(&path))).await?;
+            at = next_offset;
+        }
+        log.pieces.splice(0..0, pieces);
+        (log.tiered_end, partition.chain_end) = (
+            log.tiered_end.min(segment.base_offset),
+            Some(segment.base_offset),
+        );
+        partition.lay_out(lost);
+    }
+    Ok(())
+}
+
 /// Returns a note for each partition whose transactions need a missing or damaged segment object.
 pub(super) async fn check_producers(
     catalogue: &Catalogue,
@@ -60,11 +117,14 @@ pub(super) async fn check_producers(
         let exported = partition.exported.as_ref();
         // An idle partition needs no request.
         let is_idle = |chain: &Chain| {
-            exported.is_some_and(|it| {
-                it.pieces.is_empty() && Some(it.end_offset) == chain.range().end_offset
-            })
+            exported
+                .is_some_and(|it| it.pieces.is_empty() && Some(it.end_offset) == chain.end_offset())
         };
-        let Some(chain) = partition.chain.as_ref().filter(|it| !is_idle(it)) else {
+        let Some(chain) = partition
+            .chain
+            .as_ref()
+            .filter(|it| !is_idle(it) && partition.chain_end.is_none())
+        else {
             return Ok(None);
         };
         let Some(end) = start_after_chain(&chain.remote).await? else {
@@ -125,10 +185,11 @@ async fn take_chain(
         partition.epoch = partition.epoch.max(earlier.saturating_add(1));
         own.leadership.begin(partition.epoch);
         let (original, epoch) = (&chain.remote, partition.epoch);
-        match partition.is_compacted || original.view().manifest().cleaned_end() > 0 {
-            true => own.remote.copy_compacted(original, epoch, now_ms).await?,
-            false => own.remote.borrow(original, epoch, now_ms).await?,
-        }
+        let copies_all = partition.is_compacted || original.view().manifest().cleaned_end() > 0;
+        let end = partition.chain_end.unwrap_or(Offset::MAX);
+        own.remote
+            .borrow(original, (copies_all, end), epoch, now_ms)
+            .await?;
         chain = own;
     } else {
         chain.leadership.begin(partition.epoch);

@@ -68,6 +68,7 @@ fn missing(partition: &Planned) -> String {
     if let Some(range) = &layout.missing_at_end {
         let why = match log.content {
             _ if log.stale_since_ms.is_some() && !layout.is_damaged => "they could not be exported",
+            _ if partition.has_other_records() => "a later leader has used these offsets again",
             Content::Nothing => "the topic is neither tiered nor compacted",
             Content::OnlyTiered => "un-tiered records were not exported",
             Content::Compacted | Content::Untiered => {

@@ -5,6 +5,7 @@
 use crate::def::Setting;
 use crate::error::Origin;
 use crate::layers::Layers;
+use crate::safest;
 use crate::table::Given;
 use crate::topic::Overrides;
 
@@ -37,7 +38,19 @@ pub(crate) fn inherited(setting: &Setting, layers: &Layers) -> Option<Given> {
         })
     };
     let own = set.or_else(computed);
-    longest_retention(setting, own.as_ref(), layers).or(own)
+    let other = longest_retention(setting, own.as_ref(), layers);
+    other
+        .or_else(|| safest(setting, own.as_ref(), layers))
+        .or(own)
+}
+
+/// Returns the default that all brokers allow, if it is not this broker's (H-12).
+fn safest(setting: &Setting, own: Option<&Given>, layers: &Layers) -> Option<Given> {
+    let own = own.map(|it| it.text.as_str()).or(setting.default_text())?;
+    Some(Given {
+        text: safest::instead_of(setting.synonyms.first()?.name, own, layers)?,
+        origin: Origin::Table,
+    })
 }
 
 /// Returns another broker's default retention if it is longer than this broker's (H-2).

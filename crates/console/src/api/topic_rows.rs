@@ -188,7 +188,7 @@ pub(super) fn undo_window_ms(call: &Call, topic: &TopicImage) -> i64 {
     let can_keep = call.image.bucket().is_some()
         && call.image.features().level(METADATA_VERSION) >= HISTORY_LEVEL;
     if is_in_bucket && can_keep && !topic.name().is_internal() {
-        broker.strandline.undo_window_ms
+        broker.undo_window_ms()
     } else {
         0
     }

@@ -60,7 +60,15 @@ pub(super) async fn undo_change(call: Call) -> Result<Response> {
         );
     }
     let key = entry.key;
-    send(&call, Undelete(Undo { key, name })).await?;
+    send(
+        &call,
+        Undelete(Undo {
+            key,
+            name,
+            accepts_loss: false,
+        }),
+    )
+    .await?;
     Ok(done())
 }
 

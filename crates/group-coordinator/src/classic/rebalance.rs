@@ -223,6 +223,14 @@ pub(super) fn evict(group: &mut ClassicGroup, context: &mut Context<'_>, member_
     }
 }
 
+/// Removes all members, which learn that from their next request.
+pub(crate) fn evict_all(group: &mut ClassicGroup, context: &mut Context<'_>) {
+    for member_id in group.members.keys().cloned().collect::<Vec<_>>() {
+        evict(group, context, &member_id);
+    }
+    rebalance(group, context);
+}
+
 /// Starts a rebalance if a loaded group exceeds `group.max.size`.
 pub(crate) fn prepare_if_too_large(group: &mut ClassicGroup, context: &mut Context<'_>) {
     if group.members.len() > context.config.max_size {

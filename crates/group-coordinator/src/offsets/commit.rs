@@ -2,6 +2,7 @@
 //!
 //! Rules: G-50, G-51…G-53, G-54, T-21.
 
+use crate::cluster::Cluster;
 use crate::config::GroupConfig;
 use crate::consumer::{ConsumerGroup, Member};
 use crate::error::GroupError;
@@ -136,7 +137,7 @@ pub(crate) fn plan(
     group_id: &str,
     topics: Vec<OffsetCommitTopic>,
     retention_time_ms: Option<i64>,
-    config: &GroupConfig,
+    (config, cluster): (&GroupConfig, &dyn Cluster),
     now_ms: i64,
 ) -> CommitPlan {
     let expire_timestamp_ms = retention_time_ms.map(|ms| now_ms.saturating_add(ms));
@@ -146,6 +147,7 @@ pub(crate) fn plan(
         reply: OffsetCommitReply { topics: Vec::new() },
     };
     for topic in topics {
+        let seen_rewind = topic.id.map_or(0, |id| cluster.last_rewind(id));
         let mut partitions = Vec::with_capacity(topic.partitions.len());
         for partition in topic.partitions {
             let index = partition.partition;
@@ -154,8 +156,10 @@ pub(crate) fn plan(
                 leader_epoch: partition.leader_epoch,
                 metadata: partition.metadata,
                 commit_timestamp_ms: now_ms,
-                expire_timestamp_ms,
+                // The version with an expiry has no room for the stamp.
+                expire_timestamp_ms: expire_timestamp_ms.filter(|_| seen_rewind == 0),
                 topic_id: topic.id,
+                seen_rewind,
             };
             let error = if offset.metadata.len() > config.offset_metadata_max_bytes {
                 Some(GroupError::OffsetMetadataTooLarge)
@@ -182,7 +186,7 @@ pub(crate) fn plan(
     plan
 }
 
-fn record(
+pub(crate) fn record(
     group_id: &str,
     topic: &str,
     partition: i32,

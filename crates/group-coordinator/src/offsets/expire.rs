@@ -5,6 +5,7 @@
 use std::sync::Arc;
 
 use crate::group::{Group, Protocol};
+use crate::offsets::Places;
 use crate::query::GroupState;
 use crate::records::CommittedOffset;
 
@@ -46,6 +47,7 @@ pub(crate) fn expired(group: &Group, retention_ms: i64, now_ms: i64) -> Vec<(Arc
     };
     let keys = offsets.committed().filter(|(topic, partition, offset)| {
         is_expired(offset)
+            && !Places::is_parked(topic)
             && !(has_known_topics && group.is_subscribed_to(topic))
             && !offsets.has_pending_commit(topic, *partition)
     });

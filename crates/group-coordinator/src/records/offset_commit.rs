@@ -13,6 +13,8 @@ use strandline_coordinator::{Reader, RecordError, Writer};
 
 const NO_EXPIRY_MS: i64 = -1;
 const TOPIC_ID_TAG: u32 = 0;
+/// Far above Kafka's tags.
+const REWIND_TAG: u32 = 10_000;
 
 /// A committed offset as it is stored.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -30,6 +32,8 @@ pub struct CommittedOffset {
     /// The topic id, which distinguishes the topic from earlier topics with the same name. Only
     /// version 4 stores the id.
     pub topic_id: Option<TopicId>,
+    /// The stamp of the topic's latest rewind at the commit, or 0 (H-10). Only version 4 stores it.
+    pub seen_rewind: i64,
 }
 
 impl CommittedOffset {
@@ -54,7 +58,12 @@ impl CommittedOffset {
             writer.i64(expire_timestamp_ms);
         }
         if let Some(topic_id) = self.topic_id {
-            writer.tags(&[(TOPIC_ID_TAG, topic_id.0.as_bytes())]);
+            let stamp = self.seen_rewind.to_be_bytes();
+            let tags = [
+                (TOPIC_ID_TAG, &topic_id.0.as_bytes()[..]),
+                (REWIND_TAG, &stamp),
+            ];
+            writer.tags(&tags[..1 + usize::from(self.seen_rewind != 0)]);
         }
         Ok(writer.finish())
     }
@@ -80,10 +89,12 @@ impl CommittedOffset {
         } else {
             NO_EXPIRY_MS
         };
-        let mut topic_id = Uuid::nil();
+        let (mut topic_id, mut seen_rewind) = (Uuid::nil(), 0);
         reader.each_tag(|tag, field| {
             if tag == TOPIC_ID_TAG {
                 topic_id = Uuid::from_bytes(field.array("topic id")?);
+            } else if tag == REWIND_TAG {
+                seen_rewind = field.i64("rewind stamp")?;
             }
             Ok(())
         })?;
@@ -94,6 +105,7 @@ impl CommittedOffset {
             commit_timestamp_ms,
             expire_timestamp_ms: (expires != NO_EXPIRY_MS).then_some(expires),
             topic_id: (!topic_id.is_nil()).then_some(TopicId(topic_id)),
+            seen_rewind,
         })
     }
 }
@@ -110,6 +122,7 @@ mod tests {
             commit_timestamp_ms: 1_000,
             expire_timestamp_ms: None,
             topic_id: None,
+            seen_rewind: 0,
         }
     }
 
@@ -180,7 +193,21 @@ mod tests {
             ..sample()
         };
         assert_eq!(with_id.encode().unwrap().as_ref(), tagged);
-        assert_eq!(CommittedOffset::decode(&tagged), Ok(with_id));
+        assert_eq!(CommittedOffset::decode(&tagged), Ok(with_id.clone()));
+        let stamped = [
+            &v4[..],
+            b"\x02\x00\x10",
+            &[7; 16],
+            b"\x90\x4e\x08",
+            COMMITTED_AT,
+        ]
+        .concat();
+        let with_stamp = CommittedOffset {
+            seen_rewind: 1_000,
+            ..with_id
+        };
+        assert_eq!(with_stamp.encode().unwrap().as_ref(), stamped);
+        assert_eq!(CommittedOffset::decode(&stamped), Ok(with_stamp));
         let untagged = [&v4[..], b"\x00"].concat();
         assert_eq!(CommittedOffset::decode(&untagged), Ok(sample()));
         assert_eq!(

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use super::GroupShard;
 use crate::classic::{finish_assignment, finish_static_rejoin};
 use crate::error::GroupError;
+use crate::history;
 use crate::reply::Effects;
 use crate::reply::{OffsetDeleteReply, Reply};
 use crate::staged::{Change, Removal, StagedCommit};
@@ -60,7 +61,7 @@ impl GroupShard {
             }
             Change::EndTransaction { end, request } => {
                 if result.is_ok() {
-                    self.apply_marker(token, end);
+                    self.apply_marker(token, end, now_ms, effects);
                 }
                 let reply = |request| (request, Reply::TransactionEnd(result));
                 effects.replies.extend(request.map(reply));
@@ -102,11 +103,16 @@ impl GroupShard {
             mut reply,
             offsets,
         } = commit;
-        self.with_group(group, now_ms, effects, |group, _| {
+        self.with_group(group, now_ms, effects, |group, context| {
             for (topic, partition, offset) in offsets {
+                let is_moved = |id| context.cluster.topic_name(id) != Some(&*topic);
+                group.has_waiting_moves |= offset.topic_id.is_some_and(is_moved);
                 group
                     .offsets
                     .finish(&topic, partition, token, result.is_ok().then_some(offset));
+            }
+            if group.has_waiting_moves {
+                history::move_offsets(group, context);
             }
         });
         if let Err(error) = result {

@@ -9,7 +9,8 @@ use super::{GroupShard, Phase};
 use crate::context::Context;
 use crate::error::GroupError;
 use crate::group::{Group, Protocol, get_or_insert};
-use crate::offsets::{self, CommitPlan, tombstones};
+use crate::history;
+use crate::offsets::{self, CommitPlan, Places, tombstones};
 use crate::query::GroupState;
 use crate::reply::Effects;
 use crate::reply::{OffsetDeleteReply, PartitionErrors, Reply};
@@ -40,7 +41,13 @@ impl GroupShard {
             records,
             offsets,
             reply,
-        } = offsets::plan(&group_id, topics, retention_ms, &self.config, now_ms);
+        } = offsets::plan(
+            &group_id,
+            topics,
+            retention_ms,
+            (&self.config, &*self.cluster),
+            now_ms,
+        );
         let group = if records.is_empty() {
             effects.reply(id, Reply::OffsetCommit(reply));
             self.groups.get_mut(&*group_id)
@@ -155,7 +162,7 @@ impl GroupShard {
     }
 
     /// Removes the offsets of deleted topics, so that a new topic with the same name does not
-    /// inherit them (G-61). A loading shard defers this until it starts.
+    /// inherit them (G-61). Those of a kept topic move instead. A loading shard defers this until it starts.
     pub fn on_topics_deleted(&mut self, names: &[String], now: Now) -> Effects {
         let now_ms = self.begin(now);
         let mut effects = Effects::default();
@@ -174,11 +181,12 @@ impl GroupShard {
         effects: &mut Effects,
     ) {
         let (groups, mut context) = self.split(now_ms, effects);
-        for group in groups.values() {
-            let keys: Vec<_> = names
-                .iter()
-                .flat_map(|name| group.offsets.keys_of(name))
-                .collect();
+        for group in groups.values_mut() {
+            let keys = names.iter().flat_map(|name| group.offsets.keys_of(name));
+            let mut keys: Vec<_> = keys.collect();
+            let moved = history::move_offsets(group, &mut context);
+            let places = Places(&group.offsets, context.cluster);
+            keys.retain(|key| !moved.contains(key) && !places.is_needed(&key.0, key.1));
             for keys in batches(group, &keys) {
                 remove_offsets(group, &mut context, keys, Removal::TopicDeleted);
             }
@@ -189,7 +197,10 @@ impl GroupShard {
     pub(super) fn expire_offsets(&mut self, now_ms: i64, effects: &mut Effects) {
         let interval_ms = self.config.offsets_retention_check_interval_ms;
         self.timers.set(TimerKey::OffsetExpiry, interval_ms);
-        let retention_ms = self.config.offsets_retention_ms;
+        let retention_ms = self
+            .config
+            .offsets_retention_ms
+            .max(self.cluster.offsets_retention_ms());
         let (groups, mut context) = self.split(now_ms, effects);
         for group in groups.values_mut() {
             group.awaits_expiry = false;
@@ -199,6 +210,7 @@ impl GroupShard {
                     continue;
                 }
             }
+            history::move_offsets(group, &mut context);
             let keys = offsets::expired(group, retention_ms, now_ms);
             let is_last = keys.len() == group.offsets.keys().count();
             let is_unused = group.state() == GroupState::Empty

@@ -4,13 +4,13 @@
 
 use std::sync::Arc;
 
-use strandline_types::TopicId;
+use strandline_types::{Offset, TopicId};
 
 use super::{GroupShard, Phase};
 use crate::consumer::ConsumerGroupDescription;
 use crate::error::GroupError;
 use crate::group::{Group, Protocol};
-use crate::offsets::GroupOffsets;
+use crate::offsets::{GroupOffsets, Places};
 use crate::query::{
     FetchedTopic, GroupDescription, GroupSummary, ListGroupsFilter, ListedGroup, OffsetFetchQuery,
 };
@@ -37,7 +37,7 @@ impl GroupShard {
             let member = group.member(id, None).map_err(|it| it.error)?;
             member.check_offsets_epoch(*epoch, None::<std::iter::Empty<PartitionId>>)?;
         }
-        let offsets = group.map_or(&none, |group| &group.offsets);
+        let offsets = Places(group.map_or(&none, |group| &group.offsets), &*self.cluster);
         let Some(topics) = &query.topics else {
             return Ok(fetch_all(offsets, query.require_stable));
         };
@@ -143,11 +143,9 @@ impl GroupShard {
             return Vec::new();
         }
         let groups = self.groups.iter().map(|(id, group)| {
-            let offsets = group
-                .offsets
-                .committed()
-                .filter(|(_, _, at)| at.offset >= 0);
-            let offsets = offsets.map(|(topic, index, at)| (Arc::clone(topic), index, at.offset));
+            let offsets = Places(&group.offsets, &*self.cluster).visible();
+            let offsets = offsets.filter(|it| it.3 >= 0);
+            let offsets = offsets.map(|(topic, index, _, at)| (Arc::clone(topic), index, at));
             GroupSummary {
                 id: Arc::clone(id),
                 state: group.state(),
@@ -156,6 +154,22 @@ impl GroupShard {
                 members: group.member_count(),
                 offsets: offsets.collect(),
             }
+        });
+        groups.collect()
+    }
+
+    /// Returns the offsets that a rewind has lowered: the group, the partition and the stored offset.
+    pub fn lowered_offsets(&self) -> Vec<(Arc<str>, PartitionId, Offset)> {
+        let groups = self.groups.iter().flat_map(|(id, group)| {
+            let offsets = Places(&group.offsets, &*self.cluster).visible();
+            offsets.filter_map(|(topic, index, stored, served)| {
+                let topic_id = self
+                    .cluster
+                    .topic(topic)
+                    .filter(|_| served < stored.offset)?
+                    .0;
+                Some((Arc::clone(id), (topic_id, index), stored.offset))
+            })
         });
         groups.collect()
     }
@@ -174,9 +188,9 @@ fn share_partitions(group: &Group) -> Vec<PartitionId> {
     share.flat_map(|it| it.partitions.recorded()).collect()
 }
 
-fn fetch_all(offsets: &GroupOffsets, require_stable: bool) -> Vec<FetchedTopic> {
+fn fetch_all(offsets: Places<'_>, require_stable: bool) -> Vec<FetchedTopic> {
     let mut topics: Vec<FetchedTopic> = Vec::new();
-    for (topic, partition, _) in offsets.committed() {
+    for (topic, partition, ..) in offsets.visible() {
         let fetched = offsets.fetch(topic, partition, require_stable);
         match topics.last_mut().filter(|last| *last.name == **topic) {
             Some(last) => last.partitions.push(fetched),

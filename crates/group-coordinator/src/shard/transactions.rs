@@ -12,6 +12,7 @@ use strandline_types::ProducerId;
 
 use super::{GroupShard, Phase};
 use crate::group::{get_or_insert, remove_if_vacant};
+use crate::history;
 use crate::offsets::{self, CommitPlan};
 use crate::reply::{Effects, Reply};
 use crate::request::{Request, TxnOffsetCommitRequest};
@@ -37,7 +38,13 @@ impl GroupShard {
             records,
             offsets,
             reply,
-        } = offsets::plan(&group_id, request.topics, None, &self.config, now_ms);
+        } = offsets::plan(
+            &group_id,
+            request.topics,
+            None,
+            (&self.config, &*self.cluster),
+            now_ms,
+        );
         if records.is_empty() {
             effects.reply(id, Reply::TxnOffsetCommit(reply));
             return;
@@ -113,12 +120,22 @@ impl GroupShard {
         self.finish(effects)
     }
 
-    pub(super) fn apply_marker(&mut self, token: AppendToken, end: TransactionEnd) {
+    pub(super) fn apply_marker(
+        &mut self,
+        token: AppendToken,
+        end: TransactionEnd,
+        now_ms: i64,
+        effects: &mut Effects,
+    ) {
         let Producer { id, .. } = end.producer;
         let groups = self.open_transactions.remove(&id).unwrap_or_default();
         for group_id in groups {
-            if let Some(group) = self.groups.get_mut(&group_id) {
+            let (groups, mut context) = self.split(now_ms, effects);
+            if let Some(group) = groups.get_mut(&group_id) {
                 group.offsets.end_transaction(id, token, end.committed);
+                if group.has_waiting_moves {
+                    history::move_offsets(group, &mut context);
+                }
             }
             if self.has_pending(id, &group_id) {
                 // The producer's next transaction wrote offsets while this marker was being

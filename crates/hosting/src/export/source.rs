@@ -45,7 +45,7 @@ pub(super) async fn read(
 type Batches = (Bytes, Range<Offset>, LeaderEpoch);
 
 /// Returns the first batches of `range`. Blocks.
-fn read_log(log: &Log, range: Range<Offset>) -> Result<Batches, ExportError> {
+pub(super) fn read_log(log: &Log, range: Range<Offset>) -> Result<Batches, ExportError> {
     let from = range.start.max(log.local_log_start_offset());
     let mut read = log.read(from, READ_BYTES, range.end, true)?;
     let bytes = read.join(STEP_BYTES, yield_on_any_thread)?;

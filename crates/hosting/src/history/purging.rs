@@ -20,7 +20,7 @@ use crate::tiering::snapshot;
 const INTERVAL: Duration = Duration::from_secs(1);
 const MAX_PAUSE: Duration = Duration::from_secs(30);
 const PARALLEL: usize = 16;
-/// The cluster keeps at most this many deleted topics. Beyond that, the oldest are purged early.
+/// The cluster keeps at most this many deleted topics. See [`excess`].
 const MAX_KEPT_TOPICS: usize = 10_000;
 /// A disk above its watermark counts as full if it has less free space than this.
 const LOW_SPACE_BYTES: u64 = 1 << 30;
@@ -104,7 +104,11 @@ async fn early(host: &Host, image: &Image, mut open: Vec<(UndoKey, UndoWindow)>)
     } else {
         open.retain(|it| matches!(it.0, UndoKey::Topic(_)) && is_in_charge(host, image));
         open.sort_by_key(|it| it.1.since_ms);
-        open.truncate(open.len().saturating_sub(MAX_KEPT_TOPICS));
+        let deleter = |it: &(UndoKey, UndoWindow)| {
+            let (UndoKey::Topic(id) | UndoKey::Retention(id)) = it.0;
+            image.undo().topic(id).map_or("", |kept| &kept.deleted_by)
+        };
+        open = excess(open, MAX_KEPT_TOPICS, deleter);
         "the cluster keeps at most 10,000 deleted topics"
     };
     if !open.is_empty() {
@@ -121,6 +125,25 @@ async fn early(host: &Host, image: &Image, mut open: Vec<(UndoKey, UndoWindow)>)
         );
     }
     open.into_iter().map(|it| it.0).collect()
+}
+
+/// Returns the entries beyond `limit`: each time the first of the principal that has the most. A user
+/// who deletes many topics therefore ends only their own windows.
+fn excess<'a, T>(oldest_first: Vec<T>, limit: usize, principal: impl Fn(&T) -> &'a str) -> Vec<T> {
+    let count = oldest_first.len().saturating_sub(limit);
+    let (mut later, mut ranked) = (HashMap::<_, usize>::new(), Vec::new());
+    for entry in oldest_first.into_iter().rev().filter(|_| count > 0) {
+        let rank = later.entry(principal(&entry)).or_default();
+        *rank += 1;
+        ranked.push((*rank, entry));
+    }
+    ranked.sort_by_key(|it| it.0);
+    ranked
+        .into_iter()
+        .rev()
+        .take(count)
+        .map(|it| it.1)
+        .collect()
 }
 
 async fn is_store_full(host: &Host) -> bool {

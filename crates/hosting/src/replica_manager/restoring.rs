@@ -20,6 +20,8 @@ pub(crate) struct Queued {
     pub(crate) image: PartitionImage,
     pub(crate) settings: Arc<TopicSettings>,
     pub(crate) chain: Chain,
+    /// Whether the leader is not known to have all committed records, and has a rewind to record (H-10).
+    pub(crate) must_rewind: bool,
 }
 
 impl ReplicaManager {
@@ -72,6 +74,7 @@ impl ReplicaManager {
         Some(Queued {
             id: id.clone(),
             topic_id: topic.image.id(),
+            must_rewind: self.must_rewind((topic.image.id(), id.partition), &image),
             image,
             settings: self.settings_of(&topic),
             chain: self.chain(&topic.image, id.partition),
@@ -208,10 +211,9 @@ impl ReplicaManager {
         settings: &TopicSettings,
     ) -> bool {
         let (doubts, key) = (&self.neighbours.doubts, (topic_id, id.partition));
-        // An undeleted topic has no logs, and starts with an unclean epoch.
-        let is_doubtful =
-            doubts.is_unsettled(key) || local.is_none() && image.unclean_epoch().is_some();
+        let is_doubtful = doubts.is_unsettled(key) || self.is_unproven(key, local, image);
         is_doubtful && self.may_be_in_bucket(local, settings)
+            || self.must_rewind(key, image)
             || local.is_none() && (doubts.may_be_unmounted(key) || doubts.may_be_exported(key))
             || self.may_lack_tiered(local, image, settings)
             || self.restoring.lock().waiting.contains(id)
@@ -227,12 +229,50 @@ impl ReplicaManager {
     ) -> bool {
         let (doubts, key) = (&self.neighbours.doubts, partition.identity());
         let has_no_proof = image.unclean_epoch().is_some() && doubts.is_unsettled(key);
-        let is_doubtful = !is_led && (has_no_proof || doubts.distrusts_isr(key));
+        let is_doubtful = !is_led && (has_no_proof || doubts.distrusts_isr(key))
+            || self.is_unproven(key, Some(&partition.log), image);
         is_doubtful && self.may_be_in_bucket(Some(&partition.log), settings)
+            || !is_led && self.must_rewind(key, image)
+            || is_led
+                && Some(partition.leader_epoch()) < image.unclean_epoch()
+                && self.must_rewind(key, image)
             || self.may_lack_tiered(Some(&partition.log), image, settings)
     }
 
-    fn may_be_in_bucket(&self, local: Option<&Log>, settings: &TopicSettings) -> bool {
+    /// Returns `true` if no leader has served since the unclean election or the undelete (H-9).
+    pub(crate) fn is_unproven(
+        &self,
+        (id, index): (TopicId, i32),
+        local: Option<&Log>,
+        image: &PartitionImage,
+    ) -> bool {
+        let unclean = image.unclean_epoch();
+        let has_rewound = || {
+            let past = self.past.lock();
+            let last = past.as_ref().and_then(|it| it.last_rewind(id, index));
+            last.is_some_and(|it| it.report.is_some() && Some(it.leader_epoch) >= unclean)
+        };
+        local.and_then(Log::latest_epoch) < unclean && (local.is_none() || !has_rewound())
+    }
+
+    /// Returns `true` if a starting leader may lack committed records, and can record a rewind (H-10).
+    fn must_rewind(&self, key: (TopicId, i32), image: &PartitionImage) -> bool {
+        let last = match &*self.past.lock() {
+            Some(past) => past
+                .last_rewind(key.0, key.1)
+                .map(|it| (it.leader_epoch, it.report.is_some())),
+            None => return false,
+        };
+        let doubts = &self.neighbours.doubts;
+        // With other replicas, a doubted one leads only after an unclean election.
+        let is_doubted =
+            image.replicas.len() < 2 && doubts.is_unsettled(key) || doubts.distrusts_isr(key);
+        last.is_some_and(|it| !it.1)
+            || last.map(|it| it.0) < image.unclean_epoch()
+            || is_doubted && last.is_none_or(|it| it.0 < image.leader_epoch)
+    }
+
+    pub(crate) fn may_be_in_bucket(&self, local: Option<&Log>, settings: &TopicSettings) -> bool {
         let is_exported = self.config.get().strandline.recovery_interval_ms > 0;
         let topic = &settings.topic;
         self.tier.is_some()

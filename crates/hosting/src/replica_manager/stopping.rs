@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use strandline_log::{Log, LogError};
 use strandline_metadata::{Image, PartitionImage, TopicImage};
 use strandline_partition::ChainHandle;
 use strandline_types::{LeaderEpoch, TopicPartition};
@@ -37,7 +38,7 @@ impl ReplicaManager {
         for (name, topic) in &old.by_name {
             let is_same = |t: &Arc<TopicImage>| t.id() == topic.image.id();
             if !image.topics().by_name(name).is_some_and(is_same) {
-                applied.stopped.extend(self.remove(topic));
+                applied.stopped.extend(self.remove(topic, image));
                 applied.deleted.push(name.clone());
             }
         }
@@ -46,14 +47,14 @@ impl ReplicaManager {
         }
     }
 
-    /// Deletes the logs of topics that were deleted during log loading. They would block new topics
-    /// with the same name.
+    /// Deletes or keeps the loaded logs of deleted topics. They would block new topics with the same name.
     pub(super) fn remove_deleted(&self, image: &Image) {
         let logs = self.log_dirs.all().iter().flat_map(|dir| dir.logs());
-        for log in logs.filter(|log| image.topics().was_removed(log.topic_id())) {
+        let is_deleted = |id| image.topics().was_removed(id) || image.undo().topic(id).is_some();
+        for log in logs.filter(|log| is_deleted(log.topic_id())) {
             let partition = log.partition();
-            tracing::info!(%partition, "the topic was deleted while this broker was starting: deleting its log");
-            if let Err(error) = log.delete() {
+            tracing::info!(%partition, "the topic was deleted before this broker started: removing its log");
+            if let Err(error) = self.discard(&log, Some(image)) {
                 tracing::error!(%partition, %error, "failed to delete the log of a deleted topic");
             }
         }
@@ -70,7 +71,7 @@ impl ReplicaManager {
             if log.is_some() {
                 tracing::info!(partition = %id, replicas = ?image.replicas, "the replica moved to other brokers: deleting its local log");
             }
-            self.delete_unserved(topic, index);
+            self.delete_unserved(topic, index, None);
         } else if let Some(log) = log {
             tracing::warn!(
                 partition = %id, folder = ?log.set_aside(),
@@ -79,30 +80,63 @@ impl ReplicaManager {
         }
     }
 
-    fn remove(&self, topic: &HostedTopic) -> Vec<Stopped> {
+    /// Deletes a log, unless the image `deleted_in` asks this broker to keep it.
+    fn discard(&self, log: &Log, deleted_in: Option<&Image>) -> Result<(), LogError> {
+        match deleted_in {
+            Some(image) => self.tails.keep_or_delete(log, image, &self.config.get()),
+            None => log.delete(),
+        }
+    }
+
+    fn remove(&self, topic: &HostedTopic, now: &Image) -> Vec<Stopped> {
         let partitions = topic.partitions.iter();
         let stop = |(index, hosted): (&i32, &Result<Arc<Partition>, PartitionError>)| match hosted {
-            Ok(partition) => stop_served(partition, partition.leader_epoch()),
-            Err(_) => self.stop_unserved(&topic.image, *index),
+            Ok(partition) => self.stop_served(partition, partition.leader_epoch(), now),
+            Err(_) => self.stop_unserved(&topic.image, *index, now),
         };
         let mut stopped: Vec<_> = partitions.map(stop).collect();
         for (index, partition) in &topic.followed {
             let image = topic.image.partition(*index);
             if let Some(image) = image.filter(|image| image.leader.is_none()) {
-                stopped.push(stop_served(partition, image.leader_epoch));
-            } else if let Err(e) = partition.delete() {
+                stopped.push(self.stop_served(partition, image.leader_epoch, now));
+            } else {
                 // Only the local log is deleted here. The leader deletes the objects in the bucket.
-                tracing::error!(partition = %partition.id, error = %e, "failed to delete log");
+                self.delete_served(partition, now);
             }
         }
         for index in &topic.unopened {
-            self.delete_unserved(&topic.image, *index);
+            self.delete_unserved(&topic.image, *index, Some(now));
         }
         stopped
     }
 
-    fn stop_unserved(&self, topic: &TopicImage, index: i32) -> Stopped {
-        let id = self.delete_unserved(topic, index);
+    fn delete_served(&self, partition: &Partition, now: &Image) {
+        partition.stop_deleted();
+        if let Err(e) = self.discard(&partition.log, Some(now)) {
+            tracing::error!(partition = %partition.id, error = %e, "failed to delete log");
+        }
+    }
+
+    fn stop_served(
+        &self,
+        partition: &Partition,
+        leader_epoch: LeaderEpoch,
+        now: &Image,
+    ) -> Stopped {
+        // The deletion inherits the term's handle, so that it waits for the uploads in progress.
+        let chain = partition.chain();
+        self.delete_served(partition, now);
+        chain.set_write_epoch(Some(leader_epoch));
+        Stopped {
+            id: partition.id.clone(),
+            topic_id: partition.log.topic_id(),
+            leader_epoch,
+            chain,
+        }
+    }
+
+    fn stop_unserved(&self, topic: &TopicImage, index: i32, now: &Image) -> Stopped {
+        let id = self.delete_unserved(topic, index, Some(now));
         let leader_epoch = topic.partition(index).map_or(0, |p| p.leader_epoch);
         let chain = self.chain(topic, index);
         chain.set_write_epoch(Some(leader_epoch));
@@ -116,12 +150,17 @@ impl ReplicaManager {
 
     /// Deletes a partition that could not be opened or is waiting to be restored. Its log may still
     /// be loaded and would block a new topic with the same name.
-    fn delete_unserved(&self, topic: &TopicImage, index: i32) -> TopicPartition {
+    fn delete_unserved(
+        &self,
+        topic: &TopicImage,
+        index: i32,
+        deleted_in: Option<&Image>,
+    ) -> TopicPartition {
         let id = TopicPartition::new(topic.name().clone(), index);
         self.restoring.lock().waiting.remove(&id);
         let is_broken = self.broken.lock().remove(&id);
         let deleted = match self.log_dirs.log(&id, topic.id()) {
-            Some(log) => log.delete(),
+            Some(log) => self.discard(&log, deleted_in),
             None if is_broken => self.log_dirs.delete_unloaded(&id),
             None => Ok(()),
         };
@@ -129,20 +168,5 @@ impl ReplicaManager {
             tracing::error!(partition = %id, error = %e, "failed to delete the log of a partition that is not served");
         }
         id
-    }
-}
-
-fn stop_served(partition: &Partition, leader_epoch: LeaderEpoch) -> Stopped {
-    // The deletion inherits the term's handle, so that it waits for the uploads in progress.
-    let chain = partition.chain();
-    if let Err(e) = partition.delete() {
-        tracing::error!(partition = %partition.id, error = %e, "failed to delete log");
-    }
-    chain.set_write_epoch(Some(leader_epoch));
-    Stopped {
-        id: partition.id.clone(),
-        topic_id: partition.log.topic_id(),
-        leader_epoch,
-        chain,
     }
 }

@@ -132,6 +132,8 @@ impl CutLoad<'_> {
         let chain = ChainRange {
             log_start_offset,
             end_offset: (end > log_start_offset).then_some(end),
+            // The log is compared batch by batch while it is filled.
+            shared_epoch: None,
         };
         Layout::of(self.exported, chain, |_| false)
     }

@@ -38,6 +38,9 @@ pub enum RestoreError {
     /// Continuing would break an invariant. The broker does not try again in this leader epoch.
     #[error(transparent)]
     Violated(#[from] Violation),
+    /// The controller or a coordinator has not taken its part in the rewind.
+    #[error("{0}")]
+    Unsettled(String),
     /// The leader epoch of the restore is over.
     #[error("the leader has changed")]
     Superseded,

@@ -7,7 +7,8 @@ use std::sync::Arc;
 
 use strandline_config::OutagePolicy;
 use strandline_log::{Log, RemoteStart};
-use strandline_recovery::{ChainRange, Content, ExportedLog, Layout, invariants};
+use strandline_metadata::RewindReport;
+use strandline_recovery::{ChainRange, Content, Cut, ExportedLog, Layout, invariants};
 
 use crate::host::Host;
 use crate::replica_manager::Queued;
@@ -16,14 +17,15 @@ use crate::restore::cut_log::{self, CutLoad, on_disk};
 use crate::restore::error::RestoreError;
 use crate::restore::newest_cut::NewestCut;
 use crate::restore::producers::need_of_producers;
+use crate::restore::rewind::Compared;
 use crate::tiering::lineage::has_tiered_records;
 
-/// Compares a queued partition with the bucket, and starts it. `newest` is `None` without a cold tier.
+/// Adds to a queued partition's log what the bucket has. `newest` is `None` without a cold tier.
 pub(super) async fn restore(
     host: &Host,
     queued: Queued,
     newest: Option<&NewestCut>,
-) -> Result<(), RestoreError> {
+) -> Result<Compared, RestoreError> {
     let (doubts, key) = (
         &host.replicas.neighbours().doubts,
         (queued.topic_id, queued.id.partition),
@@ -33,7 +35,14 @@ pub(super) async fn restore(
     if local.is_none() && doubts.may_be_unmounted(key) && !allows_unclean {
         return Err(RestoreError::NeedsConsent);
     }
-    let log = match newest {
+    let may_be_in_bucket = match newest {
+        Some(_) => host
+            .replicas
+            .may_be_in_bucket(local.as_deref(), &queued.settings),
+        None => local.is_none() && doubts.may_be_exported(key),
+    };
+    let (log, report) = match newest {
+        _ if !may_be_in_bucket => (open(host, &queued, None).await?, RewindReport::default()),
         Some(_) if queued.chain.is_locked() => return Err(RestoreError::Locked),
         Some(newest) => {
             let compared = compare(host, &queued, local, newest).await;
@@ -46,19 +55,63 @@ pub(super) async fn restore(
             }
             compared?
         }
-        None if doubts.accepts_loss() || allows_unclean => open(host, &queued, None).await?,
+        None if doubts.accepts_loss() || allows_unclean => {
+            (open(host, &queued, None).await?, RewindReport::default())
+        }
         None => {
             let why =
                 "the bucket may have its records, but remote.log.storage.system.enable is false";
             return Err(RestoreError::Loss(why.to_owned()));
         }
     };
+    Ok(Compared {
+        queued,
+        log,
+        report,
+    })
+}
+
+/// Starts a partition whose log is compared and settled.
+pub(super) async fn start(
+    host: &Host,
+    Compared { queued, log, .. }: Compared,
+) -> Result<(), RestoreError> {
     let replicas = Arc::clone(&host.replicas);
-    let started = host
-        .io
-        .run(move || replicas.start_restored(queued, log))
-        .await?;
-    started.map(drop).ok_or(RestoreError::Superseded)
+    let started = host.io.run(move || replicas.start_restored(queued, log));
+    started.await?.map(drop).ok_or(RestoreError::Superseded)
+}
+
+/// Returns what the cut knows of the records that the log lacks.
+fn report(host: &Host, queued: &Queued, cut: &Cut, log: &Log) -> RewindReport {
+    let (image, id, index) = (
+        host.controller.image(),
+        queued.topic_id,
+        queued.id.partition,
+    );
+    let Some(exported) = cut.log(id, index) else {
+        return RewindReport::default();
+    };
+    let restored = image.past().restored(id);
+    let first_epoch =
+        restored.and_then(|it| it.leader_epochs.get(usize::try_from(index).ok()?).copied());
+    let has_served = image
+        .past()
+        .last_rewind(id, index)
+        .is_some_and(|it| it.report.is_some() && Some(it.leader_epoch) >= first_epoch);
+    let is_whole = first_epoch.is_some_and(|it| exported.is_final_in(it - 1))
+        && !has_served
+        && log.log_end_offset() >= exported.end_offset;
+    let point_ms = exported
+        .complete_ms
+        .or(exported.stale_since_ms)
+        .unwrap_or(cut.taken_ms);
+    let has_records = exported.content.has_records() && log.log_end_offset() >= exported.end_offset;
+    RewindReport {
+        is_whole,
+        recovery_point_ms: if has_records { point_ms } else { 0 },
+        known_end: exported.end_offset,
+        ..RewindReport::default()
+    }
 }
 
 async fn compare(
@@ -66,7 +119,7 @@ async fn compare(
     queued: &Queued,
     local: Option<Arc<Log>>,
     newest: &NewestCut,
-) -> Result<Arc<Log>, RestoreError> {
+) -> Result<(Arc<Log>, RewindReport), RestoreError> {
     let (doubts, key) = (
         &host.replicas.neighbours().doubts,
         (queued.topic_id, queued.id.partition),
@@ -75,11 +128,14 @@ async fn compare(
         doubts.accepts_loss(),
         local.as_ref().is_none_or(|it| it.log_end_offset() == 0),
     );
-    // After an operator's unclean election, an intact log stays as it is.
-    let found = match local.is_none() || doubts.is_unsettled(key) {
-        true => Some(newest.get().await?),
-        false => None,
-    };
+    let is_unproven = host
+        .replicas
+        .is_unproven(key, local.as_deref(), &queued.image);
+    let found =
+        match local.is_none() || doubts.is_unsettled(key) || is_unproven || queued.must_rewind {
+            true => Some(newest.get().await?),
+            false => None,
+        };
     if let Some(why) = found
         .and_then(|it| it.damage.clone())
         .filter(|_| is_lost && !accepts_loss)
@@ -126,7 +182,8 @@ async fn compare(
     if !accepts_loss {
         invariants::check_restored(cut_log::end_of(&log), exported, tiered_end)?;
     }
-    Ok(log)
+    let report = found.map(|it| report(host, queued, &it.cut, &log));
+    Ok((log, report.unwrap_or_default()))
 }
 
 /// Returns `true` if the partition's older records may be in its chain. A broker's settings have no
@@ -155,10 +212,7 @@ async fn check_manifests(
     let chain = queued.chain.open().await?;
     let check = || {
         let view = chain.view();
-        let range = ChainRange {
-            log_start_offset: view.log_start_offset(),
-            end_offset: view.end_offset(),
-        };
+        let range = ChainRange::of(&view, exported);
         let mut layout = Layout::of(exported, range, |_| false);
         let local_end = local.map_or(0, Log::log_end_offset);
         layout.missing_in_chain.take_if(|it| it.end <= local_end);

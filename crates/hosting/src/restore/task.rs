@@ -7,13 +7,15 @@ use std::time::Duration;
 
 use strandline_env::{Backoff, BackoffOptions, PoolError, Shutdown};
 use strandline_log::LogError;
-use strandline_types::TopicPartition;
+use strandline_types::{TRANSACTION_STATE_TOPIC, TopicPartition};
 
 use crate::disks::vouching::vouch_again;
 use crate::host::Host;
+use crate::restore::coordinators::Coordinators;
 use crate::restore::error::RestoreError;
 use crate::restore::newest_cut::NewestCut;
-use crate::restore::partition::restore;
+use crate::restore::partition;
+use crate::restore::rewind::rewind;
 use crate::restore::waiting::Obstacle;
 use crate::work::scheduler::log_violation;
 
@@ -31,17 +33,17 @@ const FIRST_LINE_AFTER: Duration = Duration::from_secs(4);
 const LINE_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Starts the task, which restores queued partitions until shutdown.
-pub fn start(host: &Host, shutdown: &Shutdown) {
+pub fn start(host: &Host, coordinators: Arc<dyn Coordinators>, shutdown: &Shutdown) {
     let of = host.clone();
-    let work = async move { tokio::join!(work(&of), log_waiting(&of)) };
+    let work = async move { tokio::join!(work(&of, &*coordinators), log_waiting(&of)) };
     host.tasks
         .spawn_until("restore from the bucket", shutdown, work);
 }
 
-async fn work(host: &Host) {
+async fn work(host: &Host, coordinators: &dyn Coordinators) {
     loop {
         let mut backoffs = HashMap::new();
-        while let Some(wait) = restore_waiting(host, &mut backoffs).await {
+        while let Some(wait) = restore_waiting(host, coordinators, &mut backoffs).await {
             let _ = host
                 .clock
                 .timeout(wait, host.replicas.restore_queued())
@@ -106,20 +108,29 @@ async fn log_waiting(host: &Host) {
 /// `None` if the queue was empty.
 pub async fn restore_waiting(
     host: &Host,
+    coordinators: &dyn Coordinators,
     backoffs: &mut HashMap<TopicPartition, Backoff>,
 ) -> Option<Duration> {
     settle(host).await;
-    let waiting = host.replicas.to_restore();
+    let mut waiting = host.replicas.to_restore();
     if waiting.is_empty() {
         return None;
     }
     let (mut wait, mut missing_epochs) = (Duration::ZERO, Vec::new());
     let newest = host.replicas.tier().map(|tier| NewestCut::new(tier));
-    for some in waiting.chunks(PARALLEL) {
-        let jobs = some
-            .iter()
-            .map(|id| restore_queued(host, id, newest.as_ref()));
-        for (id, done) in some.iter().zip(futures::future::join_all(jobs).await) {
+    // The rewinds of the later partitions need the coordinators in the earlier ones.
+    let rank = |id: &TopicPartition| {
+        (
+            id.topic.as_str() != TRANSACTION_STATE_TOPIC,
+            !id.topic.is_internal(),
+        )
+    };
+    waiting.sort_by_key(rank);
+    for some in waiting
+        .chunk_by(|a, b| rank(a) == rank(b))
+        .flat_map(|it| it.chunks(PARALLEL))
+    {
+        for (id, done) in restore_some(host, coordinators, some, newest.as_ref()).await {
             let Err(error) = done else { continue };
             if matches!(
                 error,
@@ -162,24 +173,55 @@ pub async fn restore_waiting(
     Some(wait)
 }
 
-async fn restore_queued(
+/// Compares partitions with the bucket, rewinds them together, and starts them.
+async fn restore_some<'a>(
     host: &Host,
-    id: &TopicPartition,
+    coordinators: &dyn Coordinators,
+    ids: &'a [TopicPartition],
     newest: Option<&NewestCut>,
-) -> Result<(), RestoreError> {
-    let obstacles = &host.replicas.obstacles;
-    let Some(queued) = host.replicas.queued(id) else {
-        obstacles.set(id, -1, &Ok(()));
-        return Ok(());
-    };
-    let epoch = queued.image.leader_epoch;
-    if obstacles.halted_in(id) == Some(epoch) {
-        // Only an operator's command lets it continue.
-        return Err(RestoreError::NeedsConsent);
+) -> Vec<(&'a TopicPartition, Result<(), RestoreError>)> {
+    let (obstacles, mut results, mut jobs) = (&host.replicas.obstacles, Vec::new(), Vec::new());
+    for id in ids {
+        match host
+            .replicas
+            .queued(id)
+            .map(|it| (it.image.leader_epoch, it))
+        {
+            None => obstacles.set(id, -1, &Ok(())),
+            // Only an operator's command lets it continue.
+            Some((epoch, _)) if obstacles.halted_in(id) == Some(epoch) => {
+                results.push((id, Err(RestoreError::NeedsConsent)))
+            }
+            Some((epoch, queued)) => jobs
+                .push(async move { ((id, epoch), partition::restore(host, queued, newest).await) }),
+        }
     }
-    let result = restore(host, queued, newest).await;
-    obstacles.set(id, epoch, &result);
-    result
+    let (mut ready, mut keys, mut rewinding) = (Vec::new(), Vec::new(), Vec::new());
+    for (key, compared) in futures::future::join_all(jobs).await {
+        match compared {
+            Ok(it) if it.queued.must_rewind => {
+                keys.push(key);
+                rewinding.push(it);
+            }
+            other => ready.push((key, other)),
+        }
+    }
+    if !rewinding.is_empty() {
+        let settled = rewind(host, coordinators, &rewinding)
+            .await
+            .into_iter()
+            .zip(rewinding);
+        ready.extend(
+            keys.into_iter()
+                .zip(settled.map(|(result, it)| result.map(|()| it))),
+        );
+    }
+    for ((id, epoch), compared) in ready {
+        let result = async { partition::start(host, compared?).await }.await;
+        obstacles.set(id, epoch, &result);
+        results.push((id, result));
+    }
+    results
 }
 
 /// Returns the number of partitions whose restore has stopped, because it would have broken an invariant.

@@ -23,22 +23,25 @@ impl Log {
 
     /// Flushes everything that was appended before the call; waits for the writer. Blocks.
     pub fn flush_appended(&self) -> Result<(), LogError> {
-        let end = {
-            let mut state = self.state.lock();
-            self.check_open(&state)?;
-            let end = self.log_end_offset();
-            self.wait_until(&mut state, |s| {
-                s.status != Status::Open
-                    || s.queue.is_waiting_for_space
-                    || self.written_end_offset() >= end
-            })?;
-            self.check_open(&state)?;
-            if self.written_end_offset() < end {
-                return Err(self.disk_full());
-            }
-            end
-        };
+        let end = self.wait_until_written()?;
+        if self.written_end_offset() < end {
+            return Err(self.disk_full());
+        }
         self.flush_to(end)
+    }
+
+    /// Waits until all appended batches are written, or the disk is full. Returns their end.
+    pub(crate) fn wait_until_written(&self) -> Result<Offset, LogError> {
+        let mut state = self.state.lock();
+        self.check_open(&state)?;
+        let end = self.log_end_offset();
+        self.wait_until(&mut state, |s| {
+            s.status != Status::Open
+                || s.queue.is_waiting_for_space
+                || self.written_end_offset() >= end
+        })?;
+        self.check_open(&state)?;
+        Ok(end)
     }
 
     fn disk_full(&self) -> LogError {
@@ -308,7 +311,7 @@ impl Log {
     }
 
     /// Stops the log and renames its directory. Returns the new path and the deletion delay in ms.
-    fn stop_and_rename(&self, mark: &str) -> Result<(PathBuf, i64), LogError> {
+    pub(crate) fn stop_and_rename(&self, mark: &str) -> Result<(PathBuf, i64), LogError> {
         let (delay_ms, target) = {
             let mut state = self.state.lock();
             self.wait_until(&mut state, |s| !s.is_truncating() && !s.is_moving)?;

@@ -17,6 +17,7 @@ use crate::janitor::Task;
 use crate::loader::{self, LoadRequest};
 use crate::log::{Log, marked_name};
 use crate::log_dir::folders::{may_be_partition, parse_folder_name};
+use crate::log_dir::kept::KEPT;
 use crate::partition_metadata;
 use crate::stop_summary::StopSummary;
 use crate::{sys, vouching};
@@ -168,7 +169,7 @@ impl LogDir {
                 self.shared.janitor.add(Task::RemoveFolder(path), 0);
             } else if let Some(partition) = parse_folder_name(name) {
                 folders.push((partition, path));
-            } else if may_be_partition(&path) {
+            } else if may_be_partition(&path) && !name.ends_with(KEPT) {
                 tracing::warn!(
                     folder = %path.display(),
                     "skipping a directory that is not a partition"

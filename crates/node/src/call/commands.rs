@@ -5,7 +5,7 @@ use strandline_balancer::messages::Report;
 use strandline_metadata::UndoKey;
 use strandline_types::BrokerId;
 
-use crate::history_messages::{KeptCut, TakenCut, Undoable, Upload, Uploading, Waiting};
+use crate::history_messages::{KeptCut, Rewinds, TakenCut, Undoable, Upload, Uploading, Waiting};
 use crate::import_messages;
 use crate::table_messages::{RepairTable, Repairing};
 
@@ -20,6 +20,12 @@ crate::calls! {
     pub ListWaiting -> Vec<Waiting>, Command "list_waiting";
     /// Lets those partitions continue from the bucket.
     pub Restore(Consent) -> (), Command "restore";
+    /// Lists the finished rewinds whose stamp is above this one.
+    pub ListRewinds(i64) -> Rewinds, Command "list_rewinds";
+    /// Moves the partitions that wait for these brokers to running ones. Returns them.
+    pub Abandon(Gone) -> Vec<Waiting>, Command "abandon";
+    /// Like [`Undelete`], but first deletes the topic that has the name.
+    pub Replace(Undo) -> (), Command "replace";
     /// Takes a cut.
     pub TakeCut -> TakenCut, Command "take_cut";
     /// Lists the kept cuts.
@@ -58,6 +64,18 @@ pub struct Undo {
     pub key: UndoKey,
     /// The name of a restored topic.
     pub name: String,
+    /// Whether the topic may return without records that a broker still has to export.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub accepts_loss: bool,
+}
+
+/// The content of [`Abandon`].
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Gone {
+    /// The brokers that will never return.
+    pub brokers: Vec<BrokerId>,
+    /// Whether to change nothing.
+    pub is_dry_run: bool,
 }
 
 /// The content of [`Restore`].

@@ -104,7 +104,10 @@ fn advance(cut: &mut Cut, records: i64, cuts_per_upload: u64) -> usize {
     }
     cut.objects.extend(packs.1.iter().map(|it| (it.id, *it)));
     cut.drop_unused_objects();
-    let moved: HashSet<_> = select(cut, MAX_BYTES).iter().map(|it| it.id).collect();
+    let moved: HashSet<_> = select(cut, &HashSet::new(), MAX_BYTES)
+        .iter()
+        .map(|it| it.id)
+        .collect();
     packs.begin();
     for log in cut.logs_mut().filter(|_| !moved.is_empty()) {
         for it in std::mem::take(&mut log.pieces) {

@@ -3,8 +3,8 @@
 //! The chain serves every offset that it has. A piece could have a value whose tombstone compaction
 //! has already removed from the chain.
 
-use strandline_recovery::{ChainRange, Content, ExportedLog, Piece};
-use strandline_types::{LeaderEpoch, Offset};
+use strandline_recovery::{ChainRange, Content, ExportedLog, Layout, Piece};
+use strandline_types::Offset;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Extent {
@@ -24,36 +24,21 @@ pub(super) fn needs_chain(log: &ExportedLog) -> bool {
 }
 
 impl Extent {
-    /// `tiered_epoch` is the leader epoch of the chain's last record.
-    pub(super) fn of(
-        log: &ExportedLog,
-        chain: ChainRange,
-        tiered_epoch: Option<LeaderEpoch>,
-    ) -> Self {
+    pub(super) fn of(log: &ExportedLog, chain: ChainRange) -> Self {
+        let layout = Layout::of(log, chain, |_| false);
+        // Unlike a restore, a replay does not skip missing records.
         let log_start_offset = log.log_start_offset.max(chain.log_start_offset);
         let tail_start = chain.end_offset.unwrap_or(0).max(log_start_offset);
-        // After an unclean election, the chain can have other records than an older cut.
-        let is_same_log = tiered_epoch <= Some(log.last_epoch);
-        let (mut pieces, mut end_offset, mut has_hole) = (Vec::new(), tail_start, false);
-        for piece in log
-            .pieces
-            .iter()
-            .filter(|it| is_same_log && it.next_offset > tail_start)
-        {
-            has_hole = piece.base_offset > end_offset
-                && (log.content == Content::Untiered || end_offset < log.tiered_end);
-            if has_hole {
-                break;
-            }
-            end_offset = piece.next_offset;
-            pieces.push(*piece);
-        }
+        let pieces = match layout.missing_in_chain {
+            Some(_) => Vec::new(),
+            None => layout.pieces,
+        };
         Self {
             log_start_offset,
             tail_start,
+            end_offset: pieces.last().map_or(tail_start, |it| it.next_offset),
             pieces,
-            end_offset,
-            has_hole: has_hole || end_offset < log.tiered_end,
+            has_hole: layout.is_damaged,
         }
     }
 }

@@ -135,10 +135,10 @@ impl Loader {
 }
 
 fn extent(log: &ExportedLog, manifest: Option<&ManifestView>) -> Extent {
-    let range = manifest.map(|it| ChainRange {
-        log_start_offset: it.log_start_offset(),
-        end_offset: it.end_offset(),
-    });
-    let epoch = manifest.and_then(|it| it.epoch_for_offset(it.highest_offset()?));
-    Extent::of(log, range.unwrap_or_default(), epoch)
+    Extent::of(
+        log,
+        manifest
+            .map(|it| ChainRange::of(it, log))
+            .unwrap_or_default(),
+    )
 }

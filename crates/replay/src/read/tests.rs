@@ -114,8 +114,8 @@ fn pieces_count_only_if_they_continue_the_chain() {
             ChainRange {
                 log_start_offset,
                 end_offset,
+                shared_epoch: epoch,
             },
-            epoch,
         );
         (it.tail_start, it.pieces.len(), it.end_offset, it.has_hole)
     };

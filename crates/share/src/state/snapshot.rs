@@ -1,4 +1,4 @@
-//! The records of `__share_group_state`: Kafka's ShareSnapshot, with one more tagged field. See
+//! The records of `__share_group_state`: Kafka's ShareSnapshot, with two more tagged fields. See
 //! `docs/formats/share-state.md`.
 
 use bytes::Bytes;
@@ -13,6 +13,8 @@ const SNAPSHOT_KEY: i16 = 0;
 const COMPLETE_COUNT_TAG: u32 = 0;
 /// The ticket and the log epoch of the last save.
 const SAVE_TAG: u32 = 21_390;
+/// The start and the end of each skipped range.
+const SKIPPED_TAG: u32 = 21_391;
 
 /// The whole stored state of a share partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -65,10 +67,17 @@ impl Snapshot {
             &self.log_epoch.to_be_bytes(),
         ]
         .concat();
-        out.tags(&[
-            (COMPLETE_COUNT_TAG, &complete.to_be_bytes()),
+        let skipped = self.progress.iter().flat_map(|it| &it.skipped);
+        let skipped: Vec<_> = skipped
+            .flat_map(|it| [it.start, it.end])
+            .flat_map(i64::to_be_bytes)
+            .collect();
+        let tags = [
+            (COMPLETE_COUNT_TAG, &complete.to_be_bytes()[..]),
             (SAVE_TAG, &save),
-        ]);
+            (SKIPPED_TAG, &skipped),
+        ];
+        out.tags(&tags[..2 + usize::from(!skipped.is_empty())]);
         Ok(out.finish())
     }
 
@@ -98,18 +107,22 @@ impl Snapshot {
             progress.marks.push((range, mark));
             value.tags()?;
         }
-        let progress = Some(progress).filter(|it| it.start_offset != -1);
-        if progress.as_ref().is_some_and(|it| !it.is_valid()) {
-            return Err(RecordError::Value("state batches"));
-        }
         let (mut ticket, mut log_epoch) = (0, -1);
         value.each_tag(|tag, field| {
             if tag == SAVE_TAG {
                 ticket = u64::from_be_bytes(field.array("ticket")?);
                 log_epoch = field.i32("log epoch")?;
+            } else if tag == SKIPPED_TAG {
+                while let Ok(start) = field.i64("skipped start") {
+                    progress.skipped.push(start..field.i64("skipped end")?);
+                }
             }
             Ok(())
         })?;
+        let progress = Some(progress).filter(|it| it.start_offset != -1);
+        if progress.as_ref().is_some_and(|it| !it.is_valid()) {
+            return Err(RecordError::Value("state batches"));
+        }
         Ok(Self {
             lease,
             leader_epoch,
@@ -185,6 +198,7 @@ mod tests {
             ticket: 7,
             log_epoch: 6,
             progress: Some(Progress {
+                skipped: Vec::new(),
                 start_offset: 10,
                 marks,
             }),

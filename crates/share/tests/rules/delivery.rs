@@ -214,6 +214,7 @@ fn a_record_waits_for_its_dead_letter_through_a_failover() {
 #[test]
 fn reused_offsets_lose_their_marks() {
     let mut progress = Progress {
+        skipped: Vec::new(),
         start_offset: 5,
         marks: vec![(6..9, Mark::Acknowledged), (9..12, Mark::Archived)],
     };

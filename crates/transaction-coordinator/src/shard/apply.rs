@@ -29,10 +29,20 @@ impl TransactionShard {
     pub(super) fn stage(
         &mut self,
         id: &str,
-        next: Transaction,
+        mut next: Transaction,
         response: Option<(RequestId, Reply)>,
         effects: &mut Effects,
     ) -> Result<(), TransactionError> {
+        let was_ongoing = || {
+            self.entries
+                .get(id)
+                .is_some_and(|it| it.transaction.state == TransactionState::Ongoing)
+        };
+        if next.state == TransactionState::Empty
+            || next.state == TransactionState::Ongoing && !was_ongoing()
+        {
+            next.seen_rewind = self.rewinds.last_stamp;
+        }
         let encoded = encode_key(id).and_then(|key| {
             let value = encode_value(&next, self.config.value_version)?;
             Ok(CoordinatorRecord {
@@ -127,6 +137,7 @@ impl TransactionShard {
         }
         self.orders.push(Order::WakeWaiters(Arc::clone(id)));
         if state == TransactionState::Ongoing {
+            self.abort_if_rewound(id, now_ms, effects);
             self.arm_abort_scan();
         }
     }

@@ -8,6 +8,7 @@ use strandline_coordinator::{AppendError, CoordinatorRecord, tombstone_batches};
 
 use super::{Change, TimerKey, TransactionShard};
 use crate::decide;
+use crate::marker::Order;
 use crate::records::encode_key;
 use crate::reply::Effects;
 use crate::state::TransactionState;
@@ -32,6 +33,7 @@ impl TransactionShard {
     /// Aborts timed-out transactions (T-50). A transaction with a pending change waits for the next
     /// scan.
     pub(super) fn abort_timed_out(&mut self, now_ms: i64, effects: &mut Effects) {
+        self.abort_rewound(now_ms, effects);
         let has_timed_out = |transaction: &crate::Transaction| {
             let age_ms = now_ms.saturating_sub(transaction.start_ms);
             transaction.state == TransactionState::Ongoing
@@ -65,7 +67,11 @@ impl TransactionShard {
         let idle = self.entries.iter();
         let idle = idle.filter(|(_, e)| e.pending.is_none() && is_idle(&e.transaction));
         let idle: Vec<_> = idle.map(|(id, _)| Arc::clone(id)).collect();
-        for ids in tombstone_batches(&idle, |id| id.len()) {
+        self.remove_ids(&idle, effects);
+    }
+
+    pub(super) fn remove_ids(&mut self, all: &[Arc<str>], effects: &mut Effects) {
+        for ids in tombstone_batches(all, |id| id.len()) {
             let records = ids.iter().filter_map(|id| {
                 let key = encode_key(id).ok()?;
                 Some(CoordinatorRecord { key, value: None })
@@ -93,6 +99,8 @@ impl TransactionShard {
             } else if let Some(entry) = self.entries.get_mut(id) {
                 entry.pending = None;
             }
+            self.fenced.remove(id);
+            self.orders.push(Order::WakeWaiters(Arc::clone(id)));
         }
     }
 }

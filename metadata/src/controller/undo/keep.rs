@@ -1,4 +1,4 @@
-//! Starts an undo window for each deleted topic and each lowered retention in a decision.
+//! Starts an undo window for each deleted topic, lowered retention and new compaction in a decision.
 //!
 //! Every decision passes through here, so the cause does not matter: a topic's setting, a dynamic
 //! default, or the files of the brokers.
@@ -12,15 +12,16 @@ use uuid::Uuid;
 use crate::controller::cluster::draft;
 use crate::controller::{ConfigValidator, Decision};
 use crate::image::retention::POLICY;
-use crate::image::{ConfigMap, Image, TopicImage, retention};
+use crate::image::{ConfigMap, Image, PartitionImage, TopicImage, retention};
 use crate::record::{
-    ConfigResource, ConfigResourceType, HISTORY_LEVEL, KeptTopicRecord, METADATA_VERSION, Record,
-    RetentionHoldRecord, UndoWindow,
+    ConfigResource, ConfigResourceType, HISTORY_LEVEL, KeptTopicRecord, METADATA_VERSION,
+    REWIND_LEVEL, Record, RetentionHoldRecord, UndoWindow,
 };
 
 pub(crate) fn keep<T>(
     image: &Image,
     validator: &dyn ConfigValidator,
+    deleted_by: &str,
     decision: Decision<T>,
 ) -> Decision<T> {
     let (mut records, reply) = decision?;
@@ -50,7 +51,9 @@ pub(crate) fn keep<T>(
         altered.extend(image.topics().iter().map(|topic| topic.id()));
     }
     let removed = removed.into_iter().filter(|it| !it.name().is_internal());
-    records.extend(removed.map(|topic| Record::KeptTopic(kept(image, topic, window).into())));
+    records.extend(
+        removed.map(|topic| Record::KeptTopic(deleted(image, topic, window, deleted_by).into())),
+    );
     if let Some(defaults) = image.default_retention().zip(after.default_retention()) {
         let altered = altered
             .into_iter()
@@ -61,6 +64,20 @@ pub(crate) fn keep<T>(
         );
     }
     Ok((records, reply))
+}
+
+fn can_rewind(image: &Image) -> bool {
+    image.features().level(METADATA_VERSION) >= REWIND_LEVEL
+}
+
+fn deleted(image: &Image, topic: &TopicImage, window: UndoWindow, by: &str) -> KeptTopicRecord {
+    let mut record = kept(image, topic, window);
+    if can_rewind(image) {
+        let complete = |it: &PartitionImage| it.isr.iter().chain(it.eligible()).copied().collect();
+        record.holders = topic.partitions().iter().map(complete).collect();
+        by.clone_into(&mut record.deleted_by);
+    }
+    record
 }
 
 fn kept(image: &Image, topic: &TopicImage, window: UndoWindow) -> KeptTopicRecord {
@@ -78,10 +95,12 @@ fn kept(image: &Image, topic: &TopicImage, window: UndoWindow) -> KeptTopicRecor
             .iter()
             .map(|it| it.leader_epoch)
             .collect(),
+        holders: Vec::new(),
+        deleted_by: String::new(),
     }
 }
 
-/// Returns the record that keeps what the topic's new retention removes, if that is shorter.
+/// Returns the record that keeps what the topic's shorter retention or new compaction removes.
 fn lowered(
     (before, after): (&Image, &Image),
     (old_default, new_default): (Retention, Retention),
@@ -93,7 +112,11 @@ fn lowered(
         after.configs().topic(topic.name()),
     );
     let previous = retention::of_topic(old, old_default);
-    if !retention::of_topic(new, new_default).is_shorter_than(previous) {
+    let starts_compaction = can_rewind(before)
+        && !retention::has_policy(old, "compact")
+        && retention::has_policy(new, "compact")
+        && new.is_some_and(|it| it.contains_key(TIERED_COMPACTION));
+    if !starts_compaction && !retention::of_topic(new, new_default).is_shorter_than(previous) {
         return None;
     }
     let own_policy = old.and_then(|it| it.get(POLICY).cloned());
@@ -125,5 +148,6 @@ fn lowered(
         topic_id: topic.id(),
         previous: earlier.map_or(previous, |it| it.previous.longest(previous)),
         window,
+        delays_compaction: starts_compaction || earlier.is_some_and(|it| it.delays_compaction),
     }))
 }

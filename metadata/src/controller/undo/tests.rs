@@ -91,7 +91,7 @@ fn cluster(level: i16) -> Image {
 
 /// Applies a decision, and returns the image as a snapshot would restore it.
 fn change(image: &Image, records: Vec<Record>) -> Image {
-    let (records, ()) = keep(image, &WithWindow, Ok((records, ()))).unwrap();
+    let (records, ()) = keep(image, &WithWindow, "User:a", Ok((records, ()))).unwrap();
     let bytes = encode_records(&image.after(&records).unwrap().records());
     Image::empty("c")
         .after(&decode_records(&bytes).unwrap())
@@ -99,7 +99,7 @@ fn change(image: &Image, records: Vec<Record>) -> Image {
 }
 
 fn undo(image: &Image, request: Undo) -> Result<Image, RequestError> {
-    Ok(change(image, decide(image, &request)?.0))
+    Ok(change(image, decide(image, &request, &WithWindow)?.0))
 }
 
 fn delete(image: &Image) -> Image {

@@ -4,8 +4,8 @@ use strandline_types::{BrokerId, Retention, TopicId, TopicName};
 
 use crate::codec::{DecodeError, Reader, Writer};
 use crate::record::{
-    BrokerRetentionRecord, HideRecordsRecord, KeptTopicRecord, RetentionHoldRecord, UndoKey,
-    UndoWindow,
+    BrokerDefaultsRecord, BrokerRetentionRecord, HideRecordsRecord, KeptTopicRecord,
+    RetentionHoldRecord, UndoKey, UndoWindow,
 };
 
 type Decoded<T> = Result<T, DecodeError>;
@@ -22,42 +22,68 @@ pub(super) fn decode_default(from: &mut Reader<'_>) -> Decoded<BrokerRetentionRe
     })
 }
 
+pub(super) fn encode_defaults(it: &BrokerDefaultsRecord, out: &mut Writer) {
+    out.varint(it.broker_id.0.into());
+    encode_settings(&it.defaults, out);
+}
+
+pub(super) fn decode_defaults(from: &mut Reader<'_>) -> Decoded<BrokerDefaultsRecord> {
+    Ok(BrokerDefaultsRecord {
+        broker_id: BrokerId(from.i32()?),
+        defaults: decode_settings(from)?,
+    })
+}
+
 pub(super) fn encode_topic(it: &KeptTopicRecord, out: &mut Writer) {
     out.uuid(it.topic_id.0);
     out.str(it.name.as_str());
     out.uuid(it.source.unwrap_or(TopicId::ZERO).0);
     encode_window(it.window, out);
-    out.list(it.configs.iter(), |(name, value), out| {
-        out.str(name);
-        out.str(value);
-    });
+    encode_settings(&it.configs, out);
     out.varint(it.replication_factor.into());
     out.list(it.leader_epochs.iter(), |it, out| out.varint((*it).into()));
+    if it.has_new_fields() {
+        out.list(it.holders.iter(), |ids, out| {
+            out.list(ids.iter(), |id, out| out.varint(id.0.into()));
+        });
+        out.str(&it.deleted_by);
+    }
 }
 
-pub(super) fn decode_topic(from: &mut Reader<'_>) -> Decoded<KeptTopicRecord> {
-    Ok(KeptTopicRecord {
+pub(super) fn decode_topic(version: u64, from: &mut Reader<'_>) -> Decoded<KeptTopicRecord> {
+    let mut record = KeptTopicRecord {
         topic_id: TopicId(from.uuid()?),
         name: TopicName::new(from.str()?).map_err(|_| DecodeError::TopicName)?,
         source: Some(TopicId(from.uuid()?)).filter(|id| !id.is_zero()),
         window: decode_window(from)?,
-        configs: from.list(|from| Ok((from.string()?, from.string()?)))?,
+        configs: decode_settings(from)?,
         replication_factor: from.i32()?,
         leader_epochs: from.list(Reader::i32)?,
-    })
+        holders: Vec::new(),
+        deleted_by: String::new(),
+    };
+    if version >= 1 {
+        record.holders = from.list(|from| from.list(|from| from.i32().map(BrokerId)))?;
+        record.deleted_by = from.string()?;
+    }
+    Ok(record)
 }
 
 pub(super) fn encode_hold(it: &RetentionHoldRecord, out: &mut Writer) {
     out.uuid(it.topic_id.0);
     encode_retention(it.previous, out);
     encode_window(it.window, out);
+    if it.delays_compaction {
+        out.bool(true);
+    }
 }
 
-pub(super) fn decode_hold(from: &mut Reader<'_>) -> Decoded<RetentionHoldRecord> {
+pub(super) fn decode_hold(version: u64, from: &mut Reader<'_>) -> Decoded<RetentionHoldRecord> {
     Ok(RetentionHoldRecord {
         topic_id: TopicId(from.uuid()?),
         previous: decode_retention(from)?,
         window: decode_window(from)?,
+        delays_compaction: version >= 1 && from.bool()?,
     })
 }
 
@@ -87,6 +113,17 @@ pub(super) fn decode_key(from: &mut Reader<'_>) -> Decoded<UndoKey> {
         true => UndoKey::Retention(id),
         false => UndoKey::Topic(id),
     })
+}
+
+fn encode_settings(settings: &[(String, String)], out: &mut Writer) {
+    out.list(settings.iter(), |(name, value), out| {
+        out.str(name);
+        out.str(value);
+    });
+}
+
+fn decode_settings(from: &mut Reader<'_>) -> Decoded<Vec<(String, String)>> {
+    from.list(|from| Ok((from.string()?, from.string()?)))
 }
 
 fn encode_retention(retention: Retention, out: &mut Writer) {

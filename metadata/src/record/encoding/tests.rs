@@ -148,11 +148,14 @@ fn bytes_of_level_2_stay_as_they_are() {
             configs: vec![("k".to_owned(), "v".to_owned())],
             replication_factor: 3,
             leader_epochs: vec![4, 0],
+            holders: Vec::new(),
+            deleted_by: String::new(),
         })),
         Record::RetentionHold(RetentionHoldRecord {
             topic_id: held,
             previous: retention(-1, 7),
             window: window(false),
+            delays_compaction: false,
         }),
         Record::HideRecords(HideRecordsRecord {
             topic_id: held,

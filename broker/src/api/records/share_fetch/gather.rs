@@ -203,10 +203,10 @@ impl Gather<'_> {
             return None;
         }
         let visible = Reader::of(&queue.partition).visible(self.member.settings.isolation_level);
-        let start = queue.retained_start();
+        let hidden = queue.hidden(&self.member.context.broker.image());
         let next = queue.with(|machine| {
             machine.limits = self.member.limits;
-            machine.skip_to(start);
+            machine.follow_start(hidden);
             machine.next_offset()
         })?;
         next.filter(|next| (self.haul.floor(queue)..visible.upper).contains(next))

@@ -5,6 +5,7 @@ use std::fs;
 use std::path::Path;
 use std::process::ExitCode;
 
+use crate::history::rewinds::AllCoordinators;
 use clap::Parser;
 use strandline_hosting::tiering::{self, leaving, local_retention};
 use strandline_hosting::{Obstacle, restore_task};
@@ -242,7 +243,12 @@ impl Operator {
         fs::remove_dir_all(dir).unwrap();
         self.world.start().await;
         let host = self.world.broker().host();
-        restore_task::restore_waiting(&host, &mut Default::default()).await;
+        restore_task::restore_waiting(
+            &host,
+            &AllCoordinators::of(self.broker()),
+            &mut Default::default(),
+        )
+        .await;
         let waiting = host.replicas.waiting_for_restore();
         assert!(host.replicas.led().is_empty(), "H-3");
         assert!(

@@ -18,6 +18,8 @@ use crate::progress::count;
 
 pub(super) const COLUMNS: &[&str] = &["name", "value", "with_unit", "source"];
 
+const COMPACTION_WARNING: &str = "compaction would remove the older values of each key. A tiered topic first waits for the undo window, if there is one and max.compaction.lag.ms allows it";
+
 /// The arguments of `strandline configs`.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
@@ -124,6 +126,12 @@ pub(crate) fn configs(options: &ConfigsOptions) -> Result<Output, AdminError> {
                             .unwrap_or_else(|why| format!("cannot count the older records: {why}")),
                     );
                 }
+                if *dry_run
+                    && target.topic.is_some()
+                    && starts_compaction(router, resource, settings).await
+                {
+                    print_error(COMPACTION_WARNING);
+                }
                 alter(router, resource, changes, *dry_run).await
             }
             Action::Unset { names, dry_run, .. } => {
@@ -134,6 +142,24 @@ pub(crate) fn configs(options: &ConfigsOptions) -> Result<Output, AdminError> {
         };
         listing?.output(&options.connect)
     })
+}
+
+async fn starts_compaction(
+    router: &Router,
+    topic: Resource<'_>,
+    settings: &[(String, String)],
+) -> bool {
+    let compacts = |name: &str, value: &str| {
+        name == "cleanup.policy" && value.split(',').any(|it| it.trim() == "compact")
+    };
+    if !settings.iter().any(|it| compacts(&it.0, &it.1)) {
+        return false;
+    }
+    // The user may lack DESCRIBE_CONFIGS, which the change does not need.
+    let current = topic.describe(router, false).await.unwrap_or_default();
+    !current
+        .iter()
+        .any(|it| compacts(&it.name, it.value.as_deref().unwrap_or_default()))
 }
 
 async fn expiring(router: &Router, topic: &str, retention_ms: i64) -> Result<String, AdminError> {

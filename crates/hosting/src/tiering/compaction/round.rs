@@ -41,7 +41,8 @@ impl Round {
             partition.chain().get()?,
             partition.config(),
         );
-        if !applies_to(&config) {
+        let is_delayed = partition.delays_compaction();
+        if !applies_to(&config) || is_delayed && config.max_compaction_lag_ms == i64::MAX {
             return None;
         }
         let is_foreign = partition.with_progress(epoch, |it| it.is_contested || it.is_other_log)?;
@@ -49,7 +50,12 @@ impl Round {
             return None;
         }
         let policy = CompactionPolicy {
-            min_dirty_ratio: config.min_cleanable_dirty_ratio,
+            // Only `max.compaction.lag.ms` can then make a round due.
+            min_dirty_ratio: if is_delayed {
+                f64::INFINITY
+            } else {
+                config.min_cleanable_dirty_ratio
+            },
             min_lag_ms: config.min_compaction_lag_ms,
             max_wait_ms: config.max_compaction_wait_ms(),
         };

@@ -1,0 +1,135 @@
+//! Gets the last records of deleted topics into a cut. Rules: H-10.
+//!
+//! Each in-sync replica keeps its log. The exporter asks for their ends, and the broker with the longest
+//! log uploads what the bucket lacks. The logs go once a committed cut has the whole topic.
+
+use std::collections::{HashMap, HashSet};
+
+use strandline_config::BrokerConfig;
+use strandline_hosting::history::tails::{self, Fate, exported_config};
+use strandline_hosting::{Host, tail_end};
+use strandline_metadata::{Image, KeptTopicRecord};
+use strandline_recovery::Cut;
+use strandline_types::{BrokerId, LeaderEpoch, TopicId};
+
+use crate::export::capture::Attempt;
+use crate::export::messages::{Reply, Response, Step};
+
+type Key = (TopicId, i32);
+
+/// Returns the partitions of a deleted topic whose last records the cut may lack, with their holders.
+pub(crate) fn unfinished<'a>(
+    kept: &'a KeptTopicRecord,
+    cut: &'a Cut,
+) -> impl Iterator<Item = (i32, LeaderEpoch, &'a [BrokerId])> {
+    let all = (0..).zip(kept.leader_epochs.iter().zip(&kept.holders));
+    let all = all.map(|(index, (epoch, holders))| (index, *epoch, &holders[..]));
+    all.filter(|(index, epoch, _)| {
+        !cut.log(kept.topic_id, *index)
+            .is_some_and(|it| it.is_final_in(*epoch))
+    })
+}
+
+/// Remembers the partitions whose logs no holder has, each with the epoch of its deletion.
+#[derive(Debug, Default)]
+pub(super) struct Search(HashSet<(Key, LeaderEpoch)>);
+
+impl Search {
+    /// Returns the broker with the longest log for each deleted partition that has one.
+    pub(super) async fn find(
+        &mut self,
+        attempt: &Attempt<'_>,
+        (image, cut): (&Image, &Cut),
+        config: &BrokerConfig,
+    ) -> Vec<(BrokerId, Key)> {
+        self.0.retain(|it| image.undo().topic(it.0.0).is_some());
+        let (mut wanted, mut asked) = (Vec::new(), HashMap::<_, Vec<_>>::new());
+        for kept in image.undo().topics() {
+            let open = unfinished(kept, cut)
+                .map(|(index, epoch, holders)| ((kept.topic_id, index), epoch, holders));
+            let open: Vec<_> = open.filter(|it| !self.0.contains(&(it.0, it.1))).collect();
+            if !open.is_empty() && exported_config(kept, config).is_some() {
+                wanted.extend(open);
+            }
+        }
+        for (key, _, holders) in &wanted {
+            holders
+                .iter()
+                .for_each(|id| asked.entry(*id).or_default().push(*key));
+        }
+        let step = |(id, partitions)| {
+            (
+                id,
+                Step::Tails {
+                    offset: image.offset(),
+                    partitions,
+                },
+            )
+        };
+        let mut ends = HashMap::new();
+        for (id, reply) in attempt.on_some(asked.into_iter().map(step)).await {
+            ends.extend(
+                reply
+                    .tails
+                    .into_iter()
+                    .map(|(topic, index, end)| ((id, (topic, index)), end)),
+            );
+        }
+        let mut found = Vec::new();
+        for (key, epoch, holders) in wanted {
+            let end_of = |id: &BrokerId| ends.get(&(*id, key)).copied();
+            let longest = holders
+                .iter()
+                .filter_map(|id| Some((end_of(id)??, *id)))
+                .max();
+            found.extend(longest.map(|it| (it.1, key)));
+            if holders.iter().all(|id| end_of(id) == Some(None)) {
+                self.0.insert((key, epoch));
+            }
+        }
+        found
+    }
+}
+
+/// Returns the step that removes the logs which `cut` has made unnecessary.
+pub(super) fn covered(image: &Image, cut: &Cut) -> Step {
+    let all = image
+        .undo()
+        .topics()
+        .filter(|it| !it.holders.is_empty() && unfinished(it, cut).next().is_none());
+    Step::Covered(all.map(|it| (it.topic_id, it.window.since_ms)).collect())
+}
+
+/// Executes [`Step::Tails`].
+pub(super) async fn report_ends(host: &Host, offset: i64, partitions: Vec<Key>) -> Response {
+    if !host.controller.has_applied(offset).await {
+        return Err("the broker has not applied the deletion yet".to_owned());
+    }
+    let mut reply = Reply::default();
+    for (id, index) in partitions {
+        match tail_end(host, (id, index)).await {
+            Ok(end) => reply.tails.push((id, index, end)),
+            Err(error) => {
+                tracing::warn!(topic_id = %id, partition = index, %error, "cannot read the log of a deleted topic")
+            }
+        }
+    }
+    Ok(reply)
+}
+
+/// Executes [`Step::Covered`]. A late step must not remove the logs of a later deletion.
+pub(super) async fn release(host: &Host, covered: Vec<(TopicId, i64)>) {
+    let (covered, controller) = (HashSet::<_>::from_iter(covered), &host.controller);
+    tails::release(host, |log| {
+        let since_ms = controller
+            .image()
+            .undo()
+            .topic(log.topic_id)
+            .map(|it| it.window.since_ms);
+        match since_ms.is_some_and(|ms| covered.contains(&(log.topic_id, ms))) {
+            true => Fate::Delete,
+            false => Fate::Wait,
+        }
+    })
+    .await;
+}

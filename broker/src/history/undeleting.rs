@@ -1,0 +1,100 @@
+//! Finds out whether a deleted topic can return with all its records. Rules: H-10.
+
+use std::collections::HashSet;
+use std::time::Duration;
+
+use strandline_config::{BrokerConfig, TopicConfig, TopicKind};
+use strandline_hosting::history::tails::exported_config;
+use strandline_metadata::KeptTopicRecord;
+use strandline_node::call::Refusal;
+use strandline_types::BrokerId;
+
+use crate::broker::Broker;
+use crate::cluster::calls::{LONG_TIMEOUT, TIMEOUT};
+use crate::export::tails::unfinished;
+use crate::history::calls::{DemandCut, KeptLogs};
+use crate::history::listing;
+
+/// A cut fails while another partition elects a leader.
+const ATTEMPTS: u32 = 8;
+const RETRY_DELAY: Duration = Duration::from_secs(1);
+
+/// Returns why no broker exports the last records of a deleted topic.
+pub(crate) fn unexported(kept: &KeptTopicRecord, config: &BrokerConfig) -> Option<&'static str> {
+    let overrides = kept.configs.iter().cloned().collect();
+    let topic = TopicConfig::resolve_stored(&overrides, config, TopicKind::User).0;
+    if kept.source.is_some() || kept.window.is_purging || exported_config(kept, config).is_some() {
+        None
+    } else if !topic.remote_storage_enable && !topic.cleanup_policy.compact {
+        Some("it was neither tiered nor compacted")
+    } else if kept.holders.is_empty() {
+        Some("it was deleted below feature level 3")
+    } else {
+        Some(
+            "remote.log.copy.disable or the settings of the recovery catalogue have kept them out of the bucket",
+        )
+    }
+}
+
+/// Gets the topic's last records into a cut. Fails while a broker may have some that the bucket lacks.
+pub(crate) async fn export_last_records(
+    broker: &Broker,
+    kept: &KeptTopicRecord,
+) -> Result<(), Refusal> {
+    if exported_config(kept, &broker.config.get()).is_none() {
+        return Ok(());
+    }
+    let mut failure = None;
+    for attempt in 0..=ATTEMPTS {
+        let cut = listing::newest_cut(broker).await?;
+        let open: Vec<_> = unfinished(kept, &cut).collect();
+        if open.is_empty() {
+            return Ok(());
+        }
+        // Before the first cut, a holder may not have applied the deletion yet.
+        if attempt > 0 && failure.is_none() || attempt == ATTEMPTS {
+            return match first_holder(broker, kept, open.iter().map(|it| (it.0, it.2))).await {
+                Some((index, id)) => Err(Refusal::Invalid(format!(
+                    "the bucket lacks the last records of {}-{index}, which broker {id} may have{}. Try again when the broker and the bucket work, or add --accept-loss",
+                    kept.name,
+                    failure.map(|why| format!(" ({why})")).unwrap_or_default(),
+                ))),
+                None => Ok(()),
+            };
+        }
+        failure = broker.ask_exporter(DemandCut, LONG_TIMEOUT).await.err();
+        if failure.is_some() {
+            broker.clock.sleep(RETRY_DELAY).await;
+        }
+    }
+    Ok(())
+}
+
+/// Returns a partition whose log a registered broker has, or may have.
+async fn first_holder<'a>(
+    broker: &Broker,
+    kept: &KeptTopicRecord,
+    open: impl Iterator<Item = (i32, &'a [BrokerId])>,
+) -> Option<(i32, BrokerId)> {
+    let open: Vec<_> = open
+        .flat_map(|(index, holders)| holders.iter().map(move |id| (index, *id)))
+        .collect();
+    let (image, peers) = (broker.metadata.image(), broker.peers());
+    for id in open.iter().map(|it| it.1).collect::<HashSet<_>>() {
+        let logs = match image.cluster().broker(id) {
+            None => continue,
+            Some(it) if it.fenced => None,
+            Some(_) => broker
+                .ask(&peers, id, KeptLogs(kept.topic_id), TIMEOUT)
+                .await
+                .ok(),
+        };
+        let may_have = |it: &&(i32, BrokerId)| {
+            it.1 == id && logs.as_ref().is_none_or(|logs| logs.contains(&it.0))
+        };
+        if let Some(found) = open.iter().find(may_have) {
+            return Some(*found);
+        }
+    }
+    None
+}

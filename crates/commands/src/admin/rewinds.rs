@@ -1,0 +1,112 @@
+//! Says what did not return when partitions continued from an earlier end.
+
+use std::collections::BTreeMap;
+
+use strandline_client::Router;
+use strandline_node::call::commands::ListRewinds;
+use strandline_node::history_messages::{Rewinds, Rewound};
+
+use crate::admin::requests::ask;
+use crate::progress::{count, time};
+
+/// The number of partitions that the text names for each reason.
+const MAX_NAMES: usize = 10;
+
+/// Returns the rewinds after the one with this stamp. An older broker has none.
+pub(super) async fn after(router: &Router, stamp: i64) -> Rewinds {
+    let mut rewinds = ask(router, ListRewinds(stamp)).await.unwrap_or_default();
+    // The many partitions of the internal topics must not hide the others.
+    rewinds
+        .partitions
+        .sort_by_key(|it| (it.topic.starts_with("__"), it.topic.clone(), it.partition));
+    rewinds
+}
+
+/// Returns a line for each text, with the partitions that have it.
+pub(super) fn grouped(texts: impl Iterator<Item = (String, String)>) -> Vec<String> {
+    let mut names = BTreeMap::<_, Vec<_>>::new();
+    for (partition, text) in texts {
+        names.entry(text).or_default().push(partition);
+    }
+    let line = |(text, names): (String, Vec<String>)| match names.split_at_checked(MAX_NAMES) {
+        Some((first, [_, ..])) => format!(
+            "{} and {} more: {text}",
+            first.join(", "),
+            names.len() - MAX_NAMES
+        ),
+        _ => format!("{}: {text}", names.join(", ")),
+    };
+    names.into_iter().map(line).collect()
+}
+
+fn lines(all: &[Rewound], texts: impl Fn(&Rewound) -> Vec<String>) -> String {
+    let named = all.iter().flat_map(|it| {
+        let name = format!("{}-{}", it.topic, it.partition);
+        texts(it).into_iter().map(move |text| (name.clone(), text))
+    });
+    grouped(named)
+        .iter()
+        .flat_map(|line| ["\n  ", line])
+        .collect()
+}
+
+/// Returns an indented line for each kind of lost records.
+pub(super) fn losses(all: &[Rewound]) -> String {
+    lines(
+        all,
+        |Rewound {
+             report, end_offset, ..
+         }| match report.recovery_point_ms {
+            _ if report.is_whole => Vec::new(),
+            ms @ 1.. => vec![format!(
+                "the bucket lacks what was written after {}",
+                time(ms)
+            )],
+            _ if report.known_end > *end_offset => vec![format!(
+                "the offsets {end_offset} to {} did not return, nor any later ones",
+                report.known_end - 1
+            )],
+            _ => vec![
+                "no cut has its records, so only those in tiered segments or on a disk returned"
+                    .to_owned(),
+            ],
+        },
+    )
+}
+
+/// Returns an indented line for each group and transaction that was affected.
+pub(super) fn effects(all: &[Rewound]) -> String {
+    lines(
+        all,
+        |Rewound {
+             report, end_offset, ..
+         }| {
+            let lowered = report.lowered.iter().map(|(group, from)| {
+                format!("group {group:?} is set back from offset {from} to {end_offset}")
+            });
+            let fenced = report
+                .fenced
+                .iter()
+                .map(|id| format!("the open transaction of {id:?} is aborted"));
+            let torn = report
+                .torn
+                .iter()
+                .map(|id| format!("committed transactions of {id:?} may lack records"));
+            let unknown = report.unknown.iter().map(|at| {
+                format!("the transaction at offset {at} is aborted, because its outcome is lost")
+            });
+            let more = (report.unlisted > 0).then(|| {
+                format!(
+                    "the metadata omits {}",
+                    count(report.unlisted.into(), "more such line")
+                )
+            });
+            lowered
+                .chain(fenced)
+                .chain(torn)
+                .chain(unknown)
+                .chain(more)
+                .collect()
+        },
+    )
+}

@@ -1,0 +1,126 @@
+//! Exports the last records of a deleted topic from a kept log.
+
+use std::sync::Arc;
+
+use strandline_config::TopicConfig;
+use strandline_log::{Log, OpenKeptLog};
+use strandline_metadata::KeptTopicRecord;
+use strandline_recovery::export::{Export, Facts, Refusal, Step};
+use strandline_recovery::{Content, Packer, RecoveryError, Resume, Update};
+use strandline_tiering::{Leadership, RemotePartitionId};
+use strandline_types::{LeaderEpoch, Offset, TopicId, TopicPartition};
+
+use crate::disks::log_settings::log_config;
+use crate::export::error::ExportError;
+use crate::export::source::read_log;
+use crate::history::tails::{dir_of, exported_config};
+use crate::host::Host;
+
+fn end_of(log: &Log) -> (LeaderEpoch, Offset) {
+    let end = log.log_end_offset();
+    (log.leader_epochs().latest_before(end).unwrap_or(-1), end)
+}
+
+/// Opens the longest kept log of a partition.
+async fn open(
+    host: &Host,
+    (id, index): (TopicId, i32),
+) -> Result<Option<(OpenKeptLog, Arc<KeptTopicRecord>, TopicConfig)>, ExportError> {
+    let (logs, dirs) = (
+        host.replicas.tails.of((id, index)),
+        Arc::clone(&host.log_dirs),
+    );
+    let kept = host.controller.image().undo().topic(id).cloned();
+    let Some((topic, kept)) =
+        kept.and_then(|it| Some((exported_config(&it, &host.config.get())?, it)))
+    else {
+        return Ok(None);
+    };
+    let (partition, config) = (
+        TopicPartition::new(kept.name.clone(), index),
+        log_config(&topic, i64::MAX),
+    );
+    let open = move || {
+        let opened = logs.iter().filter_map(|it| {
+            Some(dir_of(&dirs, it)?.open_kept(it, partition.clone(), config.clone()))
+        });
+        let all = opened.collect::<Result<Vec<_>, _>>();
+        all.map(|all| all.into_iter().max_by_key(|it| end_of(&it.0)))
+    };
+    let log = host
+        .io
+        .run(open)
+        .await
+        .map_err(|_| RecoveryError::Cancelled)??;
+    Ok(log.map(|log| (log, kept, topic)))
+}
+
+/// Returns the last epoch and the end of a deleted partition's log, or `None` if this broker has none.
+pub async fn tail_end(
+    host: &Host,
+    partition: (TopicId, i32),
+) -> Result<Option<(LeaderEpoch, Offset)>, ExportError> {
+    let _in_use = host.replicas.tails.in_use.lock().await;
+    Ok(open(host, partition).await?.map(|it| end_of(&it.0.0)))
+}
+
+/// Adds to `packer` all records of a deleted partition that the bucket lacks.
+pub async fn export_tail(
+    host: &Host,
+    (topic_id, partition): (TopicId, i32),
+    resume: &Resume,
+    packer: &mut Packer,
+) -> Result<Update, ExportError> {
+    let _in_use = host.replicas.tails.in_use.lock().await;
+    let gone = Refusal::Skipped("its log is gone");
+    let ((open, kept, topic), tier) = open(host, (topic_id, partition))
+        .await?
+        .zip(host.replicas.tier())
+        .ok_or(gone)?;
+    let (log, id) = (
+        &open.0,
+        RemotePartitionId {
+            topic_id,
+            topic: kept.name.to_string(),
+            partition,
+        },
+    );
+    let is_local = !log.depends_on_bucket()
+        && (!topic.remote_storage_enable || resume.content == Content::Compacted);
+    let (content, tiered_end) = match topic.cleanup_policy.compact && is_local {
+        true => (Content::Compacted, 0),
+        false => (
+            Content::Untiered,
+            tier.open_partition(id, Leadership::default())
+                .await?
+                .view()
+                .end_offset()
+                .unwrap_or(0),
+        ),
+    };
+    let facts = Facts {
+        log_start: log.stored_start_offset(),
+        local_start: log.local_log_start_offset(),
+        active_base: log.active_base_offset(),
+        tiered_end,
+        resumed_epoch: log.epoch_for_offset(resume.offsets.end.saturating_sub(1)),
+        log_bytes: log.size_in_bytes(),
+        waited_ms: host.clock.now_ms().saturating_sub(resume.since_ms),
+        delete_retention_ms: topic.delete_retention_ms,
+        ..Facts::default()
+    };
+    // No leader can truncate this log any more, so its records above the high watermark count too.
+    let offsets = facts.log_start..log.log_end_offset().max(facts.log_start);
+    let mut export = Export::new((content, offsets, tiered_end), resume, &facts)?;
+    loop {
+        let range = match export.next(&facts)? {
+            Step::Done(update) => return Ok(update),
+            Step::Read(range) | Step::Probe(range) => range,
+        };
+        let log = Arc::clone(log);
+        let read = host.io.run(move || read_log(&log, range)).await;
+        let (batches, offsets, epoch) = read.map_err(|_| RecoveryError::Cancelled)??;
+        export.read(&offsets, epoch, &facts)?;
+        export.push(packer.add(batches, offsets).await?);
+    }
+}

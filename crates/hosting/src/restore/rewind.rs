@@ -1,0 +1,233 @@
+//! Settles all that points beyond the end of a restored log, before the partition serves. Rules: H-10.
+//!
+//! 1. The metadata records the rewind. From then on, every coordinator lowers offsets and fences producers.
+//! 2. The log's open transactions get the outcomes that their coordinators report.
+//! 3. The metadata records what did not return.
+//!
+//! **Crash safety**: until the last step, the next leader repeats all of them.
+
+use std::sync::Arc;
+
+use strandline_log::{Log, LogError};
+use strandline_metadata::{Image, RewindRecord, RewindReport};
+use strandline_records::EndTransactionMarker;
+use strandline_types::{OpenTransaction, Outcome};
+
+use crate::host::Host;
+use crate::replica_manager::Queued;
+use crate::restore::coordinators::{Answer, Coordinators, Question};
+use crate::restore::cut_log::on_disk;
+use crate::restore::error::RestoreError;
+use crate::restore::open_transactions::open_transactions;
+
+/// A topic that allows unclean elections waits this long for an absent transaction coordinator.
+const UNCLEAN_WAIT_MS: i64 = 30_000;
+
+/// A log that has all that the bucket can add.
+#[derive(Debug)]
+pub(super) struct Compared {
+    pub(super) queued: Queued,
+    pub(super) log: Arc<Log>,
+    /// What the cut knows of the loss.
+    pub(super) report: RewindReport,
+}
+
+impl Compared {
+    fn record(&self, report: Option<RewindReport>) -> RewindRecord {
+        RewindRecord {
+            topic_id: self.queued.topic_id,
+            partition: self.queued.id.partition,
+            leader_epoch: self.queued.image.leader_epoch,
+            end_offset: self.log.log_end_offset(),
+            stamp: 0,
+            report,
+        }
+    }
+
+    /// Returns the outcome that the metadata has kept while the topic was deleted.
+    fn kept_outcome(&self, image: &Image, open: &OpenTransaction) -> Option<Outcome> {
+        let kept = image.past().outcome(
+            self.queued.topic_id,
+            self.queued.id.partition,
+            open.producer_id,
+        );
+        // A log that lacks its end may have an earlier transaction open.
+        let kept = kept.filter(|it| {
+            self.report.is_whole
+                && (0..=1).contains(&(i32::from(it.producer_epoch) - i32::from(open.epoch)))
+        })?;
+        Some(if kept.is_commit {
+            Outcome::Committed
+        } else {
+            Outcome::Aborted
+        })
+    }
+}
+
+/// Rewinds these partitions together. Returns a result for each.
+pub(super) async fn rewind(
+    host: &Host,
+    coordinators: &dyn Coordinators,
+    all: &[Compared],
+) -> Vec<Result<(), RestoreError>> {
+    let failed = |why: String| {
+        all.iter()
+            .map(|_| Err(RestoreError::Unsettled(why.clone())))
+            .collect()
+    };
+    if let Err(error) = host
+        .controller
+        .rewind(all.iter().map(|it| it.record(None)).collect())
+        .await
+    {
+        return failed(format!(
+            "the controller has not recorded its rewind: {error}"
+        ));
+    }
+    let mut questions = Vec::new();
+    for it in all {
+        match question(host, it).await {
+            Ok(question) => questions.push(question),
+            Err(error) => return failed(error.to_string()),
+        }
+    }
+    let answers = coordinators.settle(questions.clone()).await;
+    let (mut results, mut reports) = (Vec::new(), Vec::new());
+    for ((it, question), answer) in all.iter().zip(questions).zip(answers) {
+        let report = end_transactions(host, it, &question.open, answer).await;
+        results.push(report.map(|report| reports.push(it.record(Some(report)))));
+    }
+    match host.controller.rewind(reports).await {
+        Ok(()) => results,
+        Err(error) => failed(format!(
+            "the controller has not recorded its rewind: {error}"
+        )),
+    }
+}
+
+async fn question(host: &Host, it: &Compared) -> Result<Question, RestoreError> {
+    let (log, point_ms) = (Arc::clone(&it.log), it.report.recovery_point_ms);
+    let read = move || {
+        // Without a cut, the last record tells best when the log fell out of sync.
+        let newest = (point_ms == 0)
+            .then(|| log.max_timestamp_record().ok()?)
+            .flatten();
+        (
+            open_transactions(&log, point_ms),
+            newest.map_or(point_ms, |it| it.timestamp),
+        )
+    };
+    let (open, lost_since_ms) = host.io.run(read).await?;
+    Ok(Question {
+        partition: (it.queued.topic_id, it.queued.id.partition),
+        lost_since_ms: (!it.report.is_whole).then_some(lost_since_ms),
+        open,
+        is_serving: false,
+    })
+}
+
+async fn end_transactions(
+    host: &Host,
+    it: &Compared,
+    open: &[OpenTransaction],
+    answer: Answer,
+) -> Result<RewindReport, RestoreError> {
+    let (queued, image) = (&it.queued, host.controller.image());
+    let stamp = image
+        .past()
+        .last_rewind(queued.topic_id, queued.id.partition)
+        .map_or(0, |it| it.stamp);
+    let may_guess = host.replicas.neighbours().doubts.accepts_loss()
+        || queued.settings.topic.unclean_leader_election_enable
+            && host.clock.now_ms() - stamp > UNCLEAN_WAIT_MS;
+    let (mut ends, mut unknown) = (Vec::new(), Vec::new());
+    for open in open {
+        let outcome = it
+            .kept_outcome(&image, open)
+            .or_else(|| answer.outcome(open));
+        if outcome.is_none() && !may_guess {
+            super::cut_log::doubt(host, queued).await?;
+            return Err(RestoreError::Unsettled(format!(
+                "it waits for the coordinator of the transaction at offset {}: bring all partitions of __transaction_state online, or abort the transaction with 'strandline restore --accept-loss'",
+                open.first_offset
+            )));
+        }
+        if !matches!(outcome, Some(Outcome::Committed | Outcome::Aborted)) {
+            unknown.push(open.first_offset);
+        }
+        ends.push((*open, outcome == Some(Outcome::Committed)));
+    }
+    if !ends.is_empty() {
+        append_markers(host, it, ends).await?;
+    }
+    let Answer {
+        lowered,
+        fenced,
+        torn,
+        ..
+    } = answer;
+    let mut report = RewindReport {
+        lowered,
+        fenced,
+        torn,
+        unknown,
+        ..it.report.clone()
+    };
+    report.shorten();
+    let RewindReport {
+        lowered,
+        fenced,
+        torn,
+        unknown,
+        ..
+    } = &report;
+    if lowered.len() + fenced.len() + torn.len() + unknown.len() > 0 {
+        tracing::warn!(
+            partition = %queued.id, end = it.log.log_end_offset(), lowered_groups = ?lowered, aborted = ?fenced,
+            may_lack_records = ?torn, aborted_without_outcome = ?unknown,
+            "the partition continues from an earlier end: its groups and transactions are settled"
+        );
+    }
+    Ok(report)
+}
+
+/// Ends transactions, each with `true` for a commit, and flushes the log.
+async fn append_markers(
+    host: &Host,
+    it: &Compared,
+    ends: Vec<(OpenTransaction, bool)>,
+) -> Result<(), RestoreError> {
+    let log = Arc::clone(&it.log);
+    on_disk(host, &it.queued, move |host, queued| {
+        let (producers, epoch, now_ms) = (
+            log.producers(),
+            queued.image.leader_epoch,
+            host.clock.now_ms(),
+        );
+        log.begin_leadership(epoch)?;
+        for (open, committed) in ends {
+            // The coordinator may repeat the marker, with its own epochs.
+            let coordinator_epoch = producers
+                .get(&open.producer_id)
+                .map_or(0, |it| it.coordinator_epoch.max(0));
+            let marker = EndTransactionMarker {
+                committed,
+                coordinator_epoch,
+            };
+            let batch = marker.to_batch(open.producer_id, open.epoch, now_ms);
+            log.append_as_leader(
+                batch.map_err(strandline_log::AppendError::from)?,
+                epoch,
+                now_ms,
+            )?;
+        }
+        Ok(())
+    })
+    .await?;
+    let log = Arc::clone(&it.log);
+    host.io.run(move || log.flush_appended()).await??;
+    match it.log.written_end_offset() < it.log.log_end_offset() {
+        true => Err(LogError::DiskFull(it.log.log_dir()).into()),
+        false => Ok(()),
+    }
+}

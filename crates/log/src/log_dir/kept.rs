@@ -1,0 +1,142 @@
+//! Keeps the logs of deleted topics until the bucket has their last records.
+//!
+//! **Crash safety**: one rename keeps a log. The folder's name, `<topic>-<n>.<uuid>-<offsets>-kept`, has
+//! all that the checkpoints had, because a new topic may take the log's place in them.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
+
+use strandline_types::{Offset, TopicId, TopicPartition};
+
+use super::LogDir;
+use crate::config::LogConfig;
+use crate::error::LogError;
+use crate::janitor::Task;
+use crate::loader::{self, LoadRequest};
+use crate::log::Log;
+use crate::stop_summary::StopSummary;
+use crate::{partition_metadata, sys};
+
+pub(super) const KEPT: &str = "-kept";
+
+/// The folder of a log that [`Log::keep`] has renamed.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct KeptLog {
+    /// The deleted topic.
+    pub topic_id: TopicId,
+    /// Index of the partition.
+    pub index: i32,
+    log_start: Offset,
+    recovery_point: Offset,
+    folder: PathBuf,
+}
+
+/// A kept log that is open for reads.
+#[derive(Debug)]
+pub struct OpenKeptLog(pub Arc<Log>);
+
+impl Drop for OpenKeptLog {
+    fn drop(&mut self) {
+        self.0.evict_files(|_| true);
+    }
+}
+
+impl KeptLog {
+    fn parse(folder: &Path) -> Option<Self> {
+        let name = folder.file_name()?.to_str()?.strip_suffix(KEPT)?;
+        let mut numbers = name.rsplit_once('-')?.1.split('.');
+        Some(Self {
+            index: numbers.next()?.parse().ok()?,
+            log_start: numbers.next()?.parse().ok()?,
+            recovery_point: numbers.next()?.parse().ok()?,
+            topic_id: partition_metadata::read(folder).ok()??,
+            folder: folder.to_owned(),
+        })
+    }
+}
+
+impl Log {
+    /// Like [`Log::delete`], but the records stay available through [`LogDir::open_kept`].
+    pub fn keep(&self) -> Result<KeptLog, LogError> {
+        // On a full disk, the records that remain in the queue were never acknowledged.
+        self.wait_until_written()?;
+        let (index, log_start, recovery_point) = (
+            self.partition().partition,
+            self.stored_start_offset(),
+            self.recovery_point(),
+        );
+        let (folder, _) =
+            self.stop_and_rename(&format!("{index}.{log_start}.{recovery_point}{KEPT}"))?;
+        Ok(KeptLog {
+            topic_id: self.topic_id(),
+            index,
+            log_start,
+            recovery_point,
+            folder,
+        })
+    }
+}
+
+impl LogDir {
+    /// Lists the kept logs. Blocks.
+    pub fn kept_logs(&self) -> Result<Vec<KeptLog>, LogError> {
+        let entries =
+            std::fs::read_dir(self.path()).map_err(|e| LogError::io("list", self.path(), e))?;
+        Ok(entries
+            .flatten()
+            .filter_map(|it| KeptLog::parse(&it.path()))
+            .collect())
+    }
+
+    /// Returns `true` if the kept log is in this directory.
+    pub fn has_kept(&self, kept: &KeptLog) -> bool {
+        kept.folder.parent() == Some(self.path())
+    }
+
+    /// Recovers and opens a kept log. The caller must not open it twice at once. Blocks.
+    pub fn open_kept(
+        &self,
+        kept: &KeptLog,
+        partition: TopicPartition,
+        config: LogConfig,
+    ) -> Result<OpenKeptLog, LogError> {
+        let parts = loader::load(LoadRequest {
+            partition,
+            topic_id: kept.topic_id,
+            folder: kept.folder.as_path().into(),
+            config,
+            is_clean: false,
+            power_was_lost: true,
+            may_truncate: true,
+            stop_summary: &StopSummary::default(),
+            recovery_point: kept.recovery_point,
+            is_recovery_point_known: true,
+            log_start: Some(kept.log_start),
+            high_watermark: None,
+            cleaned_to: None,
+            recovered: &AtomicUsize::new(0),
+        })?;
+        Ok(OpenKeptLog(Log::assemble(parts, &self.shared)))
+    }
+
+    /// Removes a kept log, or with `is_unique` turns it into a stray. Blocks.
+    pub fn release_kept(&self, kept: &KeptLog, is_unique: bool) -> Result<(), LogError> {
+        let name = kept
+            .folder
+            .file_name()
+            .unwrap_or_default()
+            .to_string_lossy();
+        // The offsets make room for the longer mark.
+        let stem = name.rsplitn(3, '-').last().unwrap_or_default();
+        let target = self.path().join(format!(
+            "{stem}-{}",
+            if is_unique { "stray" } else { "delete" }
+        ));
+        sys::rename(&kept.folder, &target).map_err(|e| LogError::io("rename", &kept.folder, e))?;
+        if !is_unique {
+            self.shared.janitor.add(Task::RemoveFolder(target), 0);
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,33 @@
+//! The offsets that a share group has skipped while an undo window hid them. Rules: H-13.
+
+use std::ops::Range;
+
+use strandline_types::Offset;
+
+/// Beyond this, the two oldest ranges become one. The records between them would be delivered again.
+const MAX_RANGES: usize = 256;
+
+/// Adds the ranges `open`, and forgets what is below `hidden`. Removes and returns what is above it.
+pub(crate) fn update(
+    skipped: &mut Vec<Range<Offset>>,
+    open: Vec<Range<Offset>>,
+    hidden: &Range<Offset>,
+) -> Vec<Range<Offset>> {
+    for range in open.into_iter().filter(|it| !it.is_empty()) {
+        match skipped.last_mut() {
+            Some(last) if last.end >= range.start => last.end = range.end,
+            _ => skipped.push(range),
+        }
+    }
+    let back = skipped.iter().map(|it| it.start.max(hidden.end)..it.end);
+    let back = back.filter(|it| !it.is_empty()).collect();
+    skipped.retain_mut(|it| {
+        *it = it.start.max(hidden.start)..it.end.min(hidden.end);
+        it.start < it.end
+    });
+    if let Some(excess @ 1..) = skipped.len().checked_sub(MAX_RANGES) {
+        skipped[excess].start = skipped[0].start;
+        skipped.drain(..excess);
+    }
+    back
+}

@@ -1,0 +1,270 @@
+//! Finds the outcomes of past transactions in the records of a shard. This module does no I/O. Rules: H-10.
+
+use std::collections::{BTreeSet, HashMap};
+
+use strandline_types::{OpenTransaction, Outcome, ProducerEpoch, ProducerId, TopicPartition};
+
+use crate::state::TransactionState;
+use crate::transaction::Transaction;
+
+/// A decided transaction.
+#[derive(Debug)]
+struct Decided {
+    epoch: ProducerEpoch,
+    has_own_epoch: bool,
+    is_commit: bool,
+    start_ms: i64,
+    decided_ms: i64,
+    ended_ms: i64,
+    /// `false` if compaction has left only its last record, which names no partitions.
+    has_partitions: bool,
+    /// Its partitions among the wanted ones.
+    partitions: Vec<TopicPartition>,
+}
+
+/// The decided transactions of some partitions.
+#[derive(Debug, Default)]
+pub struct History {
+    wanted: BTreeSet<TopicPartition>,
+    /// Each producer's transactional id, whether its last record is a decision, and its transactions.
+    producers: HashMap<ProducerId, (String, bool, Vec<Decided>)>,
+    /// No record is missing from this time on.
+    whole_since_ms: i64,
+}
+
+impl History {
+    /// Creates an empty history of these partitions.
+    pub fn of(wanted: BTreeSet<TopicPartition>) -> Self {
+        Self {
+            wanted,
+            ..Self::default()
+        }
+    }
+
+    /// Notes that compaction has removed records from before this time.
+    pub fn note_gap(&mut self, before_ms: i64) {
+        self.whole_since_ms = self.whole_since_ms.max(before_ms);
+    }
+
+    /// Adds the next record.
+    pub fn feed(&mut self, id: &str, it: &Transaction) {
+        let new = || (id.to_owned(), false, Vec::new());
+        let (_, is_prepared, all) = self.producers.entry(it.producer.id).or_insert_with(new);
+        let was_prepared = std::mem::replace(is_prepared, it.state.is_prepared());
+        let is_complete = it.state.is_complete();
+        if is_complete && was_prepared {
+            let last = all.last_mut().filter(|last| last.ended_ms == i64::MAX);
+            last.into_iter()
+                .for_each(|last| last.ended_ms = it.last_update_ms);
+            return;
+        }
+        let partitions: Vec<_> = it.partitions.intersection(&self.wanted).cloned().collect();
+        if is_complete || it.state.is_prepared() && !partitions.is_empty() {
+            all.push(Decided {
+                epoch: it.producer.epoch,
+                has_own_epoch: it.client_version.bumps_epoch(),
+                is_commit: matches!(
+                    it.state,
+                    TransactionState::PrepareCommit | TransactionState::CompleteCommit
+                ),
+                start_ms: it.start_ms,
+                decided_ms: it.last_update_ms,
+                ended_ms: if is_complete {
+                    it.last_update_ms
+                } else {
+                    i64::MAX
+                },
+                has_partitions: !is_complete,
+                partitions,
+            });
+        }
+    }
+
+    /// Returns the transactional ids that have committed on a partition since this time.
+    pub fn committed_since<'a>(
+        &'a self,
+        names: &'a [TopicPartition],
+        since_ms: i64,
+    ) -> impl Iterator<Item = &'a str> {
+        let is_listed =
+            move |it: &Decided| it.is_commit && it.decided_ms >= since_ms && it.includes(names);
+        let listed = self
+            .producers
+            .values()
+            .filter(move |it| it.2.iter().any(is_listed));
+        listed.map(|it| it.0.as_str())
+    }
+
+    /// Returns the outcome of a transaction that is open in a partition, which has had these names.
+    /// Returns `None` if the producer is not in the history.
+    pub fn outcome(&self, names: &[TopicPartition], open: &OpenTransaction) -> Option<Outcome> {
+        let ended_ms = open.unfinished_ms.max(open.later_marker_ms.unwrap_or(0));
+        let all = self.producers.get(&open.producer_id)?.2.iter();
+        let candidates = all.filter(|it| {
+            // Fencing raises the epoch too.
+            let is_raised = it.epoch.checked_sub(1) == Some(open.epoch);
+            let has_epoch = match it.has_own_epoch {
+                true => is_raised,
+                false => it.epoch == open.epoch || is_raised && !it.is_commit,
+            };
+            has_epoch
+                && (it.has_own_epoch
+                    || it.ended_ms >= ended_ms && Some(it.decided_ms) > open.previous_marker_ms)
+                && (!it.has_partitions || it.includes(names))
+        });
+        let found = self.choose(&candidates.collect::<Vec<_>>(), open);
+        Some(found.map_or(Outcome::Forgotten, |it| {
+            if it.is_commit {
+                Outcome::Committed
+            } else {
+                Outcome::Aborted
+            }
+        }))
+    }
+
+    /// Chooses among transactions that may be the open one, oldest first.
+    fn choose<'a>(
+        &self,
+        candidates: &[&'a Decided],
+        open: &OpenTransaction,
+    ) -> Option<&'a Decided> {
+        let first = *candidates.first()?;
+        let marker_ms = open.previous_marker_ms.max(open.later_marker_ms);
+        let known_ms = marker_ms.unwrap_or(0).max(open.unfinished_ms);
+        // Otherwise the right one may be gone.
+        let is_whole = self.whole_since_ms <= known_ms || first.start_ms <= known_ms;
+        let agree = candidates.iter().all(|it| it.is_commit == first.is_commit);
+        if first.has_own_epoch || is_whole && (marker_ms.is_some() || agree) {
+            return Some(first);
+        }
+        // The client's timestamp counts only if it looks like the time of the write.
+        let written = candidates
+            .iter()
+            .find(|it| it.decided_ms >= open.written_ms)?;
+        (is_whole && written.start_ms.saturating_sub(open.written_ms) <= 1_000).then_some(written)
+    }
+}
+
+impl Decided {
+    fn includes(&self, names: &[TopicPartition]) -> bool {
+        self.partitions.iter().any(|it| names.contains(it))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use strandline_types::TopicName;
+
+    use super::*;
+    use crate::transaction::TransactionVersion;
+
+    fn partition() -> TopicPartition {
+        TopicPartition::new(TopicName::new("t").unwrap(), 0)
+    }
+
+    /// Transaction n starts at 100 n + 10, is decided 50 ms later, and ends 10 ms after that.
+    fn history(commits: &[bool], version: TransactionVersion) -> History {
+        let mut history = History::of([partition()].into());
+        for (n, is_commit) in (0..).zip(commits) {
+            let mut it = Transaction::unused(7, 1_000, 100 * i64::from(n) + 60);
+            it.producer.epoch = if version.bumps_epoch() { n + 1 } else { 0 };
+            (it.start_ms, it.client_version) = (it.last_update_ms - 50, version);
+            it.partitions.insert(partition());
+            it.state = if *is_commit {
+                TransactionState::PrepareCommit
+            } else {
+                TransactionState::PrepareAbort
+            };
+            history.feed("app", &it);
+            history.feed("app", &crate::decide::complete(&it, it.last_update_ms + 10));
+        }
+        history
+    }
+
+    #[test]
+    fn an_outcome_needs_evidence_that_singles_out_the_transaction() {
+        use Outcome::{Aborted, Committed, Forgotten};
+        let mut mixed = history(&[true, false, true], TransactionVersion::V0);
+        let open = OpenTransaction {
+            producer_id: 7,
+            written_ms: -5_000,
+            ..OpenTransaction::default()
+        };
+        let of = |history: &History, open| history.outcome(&[partition()], &open);
+        assert_eq!(of(&mixed, open), Some(Forgotten));
+        assert_eq!(
+            of(
+                &mixed,
+                OpenTransaction {
+                    previous_marker_ms: Some(65),
+                    ..open
+                }
+            ),
+            Some(Aborted)
+        );
+        assert_eq!(
+            of(
+                &mixed,
+                OpenTransaction {
+                    later_marker_ms: Some(165),
+                    ..open
+                }
+            ),
+            Some(Aborted)
+        );
+        assert_eq!(
+            of(
+                &mixed,
+                OpenTransaction {
+                    written_ms: 105,
+                    ..open
+                }
+            ),
+            Some(Aborted)
+        );
+        assert_eq!(
+            of(
+                &mixed,
+                OpenTransaction {
+                    unfinished_ms: 171,
+                    ..open
+                }
+            ),
+            Some(Committed)
+        );
+        assert_eq!(
+            of(
+                &mixed,
+                OpenTransaction {
+                    producer_id: 8,
+                    ..open
+                }
+            ),
+            None
+        );
+        let own_epochs = history(&[true, false, true], TransactionVersion::V2);
+        assert_eq!(
+            of(&own_epochs, OpenTransaction { epoch: 1, ..open }),
+            Some(Aborted)
+        );
+        assert_eq!(
+            mixed
+                .committed_since(&[partition()], 260)
+                .collect::<Vec<_>>(),
+            ["app"]
+        );
+        assert_eq!(mixed.committed_since(&[partition()], 261).count(), 0);
+        // Compaction may have removed a transaction that came after this marker.
+        mixed.note_gap(105);
+        assert_eq!(
+            of(
+                &mixed,
+                OpenTransaction {
+                    previous_marker_ms: Some(65),
+                    ..open
+                }
+            ),
+            Some(Forgotten)
+        );
+    }
+}

@@ -1,0 +1,56 @@
+//! Controller logic for partitions that continue from an earlier end. Rules: H-10.
+
+use serde::{Deserialize, Serialize};
+
+use crate::controller::{ConfigValidator, Decision};
+use crate::image::Image;
+use crate::record::{KeptOutcomeRecord, Record, RewindRecord};
+
+/// The leaders' rewinds. One without a report begins, and gets its stamp here.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct Rewind(pub(crate) Vec<RewindRecord>);
+
+/// The markers that deleted topics have missed.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct KeepOutcomes(pub(crate) Vec<KeptOutcomeRecord>);
+
+/// Records the rewinds of current leaders. A repeated request changes nothing.
+pub(crate) fn rewind(
+    image: &Image,
+    request: &Rewind,
+    validator: &dyn ConfigValidator,
+) -> Decision<()> {
+    let next_stamp = validator.now_ms().max(image.past().last_stamp() + 1);
+    let records = request.0.iter().filter_map(|wanted| {
+        let (id, index) = (wanted.topic_id, wanted.partition);
+        let partition = image.topics().by_id(id)?.partition(index)?;
+        let last = image.past().last_rewind(id, index);
+        let begun = last.filter(|it| it.leader_epoch == wanted.leader_epoch);
+        let record = match begun {
+            // The markers of an earlier attempt may have extended the log.
+            Some(begun) if begun.end_offset <= wanted.end_offset => RewindRecord {
+                report: wanted.report.clone().or_else(|| begun.report.clone()),
+                ..begun.clone()
+            },
+            _ => RewindRecord {
+                stamp: next_stamp,
+                ..wanted.clone()
+            },
+        };
+        let is_news = partition.leader_epoch == wanted.leader_epoch && last != Some(&record);
+        is_news.then(|| Record::Rewind(record.into()))
+    });
+    Ok((records.collect(), ()))
+}
+
+/// Keeps each producer's first outcome. Only that one can belong to a transaction that is open in the kept log.
+pub(crate) fn keep_outcomes(image: &Image, request: &KeepOutcomes) -> Decision<()> {
+    let is_news = |it: &&KeptOutcomeRecord| {
+        let known = image
+            .past()
+            .outcome(it.topic_id, it.partition, it.producer_id);
+        image.undo().topic(it.topic_id).is_some() && known.is_none()
+    };
+    let news = request.0.iter().filter(is_news);
+    Ok((news.map(|it| Record::KeptOutcome(*it)).collect(), ()))
+}
