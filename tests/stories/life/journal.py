@@ -9,7 +9,7 @@ from life.mix import DAY
 from life.oracle.facts import Finding
 
 # The ledger stays true after these, so the history continues.
-SURVIVABLE = {"lost_tail", "too_many_locks", "undelete_refused", "local_unreadable", "command_hangs"}
+SURVIVABLE = {"lost_tail", "too_many_locks", "local_unreadable", "command_hangs"}
 LASTING = re.compile("differing_file|flip_in_file:(?!only_copy|refused)")
 
 

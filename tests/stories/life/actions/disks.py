@@ -44,6 +44,20 @@ def emptied_disk(turn: Turn) -> None:
     replace(turn, [turn.node], turn.chance.choice(("", "log")))
 
 
+@action(MACHINES, needs="cluster")
+def gone_node(turn: Turn) -> None:
+    """The operator gives up a node, so its partitions continue elsewhere. An empty node later takes its id."""
+    turn.did(variant="only_copy" * (turn.stage.mix.replicas == 1), detail=turn.node.name)
+    turn.may_cut()
+    with turn.destroying(turn.only_on([turn.node]), reports=("replicas on brokers that are gone",)):
+        empty([turn.node], "log")
+    gone = f"--gone={turn.node.settings['node.id']}"
+    turn.waits.until("command_fails", lambda: not turn.operator.try_command("restore", gone, "--no-wait").returncode)
+    turn.hold()
+    spawn([turn.node])
+    restore(turn)
+
+
 @action(MACHINES, needs="three_replicas")
 def returning_disk(turn: Turn) -> None:
     """A node runs without its log disk for a while, and then gets it back."""

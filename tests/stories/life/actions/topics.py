@@ -10,7 +10,7 @@ from checks import require
 from life.actions.turn import MACHINES, TOPICS, Turn, action
 from life.clients.protocol import OUT_OF_RANGE
 from life.mix import BRIEF, COMPACT, EVENTS, HOUR, IMPORTED, ROWS
-from life.oracle.facts import NEVER, Finding, Topic
+from life.oracle.facts import NEVER, Topic
 from life.stage import rules_of
 from life.world.node import GUEST
 
@@ -60,14 +60,20 @@ def resume_tiering(turn: Turn) -> None:
 
 @action(TOPICS)
 def compact_in_bucket(turn: Turn) -> None:
+    """Turns compaction on, and then undoes that or lets it begin."""
     if topic := turn.topic(lambda it: it.is_uploading and not it.is_compacted and it.name != ROWS):
-        also_deletes = turn.chance.random() < 0.5
-        turn.did(topic)
-        topic.is_compacted = True
-        require(
-            alter(turn, topic, {"cleanup.policy": "compact,delete"} if also_deletes else {**COMPACT}), "the change is refused"
-        )
-        if not also_deletes:
+        also_deletes, is_undone = turn.chance.random() < 0.5, turn.chance.random() < 0.3
+        turn.did(topic, "undone" * is_undone)
+        topic.is_compacted = not is_undone
+        # `COMPACT` has other settings too, which an undo leaves as they are.
+        policy = "compact,delete" if also_deletes else "compact"
+        settings: dict[str, object] = {"cleanup.policy": policy} if also_deletes or is_undone else {**COMPACT}
+        require(alter(turn, topic, settings), "the change is refused")
+        if is_undone:
+            turn.hold()
+        for entry in undo_entries(turn, "lowered_retention"):
+            undelete(turn, entry, "--restore" if is_undone else "--purge")
+        if not also_deletes and not is_undone:
             turn.stage.await_whole()
             allow_expiry(turn, topic, topic.retention_s)
             topic.retention_s = NEVER
@@ -103,17 +109,14 @@ def undo_entries(turn: Turn, cause: str) -> list[Any]:
     return [entry for entry in turn.operator.query("undelete") if entry["cause"] == cause and not entry["is_purging"]]
 
 
-def undelete(turn: Turn, entry: Any, option: str) -> None:
+def undelete(turn: Turn, entry: Any, *options: str) -> None:
     """Restores or purges an entry. A command whose response was lost may have succeeded."""
 
     def is_done() -> bool:
         with turn.stage.metadata:
-            done = turn.operator.try_command("undelete", entry["topic"], f"--id={entry['topic_id']}", option)
+            done = turn.operator.try_command("undelete", entry["topic"], f"--id={entry['topic_id']}", *options)
             if not done.returncode or all(it["key"] != entry["key"] for it in undo_entries(turn, entry["cause"])):
                 return True
-            if "exists" in done.stderr:
-                turn.stage.journal.report([Finding("undelete_refused", entry["topic"], done.stderr.strip())])
-                turn.operator.delete(entry["topic"])
             raise AssertionError(done.stderr)
 
     turn.waits.until("command_fails", is_done)
@@ -158,8 +161,8 @@ def delete_and_undelete(turn: Turn) -> None:
     if topic := turn.topic():
         turn.did(topic)
         turn.may_cut()
-        with turn.destroying(topic.places, drops_offsets=True, rule=None if topic.pauses else "lost_tail"):
-            undelete(turn, delete(turn, topic), "--restore")
+        with turn.destroying(topic.places, drops_offsets=bool(topic.pauses), rule=None if topic.pauses else "lost_tail"):
+            undelete(turn, delete(turn, topic), "--restore", "--replace")
         topic.exists = True
 
 

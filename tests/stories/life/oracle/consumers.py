@@ -57,7 +57,7 @@ def judge_delivery(
 def recovery_point(ledger: Ledger, place: Place, moment_at: float) -> float:
     """Returns the earliest time to which the state of this moment may have gone back."""
     # Disks that were lost with another partition may have had the coordinator's log too.
-    risks = (it for it in ledger.all_risks if it.place == place or (it.since_at and not it.drops_offsets))
+    risks = (it for it in ledger.all_risks if not it.rule and (it.place == place or (it.since_at and not it.drops_offsets)))
     return min((risk.since_at for risk in risks if risk.until_at > moment_at), default=NEVER)
 
 
