@@ -5,6 +5,7 @@
 mod capture;
 mod exporter;
 mod final_cut;
+mod holder;
 pub(crate) mod messages;
 mod metrics;
 mod next_cut;

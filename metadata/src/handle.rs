@@ -291,7 +291,7 @@ impl Metadata {
         self.delete_topics_as(topics, String::new()).await
     }
 
-    /// Like [`Metadata::delete_topics`], and notes who has deleted the topics.
+    /// Like [`Metadata::delete_topics`], and notes the principal.
     pub async fn delete_topics_as(
         &self,
         topics: Vec<TopicRef>,

@@ -39,6 +39,8 @@ EXPECTED_AFTER_FAULTS = (
     r"cannot change the voters of the metadata quorum",
     r"the log directories hold partitions that the metadata does not know",
     r"the log directory may lack records",
+    r"partition continues from an earlier end",
+    r"ending a transaction that its coordinator has lost",
     *STALLED_TRANSACTIONS,
 )
 

@@ -113,6 +113,9 @@ BETWEEN_BROKERS = {
     "console_request": Row(LOG_DIRS, {CONSOLE: b"frame", CALLER: b"127.0.0.1:1 alice"}, BROKER),
     "waiting_partitions": peer(PEER, "waiting"),
     "restore_consent": peer(PEER, {"consent": {"accepts_loss": False}}),
+    "settle_rewinds": peer(PEER, {"settle": {"offset": 0, "questions": [], "answered": []}}),
+    "kept_logs": peer(PEER, {"kept_logs": ID}),
+    "groups_at": peer(PEER, {"groups_at": ["t", [[0, 5]]]}),
     "exporter_cut": peer(PEER, "take_cut"),
     "exporter_purge_cut": peer(PEER, {"purge_cut": 7}),
     "replica_starts": peer(PEER, {"starts": [[ID, 0]]}),
@@ -128,6 +131,7 @@ OF_COMMANDS = {
     "disk_usage": (peer(BALANCER, None), "success"),
     "restore_list": (command("list_waiting", "Describe Cluster"), "success"),
     "restore": (change({"restore": {"accepts_loss": False}}), "success"),
+    "restore_gone": (command({"abandon": {"brokers": [9], "is_dry_run": False}}, change={"gone": [9]}), "success"),
     "cut": (change("take_cut"), "success"),
     "cut_list": (command("list_kept_cuts", "Describe Cluster"), "success"),
     "cut_purge": (change({"purge_cut": 7}), "invalid"),
@@ -153,7 +157,8 @@ OF_COMMANDS = {
     "drain_plan": (Row(LIST_MOVES, {BALANCER: "drain"}, "Describe Cluster"), "success"),
     "balance_plan": (Row(LIST_MOVES, {BALANCER: "balance"}, "Describe Cluster"), "success"),
 }
-OF_THE_UNDO_WINDOW = ("undelete_list", "undelete", "purge")
+OF_THE_UNDO_WINDOW = ("undelete_list", "undelete", "undelete_replace", "rewind_list", "purge")
+AFTER_LAST_RELEASE = ("settle_rewinds", "kept_logs", "groups_at", "restore_gone")
 
 
 class Secured:
@@ -165,6 +170,9 @@ class Secured:
         self.node.program = last_release() if is_old else None
         site.start().create("t")
         self.alice = access.log_in(f"127.0.0.1:{port}", "alice")
+
+    def known(self, rows):
+        return [it for it in rows.items() if not (self.is_old and it[0] in AFTER_LAST_RELEASE)]
 
     def allow_only(self, *acls):
         access.revoke(self.site.bootstrap, "alice")
@@ -211,25 +219,25 @@ def secured(request, operate):
 
 def test_a_call_between_brokers_needs_cluster_action_and_a_registered_sender(secured):
     secured.allow_only("Alter Cluster")
-    for name, row in BETWEEN_BROKERS.items():
+    for name, row in secured.known(BETWEEN_BROKERS):
         # Release 0.4.0 accepts Describe for these.
         if not (secured.is_old and name in ("health", "share_state", "dead_letters")):
             assert row.send(secured.alice) == row.denial(), name
             secured.expect_denial(name, row)
     secured.allow_only(BROKER, *["Describe Cluster"] * secured.is_old)
     refusals = {PEER: {PEER: {"Err": {"unavailable": NO_BROKER}}}, CONSOLE: {FAILURE: {"unavailable": NO_BROKER}}}
-    for name, row in BETWEEN_BROKERS.items():
+    for name, row in secured.known(BETWEEN_BROKERS):
         tag = min(row.fields)
         assert row.send(secured.alice) == b"\0\0\0\0\0\0\x01" + tagged(refusals.get(tag, {tag: {"Err": NO_BROKER}})), name
         secured.expect_count(name, "unavailable")
 
 
 def test_a_command_needs_its_permission_and_is_audited_under_its_name(secured):
-    for name, (row, _) in OF_COMMANDS.items():
+    for name, (row, _) in secured.known(OF_COMMANDS):
         secured.allow_only("Describe Cluster" if "Describe" not in row.acl else "Read Group g", "Alter Topic other")
         assert row.send(secured.alice) == row.denial(), name
         secured.expect_denial(name, row)
-    for name, (row, result) in OF_COMMANDS.items():
+    for name, (row, result) in secured.known(OF_COMMANDS):
         secured.allow_only(row.acl)
         assert row.send(secured.alice) != row.denial(), name
         secured.expect_count(name, result)
@@ -271,11 +279,23 @@ def test_the_undo_window_needs_permissions_on_the_topic(secured):
         secured.expect_denial(name, command(value, acl, value))
     secured.allow_only("Read Topic back")
     assert ask(undo) == {"Err": {"denied": "the principal lacks CREATE on the topic's new name"}}
-    secured.allow_only("Read Topic back", "Create Topic new", "Delete Topic gone")
+    if not secured.is_old:
+        secured.allow_only("Read Topic back", "Create Topic *")
+        assert ask(undo) == {"Err": {"denied": "the principal lacks DELETE on the topic's old name"}}
+        secured.allow_only("Read Topic back", "Create Topic *", "Delete Topic back")
+        replace = {"replace": {"key": keys["back"], "name": "t"}}
+        assert ask(replace) == {"Err": {"denied": "the principal lacks DELETE on the topic that it would replace"}}
+        secured.expect_count("undelete_replace", "denied")
+    secured.allow_only("Read Topic back", "Delete Topic back", "Create Topic new", "Delete Topic gone")
     for name, value in (("undelete", undo), ("purge", purge)):
         assert ask(value) == {"Ok": None}
         secured.expect_count(name, "success")
         secured.expect_line(name, event="change", api=CREATE_TOPICS, target={"command": value}, result="success")
+    if not secured.is_old:
+        secured.allow_only("Describe Topic new")
+        eventually(lambda: ask({"list_rewinds": 0})["Ok"]["partitions"], "the rewind")
+        secured.allow_only("Describe Topic t")
+        assert ask({"list_rewinds": 0})["Ok"]["partitions"] == []
 
 
 def test_every_call_is_documented_and_tested():

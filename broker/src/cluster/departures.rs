@@ -95,6 +95,7 @@ mod tests {
         let (departures, (clock, manual_clock)) = (Departures::default(), Clock::manual(0));
         let broker = |fenced| BrokerImage {
             retention: None,
+            defaults: Vec::new(),
             health: strandline_metadata::BrokerHealth::default(),
             id: BrokerId(1),
             epoch: 1,

@@ -53,6 +53,8 @@ pub(crate) enum Step {
 /// A broker's response. The error says why the step failed.
 pub(crate) type Response = Result<Reply, String>;
 
+type TailEnd = (LeaderEpoch, Offset);
+
 /// The result of a step.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
@@ -68,7 +70,7 @@ pub(crate) struct Reply {
     /// After `Tails`: the last epoch and the end of each log, or `None` if the broker has none. A log that
     /// cannot be read is left out.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub(crate) tails: Vec<(TopicId, i32, Option<(LeaderEpoch, Offset)>)>,
+    pub(crate) tails: Vec<(TopicId, i32, Option<TailEnd>)>,
     /// After `Release`: whether the broker has kept logs.
     pub(crate) has_tails: bool,
 }

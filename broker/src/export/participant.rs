@@ -23,7 +23,7 @@ use tokio::sync::{Notify, oneshot};
 
 use crate::export::messages::{self, Reply, Request, Response, Step};
 use crate::export::metrics::ExportMetrics;
-use crate::export::{tails, write};
+use crate::export::{holder, write};
 
 /// The longest time that a cut may delay transactions.
 const MAX_HOLD: Duration = Duration::from_secs(1);
@@ -138,11 +138,11 @@ impl Participant {
             Step::Release => return self.release(id),
             Step::Tails { offset, partitions } => {
                 return tokio::select! {
-                    response = tails::report_ends(&self.host, offset, partitions) => response,
+                    response = holder::report_ends(&self.host, offset, partitions) => response,
                     why = self.stuck() => Err(why),
                 };
             }
-            Step::Covered(topics) => tails::release(&self.host, topics).await,
+            Step::Covered(topics) => holder::release(&self.host, topics).await,
             Step::Write { cut, logs, tails } => {
                 return tokio::select! {
                     response = self.write(id, cut, logs, tails) => response,

@@ -6,14 +6,13 @@
 use std::collections::{HashMap, HashSet};
 
 use strandline_config::BrokerConfig;
-use strandline_hosting::history::tails::{self, Fate, exported_config};
-use strandline_hosting::{Host, tail_end};
+use strandline_hosting::exported_config;
 use strandline_metadata::{Image, KeptTopicRecord};
 use strandline_recovery::Cut;
 use strandline_types::{BrokerId, LeaderEpoch, TopicId};
 
 use crate::export::capture::Attempt;
-use crate::export::messages::{Reply, Response, Step};
+use crate::export::messages::Step;
 
 type Key = (TopicId, i32);
 
@@ -98,38 +97,4 @@ pub(super) fn covered(image: &Image, cut: &Cut) -> Step {
         .topics()
         .filter(|it| !it.holders.is_empty() && unfinished(it, cut).next().is_none());
     Step::Covered(all.map(|it| (it.topic_id, it.window.since_ms)).collect())
-}
-
-/// Executes [`Step::Tails`].
-pub(super) async fn report_ends(host: &Host, offset: i64, partitions: Vec<Key>) -> Response {
-    if !host.controller.has_applied(offset).await {
-        return Err("the broker has not applied the deletion yet".to_owned());
-    }
-    let mut reply = Reply::default();
-    for (id, index) in partitions {
-        match tail_end(host, (id, index)).await {
-            Ok(end) => reply.tails.push((id, index, end)),
-            Err(error) => {
-                tracing::warn!(topic_id = %id, partition = index, %error, "cannot read the log of a deleted topic")
-            }
-        }
-    }
-    Ok(reply)
-}
-
-/// Executes [`Step::Covered`]. A late step must not remove the logs of a later deletion.
-pub(super) async fn release(host: &Host, covered: Vec<(TopicId, i64)>) {
-    let (covered, controller) = (HashSet::<_>::from_iter(covered), &host.controller);
-    tails::release(host, |log| {
-        let since_ms = controller
-            .image()
-            .undo()
-            .topic(log.topic_id)
-            .map(|it| it.window.since_ms);
-        match since_ms.is_some_and(|ms| covered.contains(&(log.topic_id, ms))) {
-            true => Fate::Delete,
-            false => Fate::Wait,
-        }
-    })
-    .await;
 }

@@ -4,7 +4,7 @@ use std::collections::HashSet;
 use std::time::Duration;
 
 use strandline_config::{BrokerConfig, TopicConfig, TopicKind};
-use strandline_hosting::history::tails::exported_config;
+use strandline_hosting::exported_config;
 use strandline_metadata::KeptTopicRecord;
 use strandline_node::call::Refusal;
 use strandline_types::BrokerId;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use strandline_config::{BrokerConfig, LiveConfig};
 use strandline_env::{Clock, Pool, open_file_limit};
-use strandline_hosting::history::tails::kept_config;
+use strandline_hosting::kept_config;
 use strandline_hosting::{LogDirs, LogDirsError, log_config, topic_config};
 use strandline_log::{FailedLog, LogDirOptions, LogError, TailBudget};
 use strandline_metadata::Metadata;

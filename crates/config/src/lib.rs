@@ -39,6 +39,7 @@ mod rules;
 mod safest;
 mod sasl;
 mod secrets;
+mod shared_defaults;
 mod sources;
 mod ssl;
 mod storage_class;

@@ -1,6 +1,5 @@
 //! Combines the brokers' defaults that remove data, so that one broker's file removes none. Rules: H-12.
 
-use crate::broker::BrokerConfig;
 use crate::layers::Layers;
 
 const POLICY: &str = "log.cleanup.policy";
@@ -8,10 +7,10 @@ const OUTAGE_POLICY: &str = "strandline.tier.outage.policy";
 const MIN_LAG: &str = "log.cleaner.min.compaction.lag.ms";
 const MAX_LAG: &str = "log.cleaner.max.compaction.lag.ms";
 const TOMBSTONES: &str = "log.cleaner.delete.retention.ms";
-const UNDO_WINDOW: &str = "strandline.undo.window.ms";
-const OFFSETS: &str = "offsets.retention.minutes";
+pub(crate) const UNDO_WINDOW: &str = "strandline.undo.window.ms";
+pub(crate) const OFFSETS: &str = "offsets.retention.minutes";
 
-const REGISTERED: [&str; 7] = [
+pub(crate) const REGISTERED: [&str; 7] = [
     POLICY,
     OUTAGE_POLICY,
     MIN_LAG,
@@ -20,27 +19,6 @@ const REGISTERED: [&str; 7] = [
     UNDO_WINDOW,
     OFFSETS,
 ];
-
-impl BrokerConfig {
-    /// Returns the static values that the broker registers in the metadata.
-    pub fn own_defaults(&self) -> Vec<(String, String)> {
-        let own = |name: &str| (name.to_owned(), self.layers.static_text(name));
-        REGISTERED.map(own).into()
-    }
-
-    /// Returns the longest `strandline.undo.window.ms` of all brokers.
-    pub fn undo_window_ms(&self) -> i64 {
-        numbers(&self.layers, UNDO_WINDOW).fold(self.strandline.undo_window_ms, i64::max)
-    }
-
-    /// Returns the longest `offsets.retention.minutes` of all brokers, in ms.
-    pub fn offsets_retention_ms(&self) -> i64 {
-        let own = self.settings.offsets_retention_minutes.into();
-        numbers(&self.layers, OFFSETS)
-            .fold(own, i64::max)
-            .saturating_mul(60_000)
-    }
-}
 
 /// Returns the value of a broker setting that topics inherit, if another broker makes it differ from `own`.
 pub(crate) fn instead_of(name: &str, own: &str, layers: &Layers) -> Option<String> {
@@ -70,7 +48,7 @@ fn items(list: &str) -> impl Iterator<Item = &str> {
     list.split(',').map(str::trim).filter(|it| !it.is_empty())
 }
 
-fn numbers(layers: &Layers, name: &str) -> impl Iterator<Item = i64> {
+pub(crate) fn numbers(layers: &Layers, name: &str) -> impl Iterator<Item = i64> {
     let values = layers.dynamic.broker_defaults.get(name);
     values
         .into_iter()

@@ -7,4 +7,5 @@ pub(crate) mod log_dirs;
 pub mod log_moves;
 pub(crate) mod log_settings;
 pub(crate) mod requested_moves;
+pub(crate) mod tails;
 pub mod vouching;

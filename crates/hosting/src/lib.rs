@@ -42,6 +42,7 @@ pub use disks::log_cleaner::CleanerThreads;
 pub use disks::log_dirs::{LogDirs, LogDirsError};
 pub use disks::log_settings::{log_config, topic_config};
 pub use disks::requested_moves::{RequestedMove, RequestedMoves};
+pub use disks::tails::{exported_config, kept_config};
 pub use export::busy::BusyUploads;
 pub use export::captured::Captured;
 pub use export::error::ExportError;

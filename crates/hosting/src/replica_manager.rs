@@ -26,7 +26,7 @@ use tokio::sync::Notify;
 
 use crate::disks::doubts::Doubts;
 use crate::disks::log_dirs::LogDirs;
-use crate::history::tails::Tails;
+use crate::disks::tails::Tails;
 use crate::partition::chain::Chain;
 use crate::partition::neighbours::Neighbours;
 use crate::partition::settings::TopicSettings;

@@ -42,7 +42,7 @@ pub enum Undo {
         topic_id: TopicId,
         /// The topic whose name it takes.
         replaced: TopicId,
-        /// Who deletes that topic.
+        /// The principal that deletes that topic.
         principal: String,
     },
     /// Shows a topic's hidden records again, and gives it the earlier retention and cleanup policy.

@@ -131,7 +131,7 @@ impl MarkerWriter {
         }
     }
 
-    /// Like [`Self::write_anywhere`], and keeps the outcome if the topic was deleted before or meanwhile.
+    /// Like [`Self::write_anywhere`], and keeps the outcome if the topic was deleted before or during the write.
     async fn write_and_keep(
         &self,
         partition: &TopicPartition,

@@ -550,3 +550,37 @@ fn cheap_defaults_apply_where_the_user_has_set_nothing() {
     let written_back = [("local.retention.ms", &*shown), ("retention.ms", "1000")];
     assert_eq!(resolve(&opted_in, &written_back).local_retention_ms, 1000);
 }
+
+// H-12
+#[test]
+fn a_default_removes_only_what_all_brokers_allow() {
+    let others = [
+        ("log.cleanup.policy", "delete"),
+        ("log.cleaner.min.compaction.lag.ms", "500"),
+        ("log.cleaner.max.compaction.lag.ms", "100"),
+        ("strandline.undo.window.ms", "7"),
+    ];
+    let dynamic = DynamicConfigs {
+        broker_defaults: others
+            .map(|(name, value)| (name.to_owned(), [value.to_owned()].into()))
+            .into(),
+        ..DynamicConfigs::default()
+    };
+    let (broker, _) =
+        broker("remote.log.storage.system.enable=false log.cleanup.policy=compact,delete")
+            .with_dynamic(&dynamic);
+    let topic = TopicConfig::resolve(&map(&[]), &broker, TopicKind::User).unwrap();
+    assert_eq!(
+        (topic.min_compaction_lag_ms, topic.max_compaction_lag_ms),
+        (500, 500)
+    );
+    assert!(!topic.cleanup_policy.compact && topic.cleanup_policy.delete);
+    assert_eq!(broker.undo_window_ms(), 7);
+    let own = map(&[("min.compaction.lag.ms", "1")]);
+    assert_eq!(
+        TopicConfig::resolve(&own, &broker, TopicKind::User)
+            .unwrap()
+            .min_compaction_lag_ms,
+        1
+    );
+}

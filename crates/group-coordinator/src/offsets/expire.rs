@@ -46,10 +46,9 @@ pub(crate) fn expired(group: &Group, retention_ms: i64, now_ms: i64) -> Vec<(Arc
         }
     };
     let keys = offsets.committed().filter(|(topic, partition, offset)| {
-        is_expired(offset)
-            && !Places::is_parked(topic)
-            && !(has_known_topics && group.is_subscribed_to(topic))
-            && !offsets.has_pending_commit(topic, *partition)
+        let is_in_use =
+            Places::is_parked(topic) || has_known_topics && group.is_subscribed_to(topic);
+        is_expired(offset) && !is_in_use && !offsets.has_pending_commit(topic, *partition)
     });
     keys.map(|(topic, partition, _)| (Arc::clone(topic), partition))
         .collect()

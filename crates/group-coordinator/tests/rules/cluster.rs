@@ -26,6 +26,8 @@ pub(crate) struct TestCluster {
     pub(crate) kept: BTreeMap<TopicId, i32>,
     pub(crate) topics: BTreeMap<String, (TopicId, i32)>,
     pub(crate) assignment_interval_ms: i32,
+    /// The stamp and the end of a rewind of all partitions of `T`.
+    pub(crate) rewind: Option<(i64, i64)>,
 }
 
 impl Cluster for TestCluster {
@@ -48,6 +50,24 @@ impl Cluster for TestCluster {
 
     fn is_purged(&self, id: TopicId) -> bool {
         self.topic_name(id).is_none() && !self.kept.contains_key(&id)
+    }
+
+    fn is_kept(&self, id: TopicId) -> bool {
+        self.kept.contains_key(&id)
+    }
+
+    fn last_rewind(&self, id: TopicId) -> i64 {
+        self.rewind.filter(|_| id == T).map_or(0, |it| it.0)
+    }
+
+    fn rewound_after(&self, stamp: i64) -> Vec<TopicId> {
+        Vec::from_iter((self.last_rewind(T) > stamp).then_some(T))
+    }
+
+    fn lowest_end_after(&self, (id, _): (TopicId, i32), stamp: i64) -> Option<i64> {
+        self.rewind
+            .filter(|it| id == T && it.0 > stamp)
+            .map(|it| it.1)
     }
 
     fn share_timing(&self, _: &str) -> ShareTiming {

@@ -17,6 +17,7 @@ mod model;
 mod offsets;
 mod rebalance;
 mod repeat;
+mod rewinds;
 mod share_histories;
 mod share_world;
 mod shares;

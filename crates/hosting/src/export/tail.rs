@@ -11,9 +11,9 @@ use strandline_tiering::{Leadership, RemotePartitionId};
 use strandline_types::{LeaderEpoch, Offset, TopicId, TopicPartition};
 
 use crate::disks::log_settings::log_config;
+use crate::disks::tails::{dir_of, exported_config};
 use crate::export::error::ExportError;
 use crate::export::source::read_log;
-use crate::history::tails::{dir_of, exported_config};
 use crate::host::Host;
 
 fn end_of(log: &Log) -> (LeaderEpoch, Offset) {
@@ -109,7 +109,7 @@ pub async fn export_tail(
         delete_retention_ms: topic.delete_retention_ms,
         ..Facts::default()
     };
-    // No leader can truncate this log any more, so its records above the high watermark count too.
+    // No later leader can truncate this log, so its records above the high watermark count too.
     let offsets = facts.log_start..log.log_end_offset().max(facts.log_start);
     let mut export = Export::new((content, offsets, tiered_end), resume, &facts)?;
     loop {

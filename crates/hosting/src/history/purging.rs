@@ -127,8 +127,8 @@ async fn early(host: &Host, image: &Image, mut open: Vec<(UndoKey, UndoWindow)>)
     open.into_iter().map(|it| it.0).collect()
 }
 
-/// Returns the entries beyond `limit`: each time the first of the principal that has the most. A user
-/// who deletes many topics therefore ends only their own windows.
+/// Returns the entries beyond `limit`: each time the first of the principal that has the most. A
+/// principal that deletes many topics therefore ends only its own windows.
 fn excess<'a, T>(oldest_first: Vec<T>, limit: usize, principal: impl Fn(&T) -> &'a str) -> Vec<T> {
     let count = oldest_first.len().saturating_sub(limit);
     let (mut later, mut ranked) = (HashMap::<_, usize>::new(), Vec::new());
@@ -137,6 +137,7 @@ fn excess<'a, T>(oldest_first: Vec<T>, limit: usize, principal: impl Fn(&T) -> &
         *rank += 1;
         ranked.push((*rank, entry));
     }
+    // Among equal ranks, the oldest entry ends first.
     ranked.sort_by_key(|it| it.0);
     ranked
         .into_iter()
@@ -252,6 +253,23 @@ async fn delete(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_principal_that_deletes_many_topics_ends_only_its_own_windows() {
+        let entries = vec![
+            ("owner", 1),
+            ("busy", 2),
+            ("other", 3),
+            ("busy", 4),
+            ("busy", 5),
+            ("busy", 6),
+        ];
+        assert_eq!(
+            excess(entries.clone(), 4, |it| it.0),
+            [("busy", 2), ("busy", 4)]
+        );
+        assert_eq!(excess(entries, 6, |it| it.0), []);
+    }
 
     #[test]
     fn a_wrong_clock_on_the_controller_does_not_change_a_window_that_was_seen_to_begin() {

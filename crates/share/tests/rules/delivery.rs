@@ -192,6 +192,26 @@ fn offsets_without_records_complete_by_themselves() {
     );
 }
 
+// H-13
+#[test]
+fn hidden_records_are_delivered_once_they_return() {
+    let mut queue = Queue::new(batches(5, 4));
+    queue.take("a", 4);
+    queue.say("a", 2..4, Accept).unwrap();
+    queue.machine.follow_start(0..12);
+    assert_eq!(queue.take("a", 4), [(12..16, 1)]);
+    queue.say("a", 12..16, Accept).unwrap();
+    queue.machine = SharePartition::new(Lease::default(), queue.machine.save(0).progress, LIMITS);
+    // The earlier retention has removed one record by now.
+    queue.machine.follow_start(1..1);
+    let mut delivered = Vec::new();
+    while let Some((offsets, _)) = queue.take("a", 1).pop() {
+        delivered.extend(offsets.clone());
+        queue.say("a", offsets, Accept).unwrap();
+    }
+    assert!(delivered.into_iter().eq((1..2).chain(4..12).chain(16..20)));
+}
+
 #[test]
 fn a_record_waits_for_its_dead_letter_through_a_failover() {
     let mut queue = Queue::new(batches(1, 4));

@@ -91,7 +91,7 @@ impl Harness {
         id
     }
 
-    fn carry_out(&mut self, effects: Effects) {
+    pub(crate) fn carry_out(&mut self, effects: Effects) {
         writeln!(self.transcript, "{effects:?}").unwrap();
         for (id, reply) in effects.replies {
             assert!(

@@ -16,5 +16,6 @@ mod model;
 mod partitions;
 mod queries;
 mod repeat;
+mod rewinds;
 mod second_generation;
 mod time;

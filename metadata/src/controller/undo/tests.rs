@@ -193,3 +193,51 @@ fn a_compacted_topic_is_kept_as_a_copy() {
 fn nothing_is_kept_below_the_feature_level() {
     assert!(delete(&cluster(1)).undo().topic(ID).is_none());
 }
+
+fn rewind(image: &Image, end_offset: i64, report: Option<crate::RewindReport>) -> Image {
+    let leader_epoch = image.topics().by_id(ID).unwrap().partitions()[0].leader_epoch;
+    let record = crate::RewindRecord {
+        topic_id: ID,
+        leader_epoch,
+        end_offset,
+        report,
+        ..Default::default()
+    };
+    let request = crate::controller::rewinds::Rewind(vec![record]);
+    change(
+        image,
+        crate::controller::rewinds::rewind(image, &request, &WithWindow)
+            .unwrap()
+            .0,
+    )
+}
+
+// H-10
+#[test]
+fn a_rewind_applies_to_older_progress_until_its_topic_is_purged() {
+    let image = rewind(&cluster(3), 10, None);
+    // The leader's markers have extended the log.
+    let image = delete(&rewind(&image, 12, Some(Default::default())));
+    let kept = image.undo().topic(ID).unwrap();
+    assert_eq!(
+        (&kept.holders[..], &*kept.deleted_by),
+        (&[vec![BrokerId(1)]][..], "User:a")
+    );
+    let name = "t".to_owned();
+    let image = rewind(
+        &undo(&image, Undo::RestoreTopic { topic_id: ID, name }).unwrap(),
+        30,
+        None,
+    );
+    let ends = [0, 1, 2].map(|stamp| image.past().lowest_end_after(ID, 0, stamp));
+    assert_eq!(ends, [Some(10), Some(30), None]);
+    let keys = vec![UndoKey::Topic(ID)];
+    let image = undo(&delete(&image), Undo::Purge(keys.clone())).unwrap();
+    assert_eq!(
+        undo(&image, Undo::Purged(keys))
+            .unwrap()
+            .past()
+            .last_rewind(ID, 0),
+        None
+    );
+}

@@ -180,3 +180,49 @@ fn the_level_2_sample_opens() {
     assert_eq!(image.undo().holds().next().unwrap().hidden[&3], 9);
     assert_eq!(image.after(ends).unwrap().undo().windows().count(), 0);
 }
+
+#[test]
+fn the_level_3_sample_opens() {
+    let (id, window) = ([1; 16], [2, 4, 0]);
+    let records: [&[&[u8]]; 7] = [
+        &[&[0xf5, 0x07, 0, 6], &[2, 1, 1, b'k', 1, b'v']],
+        &[
+            &[0xee, 0x07, 1, 46],
+            &id,
+            &[1, b't'],
+            &[0; 16],
+            &window,
+            &[0, 2, 1, 8, 1, 1, 2, 1, b'p'],
+        ],
+        &[&[0xef, 0x07, 1, 22], &id, &[1, 1], &window, &[1]],
+        &[
+            &[0xf6, 0x07, 0, 37],
+            &id,
+            &[
+                0, 10, 20, 30, 1, 0, 2, 22, 1, 1, b'g', 24, 1, 1, b'a', 1, 1, b'b', 1, 4, 0,
+            ],
+        ],
+        &[&[0xf7, 0x07, 0, 20], &id, &[0, 14, 2, 1]],
+        &[&[0xf8, 0x07, 0, 21], &id, &[1, b's', 2, 1, 10]],
+        &[&[0xf9, 0x07, 0, 17], &id, &[0]],
+    ];
+    let sample = records.concat().concat();
+    let records = decode_records(&sample).unwrap();
+    assert_eq!(encode_records(&records), sample);
+    assert!(records.iter().all(|it| it.required_level() == 3));
+    let (image, id) = (
+        brokers(2).after(&records[..6]).unwrap(),
+        TopicId(uuid::Uuid::from_bytes(id)),
+    );
+    assert!(image.broker_defaults()["k"].contains("v"));
+    assert_eq!(image.undo().topic(id).unwrap().holders, [[BrokerId(1)]]);
+    assert!(image.undo().hold(id).unwrap().record.delays_compaction);
+    let rewind = image.past().last_rewind(id, 0).unwrap();
+    assert_eq!((rewind.end_offset, rewind.stamp), (10, 15));
+    assert_eq!(
+        rewind.report.as_ref().unwrap().lowered,
+        [("g".to_owned(), 12)]
+    );
+    assert!(image.past().outcome(id, 0, 7).unwrap().is_commit);
+    assert_eq!(image.past().restored(id).unwrap().former_name.as_str(), "s");
+}

@@ -245,7 +245,7 @@ impl Operator {
         let host = self.world.broker().host();
         restore_task::restore_waiting(
             &host,
-            &AllCoordinators::of(self.broker()),
+            &AllCoordinators::of(self.world.broker()),
             &mut Default::default(),
         )
         .await;

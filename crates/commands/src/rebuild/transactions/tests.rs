@@ -15,6 +15,7 @@ fn partition(name: &str) -> TopicPartition {
 /// Returns the state after one record at 5 s, about a transaction in the partitions `a` and `b`.
 fn replayed(state: TransactionState, incomplete: &[(&str, i64)]) -> Transactions {
     let transaction = Transaction {
+        seen_rewind: 0,
         producer: Producer {
             id: PRODUCER,
             epoch: 1,

@@ -1,0 +1,120 @@
+//! The logs of deleted topics, which their in-sync replicas keep until a cut has their last records. Rules: H-10.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use strandline_config::{BrokerConfig, TopicConfig, TopicKind};
+use strandline_log::{KeptLog, Log, LogDir, LogError};
+use strandline_metadata::{Image, KeptTopicRecord};
+use strandline_types::{BrokerId, TopicId};
+use tokio::sync::Notify;
+
+use crate::disks::log_dirs::LogDirs;
+
+/// Returns the settings of a deleted topic if a cut takes its last records.
+pub fn exported_config(kept: &KeptTopicRecord, broker: &BrokerConfig) -> Option<TopicConfig> {
+    let overrides = kept.configs.iter().cloned().collect();
+    let topic = TopicConfig::resolve_stored(&overrides, broker, TopicKind::User).0;
+    let ours = &broker.strandline;
+    let has_records = match topic.remote_storage_enable {
+        true => ours.recovery_untiered_enable && !topic.remote_log_copy_disable,
+        false => topic.cleanup_policy.compact,
+    };
+    let has_cuts = ours.remote_storage_enable && ours.recovery_interval_ms > 0;
+    (has_records && has_cuts && !kept.holders.is_empty() && !kept.window.is_purging)
+        .then_some(topic)
+}
+
+/// Returns the settings of a deleted partition if the broker must keep its log.
+pub fn kept_config(
+    image: &Image,
+    (id, index): (TopicId, i32),
+    broker: &BrokerConfig,
+) -> Option<TopicConfig> {
+    let kept = image.undo().topic(id)?;
+    let holders = kept.holders.get(usize::try_from(index).ok()?)?;
+    holders
+        .contains(&BrokerId(broker.settings.node_id))
+        .then(|| exported_config(kept, broker))?
+}
+
+/// This broker's kept logs.
+#[derive(Debug, Default)]
+pub struct Tails {
+    /// An undelete that gives up a log, and a second deletion, can leave several of a partition.
+    logs: Mutex<HashMap<(TopicId, i32), Vec<KeptLog>>>,
+    pub(crate) added: Notify,
+    /// Held while a log is open or being removed.
+    pub(crate) in_use: tokio::sync::Mutex<()>,
+}
+
+impl Tails {
+    /// Finds the logs that earlier runs have kept. Blocks.
+    pub(crate) fn load(&self, dirs: &LogDirs) {
+        for dir in dirs.online() {
+            match dir.kept_logs() {
+                Ok(all) => all.into_iter().for_each(|it| self.add(it)),
+                Err(error) => tracing::warn!(%error, "cannot list the logs of deleted topics"),
+            }
+        }
+    }
+
+    /// Keeps the log of a deleted topic if the image asks for that, or else deletes it. Blocks.
+    pub(crate) fn keep_or_delete(
+        &self,
+        log: &Log,
+        image: &Image,
+        config: &BrokerConfig,
+    ) -> Result<(), LogError> {
+        match kept_config(image, (log.topic_id(), log.partition().partition), config) {
+            Some(_) => log.keep().map(|it| self.add(it)),
+            None => log.delete(),
+        }
+    }
+
+    fn add(&self, log: KeptLog) {
+        self.logs
+            .lock()
+            .entry((log.topic_id, log.index))
+            .or_default()
+            .push(log);
+        self.added.notify_one();
+    }
+
+    pub(crate) fn all(&self) -> Vec<KeptLog> {
+        self.logs.lock().values().flatten().cloned().collect()
+    }
+
+    /// Forgets a log. Returns `false` if it was unknown.
+    pub(crate) fn remove(&self, log: &KeptLog) -> bool {
+        let (mut logs, key) = (self.logs.lock(), (log.topic_id, log.index));
+        let all = logs.remove(&key).unwrap_or_default();
+        let (same, others): (Vec<_>, Vec<_>) = all.into_iter().partition(|it| it == log);
+        logs.extend((!others.is_empty()).then_some((key, others)));
+        !same.is_empty()
+    }
+
+    pub(crate) fn of(&self, key: (TopicId, i32)) -> Vec<KeptLog> {
+        self.logs.lock().get(&key).cloned().unwrap_or_default()
+    }
+
+    /// Returns `true` if there are no logs.
+    pub fn is_empty(&self) -> bool {
+        self.logs.lock().is_empty()
+    }
+
+    /// Returns the topic's partitions that have a log here.
+    pub fn partitions_of(&self, id: TopicId) -> Vec<i32> {
+        self.logs
+            .lock()
+            .keys()
+            .filter(|it| it.0 == id)
+            .map(|it| it.1)
+            .collect()
+    }
+}
+
+pub(crate) fn dir_of<'a>(dirs: &'a LogDirs, log: &KeptLog) -> Option<&'a Arc<LogDir>> {
+    dirs.online().find(|it| it.has_kept(log))
+}

@@ -1,0 +1,262 @@
+"""Every way back returns all that it can, settles groups and transactions, and says what did not return. Rules: H-8 to H-13."""
+
+import json
+import shutil
+
+import pytest
+from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
+
+from operated import COMPACTED, EXPECTED_AFTER_LOST_LOGS, LIMIT_S, LOCAL, WARM, eventually, numbered, succeeded
+
+RARE_CUTS = {"strandline.recovery.interval.ms": 600_000, "transaction.state.log.num.partitions": 1}
+UNCLEAN = {"unclean.leader.election.enable": "true", "min.insync.replicas": 1}
+
+
+@pytest.fixture
+def expected_lines():
+    return [
+        *EXPECTED_AFTER_LOST_LOGS,
+        "partitions are offline, because their logs",
+        "the recovery catalogue lacks objects",
+        "the partition stays offline",
+        "as --accept-loss allows",
+        "so that cut is kept",
+        "brokers that are gone",
+        "different defaults that remove data",
+        "may lack committed records",
+        "set aside",
+        "-stray",
+    ]
+
+
+def begin(site, *topics, value):
+    producer = Producer({"bootstrap.servers": site.bootstrap, "transactional.id": "app", "log_level": 0})
+    producer.init_transactions(LIMIT_S)
+    return send(producer, *topics, value=value)
+
+
+def send(producer, *topics, value):
+    producer.begin_transaction()
+    for topic in topics:
+        producer.produce(topic, value)
+    assert producer.flush(LIMIT_S) == 0
+    return producer
+
+
+def committed_values(site, topic):
+    """Reads up to a new record, which an open transaction would hide."""
+    site.write(topic, [(None, b"end")])
+    consumer, values = Consumer({"bootstrap.servers": site.bootstrap, "group.id": "reader"}), []
+    consumer.assign([TopicPartition(topic, 0, 0)])
+    while (value := consumer.poll(LIMIT_S).value()) != b"end":
+        values.append(value)
+    consumer.close()
+    return values
+
+
+@pytest.mark.parametrize("size", [1, 3])
+def test_a_deleted_topic_returns_with_its_last_records_and_its_offsets(operate, size):
+    site = operate(size, RARE_CUTS).start()
+    written = {"cold": site.history("cold")}
+    site.alter("cold", {"strandline.tier.max.delay.ms": 600_000})
+    site.create("table", COMPACTED | LOCAL)
+    site.create("plain", LOCAL)
+    for topic in ("cold", "table", "plain"):
+        written[topic] = written.get(topic, {}) | site.write(topic, numbered("last"))
+        site.commit("group", topic, 7)
+        site.delete(topic)
+    site.kill()
+    site.start()
+    site.create("cold")
+    assert site.committed("group", "cold") == -1
+    site.write("cold", numbered("new", 3))
+    site.commit("group", "cold", 2)
+    text = succeeded(site.command("undelete", "cold", "--restore", "--replace"))
+    assert "Every acknowledged record" in text
+    assert "at least 3 records" in text
+    succeeded(site.command(*text.splitlines()[-1].split()[1:]))
+    succeeded(site.command("undelete", "table", "--restore", "--as", "other"))
+    assert [site.read("cold"), site.read("other")] == [written["cold"], written["table"]]
+    assert len(site.read("cold-displaced")) == 3
+    assert [site.committed("group", topic) for topic in ("cold", "other", "cold-displaced")] == [7, 7, 2]
+    assert "neither tiered nor compacted" in succeeded(site.command("undelete", "plain", "--restore"))
+    eventually(lambda: not any(list(site.disk(it, "log").glob("*-kept")) for it in site.nodes), "the kept logs to go")
+
+
+def test_an_undelete_waits_for_the_broker_with_the_last_records(operate):
+    site = operate(3, RARE_CUTS).start()
+    for topic in ("patient", "hasty"):
+        site.create(topic, {"min.insync.replicas": 1}, replicas=[3])
+    first = site.write("hasty", numbered("first"))
+    site.cut()
+    written = {topic: site.write(topic, numbered("last")) for topic in ("patient", "hasty")}
+    site.stop(3)
+    for topic in written:
+        site.delete(topic)
+    refused = site.command("undelete", "patient", "--restore")
+    assert refused.returncode == 1
+    assert "broker 3" in refused.stderr
+    assert "lacks what was written after" in succeeded(site.command("undelete", "hasty", "--restore", "--accept-loss"))
+    site.start(3)
+    succeeded(site.command("undelete", "patient", "--restore"))
+    assert (site.read("patient"), site.read("hasty")) == (written["patient"], first)
+    eventually(lambda: list(site.disk(3, "log").glob("hasty-*-stray")), "the only copy to be set aside")
+
+
+def test_a_replacement_is_refused_without_an_undo_window(operate):
+    site = operate(1).start()
+    site.history("orders")
+    site.delete("orders")
+    site.create("orders")
+    current = site.write("orders", numbered("new"))
+    site.alter(None, {"strandline.undo.window.ms": 0})
+    assert "no undo window" in site.command("undelete", "orders", "--restore", "--replace").stderr
+    assert site.read("orders") == current
+
+
+@pytest.mark.parametrize("outcome", ["commit", "abort", "open"])
+def test_a_transaction_keeps_its_outcome_while_its_topic_is_deleted(operate, outcome):
+    site = operate(1, {**RARE_CUTS, "auto.create.topics.enable": "false"}).start()
+    for topic in ("deleted", "other"):
+        site.create(topic)
+    producer = begin(site, "deleted", "other", value=b"first")
+    site.delete("deleted")
+    if outcome != "open":
+        getattr(producer, f"{outcome}_transaction")(LIMIT_S)
+        send(producer, "other", value=b"second").commit_transaction(LIMIT_S)
+    text = succeeded(site.command("undelete", "deleted", "--restore", "--as", "back"))
+    assert ('open transaction of "app" is aborted' in text) == (outcome == "open")
+    first = [b"first"] * (outcome == "commit")
+    assert committed_values(site, "back") == first
+    assert committed_values(site, "other") == first + [b"second"] * (outcome != "open")
+    if outcome == "open":
+        with pytest.raises(KafkaException):
+            producer.commit_transaction(LIMIT_S)
+
+
+@pytest.mark.parametrize("outcome", ["commit", "abort"])
+def test_an_unclean_election_loads_the_cut_and_settles_what_came_later(operate, outcome):
+    site = operate(3, RARE_CUTS).start()
+    site.create("orders", UNCLEAN, replicas=[2, 3])
+    producer = begin(site, "orders", value=b"earlier")
+    producer.commit_transaction(LIMIT_S)
+    site.stop(3)
+    send(producer, "orders", value=b"open at the cut")
+    site.cut()
+    getattr(producer, f"{outcome}_transaction")(LIMIT_S)
+    getattr(send(producer, "orders", value=b"lost"), "abort_transaction" if outcome == "commit" else "commit_transaction")(
+        LIMIT_S
+    )
+    end = max(site.write("orders", numbered("lost"))) + 1
+    site.commit("group", "orders", end)
+    site.kill(2)
+    site.start(3)
+    assert committed_values(site, "orders") == [b"earlier"] + [b"open at the cut"] * (outcome == "commit")
+    assert site.committed("group", "orders") == 3
+    assert f'group "group" is set back from offset {end} to 3' in succeeded(site.command("restore", "--dry-run"))
+    # A later commit stays, also under another coordinator.
+    later = max(site.write("orders", numbered("new"))) + 1
+    site.commit("group", "orders", later)
+    site.start(2)
+    site.await_whole()
+    site.edit_files({})
+    assert site.committed("group", "orders") == later
+
+
+def test_partitions_leave_brokers_that_are_gone(operate):
+    site = operate(3).start()
+    site.create("orders", {"min.insync.replicas": 1}, replicas=[3])
+    written = site.write("orders", numbered("orders"))
+    site.cut()
+    assert "not gone" in site.command("restore", "--gone", 3).stderr
+    site.stop(3)
+    assert "no partition waits" in succeeded(site.command("restore"))
+    plan = eventually(lambda: json.loads(succeeded(site.command("restore", "--gone", 3, "--dry-run", "--json"))), "the plan")
+    assert [it["partition"] for it in plan["partitions"]] == ["orders-0"]
+    assert "restored 1 partition" in succeeded(site.command("restore", "--gone", 3))
+    assert site.read("orders") == written
+    site.start(3)
+    eventually(lambda: list(site.disk(3, "log").glob("orders-*-stray")), "the old log to be set aside")
+
+
+def lose_disk_and_last_object(site):
+    """Returns the records, and the path and content of the object with the last ones."""
+    site.create("orders")
+    written = site.write("orders", numbered("early"))
+    site.cut()
+    written |= site.write("orders", numbered("last"))
+    site.cut()
+    site.empty(part="log")
+    [path] = site.objects_with(b"value of last")
+    content = path.read_bytes()
+    path.unlink()
+    return written, path, content
+
+
+def test_a_missing_object_costs_a_waiting_partition_no_other(operate):
+    site = operate(1).start()
+    written, path, content = lose_disk_and_last_object(site)
+    site.spawn()
+    site.await_line("the recovery catalogue lacks objects")
+    for _ in range(2):
+        eventually(lambda: "cut " in site.command("cut").stdout, "a cut")
+    path.write_bytes(content)
+    succeeded(site.command("restore"))
+    assert site.read("orders") == written
+
+
+def test_a_copy_from_a_kept_cut_has_records_whose_offsets_were_used_again(operate):
+    site = operate(1).start()
+    written, path, content = lose_disk_and_last_object(site)
+    site.spawn()
+    eventually(lambda: not site.command("restore", "--accept-loss").returncode, "the restore")
+    path.write_bytes(content)
+    assert min(site.write("orders", numbered("other", 40))) == 20
+    site.alter("orders", WARM)
+    site.await_tiered("orders")
+    site.cut()
+    [kept] = json.loads(succeeded(site.command("cut", "--list", "--json")))
+    site.stop(1)
+    copy, url = operate(1), site.nodes[1].settings["strandline.store.url"]
+    copy.nodes[1].settings["strandline.store.url"] = url
+    succeeded(copy.command_on(1, "rebuild", "--from", url, "--as-copy", "--cut", kept["number"]))
+    assert copy.start().read("orders") == written
+
+
+def test_verify_finds_a_chain_that_lacks_what_the_cut_expects(operate):
+    site = operate(1).start()
+    site.history("orders")
+    site.cut()
+    site.stop(1)
+    verify = ("verify", site.nodes[1].settings["strandline.store.url"])
+    succeeded(site.command_on(1, *verify))
+    shutil.rmtree(next(it for it in next(iter(site.segment_objects())).parents if it.name == "0"))
+    assert "the chain of orders-0 lacks the offsets 0 to 19" in site.command_on(1, *verify).stdout
+
+
+def test_a_mistaken_compaction_can_be_undone(operate):
+    site = operate(1).start()
+    versions = [(b"key", b"%d" % number) for number in range(20)]
+    for topic in ("undone", "final"):
+        site.create(topic, {**WARM, "min.cleanable.dirty.ratio": 0.01})
+        site.write(topic, versions)
+        site.await_tiered(topic)
+        assert "older values" in site.command("configs", "set", "--topic", topic, "cleanup.policy=compact", "--dry-run").stderr
+        site.alter(topic, COMPACTED)
+    succeeded(site.command("undelete", "final", "--purge"))
+    eventually(lambda: len(site.read("final")) == 1, "the compaction")
+    assert "cleanup.policy=delete" in succeeded(site.command("undelete", "undone", "--restore"))
+    assert list(site.read("undone").values()) == versions
+
+
+def test_one_file_does_not_shorten_the_compaction_lag(operate):
+    site = operate(3, {"log.cleaner.min.compaction.lag.ms": 86_400_000})
+    del site.nodes[2].settings["log.cleaner.min.compaction.lag.ms"]
+    site.start().await_line("different defaults that remove data")
+    versions = [(b"key", b"%d" % number) for number in range(20)]
+    for topic, lag in (("history", {}), ("control", {"min.compaction.lag.ms": 0})):
+        site.create(topic, {**WARM, **COMPACTED, **lag}, replicas=[2, 1, 3])
+        site.write(topic, versions)
+        site.await_tiered(topic)
+    eventually(lambda: len(site.read("control")) == 1, "the compaction")
+    assert list(site.read("history").values()) == versions
