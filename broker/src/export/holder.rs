@@ -1,10 +1,10 @@
 //! A broker's part in the export of deleted topics whose logs it keeps.
 
-use std::collections::HashSet;
+use std::collections::HashMap;
 
 use strandline_hosting::history::tails::{self, Fate};
 use strandline_hosting::{Host, tail_end};
-use strandline_types::TopicId;
+use strandline_types::{Offset, TopicId};
 
 use crate::export::messages::{Reply, Response};
 
@@ -30,15 +30,17 @@ pub(super) async fn report_ends(
 }
 
 /// Executes the step `Covered`. A late step must not remove the logs of a later deletion.
-pub(super) async fn release(host: &Host, covered: Vec<(TopicId, i64)>) {
-    let (covered, controller) = (HashSet::<_>::from_iter(covered), &host.controller);
+pub(super) async fn release(host: &Host, covered: Vec<(TopicId, i64, Vec<Offset>)>) {
+    let covered: HashMap<_, _> = covered.into_iter().map(|it| ((it.0, it.1), it.2)).collect();
+    let end_in_cut = |id, index: i32| {
+        let since_ms = host.controller.image().undo().topic(id)?.window.since_ms;
+        covered
+            .get(&(id, since_ms))?
+            .get(usize::try_from(index).ok()?)
+            .copied()
+    };
     tails::release(host, |log| {
-        let since_ms = controller
-            .image()
-            .undo()
-            .topic(log.topic_id)
-            .map(|it| it.window.since_ms);
-        match since_ms.is_some_and(|ms| covered.contains(&(log.topic_id, ms))) {
+        match end_in_cut(log.topic_id, log.index) >= Some(log.end) {
             true => Fate::Delete,
             false => Fate::Wait,
         }

@@ -1,6 +1,7 @@
 //! The exporter's requests to the brokers.
 
 use serde::{Deserialize, Serialize};
+use strandline_hosting::TailEnd;
 use strandline_recovery::{Resume, StoredObject, Update};
 use strandline_types::{LeaderEpoch, Offset, TopicId};
 
@@ -44,16 +45,14 @@ pub(crate) enum Step {
         tails: Vec<(TopicId, i32, Resume)>,
     },
     /// Removes the kept logs of these deleted topics, because a committed cut has all their records. Each
-    /// comes with the time of its deletion.
-    Covered(Vec<(TopicId, i64)>),
+    /// comes with the time of its deletion, and the ends of its partitions in the cut.
+    Covered(Vec<(TopicId, i64, Vec<Offset>)>),
     /// Ends the attempt. It has a recovery point if it succeeded.
     End { recovery_point_ms: Option<i64> },
 }
 
 /// A broker's response. The error says why the step failed.
 pub(crate) type Response = Result<Reply, String>;
-
-type TailEnd = (LeaderEpoch, Offset);
 
 /// The result of a step.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -67,7 +66,7 @@ pub(crate) struct Reply {
     pub(crate) updates: Vec<(TopicId, i32, Update)>,
     /// After `Write`: the new objects.
     pub(crate) objects: Vec<StoredObject>,
-    /// After `Tails`: the last epoch and the end of each log, or `None` if the broker has none. A log that
+    /// After `Tails`: the end of each log, or `None` if the broker has none. A log that
     /// cannot be read is left out.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) tails: Vec<(TopicId, i32, Option<TailEnd>)>,

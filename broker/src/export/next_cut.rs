@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
-use strandline_metadata::{Image, METADATA_VERSION, PartitionImage, REWIND_LEVEL};
+use strandline_metadata::{Image, KeptTopicRecord, METADATA_VERSION, PartitionImage, REWIND_LEVEL};
 use strandline_recovery::invariants::{self, Violation};
 use strandline_recovery::{Content, Cut, ExportedLog, ExportedTopic, ObjectId, Update};
-use strandline_types::TopicId;
+use strandline_types::{LeaderEpoch, TopicId};
 
 use crate::export::messages::Reply;
 
@@ -135,34 +135,58 @@ fn kept_topics(
         let mut topic = found.or_else(|| (!kept.holders.is_empty()).then(new))?;
         let count = topic.partitions.len().max(kept.holders.len());
         topic.partitions.resize_with(count, ExportedLog::default);
+        let mut epochs = kept
+            .leader_epochs
+            .iter()
+            .filter(|_| !kept.holders.is_empty());
         for (index, log) in (0..).zip(&mut topic.partitions) {
             let point_ms = log.stale_since_ms.take().unwrap_or(confirmed_ms);
-            let Some(epoch) = kept
-                .leader_epochs
-                .get(index)
-                .filter(|_| !kept.holders.is_empty())
-            else {
-                continue;
-            };
-            log.complete_ms.get_or_insert(point_ms);
-            let update = i32::try_from(index)
-                .ok()
-                .and_then(|index| tail((kept.topic_id, index), log));
-            // A holder that has lost records must not replace those of the cut.
-            if let Some(update) =
-                update.filter(|it| !it.goes_back && it.log.end_offset >= log.end_offset)
-            {
-                *log = ExportedLog {
-                    leader_epoch: Some(*epoch),
-                    is_final: true,
-                    complete_ms: Some(kept.window.since_ms),
-                    ..log.updated(update)
-                };
+            if let Some(epoch) = epochs.next() {
+                log.complete_ms.get_or_insert(point_ms);
+                let update = tail((kept.topic_id, index), log);
+                finish((image, kept), (index, *epoch), log, update);
             }
         }
         Some((kept.topic_id, topic))
     });
     kept.collect()
+}
+
+/// Makes a deleted partition final if no holder can add to it. Its `complete_ms` then says whether it is whole.
+fn finish(
+    (image, kept): (&Image, &KeptTopicRecord),
+    (index, epoch): (i32, LeaderEpoch),
+    log: &mut ExportedLog,
+    update: Option<Update>,
+) {
+    let (id, past) = (kept.topic_id, image.past());
+    let is_whole = if past
+        .unserved_since(id, index)
+        .is_some_and(|it| log.is_final_in(it))
+    {
+        // It was deleted again before its undelete had finished.
+        log.complete_ms >= past.restored(id).map(|it| it.deleted_ms)
+    } else if let Some(update) = update {
+        // A holder that has lost records must not replace those of the cut.
+        let is_longer = !update.goes_back && update.log.end_offset >= log.end_offset;
+        let (is_whole, complete_ms) = (is_longer && update.log.is_final, log.complete_ms);
+        if is_longer {
+            *log = ExportedLog {
+                complete_ms,
+                ..log.updated(update)
+            };
+        }
+        is_whole
+    } else {
+        return;
+    };
+    let deleted_ms = kept.window.since_ms;
+    (log.leader_epoch, log.is_final) = (Some(epoch), true);
+    log.complete_ms = if is_whole {
+        Some(deleted_ms)
+    } else {
+        log.complete_ms.min(Some(deleted_ms - 1))
+    };
 }
 
 /// Returns `true` if the metadata explains why a topic of `old` is gone.

@@ -81,6 +81,10 @@ impl Search {
                 .iter()
                 .filter_map(|id| Some((end_of(id)??, *id)))
                 .max();
+            // A silent holder may have what a shortened log lacks.
+            let is_awaited =
+                |id: &BrokerId| end_of(id).is_none() && image.cluster().broker(*id).is_some();
+            let longest = longest.filter(|it| it.0.is_intact || !holders.iter().any(is_awaited));
             found.extend(longest.map(|it| (it.1, key)));
             if holders.iter().all(|id| end_of(id) == Some(None)) {
                 self.0.insert((key, epoch));
@@ -96,5 +100,17 @@ pub(super) fn covered(image: &Image, cut: &Cut) -> Step {
         .undo()
         .topics()
         .filter(|it| !it.holders.is_empty() && unfinished(it, cut).next().is_none());
-    Step::Covered(all.map(|it| (it.topic_id, it.window.since_ms)).collect())
+    let ends = |id| {
+        Vec::from_iter(
+            cut.topics
+                .get(id)
+                .into_iter()
+                .flat_map(|it| &it.partitions)
+                .map(|it| it.end_offset),
+        )
+    };
+    Step::Covered(
+        all.map(|it| (it.topic_id, it.window.since_ms, ends(&it.topic_id)))
+            .collect(),
+    )
 }

@@ -51,6 +51,7 @@ pub(crate) fn undoable(image: &Image) -> Vec<Undoable> {
                     .undo()
                     .hold(topic_id)
                     .is_some_and(|it| it.record.delays_compaction),
+            is_compacted: false,
             groups: Vec::new(),
         })
     });
@@ -65,6 +66,18 @@ pub(crate) async fn add_offsets(broker: &Broker, image: &Image, entries: &mut [U
         let cut = newest_cut(broker).await?;
         for entry in entries.iter_mut().filter(|it| !it.is_purging) {
             entry.offsets = offsets(broker, image, &cut, entry).await.ok();
+            let partitions = entry
+                .offsets
+                .as_ref()
+                .filter(|_| entry.starts_compaction)
+                .map_or(0, Vec::len);
+            for index in (0..).take(partitions) {
+                let view = chain(broker, entry, (entry.topic_id, index)).await?;
+                if view.manifest().cleaned_end() > view.log_start_offset() {
+                    entry.is_compacted = true;
+                    break;
+                }
+            }
         }
         Ok::<_, Refusal>(())
     };

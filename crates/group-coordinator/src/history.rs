@@ -4,7 +4,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use strandline_coordinator::{RecordError, tombstone_batches};
-use strandline_types::TopicId;
+use strandline_types::{ProducerId, TopicId};
 
 use crate::classic;
 use crate::context::Context;
@@ -20,8 +20,22 @@ pub(crate) fn move_offsets(
     group: &mut Group,
     context: &mut Context<'_>,
 ) -> HashSet<(Arc<str>, i32)> {
-    let (mut moves, must_repeat) = Places(&group.offsets, context.cluster).moves();
+    let (moves, must_repeat) = Places(&group.offsets, context.cluster).moves();
     group.has_waiting_moves = must_repeat;
+    carry_out(group, context, moves)
+}
+
+/// Keeps the offsets that a transaction commits for deleted topics. Call this before they stop being pending.
+pub(crate) fn copy_pending(group: &mut Group, context: &mut Context<'_>, producer_id: ProducerId) {
+    let moves = Places(&group.offsets, context.cluster).moves_of(producer_id);
+    carry_out(group, context, moves);
+}
+
+fn carry_out(
+    group: &mut Group,
+    context: &mut Context<'_>,
+    mut moves: Vec<Move>,
+) -> HashSet<(Arc<str>, i32)> {
     // If two topics swap a name, its offset must leave before the other one arrives.
     moves.sort_by_key(|it| it.to.as_ref().is_some_and(|to| !Places::is_parked(&to.0)));
     let id_bytes = group.id.len();
@@ -30,7 +44,7 @@ pub(crate) fn move_offsets(
             .to
             .as_ref()
             .map_or(0, |to| id_bytes + to.0.len() + to.1.metadata.len() + 100);
-        id_bytes + it.from.len() + copy
+        id_bytes + it.from.as_ref().map_or(0, |it| it.len()) + copy
     };
     let leaving =
         moves.partition_point(|it| it.to.as_ref().is_none_or(|to| Places::is_parked(&to.0)));
@@ -42,14 +56,14 @@ pub(crate) fn move_offsets(
     }
     moves
         .into_iter()
-        .map(|it| (it.from, it.partition))
+        .filter_map(|it| Some((it.from?, it.partition)))
         .collect()
 }
 
 fn stage(group: &mut Group, context: &mut Context<'_>, moves: &[Move]) -> Result<(), RecordError> {
     let keys: Vec<_> = moves
         .iter()
-        .map(|it| (Arc::clone(&it.from), it.partition))
+        .filter_map(|it| Some((it.from.clone()?, it.partition)))
         .collect();
     let copies = || {
         moves

@@ -16,8 +16,7 @@ use strandline_config::LiveConfig;
 use strandline_env::Clock;
 use strandline_log::Log;
 use strandline_metadata::{
-    Image, METADATA_VERSION, PartitionImage, PastImage, REWIND_LEVEL, RetentionHold, TopicImage,
-    UndoImage,
+    Image, METADATA_VERSION, PartitionImage, REWIND_LEVEL, RetentionHold, TopicImage, UndoImage,
 };
 use strandline_telemetry::Throttle;
 use strandline_tiering::{RemotePartitionId, RemoteTier};
@@ -117,8 +116,6 @@ pub struct ReplicaManager {
     pub(crate) obstacles: Obstacles,
     /// What can be undone, at least as new as the broker's settings.
     undo: ArcSwap<UndoImage>,
-    /// The rewinds in the applied image, if its feature level has them.
-    past: Mutex<Option<PastImage>>,
     /// The logs of deleted topics whose last records the bucket lacks.
     pub tails: Tails,
     /// Partitions whose logs could not be opened. Requests for them fail.
@@ -159,7 +156,6 @@ impl ReplicaManager {
             restored: Notify::new(),
             obstacles: Obstacles::default(),
             undo: ArcSwap::default(),
-            past: Mutex::default(),
             tails: Tails::default(),
             broken: Mutex::new(broken),
             create_errors: Throttle::new(REPEATED_LINE_INTERVAL_MS),
@@ -214,7 +210,7 @@ impl ReplicaManager {
         let _changing = self.changing.lock();
         self.neighbours.set_cluster(image.cluster());
         let has_rewinds = image.features().level(METADATA_VERSION) >= REWIND_LEVEL;
-        *self.past.lock() = has_rewinds.then(|| image.past().clone());
+        *self.neighbours.past.lock() = has_rewinds.then(|| image.past().clone());
         let old = self.index.load_full();
         let mut applied = Applied::default();
         if self.restoring.lock().is_first_time {

@@ -54,6 +54,9 @@ pub struct Undoable {
     /// Whether the change has turned compaction on.
     #[serde(default)]
     pub starts_compaction: bool,
+    /// Whether compaction has run nevertheless, because the topic was empty or has a deadline.
+    #[serde(default)]
+    pub is_compacted: bool,
     /// The consumer groups whose offsets are beyond the hidden records. They may have skipped them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub groups: Vec<String>,

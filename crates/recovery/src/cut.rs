@@ -99,7 +99,7 @@ pub struct ExportedLog {
     /// The leader epoch in which the records were exported, and so known to be committed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub leader_epoch: Option<LeaderEpoch>,
-    /// Whether the topic is deleted, and the bucket has all records that were committed before that.
+    /// Whether the topic is deleted, and no broker has more of its records.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_final: bool,
     /// Set if the topic is deleted: all records that were acknowledged before this time are in the bucket.
@@ -128,7 +128,7 @@ impl ExportedLog {
         self.log_start_offset.max(self.tiered_end)
     }
 
-    /// Returns `true` if the bucket has all records up to a deletion in this leader epoch.
+    /// Returns `true` if it is final for a deletion in this leader epoch.
     pub fn is_final_in(&self, epoch: LeaderEpoch) -> bool {
         self.is_final && self.leader_epoch == Some(epoch)
     }

@@ -20,7 +20,7 @@ pub(crate) fn rewind(
     request: &Rewind,
     validator: &dyn ConfigValidator,
 ) -> Decision<()> {
-    let next_stamp = validator.now_ms().max(image.past().last_stamp() + 1);
+    let next_stamp = image.past().next_stamp(validator.now_ms());
     let records = request.0.iter().filter_map(|wanted| {
         let (id, index) = (wanted.topic_id, wanted.partition);
         let partition = image.topics().by_id(id)?.partition(index)?;

@@ -71,7 +71,7 @@ pub(crate) fn decide(
         }
         Undo::RestoreTopic { topic_id, name } => {
             let kept = undo.topic(*topic_id).filter(|it| !it.window.is_purging);
-            restore_topic(image, kept.ok_or_else(too_late)?, name)?
+            restore_topic(image, kept.ok_or_else(too_late)?, name, validator)?
         }
         Undo::ReplaceTopic {
             topic_id, replaced, ..
@@ -109,7 +109,12 @@ fn replace_topic(
         )));
     }
     let mut records = vec![Record::RemoveTopic(RemoveTopicRecord { topic_id })];
-    records.extend(restore_topic(&draft(image, &records)?, kept, name)?);
+    records.extend(restore_topic(
+        &draft(image, &records)?,
+        kept,
+        name,
+        validator,
+    )?);
     Ok(records)
 }
 
@@ -117,6 +122,7 @@ fn restore_topic(
     image: &Image,
     kept: &KeptTopicRecord,
     name: &str,
+    validator: &dyn ConfigValidator,
 ) -> Result<Vec<Record>, RequestError> {
     let (name, topic_id) = (new_name(image, name)?, kept.topic_id);
     let usable = image
@@ -151,6 +157,7 @@ fn restore_topic(
             topic_id,
             former_name: kept.name.clone(),
             deleted_ms: kept.window.since_ms,
+            stamp: image.past().next_stamp(validator.now_ms()),
             leader_epochs: kept
                 .leader_epochs
                 .iter()

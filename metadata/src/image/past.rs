@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use strandline_types::{Offset, TopicId};
+use strandline_types::{LeaderEpoch, Offset, TopicId};
 
 use crate::image::sorted_map::SortedMap;
 use crate::record::{KeptOutcomeRecord, Record, RestoredTopicRecord, RewindRecord};
@@ -87,6 +87,18 @@ impl PastImage {
         self.topics.get(&id)?.restored.as_ref()
     }
 
+    /// Returns the leader epoch in which a partition was deleted, if it has been undeleted and has not served since.
+    pub fn unserved_since(&self, id: TopicId, index: i32) -> Option<LeaderEpoch> {
+        let first = *self
+            .restored(id)?
+            .leader_epochs
+            .get(usize::try_from(index).ok()?)?;
+        let has_served = self
+            .last_rewind(id, index)
+            .is_some_and(|it| it.report.is_some() && it.leader_epoch >= first);
+        (!has_served).then_some(first - 1)
+    }
+
     /// Returns the first marker of a producer that a partition has missed while it was deleted.
     pub fn outcome(&self, id: TopicId, index: i32, producer_id: i64) -> Option<KeptOutcomeRecord> {
         self.topics
@@ -132,7 +144,16 @@ impl PastImage {
     }
 
     pub(crate) fn restore(&mut self, record: &RestoredTopicRecord) {
-        self.change(record.topic_id, |past| past.restored = Some(record.clone()));
+        self.last_stamp = self.last_stamp.max(record.stamp);
+        self.change(record.topic_id, |past| {
+            past.last_stamp = past.last_stamp.max(record.stamp);
+            past.restored = Some(record.clone());
+        });
+    }
+
+    /// Returns the stamp of a change that is made now.
+    pub(crate) fn next_stamp(&self, now_ms: i64) -> i64 {
+        now_ms.max(self.last_stamp + 1)
     }
 
     pub(crate) fn forget(&mut self, id: TopicId) {

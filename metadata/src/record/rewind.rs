@@ -89,6 +89,8 @@ pub struct RestoredTopicRecord {
     pub former_name: TopicName,
     /// When it was deleted, in ms since the Unix epoch.
     pub deleted_ms: i64,
+    /// Like the stamp of a rewind. It fences the members whose positions are in another topic with this name.
+    pub stamp: i64,
     /// The first leader epoch of each partition after the restore.
     pub leader_epochs: Vec<LeaderEpoch>,
 }

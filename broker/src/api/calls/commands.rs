@@ -2,6 +2,7 @@
 //! lines of `strandline import`.
 
 use serde_json::{Value, json};
+use strandline_hosting::{is_exported, topic_config};
 use strandline_metadata::{Image, METADATA_VERSION, REWIND_LEVEL, RequestError, Undo, UndoKey};
 use strandline_node::call::adapter::BALANCER_TIMEOUT_MS;
 use strandline_node::call::commands::{self, Consent, Gone};
@@ -10,7 +11,7 @@ use strandline_node::history_messages::{Cause, Rewinds, Rewound, Undoable, Waiti
 use strandline_node::import_messages::Command;
 use strandline_security::short_name;
 use strandline_types::AclOperation::{AlterConfigs, Create, Delete, Describe};
-use strandline_types::{AclOperation, Resource, millis_or_zero};
+use strandline_types::{AclOperation, Resource, TopicName, millis_or_zero};
 
 use crate::api::context::RequestContext;
 use crate::broker::Broker;
@@ -137,8 +138,10 @@ pub(super) async fn undo(
         if !context.may_quietly(Create, Resource::CLUSTER) {
             require(context, Create, Resource::topic(name), "'s new name")?;
         }
-        // Under a name of their own, a reader could delete and purge the only copy.
-        if name != entry.topic && !context.may_quietly(Delete, Resource::CLUSTER) {
+        // A reader could otherwise give up the last records, or purge the only copy under another name.
+        if (name != entry.topic || undo.accepts_loss)
+            && !context.may_quietly(Delete, Resource::CLUSTER)
+        {
             require(
                 context,
                 Delete,
@@ -147,13 +150,9 @@ pub(super) async fn undo(
             )?;
         }
         let image = broker.metadata.image();
-        let replaced = image
-            .topics()
-            .by_name(name)
-            .filter(|_| replaces)
-            .map(|it| it.id());
-        if replaced.is_some() {
-            check_replacement(context, &image, name)?;
+        let replaced = image.topics().by_name(name).filter(|_| replaces);
+        if let Some(replaced) = replaced {
+            check_replacement(context, &image, replaced.name(), undo.accepts_loss)?;
         }
         if let Some(kept) = image.undo().topic(topic_id) {
             let exported = undeleting::export_last_records(broker, kept).await;
@@ -167,7 +166,7 @@ pub(super) async fn undo(
             broker.ask_exporter(DemandCut, LONG_TIMEOUT).await?;
         }
         let (name, principal) = (name.to_owned(), context.client.principal.to_string());
-        match replaced {
+        match replaced.map(|it| it.id()) {
             Some(replaced) => Undo::ReplaceTopic {
                 topic_id,
                 replaced,
@@ -182,7 +181,12 @@ pub(super) async fn undo(
     Ok(())
 }
 
-fn check_replacement(context: &RequestContext, image: &Image, name: &str) -> Result<(), Refusal> {
+fn check_replacement(
+    context: &RequestContext,
+    image: &Image,
+    name: &TopicName,
+    accepts_loss: bool,
+) -> Result<(), Refusal> {
     if !context.may_quietly(Delete, Resource::CLUSTER) {
         require(
             context,
@@ -195,6 +199,12 @@ fn check_replacement(context: &RequestContext, image: &Image, name: &str) -> Res
         return Err(Refusal::Invalid(
             "--replace deletes a topic, but delete.topic.enable is false".to_owned(),
         ));
+    }
+    let config = context.broker.config.get();
+    if !accepts_loss && !is_exported(&topic_config(image, name, &config), &config) {
+        return Err(Refusal::Invalid(format!(
+            "replacing '{name}' would delete records for good, because its settings keep them out of the bucket: restore under another name, or add --accept-loss"
+        )));
     }
     require_level(image, "--replace")
 }

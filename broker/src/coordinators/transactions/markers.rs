@@ -125,7 +125,11 @@ impl MarkerWriter {
             }
             Some(leader) => {
                 let marker = (partition.clone(), found.leader_epoch, end);
-                self.remote.write(leader, marker).await
+                // The outcome can be kept only once this broker knows of the deletion too.
+                match self.remote.write(leader, marker).await {
+                    Err(MarkerError::Unknown) => Err(MarkerError::NotLeader),
+                    written => written,
+                }
             }
             None => Err(MarkerError::NotLeader),
         }

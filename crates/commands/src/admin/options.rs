@@ -81,7 +81,7 @@ pub struct UndeleteOptions {
     /// Deletes the topic that has the name now, and takes the name back. That topic enters the undo window. Needs DELETE on it.
     #[arg(long, requires = "restore")]
     pub(super) replace: bool,
-    /// Restores the topic although a broker that is down or failing may have its last records.
+    /// Restores the topic although a broker that is down or failing may have its last records, or --replace would delete records for good. Needs DELETE.
     #[arg(long, requires = "restore")]
     pub(super) accept_loss: bool,
     /// Restores the topic under this name. Needs DELETE on the old name too.

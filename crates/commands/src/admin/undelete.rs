@@ -153,8 +153,8 @@ fn restored_settings(entry: &Undoable) -> String {
         "at least its earlier retention"
     };
     let mut text = match has_no_records(entry) {
-        true if entry.starts_compaction => format!(
-            "topic {topic} has {what} again. It has lost no records, unless max.compaction.lag.ms has made it compact"
+        true if entry.is_compacted => format!(
+            "topic {topic} has {what} again, but what compaction has removed does not return"
         ),
         true => format!("topic {topic} has {what} again, and had lost no records"),
         false => format!("topic {topic} has {what} again, and {}", offsets(entry)),
@@ -247,8 +247,11 @@ async fn displaced(router: &Router, name: &str, changed: &Changed) -> String {
         || "an unknown number of records".to_owned(),
         |it| format!("at least {}", count(it, "record")),
     );
+    let lost = it.unexported.as_ref().map_or_else(String::new, |why| {
+        format!(" Only its tiered records can return, because {why}.")
+    });
     format!(
-        "\nThe topic that had the name is deleted, with {records}. To keep them, run this before {}:\n  strandline undelete {name} --id={} --restore --as {name}-displaced",
+        "\nRestart the consumers that assign their own partitions: their positions are in the topic that had the name.\nThat topic is deleted, with {records}.{lost} To keep them, run this before {}:\n  strandline undelete {name} --id={} --restore --as {name}-displaced",
         time(it.until_ms),
         it.topic_id
     )
@@ -273,6 +276,10 @@ fn list(entries: &[Undoable]) -> String {
         };
         let state = match it.is_purging {
             true => "being purged".to_owned(),
+            false if it.is_compacted && has_no_records(it) => format!(
+                "can be undone until {}, but compaction has already run",
+                time(it.until_ms)
+            ),
             false if it.cause == Cause::LoweredRetention && has_no_records(it) => {
                 format!(
                     "can be undone until {}, no records are removed yet",

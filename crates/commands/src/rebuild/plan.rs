@@ -74,6 +74,13 @@ impl Plan {
                     "{} has the records of the cut, and none that were tiered later",
                     it.id
                 ));
+                let view = it.chain.as_ref().map(|it| it.remote.view());
+                if view.is_some_and(|it| {
+                    Some(it.manifest().cleaned_end()) > end && Some(it.log_start_offset()) < end
+                }) {
+                    self.notes.push(format!("{} may lack keys: its older records were compacted against records that are left out", it.id));
+                    self.is_damaged = true;
+                }
                 it.chain_end = end;
                 it.lay_out(lost);
             } else if it.has_other_records() {

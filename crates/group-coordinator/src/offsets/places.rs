@@ -7,7 +7,7 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use strandline_types::{NO_PARTITION_LEADER_EPOCH, Offset, TopicId};
+use strandline_types::{NO_PARTITION_LEADER_EPOCH, Offset, ProducerId, TopicId};
 
 use crate::cluster::Cluster;
 use crate::offsets::GroupOffsets;
@@ -20,7 +20,8 @@ const PARKED: char = '~';
 /// An offset that has the wrong key.
 #[derive(Debug)]
 pub(crate) struct Move {
-    pub(crate) from: Arc<str>,
+    /// `None` if the key stays, because its tombstone would remove pending offsets too.
+    pub(crate) from: Option<Arc<str>>,
     pub(crate) partition: i32,
     /// `None` if the offset is no longer needed.
     pub(crate) to: Option<(String, CommittedOffset)>,
@@ -105,34 +106,61 @@ impl<'a> Places<'a> {
                 let Some(offset) = committed.filter(|it| self.is_misplaced(from, it)) else {
                     continue;
                 };
-                let to = self.key_of(offset);
-                // A tombstone would remove pending offsets too, and a copy would outrank them.
-                if !slot.pending.is_empty()
-                    || to
-                        .as_ref()
-                        .is_some_and(|to| self.0.has_pending_commit(to, partition))
-                {
-                    must_repeat = true;
-                    continue;
+                // A copy would outrank a pending offset.
+                let is_blocked = self
+                    .key_of(offset)
+                    .is_some_and(|to| self.0.has_pending_commit(&to, partition));
+                must_repeat |= is_blocked || !slot.pending.is_empty();
+                let from = slot.pending.is_empty().then(|| Arc::clone(from));
+                let to = self.copy(partition, offset);
+                if !is_blocked && (from.is_some() || to.is_some()) {
+                    moves.push(Move {
+                        from,
+                        partition,
+                        to,
+                    });
                 }
-                let is_newer = |it: &CommittedOffset| {
-                    it.topic_id == offset.topic_id
-                        && it.commit_timestamp_ms > offset.commit_timestamp_ms
-                };
-                let to = to.filter(|to| !self.0.get(to, partition).is_some_and(is_newer));
-                // The version with an expiry has no topic id.
-                let copy = || CommittedOffset {
-                    expire_timestamp_ms: None,
-                    ..offset.clone()
-                };
-                let (from, to) = (Arc::clone(from), to.map(|to| (to.into_owned(), copy())));
-                moves.push(Move {
-                    from,
-                    partition,
-                    to,
-                });
             }
         }
         (moves, must_repeat)
+    }
+
+    /// Returns copies of the misplaced offsets that a producer's transaction commits. Under their own
+    /// key, the offset of another topic may outrank them.
+    pub(crate) fn moves_of(self, producer_id: ProducerId) -> Vec<Move> {
+        let slots = self
+            .0
+            .topics
+            .iter()
+            .flat_map(|(key, slots)| slots.iter().map(move |it| (key, it)));
+        let moves = slots.filter_map(|(key, (&partition, slot))| {
+            let (_, offset) = slot.pending.iter().rfind(|it| it.0.0 == producer_id)?;
+            let to = self
+                .copy(partition, offset)
+                .filter(|_| self.is_misplaced(key, offset))?;
+            Some(Move {
+                from: None,
+                partition,
+                to: Some(to),
+            })
+        });
+        moves.collect()
+    }
+
+    /// Returns the right key and the value for it, unless that key has this offset or a newer one.
+    fn copy(self, partition: i32, offset: &CommittedOffset) -> Option<(String, CommittedOffset)> {
+        // The version with an expiry has no topic id.
+        let copy = CommittedOffset {
+            expire_timestamp_ms: None,
+            ..offset.clone()
+        };
+        let is_known = |it: &CommittedOffset| {
+            *it == copy
+                || it.topic_id == copy.topic_id && it.commit_timestamp_ms > copy.commit_timestamp_ms
+        };
+        let to = self
+            .key_of(offset)
+            .filter(|to| !self.0.get(to, partition).is_some_and(is_known))?;
+        Some((to.into_owned(), copy))
     }
 }

@@ -132,6 +132,9 @@ impl GroupShard {
         for group_id in groups {
             let (groups, mut context) = self.split(now_ms, effects);
             if let Some(group) = groups.get_mut(&group_id) {
+                if group.has_waiting_moves && end.committed {
+                    history::copy_pending(group, &mut context, id);
+                }
                 group.offsets.end_transaction(id, token, end.committed);
                 if group.has_waiting_moves {
                     history::move_offsets(group, &mut context);

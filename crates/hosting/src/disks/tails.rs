@@ -16,14 +16,18 @@ use crate::disks::log_dirs::LogDirs;
 pub fn exported_config(kept: &KeptTopicRecord, broker: &BrokerConfig) -> Option<TopicConfig> {
     let overrides = kept.configs.iter().cloned().collect();
     let topic = TopicConfig::resolve_stored(&overrides, broker, TopicKind::User).0;
+    (is_exported(&topic, broker) && !kept.holders.is_empty() && !kept.window.is_purging)
+        .then_some(topic)
+}
+
+/// Returns `true` if all records of a topic with these settings can return after its deletion.
+pub fn is_exported(topic: &TopicConfig, broker: &BrokerConfig) -> bool {
     let ours = &broker.strandline;
     let has_records = match topic.remote_storage_enable {
         true => ours.recovery_untiered_enable && !topic.remote_log_copy_disable,
         false => topic.cleanup_policy.compact,
     };
-    let has_cuts = ours.remote_storage_enable && ours.recovery_interval_ms > 0;
-    (has_records && has_cuts && !kept.holders.is_empty() && !kept.window.is_purging)
-        .then_some(topic)
+    has_records && ours.remote_storage_enable && ours.recovery_interval_ms > 0
 }
 
 /// Returns the settings of a deleted partition if the broker must keep its log.
@@ -63,12 +67,12 @@ impl Tails {
     /// Keeps the log of a deleted topic if the image asks for that, or else deletes it. Blocks.
     pub(crate) fn keep_or_delete(
         &self,
-        log: &Log,
+        (log, is_intact): (&Log, bool),
         image: &Image,
         config: &BrokerConfig,
     ) -> Result<(), LogError> {
         match kept_config(image, (log.topic_id(), log.partition().partition), config) {
-            Some(_) => log.keep().map(|it| self.add(it)),
+            Some(_) => log.keep(is_intact).map(|it| self.add(it)),
             None => log.delete(),
         }
     }

@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
+use serde::{Deserialize, Serialize};
 use strandline_config::TopicConfig;
-use strandline_log::{Log, OpenKeptLog};
+use strandline_log::OpenKeptLog;
 use strandline_metadata::KeptTopicRecord;
 use strandline_recovery::export::{Export, Facts, Refusal, Step};
 use strandline_recovery::{Content, Packer, RecoveryError, Resume, Update};
@@ -16,9 +17,23 @@ use crate::export::error::ExportError;
 use crate::export::source::read_log;
 use crate::host::Host;
 
-fn end_of(log: &Log) -> (LeaderEpoch, Offset) {
-    let end = log.log_end_offset();
-    (log.leader_epochs().latest_before(end).unwrap_or(-1), end)
+/// The end of a kept log. A greater one has more records.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct TailEnd {
+    epoch: LeaderEpoch,
+    offset: Offset,
+    /// Whether the log has all committed records.
+    pub is_intact: bool,
+}
+
+fn end_of(OpenKeptLog { log, is_intact }: &OpenKeptLog) -> TailEnd {
+    let offset = log.log_end_offset();
+    let epoch = log.leader_epochs().latest_before(offset).unwrap_or(-1);
+    TailEnd {
+        epoch,
+        offset,
+        is_intact: *is_intact,
+    }
 }
 
 /// Opens the longest kept log of a partition.
@@ -45,7 +60,7 @@ async fn open(
             Some(dir_of(&dirs, it)?.open_kept(it, partition.clone(), config.clone()))
         });
         let all = opened.collect::<Result<Vec<_>, _>>();
-        all.map(|all| all.into_iter().max_by_key(|it| end_of(&it.0)))
+        all.map(|all| all.into_iter().max_by_key(end_of))
     };
     let log = host
         .io
@@ -55,16 +70,16 @@ async fn open(
     Ok(log.map(|log| (log, kept, topic)))
 }
 
-/// Returns the last epoch and the end of a deleted partition's log, or `None` if this broker has none.
+/// Returns the end of a deleted partition's log, or `None` if this broker has none.
 pub async fn tail_end(
     host: &Host,
     partition: (TopicId, i32),
-) -> Result<Option<(LeaderEpoch, Offset)>, ExportError> {
+) -> Result<Option<TailEnd>, ExportError> {
     let _in_use = host.replicas.tails.in_use.lock().await;
-    Ok(open(host, partition).await?.map(|it| end_of(&it.0.0)))
+    Ok(open(host, partition).await?.map(|it| end_of(&it.0)))
 }
 
-/// Adds to `packer` all records of a deleted partition that the bucket lacks.
+/// Adds to `packer` all records of a deleted partition that the bucket lacks. The update is final if the log is intact.
 pub async fn export_tail(
     host: &Host,
     (topic_id, partition): (TopicId, i32),
@@ -78,7 +93,7 @@ pub async fn export_tail(
         .zip(host.replicas.tier())
         .ok_or(gone)?;
     let (log, id) = (
-        &open.0,
+        &open.log,
         RemotePartitionId {
             topic_id,
             topic: kept.name.to_string(),
@@ -114,7 +129,10 @@ pub async fn export_tail(
     let mut export = Export::new((content, offsets, tiered_end), resume, &facts)?;
     loop {
         let range = match export.next(&facts)? {
-            Step::Done(update) => return Ok(update),
+            Step::Done(mut update) => {
+                update.log.is_final = open.is_intact;
+                return Ok(update);
+            }
             Step::Read(range) | Step::Probe(range) => range,
         };
         let log = Arc::clone(log);

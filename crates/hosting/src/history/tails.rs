@@ -103,7 +103,7 @@ fn fate(image: &Image, log: &KeptLog) -> Fate {
     match rewind.and_then(|it| it.report.as_ref()) {
         // The metadata is from before the deletion.
         _ if first_epoch.is_none() => Fate::SetAside,
-        Some(report) if report.is_whole => Fate::Delete,
+        Some(report) if report.is_whole && report.known_end >= log.end => Fate::Delete,
         Some(_) => Fate::SetAside,
         None => Fate::Wait,
     }

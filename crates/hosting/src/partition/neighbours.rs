@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, AtomicU32};
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
 use strandline_config::LiveConfig;
-use strandline_metadata::ClusterImage;
+use strandline_metadata::{ClusterImage, PastImage};
 use strandline_partition::work::Pressures;
 use strandline_types::{BrokerId, TopicId};
 use tokio::sync::Notify;
@@ -37,6 +37,8 @@ pub(crate) struct Neighbours {
     pub(crate) pressures: Mutex<Pressures>,
     pub(crate) second_clock: SecondClock,
     pub(crate) doubts: Doubts,
+    /// The rewinds, if the feature level has them. Take no other lock while holding this one.
+    pub(crate) past: Mutex<Option<PastImage>>,
     pub(crate) health: HealthState,
 }
 
@@ -58,6 +60,7 @@ impl Neighbours {
         Self {
             node_id,
             cluster: ArcSwap::default(),
+            past: Mutex::default(),
             store_folder: config
                 .get()
                 .store_url

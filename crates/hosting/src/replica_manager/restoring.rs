@@ -248,7 +248,7 @@ impl ReplicaManager {
     ) -> bool {
         let unclean = image.unclean_epoch();
         let has_rewound = || {
-            let past = self.past.lock();
+            let past = self.neighbours.past.lock();
             let last = past.as_ref().and_then(|it| it.last_rewind(id, index));
             last.is_some_and(|it| it.report.is_some() && Some(it.leader_epoch) >= unclean)
         };
@@ -257,7 +257,7 @@ impl ReplicaManager {
 
     /// Returns `true` if a starting leader may lack committed records, and can record a rewind (H-10).
     fn must_rewind(&self, key: (TopicId, i32), image: &PartitionImage) -> bool {
-        let last = match &*self.past.lock() {
+        let last = match &*self.neighbours.past.lock() {
             Some(past) => past
                 .last_rewind(key.0, key.1)
                 .map(|it| (it.leader_epoch, it.report.is_some())),

@@ -14,10 +14,20 @@ use crate::partition::Partition;
 /// checkpointed only now and then, so it says too little once the cluster may have lost records.
 fn committed_end(partition: &Partition) -> Offset {
     let is_unclean = partition.is_after_unclean_election.load(Ordering::Relaxed);
-    match is_unclean || has_returned(partition) {
+    match is_unclean || has_returned(partition) || has_missed_rewind(partition) {
         true => partition.log.log_end_offset(),
         false => partition.log.high_watermark(),
     }
+}
+
+/// The metadata forgets an unclean election once the ISR changes, but not the rewind.
+fn has_missed_rewind(partition: &Partition) -> bool {
+    let ((id, index), log) = (partition.identity(), &partition.log);
+    let epoch = log.leader_epochs().latest_before(log.log_end_offset());
+    let past = partition.neighbours.past.lock();
+    past.as_ref()
+        .and_then(|it| it.last_rewind(id, index))
+        .is_some_and(|it| Some(it.leader_epoch) > epoch)
 }
 
 fn has_returned(partition: &Partition) -> bool {

@@ -91,15 +91,9 @@ fn report(host: &Host, queued: &Queued, cut: &Cut, log: &Log) -> RewindReport {
     let Some(exported) = cut.log(id, index) else {
         return RewindReport::default();
     };
-    let restored = image.past().restored(id);
-    let first_epoch =
-        restored.and_then(|it| it.leader_epochs.get(usize::try_from(index).ok()?).copied());
-    let has_served = image
-        .past()
-        .last_rewind(id, index)
-        .is_some_and(|it| it.report.is_some() && Some(it.leader_epoch) >= first_epoch);
-    let is_whole = first_epoch.is_some_and(|it| exported.is_final_in(it - 1))
-        && !has_served
+    let deleted_in = image.past().unserved_since(id, index);
+    let is_whole = deleted_in.is_some_and(|it| exported.is_final_in(it))
+        && exported.complete_ms >= image.past().restored(id).map(|it| it.deleted_ms)
         && log.log_end_offset() >= exported.end_offset;
     let point_ms = exported
         .complete_ms

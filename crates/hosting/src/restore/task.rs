@@ -180,6 +180,8 @@ async fn restore_some<'a>(
     ids: &'a [TopicPartition],
     newest: Option<&NewestCut>,
 ) -> Vec<(&'a TopicPartition, Result<(), RestoreError>)> {
+    let accepts_loss = || host.replicas.neighbours().doubts.accepts_loss();
+    let accepted = accepts_loss();
     let (obstacles, mut results, mut jobs) = (&host.replicas.obstacles, Vec::new(), Vec::new());
     for id in ids {
         match host
@@ -218,6 +220,13 @@ async fn restore_some<'a>(
     }
     for ((id, epoch), compared) in ready {
         let result = async { partition::start(host, compared?).await }.await;
+        let result = match result {
+            // The operator's consent has overtaken this attempt.
+            Err(RestoreError::Loss(_)) if !accepted && accepts_loss() => {
+                Err(RestoreError::Superseded)
+            }
+            result => result,
+        };
         obstacles.set(id, epoch, &result);
         results.push((id, result));
     }

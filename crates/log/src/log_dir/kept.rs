@@ -1,6 +1,6 @@
 //! Keeps the logs of deleted topics until the bucket has their last records.
 //!
-//! **Crash safety**: one rename keeps a log. The folder's name, `<topic>-<n>.<uuid>-<offsets>-kept`, has
+//! **Crash safety**: one rename keeps a log. The folder's name, `<topic>-<n>.<uuid>-<numbers>-kept`, has
 //! all that the checkpoints had, because a new topic may take the log's place in them.
 
 use std::path::{Path, PathBuf};
@@ -27,6 +27,10 @@ pub struct KeptLog {
     pub topic_id: TopicId,
     /// Index of the partition.
     pub index: i32,
+    /// The log end offset when it was kept.
+    pub end: Offset,
+    /// Whether it had all committed records then.
+    pub was_intact: bool,
     log_start: Offset,
     recovery_point: Offset,
     folder: PathBuf,
@@ -34,11 +38,16 @@ pub struct KeptLog {
 
 /// A kept log that is open for reads.
 #[derive(Debug)]
-pub struct OpenKeptLog(pub Arc<Log>);
+pub struct OpenKeptLog {
+    /// The log.
+    pub log: Arc<Log>,
+    /// Whether it has all committed records. A power loss may have shortened it.
+    pub is_intact: bool,
+}
 
 impl Drop for OpenKeptLog {
     fn drop(&mut self) {
-        self.0.evict_files(|_| true);
+        self.log.evict_files(|_| true);
     }
 }
 
@@ -50,6 +59,8 @@ impl KeptLog {
             index: numbers.next()?.parse().ok()?,
             log_start: numbers.next()?.parse().ok()?,
             recovery_point: numbers.next()?.parse().ok()?,
+            end: numbers.next()?.parse().ok()?,
+            was_intact: numbers.next()? == "1",
             topic_id: partition_metadata::read(folder).ok()??,
             folder: folder.to_owned(),
         })
@@ -58,19 +69,23 @@ impl KeptLog {
 
 impl Log {
     /// Like [`Log::delete`], but the records stay available through [`LogDir::open_kept`].
-    pub fn keep(&self) -> Result<KeptLog, LogError> {
-        // On a full disk, the records that remain in the queue were never acknowledged.
+    pub fn keep(&self, was_intact: bool) -> Result<KeptLog, LogError> {
         self.wait_until_written()?;
-        let (index, log_start, recovery_point) = (
-            self.partition().partition,
+        // On a full disk, the records that remain in the queue were never acknowledged.
+        let (index, end) = (self.partition().partition, self.written_end_offset());
+        let (log_start, recovery_point, flag) = (
             self.stored_start_offset(),
             self.recovery_point(),
+            u8::from(was_intact),
         );
-        let (folder, _) =
-            self.stop_and_rename(&format!("{index}.{log_start}.{recovery_point}{KEPT}"))?;
+        let (folder, _) = self.stop_and_rename(&format!(
+            "{index}.{log_start}.{recovery_point}.{end}.{flag}{KEPT}"
+        ))?;
         Ok(KeptLog {
             topic_id: self.topic_id(),
             index,
+            end,
+            was_intact,
             log_start,
             recovery_point,
             folder,
@@ -117,7 +132,9 @@ impl LogDir {
             cleaned_to: None,
             recovered: &AtomicUsize::new(0),
         })?;
-        Ok(OpenKeptLog(Log::assemble(parts, &self.shared)))
+        let log = Log::assemble(parts, &self.shared);
+        let is_intact = kept.was_intact && log.log_end_offset() >= kept.end;
+        Ok(OpenKeptLog { log, is_intact })
     }
 
     /// Removes a kept log, or with `is_unique` turns it into a stray. Blocks.
@@ -127,7 +144,7 @@ impl LogDir {
             .file_name()
             .unwrap_or_default()
             .to_string_lossy();
-        // The offsets make room for the longer mark.
+        // The numbers make room for the longer mark.
         let stem = name.rsplitn(3, '-').last().unwrap_or_default();
         let target = self.path().join(format!(
             "{stem}-{}",

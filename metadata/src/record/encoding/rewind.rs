@@ -77,6 +77,7 @@ pub(super) fn encode_restored(it: &RestoredTopicRecord, out: &mut Writer) {
     out.uuid(it.topic_id.0);
     out.str(it.former_name.as_str());
     out.varint(it.deleted_ms);
+    out.varint(it.stamp);
     out.list(it.leader_epochs.iter(), |it, out| out.varint((*it).into()));
 }
 
@@ -85,6 +86,7 @@ pub(super) fn decode_restored(from: &mut Reader<'_>) -> Decoded<RestoredTopicRec
         topic_id: TopicId(from.uuid()?),
         former_name: TopicName::new(from.str()?).map_err(|_| DecodeError::TopicName)?,
         deleted_ms: from.varint()?,
+        stamp: from.varint()?,
         leader_epochs: from.list(Reader::i32)?,
     })
 }

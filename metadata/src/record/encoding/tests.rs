@@ -203,7 +203,7 @@ fn the_level_3_sample_opens() {
             ],
         ],
         &[&[0xf7, 0x07, 0, 20], &id, &[0, 14, 2, 1]],
-        &[&[0xf8, 0x07, 0, 21], &id, &[1, b's', 2, 1, 10]],
+        &[&[0xf8, 0x07, 0, 22], &id, &[1, b's', 2, 6, 1, 10]],
         &[&[0xf9, 0x07, 0, 17], &id, &[0]],
     ];
     let sample = records.concat().concat();

@@ -8,7 +8,7 @@ from checks import require
 from life.clients import reading
 from life.clients.protocol import GROUP, OUT_OF_RANGE, Coordinator, Refused
 from life.clients.worker import Shared, Worker
-from life.oracle.consumers import Commit, Consumption, judge_delivery, judge_locks, judge_offset
+from life.oracle.consumers import Commit, Consumption, judge_delivery, judge_locks, judge_offset, was_deleted
 from life.oracle.facts import Content, Place, View
 from share_session import ACCEPT, GAP, REJECT, RELEASE, Ack, ShareSession
 
@@ -41,8 +41,12 @@ class GroupConsumer(Consumer):
         self.rounds += 1
         place, work, asked_at = self.places[self.rounds % len(self.places)], self.consumption, time.monotonic()
         stored = self.client.committed(work.group, place)
+        if was_deleted(self.ledger, place, asked_at):
+            return
         self.shared.journal.report(judge_offset(self.ledger, work, place, stored, time.time()))
         position = self.consume(place, stored, asked_at)
+        if was_deleted(self.ledger, place, asked_at):
+            return
         work.commits[place].append(commit := Commit(position, time.monotonic(), time.time()))
         topics = [{"Name": place.topic, "Partitions": [{"PartitionIndex": place.partition, "CommittedOffset": position}]}]
         self.client.ask(self.coordinator, "OffsetCommit", 5, {"GroupId": work.group, "Topics": topics})

@@ -54,11 +54,16 @@ def judge_delivery(
     return found
 
 
-def recovery_point(ledger: Ledger, place: Place, moment_at: float) -> float:
+def recovery_point(ledger: Ledger, place: Place, moment_at: float, spares_undeletes: bool = False) -> float:
     """Returns the earliest time to which the state of this moment may have gone back."""
     # Disks that were lost with another partition may have had the coordinator's log too.
-    risks = (it for it in ledger.all_risks if not it.rule and (it.place == place or (it.since_at and not it.drops_offsets)))
-    return min((risk.since_at for risk in risks if risk.until_at > moment_at), default=NEVER)
+    risks = (it for it in ledger.all_risks if it.place == place or (it.since_at and not it.drops_offsets and not it.rule))
+    return min((it.since_at for it in risks if it.until_at > moment_at and not (it.rule and spares_undeletes)), default=NEVER)
+
+
+def was_deleted(ledger: Ledger, place: Place, since_at: float) -> bool:
+    """While a topic is deleted, it has no offsets, and another topic may have its name."""
+    return any(it.rule and it.place == place and it.until_at > since_at for it in ledger.all_risks)
 
 
 def judge_locks(work: Consumption, place: Place, asked: int, locked: int) -> list[Finding]:
@@ -76,7 +81,7 @@ def judge_offset(ledger: Ledger, work: Consumption, place: Place, stored: int, n
 
     if (safe := last_before(NEVER)) is None:
         return []
-    safe = last_before(recovery_point(ledger, place, commits[safe].sent_at))
+    safe = last_before(recovery_point(ledger, place, commits[safe].sent_at, spares_undeletes=True))
     if safe is None or now >= commits[safe].time + OFFSET_RETENTION_S:
         return []
     if any(risk.drops_offsets and risk.place == place and risk.until_at > commits[safe].sent_at for risk in ledger.all_risks):
