@@ -4,8 +4,7 @@ import json
 
 import pytest
 
-import messages
-from operated import COMPACTED, QUICKLY_COMPACTED, eventually, numbered, succeeded
+from operated import COMPACTED, EXPECTED_AFTER_LOST_LOGS, QUICKLY_COMPACTED, eventually, numbered, succeeded
 
 # No periodic cut falls within a test. A rebuild does not wait for the heartbeat after a clean stop.
 RARE_CUTS = {"strandline.recovery.interval.ms": 3_600_000}
@@ -60,33 +59,34 @@ def kept_cuts(site):
     return [each["number"] for each in json.loads(succeeded(site.command("cut", "--list", "--json")))]
 
 
-def elect_a_short_replica(site):
+def give_up_an_object(site):
     """Returns all records of the topic, and the number of the kept cut that has them."""
-    site.start().create("table", {**COMPACTED, "min.insync.replicas": 1}, [1, 2])
-    written = site.write("table", numbered("early"))
-    site.stop(2)
-    written.update(site.write("table", numbered("late")))
-    site.cut()
-    site.kill(1)
-    site.start(2)
-
-    def is_elected():
-        request = {"ElectionType": 1, "TopicPartitions": [{"Topic": "table", "Partitions": [0]}]}
-        return not messages.errors(site.call("ElectLeaders", 2, request)) or site.partitions()["table"].leader == 2
-
-    eventually(is_elected, "the unclean election")
+    site.start().create("table", COMPACTED)
+    written = {}
+    for part in ("early", "late"):
+        written.update(site.write("table", numbered(part)))
+        site.cut()
+    site.empty(part="log")
+    [path] = site.objects_with(b"value of late-0")
+    content = path.read_bytes()
+    path.unlink()
+    site.spawn()
+    eventually(lambda: not site.command("restore", "--accept-loss").returncode, "the restore")
+    path.write_bytes(content)
     site.write("table", numbered("other", 3))
     [number] = eventually(lambda: kept_cuts(site), "a kept cut")
     return written, number
 
 
-GOING_BACK = pytest.mark.expected_lines("unclean", "so that cut is kept")
+GOING_BACK = pytest.mark.expected_lines(
+    *EXPECTED_AFTER_LOST_LOGS, "so that cut is kept", "accept-loss", "partitions are offline", "lacks objects"
+)
 
 
 @GOING_BACK
-def test_a_rebuild_can_choose_the_cut_from_before_an_unclean_election(operate):
-    site = operate()
-    written, number = elect_a_short_replica(site)
+def test_a_rebuild_can_choose_the_cut_from_before_an_accepted_loss(operate):
+    site = operate(1)
+    written, number = give_up_an_object(site)
     assert site.read("table") != written
 
     def is_swept():
@@ -99,8 +99,8 @@ def test_a_rebuild_can_choose_the_cut_from_before_an_unclean_election(operate):
 
 @GOING_BACK
 def test_a_purged_cut_leaves_the_bucket(operate):
-    site = operate()
-    _, number = elect_a_short_replica(site)
+    site = operate(1)
+    _, number = give_up_an_object(site)
     assert site.objects_with(b"value of late-0")
     succeeded(site.command("cut", "--purge", number))
     assert kept_cuts(site) == []

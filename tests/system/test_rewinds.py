@@ -1,11 +1,14 @@
 """Every way back returns all that it can, settles groups and transactions, and says what did not return. Rules: H-8 to H-13."""
 
 import json
+import os
 import shutil
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 
+import wire
 from operated import COMPACTED, EXPECTED_AFTER_LOST_LOGS, LIMIT_S, LOCAL, WARM, eventually, numbered, succeeded
 
 RARE_CUTS = {"strandline.recovery.interval.ms": 600_000, "transaction.state.log.num.partitions": 1}
@@ -26,6 +29,7 @@ def expected_lines():
         "may lack committed records",
         "set aside",
         "-stray",
+        "truncat",
     ]
 
 
@@ -103,15 +107,53 @@ def test_an_undelete_waits_for_the_broker_with_the_last_records(operate):
     eventually(lambda: list(site.disk(3, "log").glob("hasty-*-stray")), "the only copy to be set aside")
 
 
-def test_a_replacement_is_refused_without_an_undo_window(operate):
+def test_a_replacement_is_refused_if_it_would_lose_records(operate):
     site = operate(1).start()
     site.history("orders")
     site.delete("orders")
-    site.create("orders")
-    current = site.write("orders", numbered("new"))
+    site.create("orders", LOCAL)
+    current, replace = site.write("orders", numbered("new")), ("undelete", "orders", "--restore", "--replace")
+    assert "keep them out of the bucket" in site.command(*replace).stderr
     site.alter(None, {"strandline.undo.window.ms": 0})
-    assert "no undo window" in site.command("undelete", "orders", "--restore", "--replace").stderr
+    assert "no undo window" in site.command(*replace, "--accept-loss").stderr
     assert site.read("orders") == current
+
+
+def test_a_shortened_log_does_not_count_as_whole(operate):
+    site = operate(1, RARE_CUTS).start()
+    site.create("orders")
+    first = site.write("orders", numbered("first"))
+    [segment] = site.disk(1, "log").glob("orders-0/*.log")
+    site.cut()
+    size = len(segment.read_bytes().rstrip(b"\0")) + 1
+    site.write("orders", numbered("last"))
+    # The next cut is five seconds after the last one.
+    site.delete("orders")
+    site.kill()
+    if not (kept := list(site.disk(1, "log").glob("orders-0.*-kept/*.log"))):
+        pytest.skip("the machine was too slow to stop the broker before its cut")
+    os.truncate(kept[0], size)
+    text = succeeded(site.start().command("undelete", "orders", "--restore"))
+    assert (site.read("orders") == first) == ("did not return" in text) != ("Every acknowledged record" in text)
+
+
+def test_a_topic_that_is_deleted_again_before_it_serves_is_still_whole(operate):
+    site = operate(1).start()
+    site.create("orders")
+    written = site.write("orders", numbered("orders"))
+    site.delete("orders")
+    eventually(lambda: not list(site.disk(1, "log").glob("*-kept")), "the export")
+    objects = {path: path.read_bytes() for path in site.objects_with(b"value of orders")}
+    for path in objects:
+        path.unlink()
+    with ThreadPoolExecutor() as pool:
+        pool.submit(site.command, "undelete", "orders", "--restore")
+        site.await_line("the partition stays offline")
+        site.delete("orders")
+        for path, content in objects.items():
+            path.write_bytes(content)
+        assert "Every acknowledged record" in succeeded(site.command("undelete", "orders", "--restore"))
+    assert site.read("orders") == written
 
 
 @pytest.mark.parametrize("outcome", ["commit", "abort", "open"])
@@ -157,7 +199,11 @@ def test_an_unclean_election_loads_the_cut_and_settles_what_came_later(operate, 
     # A later commit stays, also under another coordinator.
     later = max(site.write("orders", numbered("new"))) + 1
     site.commit("group", "orders", later)
+    # The ISR changes before the old leader returns.
+    wire.reassign(site.nodes[3].bootstrap, "orders", 0, [3, 1, 2])
+    eventually(lambda: 1 in wire.partitions(site.nodes[3].bootstrap)["orders", 0].isr, "the new replica")
     site.start(2)
+    site.await_line("the new leader lacks committed records")
     site.await_whole()
     site.edit_files({})
     assert site.committed("group", "orders") == later
@@ -247,6 +293,11 @@ def test_a_mistaken_compaction_can_be_undone(operate):
     eventually(lambda: len(site.read("final")) == 1, "the compaction")
     assert "cleanup.policy=delete" in succeeded(site.command("undelete", "undone", "--restore"))
     assert list(site.read("undone").values()) == versions
+    site.create("empty", WARM)
+    site.alter("empty", COMPACTED)
+    site.write("empty", versions)
+    eventually(lambda: len(site.read("empty")) == 1, "the compaction")
+    assert "does not return" in succeeded(site.command("undelete", "empty", "--restore"))
 
 
 def test_one_file_does_not_shorten_the_compaction_lag(operate):

@@ -191,11 +191,15 @@ def test_a_restore_needs_read_and_create_and_a_purge_needs_delete(secured, tmp_p
     site.delete("orders")
     assert "orders" not in as_alice().stdout
     restore = ("orders", "--restore", "--as", "copy")
-    for acls in (["Read Topic orders", "Create Topic orders"], ["Describe Topic orders", "All Topic copy"]):
+    for acls in (
+        ["Read Topic orders", "Create Topic orders"],
+        ["Describe Topic orders", "All Topic copy"],
+        ["Read Topic orders", "All Topic copy"],
+    ):
         access.grant(site.bootstrap, "alice", *acls)
         assert [as_alice(*restore).returncode, as_alice("orders", "--purge").returncode] == [1, 1]
         access.revoke(site.bootstrap, "alice")
-    access.grant(site.bootstrap, "alice", "Read Topic orders", "Create Topic copy")
+    access.grant(site.bootstrap, "alice", "Read Topic orders", "Delete Topic orders", "Create Topic copy")
     succeeded(as_alice(*restore))
     assert site.read("copy") == history
     site.await_line("INFO", "restored", "copy", "User:alice")

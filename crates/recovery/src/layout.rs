@@ -172,6 +172,35 @@ mod tests {
     use super::*;
 
     // H-3
+    // H-8
+    #[test]
+    fn a_chain_with_other_records_wins_except_against_a_kept_cut() {
+        let piece = Piece {
+            object: ObjectId::default(),
+            position: 0,
+            bytes: 1,
+            base_offset: 20,
+            next_offset: 50,
+        };
+        let log = ExportedLog {
+            content: Content::Untiered,
+            tiered_end: 25,
+            end_offset: 50,
+            pieces: vec![piece],
+            ..ExportedLog::default()
+        };
+        let mut chain = ChainRange {
+            log_start_offset: 0,
+            end_offset: Some(40),
+            shared_epoch: Some(1),
+        };
+        let it = Layout::of(&log, chain, |_| false);
+        assert_eq!((it.pieces.len(), it.missing_at_end), (0, Some(40..50)));
+        assert_eq!(chain.end_for_kept(&log), Some(20));
+        chain.shared_epoch = Some(0);
+        assert_eq!(chain.end_for_kept(&log), None);
+    }
+
     #[test]
     fn the_leader_epoch_decides_whether_the_cut_is_ahead() {
         let piece = Piece {

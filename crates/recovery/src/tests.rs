@@ -277,26 +277,6 @@ fn a_layout_uses_every_record_that_continues_the_log() {
     assert_eq!(layout(&log, 0, Some(25), 0), ((5, 25, 50), vec![], false));
     assert_eq!(layout(&log, 9, Some(40), 30), ((9, 40, 50), vec![], false));
     assert_eq!(layout(&log, 0, Some(70), 40), ((5, 70, 70), vec![], false));
-    // A later leader has used the offsets again.
-    let reused = ChainRange {
-        log_start_offset: 0,
-        end_offset: Some(40),
-        shared_epoch: Some(1),
-    };
-    let it = Layout::of(&log, reused, |_| false);
-    assert_eq!(
-        (it.pieces.len(), it.missing_at_end, it.is_damaged),
-        (0, Some(40..50), false)
-    );
-    assert_eq!(reused.end_for_kept(&log), Some(20));
-    assert_eq!(
-        ChainRange {
-            shared_epoch: Some(0),
-            ..reused
-        }
-        .end_for_kept(&log),
-        None
-    );
     // All segments have expired.
     assert_eq!(layout(&log, 70, None, 0), ((70, 70, 70), vec![], false));
     // An object is lost, the chain is too short, or the chain is lost.

@@ -181,90 +181,43 @@ mod tests {
         history
     }
 
+    fn open() -> OpenTransaction {
+        OpenTransaction {
+            producer_id: 7,
+            written_ms: -5_000,
+            ..OpenTransaction::default()
+        }
+    }
+
+    fn outcome(history: &History, evidence: fn(&mut OpenTransaction)) -> Option<Outcome> {
+        let mut open = open();
+        evidence(&mut open);
+        history.outcome(&[partition()], &open)
+    }
+
     #[test]
     fn an_outcome_needs_evidence_that_singles_out_the_transaction() {
         use Outcome::{Aborted, Committed, Forgotten};
         let mut mixed = history(&[true, false, true], TransactionVersion::V0);
-        let open = OpenTransaction {
-            producer_id: 7,
-            written_ms: -5_000,
-            ..OpenTransaction::default()
-        };
-        let of = |history: &History, open| history.outcome(&[partition()], &open);
-        assert_eq!(of(&mixed, open), Some(Forgotten));
+        let after_first: fn(&mut OpenTransaction) = |it| it.previous_marker_ms = Some(65);
+        assert_eq!(outcome(&mixed, |_| {}), Some(Forgotten));
+        assert_eq!(outcome(&mixed, after_first), Some(Aborted));
         assert_eq!(
-            of(
-                &mixed,
-                OpenTransaction {
-                    previous_marker_ms: Some(65),
-                    ..open
-                }
-            ),
+            outcome(&mixed, |it| it.later_marker_ms = Some(165)),
             Some(Aborted)
         );
+        assert_eq!(outcome(&mixed, |it| it.written_ms = 105), Some(Aborted));
         assert_eq!(
-            of(
-                &mixed,
-                OpenTransaction {
-                    later_marker_ms: Some(165),
-                    ..open
-                }
-            ),
-            Some(Aborted)
-        );
-        assert_eq!(
-            of(
-                &mixed,
-                OpenTransaction {
-                    written_ms: 105,
-                    ..open
-                }
-            ),
-            Some(Aborted)
-        );
-        assert_eq!(
-            of(
-                &mixed,
-                OpenTransaction {
-                    unfinished_ms: 171,
-                    ..open
-                }
-            ),
+            outcome(&mixed, |it| it.unfinished_ms = 171),
             Some(Committed)
         );
-        assert_eq!(
-            of(
-                &mixed,
-                OpenTransaction {
-                    producer_id: 8,
-                    ..open
-                }
-            ),
-            None
-        );
+        assert_eq!(outcome(&mixed, |it| it.producer_id = 8), None);
         let own_epochs = history(&[true, false, true], TransactionVersion::V2);
-        assert_eq!(
-            of(&own_epochs, OpenTransaction { epoch: 1, ..open }),
-            Some(Aborted)
-        );
-        assert_eq!(
-            mixed
-                .committed_since(&[partition()], 260)
-                .collect::<Vec<_>>(),
-            ["app"]
-        );
+        assert_eq!(outcome(&own_epochs, |it| it.epoch = 1), Some(Aborted));
+        assert!(mixed.committed_since(&[partition()], 260).eq(["app"]));
         assert_eq!(mixed.committed_since(&[partition()], 261).count(), 0);
         // Compaction may have removed a transaction that came after this marker.
         mixed.note_gap(105);
-        assert_eq!(
-            of(
-                &mixed,
-                OpenTransaction {
-                    previous_marker_ms: Some(65),
-                    ..open
-                }
-            ),
-            Some(Forgotten)
-        );
+        assert_eq!(outcome(&mixed, after_first), Some(Forgotten));
     }
 }

@@ -352,7 +352,7 @@ fn a_broker_is_described_with_sources() {
         may_compact_in_bucket: false,
         has_three_brokers: false,
         longest_retention: None,
-        broker_defaults: BTreeMap::new(),
+        broker_defaults: [].into(),
         has_new_defaults: false,
         cluster: map(&[("max.connections", "20"), ("message.max.bytes", "5")]),
         broker: map(&[("max.connections", "30"), ("num.partitions", "4")]),

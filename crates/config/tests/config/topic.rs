@@ -68,7 +68,7 @@ fn a_topic_inherits_unset_values_from_the_broker() {
         may_compact_in_bucket: false,
         has_three_brokers: false,
         longest_retention: None,
-        broker_defaults: BTreeMap::new(),
+        broker_defaults: [].into(),
         has_new_defaults: false,
         cluster: map(&[("log.retention.ms", "4"), ("log.segment.bytes", "2000000")]),
         broker: map(&[("log.retention.ms", "5")]),

@@ -2,7 +2,10 @@
 
 use std::sync::Arc;
 
-use strandline_group_coordinator::{GroupState, OffsetCommitRequest};
+use strandline_coordinator::{Producer, TransactionEnd};
+use strandline_group_coordinator::{
+    GroupState, OffsetCommitRequest, Request, TxnOffsetCommitRequest,
+};
 
 use crate::cluster::T;
 use crate::harness::{Harness, commit, join, subscription};
@@ -31,7 +34,7 @@ fn a_coordinator_applies_a_rewind_once_even_if_it_was_absent() {
         let mut harness = Harness::new();
         harness.set_topic("t", 1);
         let mut member = join("");
-        member.protocols[0].metadata = subscription(&["t"]);
+        member.protocols[0].1 = subscription(&["t"]);
         let (ids, generation) = harness.stable_group_of(vec![member.clone()]);
         assert_eq!(
             harness.commit(commit_to(&harness, commit(generation, &ids[0], 50))),
@@ -96,4 +99,45 @@ fn offsets_wait_for_their_topic_while_another_has_its_name() {
     harness.cluster.kept.clear();
     harness.fail_over();
     assert_eq!(["t", "u"].map(|it| harness.fetch(it, 0).offset), [50, 3]);
+}
+
+#[test]
+fn a_pending_offset_does_not_keep_the_committed_one_from_its_topic() {
+    for (committed, expected) in [(false, 50), (true, 70)] {
+        let mut harness = Harness::new();
+        harness.set_topic("t", 1);
+        assert_eq!(
+            harness.commit(commit_to(&harness, commit(-1, "", 50))),
+            None
+        );
+        let (pending, producer) = (
+            commit_to(&harness, commit(-1, "", 70)),
+            Producer { id: 7, epoch: 0 },
+        );
+        harness.send(Request::TxnOffsetCommit(TxnOffsetCommitRequest {
+            group_id: pending.group_id,
+            producer,
+            generation_id: -1,
+            member_id: String::new(),
+            group_instance_id: None,
+            topics: pending.topics,
+        }));
+        harness.cluster.kept.insert(T, 1);
+        harness.set_topic("t", 0);
+        harness.set_topic("t", 1);
+        assert_eq!(harness.commit(commit_to(&harness, commit(-1, "", 3))), None);
+        harness.end_transaction(TransactionEnd {
+            producer,
+            committed,
+            coordinator_epoch: 0,
+            raises_epoch: false,
+        });
+        harness.cluster.topics.insert("back".to_owned(), (T, 1));
+        harness.cluster.kept.clear();
+        harness.fail_over();
+        assert_eq!(
+            ["back", "t"].map(|it| harness.fetch(it, 0).offset),
+            [expected, 3]
+        );
+    }
 }

@@ -6,6 +6,7 @@ fn partition(topic: &str, partition: i32) -> TopicPartition {
 
 fn sample() -> Transaction {
     Transaction {
+        seen_rewind: 0,
         producer: Producer {
             id: 0x0102_0304_0506_0708,
             epoch: 9,
