@@ -2579,12 +2579,16 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__restore)
-            opts="-h --dry-run --accept-loss --no-wait --timeout --bootstrap-server --command-config --json --help"
+            opts="-h --dry-run --gone --accept-loss --no-wait --timeout --bootstrap-server --command-config --json --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
             fi
             case "${prev}" in
+                --gone)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
                 --timeout)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
@@ -3005,7 +3009,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__undelete)
-            opts="-h --restore --as --purge --id --bootstrap-server --command-config --json --help"
+            opts="-h --restore --replace --accept-loss --as --purge --id --bootstrap-server --command-config --json --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0

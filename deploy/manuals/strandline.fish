@@ -419,19 +419,22 @@ complete -c strandline -n "__fish_strandline_using_subcommand balance" -l cancel
 complete -c strandline -n "__fish_strandline_using_subcommand balance" -l no-wait -d 'Returns as soon as the cluster has accepted the request'
 complete -c strandline -n "__fish_strandline_using_subcommand balance" -l json -d 'Prints the result as JSON'
 complete -c strandline -n "__fish_strandline_using_subcommand balance" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c strandline -n "__fish_strandline_using_subcommand undelete" -l as -d 'Restores the topic under this name' -r
+complete -c strandline -n "__fish_strandline_using_subcommand undelete" -l as -d 'Restores the topic under this name. Needs DELETE on the old name too' -r
 complete -c strandline -n "__fish_strandline_using_subcommand undelete" -l id -d 'Chooses one of several entries with the same name, by the id in the list' -r
 complete -c strandline -n "__fish_strandline_using_subcommand undelete" -l bootstrap-server -d 'Brokers to connect to, separated by commas. The command uses the first one that responds' -r
 complete -c strandline -n "__fish_strandline_using_subcommand undelete" -l command-config -d 'Properties file of a Kafka client: security.protocol, ssl.*, sasl.mechanism and sasl.jaas.config' -r -F
 complete -c strandline -n "__fish_strandline_using_subcommand undelete" -l restore -d 'Brings the records back. Needs READ on the old name, and CREATE on the new one or ALTER_CONFIGS on a topic that exists'
+complete -c strandline -n "__fish_strandline_using_subcommand undelete" -l replace -d 'Deletes the topic that has the name now, and takes the name back. That topic enters the undo window. Needs DELETE on it'
+complete -c strandline -n "__fish_strandline_using_subcommand undelete" -l accept-loss -d 'Restores the topic although a broker that is down or failing may have its last records, or --replace would delete records for good. Needs DELETE'
 complete -c strandline -n "__fish_strandline_using_subcommand undelete" -l purge -d 'Deletes the records from the bucket now. This is final. Needs DELETE on the topic'
 complete -c strandline -n "__fish_strandline_using_subcommand undelete" -l json -d 'Prints the result as JSON'
 complete -c strandline -n "__fish_strandline_using_subcommand undelete" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c strandline -n "__fish_strandline_using_subcommand restore" -l gone -d 'Brokers that will never return, separated by commas. The partitions that wait for them move to running brokers' -r
 complete -c strandline -n "__fish_strandline_using_subcommand restore" -l timeout -d 'Stops waiting after this time, with exit code 1. The cluster continues' -r
 complete -c strandline -n "__fish_strandline_using_subcommand restore" -l bootstrap-server -d 'Brokers to connect to, separated by commas. The command uses the first one that responds' -r
 complete -c strandline -n "__fish_strandline_using_subcommand restore" -l command-config -d 'Properties file of a Kafka client: security.protocol, ssl.*, sasl.mechanism and sasl.jaas.config' -r -F
 complete -c strandline -n "__fish_strandline_using_subcommand restore" -l dry-run -d 'Changes nothing. Lists the partitions that wait, and why'
-complete -c strandline -n "__fish_strandline_using_subcommand restore" -l accept-loss -d 'Continues although objects are damaged or missing'
+complete -c strandline -n "__fish_strandline_using_subcommand restore" -l accept-loss -d 'Continues although objects are damaged or missing, or a transaction\'s coordinator is offline'
 complete -c strandline -n "__fish_strandline_using_subcommand restore" -l no-wait -d 'Returns as soon as the cluster has accepted the request'
 complete -c strandline -n "__fish_strandline_using_subcommand restore" -l json -d 'Prints the result as JSON'
 complete -c strandline -n "__fish_strandline_using_subcommand restore" -s h -l help -d 'Print help (see more with \'--help\')'

@@ -180,6 +180,7 @@ impl Cluster {
             last_epoch: -1,
             vouches_for: Vec::new(),
             retention: None,
+            defaults: Vec::new(),
         };
         metadata.register_broker(broker).await
     }

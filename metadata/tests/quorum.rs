@@ -80,6 +80,7 @@ fn broker() -> BrokerRegistration {
         last_epoch: -1,
         vouches_for: Vec::new(),
         retention: None,
+        defaults: Vec::new(),
     }
 }
 

@@ -105,6 +105,7 @@ async fn compare_defaults(broker: &Broker) {
     loop {
         let image = Arc::clone(&images.borrow_and_update());
         let (broker_id, defaults) = (broker.node_id, broker.config.get().own_defaults());
+        // The level may have been raised after the registration.
         let registered = image.cluster().broker(broker_id);
         let is_news = image.features().level(METADATA_VERSION) >= REWIND_LEVEL
             && registered

@@ -75,6 +75,7 @@ pub(super) async fn begin_run(
         last_epoch: seen_epoch,
         vouches_for: vouching::vouched(log_dirs, last_epoch, has_ended),
         retention: Some(own_retention(config)),
+        defaults: config.own_defaults(),
     };
     let broker_epoch = metadata.register_broker(registration).await?;
     vouching::raise_epochs_above_logs(metadata, log_dirs, node_id, broker_epoch).await?;

@@ -14,8 +14,8 @@ use crate::error::RequestError;
 use crate::image::{BrokerImage, Image};
 use crate::record::{
     BrokerDefaultsRecord, BrokerLeadershipsRecord, BrokerRegistrationChangeRecord,
-    BrokerRetentionRecord, BucketRecord, HISTORY_LEVEL, Listener, METADATA_VERSION, Record,
-    RegisterBrokerRecord, SupportedFeature, UnregisterBrokerRecord,
+    BrokerRetentionRecord, BucketRecord, HISTORY_LEVEL, Listener, METADATA_VERSION, REWIND_LEVEL,
+    Record, RegisterBrokerRecord, SupportedFeature, UnregisterBrokerRecord,
 };
 
 /// A request to register a broker.
@@ -47,6 +47,9 @@ pub struct BrokerRegistration {
     /// The default retention in the broker's own settings (H-2).
     #[serde(default)]
     pub retention: Option<Retention>,
+    /// Its other defaults that remove data (H-12).
+    #[serde(default)]
+    pub defaults: Vec<(String, String)>,
 }
 
 /// Registers a broker and returns its epoch.
@@ -91,6 +94,14 @@ pub(crate) fn register(
             .retention
             .and_then(|it| retention_record(image, broker_id, it)),
     );
+    let has_new_defaults = previous.map_or(&[][..], |it| &it.defaults) != request.defaults;
+    if has_new_defaults && image.features().level(METADATA_VERSION) >= REWIND_LEVEL {
+        let defaults = request.defaults.clone();
+        records.push(Record::BrokerDefaults(Box::new(BrokerDefaultsRecord {
+            broker_id,
+            defaults,
+        })));
+    }
     let vouched = request.vouches_for.iter();
     let vouched = vouched.flat_map(|(topic, indexes)| indexes.iter().map(|index| (*topic, *index)));
     let vouched: HashSet<_> = vouched.collect();
@@ -117,7 +128,7 @@ pub(crate) fn set_retention(image: &Image, request: &BrokerRetentionRecord) -> D
     Ok((record.into_iter().collect(), ()))
 }
 
-/// Registers a broker's other defaults that remove data.
+/// Like [`set_retention`], for the other defaults that remove data.
 pub(crate) fn set_defaults(image: &Image, request: &BrokerDefaultsRecord) -> Decision<()> {
     let changed = image
         .cluster()

@@ -106,6 +106,7 @@ impl World {
                     last_epoch: -1,
                     vouches_for: Vec::new(),
                     retention: None,
+                    defaults: Vec::new(),
                 };
                 self.commit(register(&self.image, &request, &Validator));
             }

@@ -58,6 +58,7 @@ async fn replaced_broker_takes_no_leadership_of_its_successor() {
         last_epoch: -1,
         vouches_for: Vec::new(),
         retention: None,
+        defaults: Vec::new(),
     };
     broker.metadata.register_broker(successor).await.unwrap();
     let image = broker.metadata.image();

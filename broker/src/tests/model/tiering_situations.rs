@@ -254,9 +254,9 @@ async fn r18_follower_reads_the_manifest_again_when_an_object_is_new_or_gone() {
     );
 }
 
-// F-30: the bucket can have the records of a transaction whose marker the leader does not have.
+// H-10: the bucket can have the records of a transaction whose marker the leader does not have.
 #[tokio::test]
-async fn cold_read_committed_fetch_ends_at_the_last_stable_offset() {
+async fn a_restore_ends_the_transaction_that_is_open_at_the_tiered_end() {
     let mut world = world_of(SETUP).await;
     write(&world, TIERED, 1).await;
     let (id, epoch) = world.init(1).await;
@@ -285,9 +285,7 @@ async fn cold_read_committed_fetch_ends_at_the_last_stable_offset() {
         .restart_with(|data| std::fs::remove_dir_all(data.join(folder)).unwrap())
         .await;
     world.restore().await;
-    for (is_read_committed, batches) in [(false, 2), (true, 1)] {
-        let fetched = world.fetch(TIERED, is_read_committed, 0, 1 << 20).await;
-        assert_eq!((fetched.code, fetched.last_stable), (0, 1));
-        assert_eq!(fetched.batches.len(), batches);
-    }
+    let fetched = world.fetch(TIERED, true, 0, 1 << 20).await;
+    assert_eq!((fetched.code, fetched.last_stable), (0, 4));
+    assert_eq!(fetched.aborted, Some(vec![(id, 1)]));
 }

@@ -6,7 +6,7 @@
 use std::collections::HashMap;
 use std::fs;
 use std::net::SocketAddr;
-use std::os::unix::fs::FileExt;
+use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -153,9 +153,16 @@ impl World {
 
     /// Restarts the broker after a clean shutdown.
     pub(super) async fn restart(&mut self) {
-        self.restart_with(|_| ()).await;
-        // The broker does not trust a copied log directory until it is compared with the bucket.
+        self.restart_with(pass_as_original).await;
         self.restore().await;
+    }
+
+    /// Stops the broker without a trace of a clean stop in the bucket.
+    async fn stop_unnoticed(&mut self) {
+        if let Some(tier) = self.broker().replicas.tier() {
+            tier.set_locked(true);
+        }
+        self.stop().await;
     }
 
     /// Simulates `kill -9` without waiting for pending work, and restarts.
@@ -166,10 +173,10 @@ impl World {
         let states = PathBuf::from("log").join(format!("{TRANSACTION_STATE_TOPIC}-0"));
         copy(&from.join(&states), &self.data_dir().join(&states));
         copy(&from, &self.data_dir());
-        self.stop().await;
+        self.stop_unnoticed().await;
         fs::remove_dir_all(from).unwrap();
+        pass_as_original(&self.data_dir());
         self.start().await;
-        // The broker does not trust a copied log directory until it is compared with the bucket.
         self.restore().await;
     }
 
@@ -178,12 +185,12 @@ impl World {
     pub(super) async fn kill_before_complete(&mut self) {
         let from = self.switch_data_dir();
         copy(&from, &self.data_dir());
-        self.stop().await;
+        self.stop_unnoticed().await;
         fs::remove_dir_all(from).unwrap();
         let states = self.data_dir().join("log");
         cut_last_batch(&states.join(format!("{TRANSACTION_STATE_TOPIC}-0")));
+        pass_as_original(&self.data_dir());
         self.start().await;
-        // The broker does not trust a copied log directory until it is compared with the bucket.
         self.restore().await;
     }
 
@@ -445,5 +452,21 @@ pub(super) fn copy(from: &Path, to: &Path) {
                 _ => {}
             }
         }
+    }
+}
+
+/// Makes a copied data directory look like the one of the last run. The broker would otherwise take it
+/// for a restored backup, and rewind its partitions.
+fn pass_as_original(data_dir: &Path) {
+    let (logs, path) = (data_dir.join("log"), data_dir.join("log/last-run"));
+    let marker = fs::metadata(logs.join("meta.properties")).unwrap();
+    let text = fs::read_to_string(&path).unwrap_or_default();
+    if let [epoch, _, boot] = text.splitn(3, '\n').collect::<Vec<_>>()[..] {
+        let (inode, seconds, nanos) = (marker.ino(), marker.ctime(), marker.ctime_nsec());
+        fs::write(
+            path,
+            format!("{epoch}\n{inode} {seconds}.{nanos:09}\n{boot}"),
+        )
+        .unwrap();
     }
 }

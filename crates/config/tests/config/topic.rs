@@ -567,7 +567,7 @@ fn a_default_removes_only_what_all_brokers_allow() {
         ..DynamicConfigs::default()
     };
     let (broker, _) =
-        broker("remote.log.storage.system.enable=false log.cleanup.policy=compact,delete")
+        broker("remote.log.storage.system.enable=false\nlog.cleanup.policy=compact,delete")
             .with_dynamic(&dynamic);
     let topic = TopicConfig::resolve(&map(&[]), &broker, TopicKind::User).unwrap();
     assert_eq!(

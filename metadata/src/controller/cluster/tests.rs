@@ -18,6 +18,7 @@ pub(crate) fn registration(id: i32, incarnation: u128) -> BrokerRegistration {
         last_epoch: -1,
         vouches_for: Vec::new(),
         retention: None,
+        defaults: Vec::new(),
     }
 }
 
