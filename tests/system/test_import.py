@@ -674,6 +674,7 @@ def test_a_cold_copy_that_becomes_compacted_is_compacted_in_the_bucket(kafka, si
     succeeded(site.command("topics", "upload", "turned"))
     eventually(lambda: wire.list_offset(site.bootstrap, "turned", 0, wire.EARLIEST_LOCAL) > 0, "the local retention")
     kafka.run("configs", "set", "--topic", "turned", "cleanup.policy=compact")
+    eventually(lambda: not site.command("undelete", "turned", "--purge").returncode, "the end of the undo window")
     eventually(lambda: [row.offset for row in read(site, "turned")] == list(range(40, 60)), "the compaction")
     assert "is not compacted here" not in " ".join(moving.report("status")["notes"])
     # The next leader compares the rewritten last batch with the source's.

@@ -161,7 +161,11 @@ def delete_and_undelete(turn: Turn) -> None:
     if topic := turn.topic():
         turn.did(topic)
         turn.may_cut()
-        with turn.destroying(topic.places, drops_offsets=bool(topic.pauses), rule=None if topic.pauses else "lost_tail"):
+        with (
+            turn.destroying(topic.places, drops_offsets=bool(topic.pauses), rule=None if topic.pauses else "lost_tail"),
+            # The later records may go to a new topic with the same name, which the undelete displaces.
+            turn.destroying(topic.places, since_at=time.monotonic(), spares_tiered=False),
+        ):
             undelete(turn, delete(turn, topic), "--restore", "--replace")
         topic.exists = True
 
