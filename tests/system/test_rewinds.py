@@ -89,21 +89,21 @@ def test_a_deleted_topic_returns_with_its_last_records_and_its_offsets(operate, 
 
 def test_an_undelete_waits_for_the_broker_with_the_last_records(operate):
     site = operate(3, RARE_CUTS).start()
-    for topic in ("patient", "hasty"):
+    for topic in ("awaited", "hasty"):
         site.create(topic, {"min.insync.replicas": 1}, replicas=[3])
     first = site.write("hasty", numbered("first"))
     site.cut()
-    written = {topic: site.write(topic, numbered("last")) for topic in ("patient", "hasty")}
+    written = {topic: site.write(topic, numbered("last")) for topic in ("awaited", "hasty")}
     site.stop(3)
     for topic in written:
         site.delete(topic)
-    refused = site.command("undelete", "patient", "--restore")
+    refused = site.command("undelete", "awaited", "--restore")
     assert refused.returncode == 1
     assert "broker 3" in refused.stderr
     assert "lacks what was written after" in succeeded(site.command("undelete", "hasty", "--restore", "--accept-loss"))
     site.start(3)
-    succeeded(site.command("undelete", "patient", "--restore"))
-    assert (site.read("patient"), site.read("hasty")) == (written["patient"], first)
+    succeeded(site.command("undelete", "awaited", "--restore"))
+    assert (site.read("awaited"), site.read("hasty")) == (written["awaited"], first)
     eventually(lambda: list(site.disk(3, "log").glob("hasty-*-stray")), "the only copy to be set aside")
 
 
