@@ -49,6 +49,8 @@ def copy_both_ways(bucket):
         kept, *others = first.rglob("manifest")
         for manifests in others:
             shutil.rmtree(manifests.parent)
+        # Its cuts expect the other partitions.
+        shutil.rmtree(first / "recovery", ignore_errors=True)
         key = kept.with_name("large").relative_to(first)
         data = random.randbytes(17 << 20)
         (first / key).write_bytes(data)
