@@ -25,6 +25,12 @@ QUICK = {
 }
 
 
+def start_compaction(site, settings):
+    """The first round would otherwise wait for the undo window."""
+    site.alter(TOPIC, settings)
+    succeeded(site.command("undelete", TOPIC, "--purge"))
+
+
 def deleted(records):
     return [(key, None) for key, _ in records]
 
@@ -67,7 +73,7 @@ def test_a_mistaken_policy_leaves_the_records_without_a_key(operate):
     site = operate(1, QUICK).start()
     site.create(TOPIC, COLD)
     written = site.write(TOPIC, [(b"k", b"old"), (None, b"event"), (None, None), (b"k", b"new")])
-    site.alter(TOPIC, EAGER)
+    start_compaction(site, EAGER)
     del written[0]
     eventually(lambda: 0 not in site.read(TOPIC), "the compaction")
     assert site.read(TOPIC) == written
@@ -105,7 +111,7 @@ def test_a_cold_topic_changes_its_policy_and_returns_after_mistakes(operate):
     log.state.update(numbered("key"))
     site.await_cold(TOPIC)
     assert "cannot have a table" in site.try_alter(TOPIC, {**EAGER, "strandline.table.format": "parquet"})
-    site.alter(TOPIC, EAGER)
+    start_compaction(site, EAGER)
     log.await_clean()
     site.alter(TOPIC, {"cleanup.policy": "compact,delete", "retention.ms": DAY_MS})
     eventually(lambda: site.offset(TOPIC, wire.EARLIEST) == 60, "the expiry")
@@ -184,7 +190,7 @@ def test_the_files_of_a_former_table_rule_out_a_deadline(operate):
     eventually(lambda: list(site.cluster.bucket.glob("tables/**/*.parquet")), "the table")
     change = {**COMPACTED, "strandline.table.format": None}
     assert "would keep erased values" in site.try_alter(TOPIC, {**change, "max.compaction.lag.ms": DAY_MS})
-    site.alter(TOPIC, change)
+    start_compaction(site, change)
     site.await_line("former table")
 
 

@@ -64,6 +64,7 @@ impl Node {
     /// Registers a broker and returns its epoch. The controller probes `address`.
     pub(crate) async fn register(&self, id: BrokerId, address: SocketAddr) -> Outcome<i64> {
         let broker = BrokerRegistration {
+            defaults: Vec::new(),
             broker_id: id,
             incarnation_id: strandline_env::random_uuid(),
             listeners: listeners(address),
