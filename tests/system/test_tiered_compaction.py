@@ -217,7 +217,7 @@ def disturb(site, chance):
 @pytest.mark.expected_lines(*EXPECTED_AFTER_LOST_LOGS)
 @pytest.mark.parametrize("seed", range(12))
 def test_random_histories_keep_the_state_on_every_replica(operate, seed):
-    site, chance = operate(3, QUICK).start(), random.Random(seed)
+    site, chance = operate(3, {**QUICK, "strandline.undo.window.ms": 0}).start(), random.Random(seed)
     settings = {"segment.ms": 300, "local.retention.ms": (1, 2000, DAY_MS)[seed % 3]}
     settings["strandline.cold.compression"] = chance.choice(("none", "zstd"))
     # Every second topic is first compacted on its disks.
