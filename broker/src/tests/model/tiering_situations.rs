@@ -286,6 +286,8 @@ async fn a_restore_ends_the_transaction_that_is_open_at_the_tiered_end() {
         .await;
     world.restore().await;
     let fetched = world.fetch(TIERED, true, 0, 1 << 20).await;
-    assert_eq!((fetched.code, fetched.last_stable), (0, 4));
+    // The coordinator repeats the marker at offset 2, before or after this fetch.
+    assert_eq!(fetched.code, 0);
+    assert!(fetched.last_stable >= 3, "{fetched:?}");
     assert_eq!(fetched.aborted, Some(vec![(id, 1)]));
 }
