@@ -7,7 +7,7 @@ from life.world.node import Node
 from life.world.site import empty, kill, spawn
 from life.world.store import URL
 
-LOST_LOGS = ("may lack records", "may have lost records", "its log is gone")
+LOST_LOGS = ("may lack records", "may have lost records", "records may be lost", "its log is gone")
 # The heartbeat in the bucket expires after 71 s.
 SILENCE_S = 90
 

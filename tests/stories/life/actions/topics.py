@@ -161,12 +161,16 @@ def delete_and_undelete(turn: Turn) -> None:
     if topic := turn.topic():
         turn.did(topic)
         turn.may_cut()
+        kept_on = {place: it.replicas for place, it in turn.operator.partitions().items() if place in topic.places}
+        turn.ledger.kept_on.update(kept_on)
         with (
             turn.destroying(topic.places, drops_offsets=bool(topic.pauses), rule=None if topic.pauses else "lost_tail"),
             # The later records may go to a new topic with the same name, which the undelete displaces.
             turn.destroying(topic.places, since_at=time.monotonic(), spares_tiered=False),
         ):
             undelete(turn, delete(turn, topic), "--restore", "--replace")
+        for place in kept_on:
+            del turn.ledger.kept_on[place]
         topic.exists = True
 
 

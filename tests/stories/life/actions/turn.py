@@ -96,8 +96,9 @@ class Turn:
     def only_on(self, nodes: list[Node]) -> list[Place]:
         """Returns the partitions whose acknowledged records may have no copy on another node."""
         numbers = {node.settings["node.id"] for node in nodes}
-        states = self.operator.partitions().items()
-        return [place for place, it in states if len(numbers & set(it.replicas)) >= min(2, len(it.replicas))]
+        replicas = [(place, it.replicas) for place, it in self.operator.partitions().items()]
+        replicas += list(self.ledger.kept_on.items())
+        return list({place: None for place, on in replicas if len(numbers & set(on)) >= min(2, len(on))})
 
     @contextlib.contextmanager
     def destroying(self, places: Iterable[Place], **terms: Any) -> Iterator[None]:

@@ -18,6 +18,8 @@ class Ledger:
     all_risks: list[Risk] = field(default_factory=list)
     trims: dict[Place, tuple[int, float]] = field(default_factory=dict)
     """The offset of the last DeleteRecords, and when it succeeded."""
+    kept_on: dict[Place, list[int]] = field(default_factory=dict)
+    """The nodes that keep the logs of deleted topics, which an action will bring back."""
     disturbed_s: float = 0
     """How long the actions have lasted. They may have delayed uploads by that much."""
     _by_place: dict[Place, list[Write]] = field(default_factory=lambda: defaultdict(list))
