@@ -30,6 +30,7 @@ def expected_lines():
         "set aside",
         "-stray",
         "truncat",
+        "ends below its recovery point",
     ]
 
 
@@ -120,21 +121,21 @@ def test_a_replacement_is_refused_if_it_would_lose_records(operate):
 
 
 def test_a_shortened_log_does_not_count_as_whole(operate):
-    site = operate(1, RARE_CUTS).start()
-    site.create("orders")
+    site = operate(3, RARE_CUTS).start()
+    site.create("orders", {"min.insync.replicas": 1}, replicas=[3])
     first = site.write("orders", numbered("first"))
-    [segment] = site.disk(1, "log").glob("orders-0/*.log")
+    [segment] = site.disk(3, "log").glob("orders-0/*.log")
     site.cut()
     size = len(segment.read_bytes().rstrip(b"\0")) + 1
     site.write("orders", numbered("last"))
-    # The next cut is five seconds after the last one.
+    site.stop(3)
     site.delete("orders")
-    site.kill()
-    if not (kept := list(site.disk(1, "log").glob("orders-0.*-kept/*.log"))):
-        pytest.skip("the machine was too slow to stop the broker before its cut")
-    os.truncate(kept[0], size)
-    text = succeeded(site.start().command("undelete", "orders", "--restore"))
-    assert (site.read("orders") == first) == ("did not return" in text) != ("Every acknowledged record" in text)
+    os.truncate(segment, size)
+    site.start(3)
+    text = succeeded(site.command("undelete", "orders", "--restore"))
+    assert site.read("orders") == first
+    assert "did not return" in text
+    assert "Every acknowledged record" not in text
 
 
 def test_a_topic_that_is_deleted_again_before_it_serves_is_still_whole(operate):
@@ -223,6 +224,23 @@ def test_partitions_leave_brokers_that_are_gone(operate):
     assert site.read("orders") == written
     site.start(3)
     eventually(lambda: list(site.disk(3, "log").glob("orders-*-stray")), "the old log to be set aside")
+
+
+def test_partitions_leave_unregistered_brokers_only_by_command(operate):
+    site = operate(3).start()
+    site.create("orders", {"min.insync.replicas": 1}, replicas=[3])
+    written = site.write("orders", numbered("orders"))
+    site.cut()
+    # The controller keeps a broker that has all committed records.
+    site.empty(3, part="log")
+    site.spawn(3)
+    site.await_line("partitions are offline, because their logs")
+    site.stop(3)
+    assert site.call("UnregisterBroker", 0, {"BrokerId": 3})["ErrorCode"] == 0
+    eventually(lambda: "orders-0" in site.command("restore", "--dry-run").stdout, "the plan")
+    assert site.partitions()["orders"].leader == -1
+    assert "restored 1 partition" in succeeded(site.command("restore"))
+    assert site.read("orders") == written
 
 
 def lose_disk_and_last_object(site):

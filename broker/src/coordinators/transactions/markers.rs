@@ -81,7 +81,21 @@ impl MarkerWriter {
             None => Err(MarkerError::NotLeader),
             Some(Poll::Ready(written)) => written,
             Some(Poll::Pending) => written.await,
+        }?;
+        // The coordinator may not know yet that a new topic has taken the name.
+        self.keep_outcomes(partition, end).await
+    }
+
+    async fn keep_outcomes(
+        &self,
+        partition: &TopicPartition,
+        end: TransactionEnd,
+    ) -> Result<(), MarkerError> {
+        let outcomes = self.outcomes_to_keep(partition, end);
+        if !outcomes.is_empty() && self.metadata.keep_outcomes(outcomes).await.is_err() {
+            return Err(MarkerError::NotLeader);
         }
+        Ok(())
     }
 
     /// Returns the records that keep an outcome for the deleted topics with this name, unless the
@@ -142,10 +156,7 @@ impl MarkerWriter {
         end: TransactionEnd,
     ) -> Result<(), MarkerError> {
         let written = self.write_anywhere(partition, end).await;
-        let outcomes = self.outcomes_to_keep(partition, end);
-        if !outcomes.is_empty() && self.metadata.keep_outcomes(outcomes).await.is_err() {
-            return Err(MarkerError::NotLeader);
-        }
+        self.keep_outcomes(partition, end).await?;
         written
     }
 

@@ -5,6 +5,9 @@ use strandline_client::{Client, Error, Message, Result, Router, Terms, To};
 use strandline_node::call::adapter::Form;
 use strandline_node::call::{Call, Refusal};
 
+/// The error of a call that the broker does not know.
+pub(super) const TOO_OLD: &str = "the broker is too old for this command: it must be Strandline; if it is, upgrade all nodes first";
+
 /// A call whose request the client can send.
 pub(super) trait Remote: Call<Form: Form<Carrier: Message>> {}
 
@@ -53,7 +56,7 @@ pub(super) async fn send<C: Remote>(
     terms: Terms,
 ) -> Result<C::Reply> {
     C::reply(router.call(to, &call.request(), terms).await?).map_err(|refusal| match refusal {
-        Refusal::TooOld => Error::Refused("the broker is too old for this command: it must be Strandline; if it is, upgrade all nodes first".to_owned()),
+        Refusal::TooOld => Error::Refused(TOO_OLD.to_owned()),
         Refusal::Unavailable(why) => Error::MaybeDone(why),
         _ => Error::Refused(refusal.to_string()),
     })

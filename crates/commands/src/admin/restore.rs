@@ -100,7 +100,7 @@ pub(crate) fn restore(options: &RestoreOptions) -> Result<Output, AdminError> {
         let before = before(router, options).await?;
         if options.dry_run {
             let rewound = rewinds::after(router, router.clock().now_ms() - RECENT_MS)
-                .await
+                .await?
                 .partitions;
             let recent = rewinds::losses(&rewound) + &rewinds::effects(&rewound);
             let mut text = before.line() + &before.losses();
@@ -116,7 +116,7 @@ pub(crate) fn restore(options: &RestoreOptions) -> Result<Output, AdminError> {
                 false,
             );
         }
-        let stamp = rewinds::after(router, i64::MAX).await.last_stamp;
+        let stamp = rewinds::after(router, i64::MAX).await?.last_stamp;
         if !options.gone.is_empty() {
             ask(router, abandon(options, false)).await?;
         }
@@ -124,7 +124,7 @@ pub(crate) fn restore(options: &RestoreOptions) -> Result<Output, AdminError> {
         ask(router, Restore(Consent { accepts_loss })).await?;
         let mut status = watch(query, (!options.wait.no_wait).then_some(&options.wait)).await?;
         status.rewound = rewinds::after(router, stamp.unwrap_or(i64::MAX))
-            .await
+            .await?
             .partitions;
         let losses = match status.rewound.is_empty() {
             true => before.losses(),

@@ -2,24 +2,27 @@
 
 use std::collections::BTreeMap;
 
-use strandline_client::Router;
+use strandline_client::{Error, Result, Router};
 use strandline_node::call::commands::ListRewinds;
 use strandline_node::history_messages::{Rewinds, Rewound};
 
-use crate::admin::requests::ask;
+use crate::admin::requests::{TOO_OLD, ask};
 use crate::progress::{count, time};
 
 /// The number of partitions that the text names for each reason.
 const MAX_NAMES: usize = 10;
 
 /// Returns the rewinds after the one with this stamp. An older broker has none.
-pub(super) async fn after(router: &Router, stamp: i64) -> Rewinds {
-    let mut rewinds = ask(router, ListRewinds(stamp)).await.unwrap_or_default();
+pub(super) async fn after(router: &Router, stamp: i64) -> Result<Rewinds> {
+    let mut rewinds = match ask(router, ListRewinds(stamp)).await {
+        Err(Error::Refused(why)) if why == TOO_OLD => Rewinds::default(),
+        other => other?,
+    };
     // The many partitions of the internal topics must not hide the others.
     rewinds
         .partitions
         .sort_by_key(|it| (it.topic.starts_with("__"), it.topic.clone(), it.partition));
-    rewinds
+    Ok(rewinds)
 }
 
 /// Returns a line for each text, with the partitions that have it.

@@ -120,7 +120,7 @@ async fn change(
         requests::change(router, Undelete(undo)).await?;
         return Ok((restored_settings(&changed.entry), changed));
     }
-    let stamp = rewinds::after(router, i64::MAX).await.last_stamp;
+    let stamp = rewinds::after(router, i64::MAX).await?.last_stamp;
     if options.replace {
         changed.displaced = count_offsets(router, name).await;
         requests::change(router, Replace(undo)).await?;
@@ -186,8 +186,11 @@ async fn restored_topic(
         .unwrap_or(usize::MAX);
     while changed.rewound.len() < partitions && clock.since(began) < MAX_WAIT {
         clock.sleep(POLL_INTERVAL).await;
-        changed.rewound = rewinds::after(router, stamp).await.partitions;
-        changed.rewound.retain(|it| it.topic == name);
+        // The topic is restored. Without a response, the text below says where to find its losses.
+        if let Ok(rewinds) = rewinds::after(router, stamp).await {
+            changed.rewound = rewinds.partitions;
+            changed.rewound.retain(|it| it.topic == name);
+        }
     }
     for it in &changed.rewound {
         let range = entry

@@ -7,9 +7,10 @@
 //! until all replicas are settled. A restart in between therefore ends no wait.
 
 use std::collections::HashSet;
+use std::path::PathBuf;
 
 use parking_lot::{Mutex, MutexGuard};
-use strandline_log::{LogDir, LogError};
+use strandline_log::{Log, LogDir, LogError};
 use strandline_metadata::Image;
 use strandline_types::{BrokerId, TopicId, TopicPartition};
 
@@ -49,6 +50,8 @@ struct State {
     settled_in: u64,
     generation: u64,
     unsettled: HashSet<Key>,
+    /// The directories whose logs were not known to be whole at the start.
+    doubted_dirs: Vec<PathBuf>,
     /// The replicas whose records are already set aside.
     saved: HashSet<Key>,
     accepts_loss: bool,
@@ -116,6 +119,10 @@ impl Doubts {
             settled_in,
             generation,
             unsettled,
+            doubted_dirs: (dirs.all().iter())
+                .filter(|it| doubts_all || !vouches(it, previous.epoch, previous.has_ended))
+                .map(|it| it.path().to_owned())
+                .collect(),
             has_bucket: image.bucket().is_some(),
             ..State::default()
         };
@@ -132,6 +139,12 @@ impl Doubts {
 
     pub(crate) fn is_unsettled(&self, key: Key) -> bool {
         self.0.lock().unsettled.contains(&key)
+    }
+
+    /// Returns `true` if the log's directory was not known to be whole at the start.
+    pub(crate) fn was_in_doubt(&self, log: &Log) -> bool {
+        let dirs = self.0.lock().doubted_dirs.clone();
+        dirs.iter().any(|it| log.is_in(it))
     }
 
     /// Returns `true` if the replica's place in the ISR proves nothing, because the quorum was

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use strandline_log::{Log, LogDir, LogError};
+use strandline_log::{Log, LogError};
 use strandline_metadata::{Image, PartitionImage, TopicImage};
 use strandline_partition::ChainHandle;
 use strandline_types::{LeaderEpoch, TopicPartition};
@@ -86,11 +86,9 @@ impl ReplicaManager {
             Some(image) => {
                 let key = (log.topic_id(), log.partition().partition);
                 // The doubts leave out the topics that were deleted before the start.
-                let may_be_short =
-                    |dir: &Arc<LogDir>| log.is_in(dir.path()) && dir.power_was_lost();
-                let is_doubted = self.neighbours.doubts.is_unsettled(key)
-                    || self.restoring.lock().is_first_time
-                        && self.log_dirs.all().iter().any(may_be_short);
+                let doubts = &self.neighbours.doubts;
+                let is_doubted = doubts.is_unsettled(key)
+                    || self.restoring.lock().is_first_time && doubts.was_in_doubt(log);
                 self.tails
                     .keep_or_delete((log, !is_doubted), image, &self.config.get())
             }

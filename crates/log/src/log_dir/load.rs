@@ -228,6 +228,14 @@ impl LogDir {
             cleaned_to: checkpoints.cleaned_to.get(partition).copied(),
             recovered: &checkpoints.recovered,
         })?;
+        if parts.offsets.log_end < recovery_point {
+            // Flushed records are missing, so this is no torn write.
+            tracing::warn!(
+                %partition, log_end = parts.offsets.log_end, recovery_point,
+                "the log ends below its recovery point: it may lack records"
+            );
+            vouching::revoke(self.path())?;
+        }
         let log = Log::assemble(parts, &self.shared);
         if known_recovery_point.is_none() && log.segment_count() > 1 {
             // The log is about to get a checkpoint entry. After the next crash, recovery would take
