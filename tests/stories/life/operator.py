@@ -73,7 +73,7 @@ class Operator:
                 raise Unmet(f"the cut lacks {name}: {why}", None if name.startswith("__") else name)
         for topic in topics:
             if topic.exists and not topic.pauses:
-                topic.cut_at = max(topic.cut_at, began_at)
+                topic.earlier_cut_at, topic.cut_at = topic.cut_at, max(topic.cut_at, began_at)
         return int(taken["number"])
 
     def cut(self) -> int:

@@ -51,6 +51,8 @@ def damage_object(turn: Turn, change: Callable[[bytes], bytes | None]) -> None:
     objects = {key: it for key, it in bucket.snapshot().items() if it.data}
     kind, key = choose(turn.chance, sorted(objects, key=lambda key: objects[key].written), object_kind)
     turn.did(variant=kind, detail=key)
+    if kind == "cut":
+        turn.ledger.forget_last_cut()
     bucket.damage(key, change(objects[key].data))
     for _ in range(2):
         turn.hold()

@@ -58,5 +58,5 @@ def promote(turn: Turn) -> None:
 
     turn.waits.until("command_fails", is_promoted)
     for topic in topics:
-        topic.is_at_source, topic.cut_at = False, 0
+        topic.is_at_source, topic.earlier_cut_at, topic.cut_at = False, 0, 0
         turn.stage.fleet.move_to_cluster(topic.name)

@@ -92,6 +92,7 @@ class Topic:
     exists: bool = True
     pauses: set[str] = field(default_factory=set)
     """The settings that keep its new records out of the bucket."""
+    earlier_cut_at: float = 0
     cut_at: float = 0
     """A cut has everything that was acknowledged before this time."""
 
@@ -110,7 +111,7 @@ class Topic:
 
     def pause(self, setting: str) -> None:
         self.pauses.add(setting)
-        self.cut_at = 0
+        self.earlier_cut_at = self.cut_at = 0
 
 
 @dataclass(eq=False)

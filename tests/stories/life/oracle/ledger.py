@@ -34,6 +34,14 @@ class Ledger:
         self.risks += risks
         self.all_risks += risks
 
+    def forget_last_cut(self) -> None:
+        """If the newest cut is lost together with the disks, the cluster continues from the one before."""
+        for topic in list(self.topics.values()):
+            for risk in self.risks:
+                if risk.place.topic == topic.name and risk.reports and risk.since_at == topic.cut_at:
+                    risk.since_at = topic.earlier_cut_at
+            topic.cut_at = topic.earlier_cut_at
+
     def of(self, *places: Place) -> list[Write]:
         return [write for place in places for write in list(self._by_place[place])]
 
