@@ -20,6 +20,7 @@ use strandline_types::{BrokerId, TopicPartition};
 use crate::cluster::balancer::Balancer;
 use crate::cluster::contacts::Contacts;
 use crate::cluster::departures::Departures;
+use crate::cluster::links::{BrokerPeers, Links};
 use crate::cluster::peers::Peers;
 use crate::cluster::served::Served;
 use crate::coordinators::settings;
@@ -77,6 +78,7 @@ pub(crate) struct Broker {
     /// The console and the importer hold the broker.
     pub(crate) console: OnceLock<Weak<Console>>,
     pub(crate) importer: OnceLock<Weak<Importer>>,
+    pub(crate) links: OnceLock<Arc<Links>>,
     pub(crate) network: Arc<Network>,
     pub(crate) listeners: OpenListeners,
     pub(crate) metrics: Arc<BrokerMetrics>,
@@ -125,6 +127,23 @@ impl Broker {
             &self.network.tls,
             &self.clock,
         )
+    }
+
+    /// Returns the tests of new connections between the nodes.
+    pub(crate) fn links(&self) -> &Arc<Links> {
+        self.links.get_or_init(|| {
+            let peers = BrokerPeers {
+                tests: self.peers(),
+                questions: self.peers(),
+            };
+            Links::start(
+                &self.config.get(),
+                &self.metadata,
+                &self.network.tls,
+                Some(peers),
+                &self.clock,
+            )
+        })
     }
 
     /// Returns `true` if another process has registered with the id of this broker.

@@ -9,6 +9,7 @@ pub(crate) mod contacts;
 pub(crate) mod departures;
 pub(crate) mod heartbeat;
 pub(crate) mod leader_balance;
+pub(crate) mod links;
 pub(crate) mod peers;
 pub(crate) mod served;
 pub(crate) mod siblings;

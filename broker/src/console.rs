@@ -22,6 +22,8 @@ use crate::cluster::peers::Peers;
 use crate::observability::scrape::lag::LagReader;
 
 const CALL_TIMEOUT: Duration = Duration::from_secs(25);
+/// An open Health page makes the nodes test their connections this often.
+const LINK_TEST_INTERVAL: Duration = Duration::from_secs(15);
 const MAX_IDLE_PER_BROKER: usize = 6;
 
 #[derive(Debug)]
@@ -160,6 +162,14 @@ impl Backend for BrokerBackend {
 
     fn are_dead_letters_failing(&self) -> bool {
         self.broker.queues.are_dead_letters_failing()
+    }
+
+    fn broken_links(&self) -> BoxFuture<'_, Vec<String>> {
+        Box::pin(async { self.broker.links().survey(LINK_TEST_INTERVAL).await.lines() })
+    }
+
+    fn has_refused_tls_files(&self) -> bool {
+        !self.broker.network.tls.with_refused_files().is_empty()
     }
 
     fn recovery(&self) -> Recovery {

@@ -3,6 +3,7 @@
 mod bucket_check;
 mod controller;
 mod controller_listener;
+mod damaged_logs;
 mod disk_cache;
 pub(crate) mod error;
 mod first_start;
@@ -160,7 +161,12 @@ async fn serve(config: BrokerConfig, start: Start) -> Result<(), ServerError> {
     broker.listeners.follow_settings(&broker, sockets).await;
     http_state.console.fill(console);
     announce(&broker, &http_address, clock.since(started));
-    let node = Node::new(&broker.config.get(), &broker.metadata, Some(&broker));
+    let node = Node::new(
+        &broker.config.get(),
+        &broker.metadata,
+        Some(&broker),
+        Arc::clone(broker.links()),
+    );
     http_state.set_node(&node);
     let failure = run_until_stopped(&broker, &node, &health, stop).await;
     finish(&broker, &shutdown, failure.is_none()).await;
@@ -248,10 +254,12 @@ fn start_tasks(
         slow: broker.peers(),
         pings: broker.peers(),
         relief: broker.peers(),
+        repairs: broker.peers(),
         contacts: Arc::clone(&broker.contacts),
         metadata: broker.metadata.clone(),
     };
     strandline_hosting::health::start(&broker.host(), Arc::new(questions), shutdown);
+    strandline_hosting::work::start_repairs(&broker.host(), shutdown);
     disk_watermark::start(&broker.host(), shutdown);
     housekeeping::start(broker, shutdown);
     followers::start(broker, shutdown);

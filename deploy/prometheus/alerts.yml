@@ -223,6 +223,20 @@ groups:
         annotations:
           summary: "A hanging transaction blocks {{ $value }} partitions"
           runbook_url: docs/operations/alerts.md#strandlinehangingtransaction
+      - alert: StrandlineDamageFound
+        expr: sum by (job, namespace, instance) (strandline_damage_findings{job="strandline"}) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has no intact copy of {{ $value }} damaged ranges or objects"
+          runbook_url: docs/operations/alerts.md#strandlinedamagefound
+      - alert: StrandlineScrubOverdue
+        expr: time() - (strandline_scrub_last_full_pass_timestamp_seconds{job="strandline"} > 0) > 30 * 24 * 3600
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "The scrub on {{ $labels.instance }} has not finished a pass for 30 days"
+          runbook_url: docs/operations/alerts.md#strandlinescruboverdue
       - alert: StrandlineCertificateExpiring
         expr: strandline_tls_certificate_expiry_timestamp_seconds{job="strandline"} - time() < 30 * 24 * 3600
         labels: {severity: warning}

@@ -327,6 +327,33 @@ tests:
             exp_annotations:
               summary: A hanging transaction blocks 2 partitions
               runbook_url: docs/operations/alerts.md#strandlinehangingtransaction
+  - name: "DamageFound: a repair within minutes raises no alert"
+    interval: 1m
+    input_series:
+      - {series: 'strandline_damage_findings{job="strandline",instance="a",place="bucket"}', values: 0 2x9}
+      - {series: 'strandline_damage_findings{job="strandline",instance="b",place="disk"}', values: 0 1 1 0x7}
+    alert_rule_test:
+      - alertname: StrandlineDamageFound
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {job: strandline, severity: critical, instance: a}
+            exp_annotations:
+              summary: a has no intact copy of 2 damaged ranges or objects
+              runbook_url: docs/operations/alerts.md#strandlinedamagefound
+  - name: "ScrubOverdue: a broker without a scrub raises no alert"
+    interval: 4m
+    input_series:
+      - {series: 'strandline_scrub_last_full_pass_timestamp_seconds{job="strandline",instance="a"}', values: 1x10900}
+      - {series: 'strandline_scrub_last_full_pass_timestamp_seconds{job="strandline",instance="b"}', values: 0x10900}
+    alert_rule_test:
+      - {alertname: StrandlineScrubOverdue, eval_time: 30d}
+      - alertname: StrandlineScrubOverdue
+        eval_time: 30d2h
+        exp_alerts:
+          - exp_labels: {job: strandline, severity: warning, instance: a}
+            exp_annotations:
+              summary: The scrub on a has not finished a pass for 30 days
+              runbook_url: docs/operations/alerts.md#strandlinescruboverdue
   - name: "CertificateExpiring: the certificate has 30 days and 90 seconds left"
     interval: 1m
     input_series:

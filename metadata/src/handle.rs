@@ -2,6 +2,7 @@
 
 mod health;
 mod history;
+mod links;
 mod membership;
 
 use std::collections::BTreeSet;

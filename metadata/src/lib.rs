@@ -14,6 +14,7 @@ mod format;
 mod handle;
 mod image;
 mod invariants;
+mod links;
 mod member;
 mod observer;
 mod options;
@@ -62,6 +63,7 @@ pub use image::{
 pub use image::{AppliedQuota, QuotaValues, QuotasImage};
 pub use image::{PastImage, RetentionHold, UndoImage};
 pub use invariants::check as check_invariants;
+pub use links::{BrokenLink, LinkTest};
 pub use options::{ClusterOptions, FormationGate, MetadataOptions, Permit};
 pub use quorum::has_legacy_quorum;
 pub use raft::{QuorumState, QuorumVoter, Recovered};

@@ -6,7 +6,7 @@
 
 use std::collections::HashMap;
 use std::fmt;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -15,12 +15,16 @@ use strandline_env::Clock;
 use strandline_peer::{PeerClient, PeerError, PeerOptions};
 use strandline_types::VoterAddress;
 
+use crate::links::LinkTest;
+
 /// First byte of a raft message. See `raft/messages.rs`.
 pub(crate) const RAFT: u8 = 1;
 /// First byte of a JSON control message. See `quorum/messages.rs`.
 pub(crate) const CONTROL: u8 = 2;
 /// First byte of an observer's pull request. See `raft/pull.rs`.
 pub(crate) const PULL: u8 = 4;
+/// The only byte of a request for a node's broken links. See `links.rs`.
+pub(crate) const LINKS: u8 = 5;
 /// The only byte of a ping. The response is empty.
 const PING: u8 = 3;
 
@@ -46,6 +50,8 @@ pub(crate) struct Peers {
     pub(crate) clock: Clock,
     is_voter: bool,
     clients: Arc<Mutex<Clients>>,
+    /// Answers [`LINKS`].
+    pub(crate) link_test: Arc<OnceLock<Weak<dyn LinkTest>>>,
 }
 
 impl fmt::Debug for Peers {
@@ -63,6 +69,7 @@ impl Peers {
             voters: voters.into(),
             clock,
             clients: Arc::default(),
+            link_test: Arc::default(),
         }
     }
 
@@ -89,6 +96,15 @@ impl Peers {
     /// Returns the client for `address`. It connects on first use.
     pub(crate) fn client(&self, address: &str) -> PeerClient {
         self.pooled(address, self.voter_at(address).filter(|_| self.is_voter))
+    }
+
+    /// Returns a client that shares no connection.
+    pub(crate) fn fresh(&self, voter: &VoterAddress) -> PeerClient {
+        PeerClient::for_node(
+            voter.address.clone(),
+            Some(voter.node_id.0).filter(|_| self.is_voter),
+            self.options.clone(),
+        )
     }
 
     /// Lets the next call resolve the name again, unless the connection has reached the node that

@@ -38,10 +38,13 @@ class Authority:
         own = _builder(f"CN={name}", self.key, 999).issuer_name(self.name).add_extension(x509.BasicConstraints(True, None), critical=True)
         self.pem = own.sign(self.key, hashes.SHA256()).public_bytes(Encoding.PEM)
 
-    def issue(self, subject, address="127.0.0.1", days=30, self_signed=False):
+    def issue(self, subject, address="127.0.0.1", days=30, self_signed=False, extensions=()):
         """Returns a key store: a new key and its certificate, which expires in `days`. `address` may be a list that includes host names."""
         key = ec.generate_private_key(ec.SECP256R1())
         names = x509.SubjectAlternativeName([_name(each) for each in (address if isinstance(address, list) else [address])])
         issuer, signer = (x509.Name.from_rfc4514_string(subject), key) if self_signed else (self.name, self.key)
-        certificate = _builder(subject, key, days).issuer_name(issuer).add_extension(names, critical=False).sign(signer, hashes.SHA256())
+        builder = _builder(subject, key, days).issuer_name(issuer)
+        for extension in (names, *extensions):
+            builder = builder.add_extension(extension, critical=False)
+        certificate = builder.sign(signer, hashes.SHA256())
         return key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption()) + certificate.public_bytes(Encoding.PEM)

@@ -38,13 +38,13 @@ def batches(data: bytes) -> Iterator[tuple[int, int, int, Records]]:
 class Changelog:
     """Writes to the topic, and remembers the committed value of each key."""
 
-    def __init__(self, site: Operated) -> None:
-        self.site = site
+    def __init__(self, site: Operated, topic: str = TOPIC) -> None:
+        self.site, self.topic = site, topic
         self.state: dict[bytes | None, bytes | None] = {}
         self.producer: Any = None
 
     def write(self, records: Sequence[Record]) -> None:
-        self.site.write(TOPIC, records)
+        self.site.write(self.topic, records)
         self.state.update(records)
 
     def begin(self, records: Sequence[Record]) -> None:
@@ -52,10 +52,10 @@ class Changelog:
         if self.producer is None:
             self.producer = load.producer(self.site.bootstrap, transactional_id="writer")
             self.producer.init_transactions(LIMIT_S)
-            self.producer.list_topics(TOPIC, LIMIT_S)
+            self.producer.list_topics(self.topic, LIMIT_S)
         self.producer.begin_transaction()
         for key, value in records:
-            self.producer.produce(TOPIC, value, key)
+            self.producer.produce(self.topic, value, key)
         equal(self.producer.flush(LIMIT_S), 0, "unsent records")
         self.open = records
 
@@ -67,9 +67,9 @@ class Changelog:
         """Returns one replica's committed records, as Kafka's consumer filters them, and its abort markers."""
         found: Records = {}
         markers, node = [], self.site.nodes[number]
-        offset, end = 0, self.site.offset(TOPIC, wire.LATEST)
+        offset, end = 0, self.site.offset(self.topic, wire.LATEST)
         while offset < end:
-            topics = [{"Topic": TOPIC, "Partitions": [{"FetchOffset": offset, "PartitionMaxBytes": 2000}]}]
+            topics = [{"Topic": self.topic, "Partitions": [{"FetchOffset": offset, "PartitionMaxBytes": 2000}]}]
             request = {"IsolationLevel": 1, "RackId": node.settings["broker.rack"], "Topics": topics}
             [response] = self.site.call("Fetch", 12, request, node.bootstrap)["Responses"][0]["Partitions"]
             require(response["Records"] and response["LastStableOffset"] >= end, f"offset {offset}: {response}")
@@ -89,7 +89,7 @@ class Changelog:
     def check(self) -> bool:
         """Raises if a running replica serves another state. Returns whether all serve nothing else."""
         expected, is_clean = {key: value for key, value in self.state.items() if value is not None}, True
-        for number in self.site.partitions()[TOPIC].isr:
+        for number in self.site.partitions()[self.topic].isr:
             if self.site.nodes[number].running:
                 found, markers = self.read_in_time(number)
                 equal({key: it for key, it in dict(found.values()).items() if it is not None}, expected, f"node {number}")

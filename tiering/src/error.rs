@@ -232,6 +232,15 @@ impl TieringError {
         }
     }
 
+    /// Returns the key of the object that is missing or corrupt.
+    pub fn damaged_key(&self) -> Option<&str> {
+        match self {
+            Self::Missing { key, .. } | Self::Corrupt { key, .. } => Some(key),
+            Self::Shared(error) => error.damaged_key(),
+            _ => None,
+        }
+    }
+
     /// Returns the error for an object that cannot be decoded.
     pub(crate) fn undecodable(key: &str, error: DecodeError) -> Self {
         match error {

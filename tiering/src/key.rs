@@ -168,7 +168,7 @@ impl PartitionKeys {
     }
 
     /// Returns the key at which to read a segment. It can belong to another cluster.
-    pub(crate) fn object(&self, entry: &SegmentEntry) -> String {
+    pub fn object(&self, entry: &SegmentEntry) -> String {
         let key = self.segment(&entry.name());
         let Some(lender) = entry.lender() else {
             return key;

@@ -5,6 +5,7 @@
 )]
 
 mod bucket_id;
+mod chain_copy;
 mod compaction;
 mod copy;
 mod cost;
@@ -33,6 +34,7 @@ mod violation;
 mod wire;
 
 pub use bucket_id::BucketIdentity;
+pub use chain_copy::{ChainCopy, ChainFacts};
 pub use compaction::options::{CompactionOptions, CompactionReport};
 pub use compaction::plan::{CompactionPlan, CompactionPolicy};
 pub use copy::{CopyError, CopyProgress, copy_bucket};
@@ -54,7 +56,7 @@ pub use manifest::{
 pub use metrics::{TieringMetrics, TopicLabel};
 pub use partition::id::RemotePartitionId;
 pub use partition::reading::PreparedRead;
-pub use partition::{MergeLimits, RemotePartition, Staged, SweepListing};
+pub use partition::{ChainObject, MergeLimits, RemotePartition, Staged, SweepListing};
 pub use prices::{ParsePricesError, Prices};
 pub use read::chunk_cache::trim_disk_cache;
 pub use read::collector::RemoteRead;

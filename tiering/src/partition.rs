@@ -2,10 +2,12 @@
 
 mod borrowing;
 mod compacting;
+mod copying;
 mod deletion;
 mod expiry;
 pub(crate) mod id;
 mod lookups;
+mod mending;
 mod merge;
 pub(crate) mod reading;
 mod replacing;
@@ -35,6 +37,7 @@ use crate::partition::id::RemotePartitionId;
 use crate::read::read_ahead::PartitionReaders;
 use crate::shared::Shared;
 use crate::upload::Written;
+pub use mending::ChainObject;
 pub use merge::MergeLimits;
 pub use replacing::Staged;
 pub use sweep::SweepListing;

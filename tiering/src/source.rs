@@ -34,6 +34,10 @@ impl SegmentSource for LogRange {
         Self::producer_snapshot(self).map_err(io::Error::other)
     }
 
+    fn is_local_log(&self) -> bool {
+        true
+    }
+
     fn read_at(&self, position: u64, into: &mut [u8]) -> io::Result<()> {
         self.read_without_caching(position, into)
     }

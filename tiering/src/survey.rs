@@ -6,6 +6,7 @@ use strandline_types::TopicId;
 
 use crate::error::TieringError;
 use crate::key::PartitionKeys;
+use crate::key::names::fingerprint;
 use crate::leadership::Leadership;
 use crate::partition::id::RemotePartitionId;
 use crate::table::TableKeys;
@@ -18,6 +19,8 @@ pub struct Survey {
     pub partitions: Vec<SurveyedPartition>,
     /// The tables that have objects.
     pub tables: BTreeSet<TableKeys>,
+    /// Each partition's objects, for [`crate::RemotePartition::unlisted`].
+    pub fingerprints: BTreeMap<(TopicId, i32), Vec<u32>>,
 }
 
 /// A partition that has more in the bucket than a single manifest, such as a tombstone.
@@ -37,7 +40,7 @@ pub struct SurveyedPartition {
 impl RemoteTier {
     /// Lists the whole bucket and returns this cluster's partitions and tables.
     pub async fn survey(&self) -> Result<Survey, TieringError> {
-        let mut tables = BTreeSet::new();
+        let (mut tables, mut fingerprints) = (BTreeSet::new(), BTreeMap::<_, Vec<_>>::new());
         let mut found = BTreeMap::<String, SurveyedPartition>::new();
         let mut listing = self.bucket().listing("");
         while let Some(page) = listing.next_page().await? {
@@ -45,6 +48,14 @@ impl RemoteTier {
                 if let Some(table) = TableKeys::of(&object.key) {
                     tables.insert(table);
                 } else if let Some(new) = self.partition_of(&object.key, object.size) {
+                    let own = fingerprints
+                        .entry((new.topic_id, new.partition))
+                        .or_default();
+                    own.extend(
+                        new.keys
+                            .relative(&object.key)
+                            .map(|it| fingerprint(it, object.size)),
+                    );
                     let add = |known: &mut SurveyedPartition| {
                         known.bytes += object.size;
                         known.is_single_manifest = false;
@@ -64,6 +75,7 @@ impl RemoteTier {
         Ok(Survey {
             partitions: found.into_values().collect(),
             tables,
+            fingerprints,
         })
     }
 

@@ -264,6 +264,11 @@ impl RemoteTier {
         RemotePartition::open(Arc::clone(&self.shared), id, leadership).await
     }
 
+    /// Opens a partition for reading, even before the bucket has passed its check.
+    pub async fn peek(&self, id: RemotePartitionId) -> Result<Arc<RemotePartition>, TieringError> {
+        RemotePartition::open(Arc::clone(&self.shared), id, Leadership::default()).await
+    }
+
     /// Opens a partition of a deleted topic. If its newest manifest cannot be decoded, this first
     /// writes a tombstone after it.
     pub async fn open_for_deletion(

@@ -9,6 +9,7 @@ use parking_lot::Mutex;
 use strandline_metadata::{BrokerImage, TopicDecisions};
 use strandline_net::{ClientConnection, Outcome};
 use strandline_telemetry::Throttle;
+use strandline_types::{AclOperation, Resource};
 use strandline_wire::{
     ErrorCode, RequestHeader, ResponseErrors, StrBytes, ThrottleTime, encode_response,
 };
@@ -88,6 +89,36 @@ impl RequestContext {
             },
         };
         Err(self.reject_sender(reason))
+    }
+
+    /// Returns the client's principal if it lacks ClusterAction.
+    pub(super) fn denied_principal(&self) -> Option<String> {
+        let is_allowed = self.may_quietly(AclOperation::ClusterAction, Resource::CLUSTER);
+        (!is_allowed).then(|| self.client.principal.as_str().to_owned())
+    }
+
+    /// Warns if a request that lacks ClusterAction comes from a registered broker.
+    pub(super) fn warn_if_broker(&self, tagged: &BTreeMap<i32, Bytes>) {
+        static DENIAL_LOG: Throttle = Throttle::new(60_000);
+        let image = self.broker.metadata.image();
+        let sender = tagged.get(&SENDER_TAG).and_then(|it| Sender::decode(it));
+        let is_registered = |it: &Sender| {
+            image
+                .cluster()
+                .broker(it.broker_id)
+                .is_some_and(|broker| it.is(broker))
+        };
+        if let Some(sender) = sender.filter(is_registered)
+            && let Some(suppressed) = DENIAL_LOG.pass(self.broker.clock.monotonic_ms())
+        {
+            let (broker, principal) = (sender.broker_id.0, self.client.principal.as_str());
+            tracing::warn!(
+                broker,
+                principal,
+                suppressed,
+                "another broker cannot replicate, because its login lacks ClusterAction on the cluster: add an ACL, or add it to super.users"
+            );
+        }
     }
 
     /// Logs why a broker-only request is rejected.

@@ -120,15 +120,37 @@ impl Peers {
         call: &C,
         limit: Duration,
     ) -> Result<C::Reply, Refusal> {
+        self.ask_for_itself(broker, call, limit)
+            .await
+            .map_err(|refusal| match refusal {
+                // A command must not take this for a denial of its own user.
+                Refusal::Denied(_) => {
+                    Refusal::Invalid(format!("broker {broker} denies ClusterAction"))
+                }
+                other => other,
+            })
+    }
+
+    /// Like [`Self::ask`], but reports a denial of this broker's login as a denial.
+    pub(crate) async fn ask_for_itself<C: Call>(
+        &self,
+        broker: BrokerId,
+        call: &C,
+        limit: Duration,
+    ) -> Result<C::Reply, Refusal> {
         let mut fields = call.write();
         fields.extend(C::Form::HAS_SENDER.then(|| (SENDER_TAG, self.stamp())));
         let request = RequestOf::<C>::carry(fields);
         let response = self.call(broker, C::VERSION, &request, limit).await;
-        C::reply(response.map_err(unavailable)?).map_err(|refusal| match refusal {
-            // A command must not take this for a denial of its own user.
-            Refusal::Denied(_) => Refusal::Invalid(format!("broker {broker} denies ClusterAction")),
-            other => other,
-        })
+        C::reply(response.map_err(unavailable)?)
+    }
+
+    /// Opens a new connection to a broker, for the next call.
+    pub(crate) async fn connect(&self, broker: BrokerId) -> std::io::Result<()> {
+        self.client(broker)
+            .map_err(std::io::Error::other)?
+            .connect()
+            .await
     }
 
     fn client(&self, id: BrokerId) -> Result<Arc<BrokerClient>, CallError> {

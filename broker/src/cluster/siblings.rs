@@ -31,6 +31,8 @@ pub(crate) struct Questions {
     pub(crate) pings: Peers,
     /// For [`Question::Relieve`], which is frequent and must not wait.
     pub(crate) relief: Peers,
+    /// For the questions about stored records, whose answers can be large.
+    pub(crate) repairs: Peers,
     pub(crate) contacts: Arc<Contacts>,
     pub(crate) metadata: Metadata,
 }
@@ -40,6 +42,8 @@ impl Siblings for Questions {
         Box::pin(async move {
             let (peers, timeout) = match question {
                 Question::Store => (&self.slow, STORE_TIMEOUT),
+                Question::Batches { .. } | Question::Listed(_) => (&self.repairs, STORE_TIMEOUT),
+                Question::Damaged { .. } | Question::Chains(_) => (&self.repairs, TIMEOUT),
                 Question::Ping => (&self.pings, TIMEOUT / 2),
                 Question::Relieve(..) | Question::TakeCut => (&self.relief, TIMEOUT),
                 Question::Disks
@@ -47,10 +51,12 @@ impl Siblings for Questions {
                 | Question::TieredEnd { .. }
                 | Question::CallBack(_) => (&self.quick, TIMEOUT),
             };
-            let answer = peers.ask(broker, &AskHealth(question), timeout).await;
+            let answer = peers
+                .ask_for_itself(broker, &AskHealth(question), timeout)
+                .await;
             answer.map_err(|refusal| match refusal {
                 // A broker also refuses the question until it has learned of this broker's registration.
-                Refusal::Unavailable(_) => AskError::Silent,
+                Refusal::Unavailable(_) | Refusal::Denied(_) => AskError::Silent,
                 _ => AskError::Unsupported,
             })
         })

@@ -13,7 +13,7 @@ use strandline_coordinator::{
     Producer, RequestId,
 };
 use strandline_env::{Clock, Pool, PoolError, Shutdown, Tasks};
-use strandline_hosting::replication::damage;
+use strandline_hosting::healing;
 use strandline_hosting::{Appender, CommitError, Partition};
 use strandline_log::{AppendError as LogAppendError, Appended, LogError, VerificationGuard};
 use strandline_records::{Batch, BatchBuilder, Compression};
@@ -161,7 +161,7 @@ impl<M: Machine> Runtime<M> {
                 }
                 Ok(Err(e)) => {
                     if e.is_damage() {
-                        damage::hand_over(&self.partition);
+                        healing::suspect_offsets(&self.partition, 0..Offset::MAX);
                     }
                     e.to_string()
                 }

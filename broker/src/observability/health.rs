@@ -7,6 +7,7 @@ mod stop_check;
 #[cfg(test)]
 mod tests;
 
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -19,6 +20,7 @@ use strandline_types::BrokerId;
 
 use crate::broker::Broker;
 use crate::cluster::configs;
+use crate::cluster::links::Links;
 pub(crate) use crate::observability::health::findings::Findings;
 pub(crate) use crate::observability::health::readiness::LocalLog;
 
@@ -41,7 +43,11 @@ pub(crate) enum Phase {
 
 /// The current phase. Clones share it.
 #[derive(Debug, Clone)]
-pub(crate) struct Health(Arc<Mutex<Phase>>);
+pub(crate) struct Health {
+    phase: Arc<Mutex<Phase>>,
+    /// Whether the last handshake has succeeded, by the address of each other voter that runs.
+    voters: Arc<Mutex<HashMap<String, bool>>>,
+}
 
 /// The parts of a running node that health checks and scrapes read.
 #[derive(Debug)]
@@ -52,22 +58,38 @@ pub(crate) struct Node {
     pub(crate) id: BrokerId,
     /// Whether the node is one of several voters.
     is_voter: bool,
+    other_voters: usize,
+    links: Arc<Links>,
 }
 
 impl Default for Health {
     fn default() -> Self {
         let first = Phase::Starting("opening the metadata and joining its quorum");
-        Self(Arc::new(Mutex::new(first)))
+        Self {
+            phase: Arc::new(Mutex::new(first)),
+            voters: Arc::default(),
+        }
     }
 }
 
 impl Health {
     pub(crate) fn phase(&self) -> Phase {
-        self.0.lock().clone()
+        self.phase.lock().clone()
     }
 
     pub(crate) fn set(&self, phase: Phase) {
-        *self.0.lock() = phase;
+        *self.phase.lock() = phase;
+    }
+
+    /// Records the result of a handshake with another voter.
+    pub(crate) fn note_voter(&self, address: &str, is_accepted: bool) {
+        self.voters.lock().insert(address.to_owned(), is_accepted);
+    }
+
+    /// Returns `true` if every voter that runs rejects this node. Its start cannot end then.
+    pub(crate) fn is_locked_out(&self) -> bool {
+        let voters = self.voters.lock();
+        !voters.is_empty() && !voters.values().any(|is_accepted| *is_accepted)
     }
 
     /// Reports what the node lacks until it lacks nothing, and then marks it as ready.
@@ -98,7 +120,7 @@ impl Health {
         skip: impl Future<Output = ()>,
         clock: &Clock,
     ) {
-        let mut reasons = node.short_partitions();
+        let mut reasons = node.short_partitions(&[]);
         self.set(Phase::Stopping(reasons.clone()));
         if !max_wait.is_zero() {
             let wait = async {
@@ -139,6 +161,7 @@ impl Node {
         config: &BrokerConfig,
         metadata: &Metadata,
         broker: Option<&Arc<Broker>>,
+        links: Arc<Links>,
     ) -> Arc<Self> {
         let id = BrokerId(config.settings.node_id);
         let is_listed = config.voters.iter().any(|voter| voter.node_id == id);
@@ -147,43 +170,78 @@ impl Node {
             broker: broker.cloned(),
             id,
             is_voter: is_listed && config.voters.len() > 1,
+            other_voters: config.voters.len() - usize::from(is_listed),
+            links,
         })
     }
 
     /// Returns the reasons against stopping this node now.
     pub(crate) async fn reasons_to_stay(&self, clock: &Clock) -> Findings {
-        let mut has_controller = true;
-        if let Some(broker) = &self.broker {
-            // The controller rejects requests from a fenced broker, which has nothing to hand over.
-            let is_alive = self.metadata.image().cluster().is_alive(self.id);
-            let is_current = broker.controller.has_newest_image();
-            has_controller = !is_alive
-                || matches!(
-                    clock.timeout(CONTROLLER_TIMEOUT, is_current).await,
-                    Ok(true)
-                );
+        let (survey, has_controller) = tokio::join!(
+            self.links.survey(Duration::ZERO),
+            self.has_controller(clock)
+        );
+        let is_odd = survey.singles_out(self.id);
+        let locked_out = if is_odd {
+            survey.locked_out_by(self.id)
+        } else {
+            Vec::new()
+        };
+        let mut quorum_state = None;
+        if self.is_voter {
+            quorum_state = Some(tokio::join!(
+                self.metadata.describe_quorum(),
+                self.metadata.stalled_voters()
+            ));
         }
-        let mut reasons = self.short_partitions();
+        let has_leader = quorum_state
+            .as_ref()
+            .is_none_or(|it| stop_check::is_from_leader(&it.0));
+        // The cluster already does without a node that the voters keep out.
+        if is_odd
+            && !(has_controller && has_leader)
+            && survey.voters_that_reject(self.id) * 2 > self.other_voters
+        {
+            return Findings::default();
+        }
+        let mut reasons = self.short_partitions(&locked_out);
         if !has_controller {
             reasons.add("the controller does not respond, so no other broker could take over");
         }
-        if self.is_voter {
-            let (quorum, stalled) = tokio::join!(
-                self.metadata.describe_quorum(),
-                self.metadata.stalled_voters()
-            );
-            stop_check::check_quorum(&quorum, &stalled, self.id, &mut reasons);
+        if let Some((quorum, stalled)) = &quorum_state {
+            stop_check::check_quorum(quorum, stalled, self.id, &mut reasons);
+        }
+        if !is_odd {
+            for listener in self.links.tls.with_refused_files() {
+                reasons.add(format!("this node could not return with the TLS files of its listener {listener}: its log names the cause"));
+            }
+        }
+        if !is_odd || !reasons.is_empty() {
+            survey.lines().into_iter().for_each(|it| reasons.add(it));
         }
         reasons
     }
 
+    async fn has_controller(&self, clock: &Clock) -> bool {
+        // The controller rejects requests from a fenced broker, which has nothing to hand over.
+        let is_alive = self.metadata.image().cluster().is_alive(self.id);
+        let Some(broker) = self.broker.as_ref().filter(|_| is_alive) else {
+            return true;
+        };
+        let is_current = broker.controller.has_newest_image();
+        matches!(
+            clock.timeout(CONTROLLER_TIMEOUT, is_current).await,
+            Ok(true)
+        )
+    }
+
     /// Returns the partitions that need this node, according to its current metadata.
-    fn short_partitions(&self) -> Findings {
+    fn short_partitions(&self, locked_out: &[BrokerId]) -> Findings {
         let mut reasons = Findings::default();
         if let Some(broker) = &self.broker {
             let image = self.metadata.image();
             let min_in_sync = configs::min_in_sync(&broker.config, &image);
-            stop_check::check_replicas(&image, self.id, min_in_sync, &mut reasons);
+            stop_check::check_replicas(&image, self.id, locked_out, min_in_sync, &mut reasons);
         }
         reasons
     }

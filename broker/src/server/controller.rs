@@ -13,6 +13,7 @@ use tokio::net::TcpListener;
 
 use crate::cluster::configs;
 use crate::cluster::leader_balance;
+use crate::cluster::links::Links;
 use crate::observability::health::Node;
 use crate::observability::http::HttpState;
 use crate::server::error::ServerError;
@@ -49,7 +50,7 @@ impl ControllerNode {
         self.http.0.set_audit(&security.authorization.audit);
         let gate = Gate::new(live.get(), &self.clock);
         let metadata = tokio::select! {
-            opened = open_metadata(&live, self.socket, &security, &gate, background) => opened?,
+            opened = open_metadata(&live, self.socket, &security, (&gate, &self.http.0.health), background) => opened?,
             () = &mut stop => {
                 tracing::info!("stopped during startup");
                 return Ok(());
@@ -67,7 +68,12 @@ impl ControllerNode {
         );
         // Standard output may be closed: the controller works without it.
         let _ = std::io::stdout().write_all(text.as_bytes());
-        let node = Node::new(&live.get(), &metadata, None);
+        let node = Node::new(
+            &live.get(),
+            &metadata,
+            None,
+            Links::start(&live.get(), &metadata, &security.tls, None, &self.clock),
+        );
         http.set_node(&node);
         let become_ready = async {
             http.health.catch_up(&node, &self.clock).await;

@@ -22,6 +22,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 
+use crate::observability::health::Health;
 use crate::security::authorization::Authorization;
 use crate::server::error::ServerError;
 use crate::server::sasl::unusable;
@@ -36,6 +37,8 @@ pub(super) struct ControllerListener {
     /// Whether the other node needs ClusterAction.
     is_authorized: bool,
     access: Arc<NodeAccess>,
+    own_id: i32,
+    health: Health,
 }
 
 impl ControllerListener {
@@ -43,6 +46,7 @@ impl ControllerListener {
     pub(super) fn open(
         config: &BrokerConfig,
         security: &NodeSecurity,
+        health: &Health,
         clock: &Clock,
     ) -> Result<Option<Arc<Self>>, ServerError> {
         let (tls, sasl) = (
@@ -69,6 +73,8 @@ impl ControllerListener {
             tls: tls.as_ref().map(context).transpose()?,
             sasl: sasl.as_ref().map(login).transpose()?,
             is_authorized,
+            own_id: config.settings.node_id,
+            health: health.clone(),
             access: Arc::new(NodeAccess {
                 listener: name.to_owned(),
                 authorization: Arc::clone(&security.authorization),
@@ -99,6 +105,12 @@ impl PeerEncryption for ControllerListener {
             Ok(stream)
         }
         .boxed()
+    }
+
+    fn note_outcome(&self, address: &str, accepted_by: Option<i32>) {
+        if accepted_by != Some(self.own_id) {
+            self.health.note_voter(address, accepted_by.is_some());
+        }
     }
 
     fn accept(&self, socket: TcpStream) -> Secured<'_> {

@@ -1,6 +1,5 @@
 //! Opens the log directories at startup (L-20…L-27).
 
-use std::collections::HashSet;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -8,9 +7,9 @@ use strandline_config::{BrokerConfig, LiveConfig};
 use strandline_env::{Clock, Pool, open_file_limit};
 use strandline_hosting::kept_config;
 use strandline_hosting::{LogDirs, LogDirsError, log_config, topic_config};
-use strandline_log::{FailedLog, LogDirOptions, LogError, TailBudget};
-use strandline_metadata::Metadata;
-use strandline_types::{BrokerId, TopicPartition};
+use strandline_log::{FailedLog, LogConfig, LogDirOptions, LogError, TailBudget};
+use strandline_metadata::{Image, Metadata};
+use strandline_types::{BrokerId, TopicId, TopicPartition};
 
 use crate::server::error::ServerError;
 
@@ -33,15 +32,15 @@ pub(super) fn reject_orphaned_logs(config: &BrokerConfig) -> Result<(), ServerEr
     Ok(())
 }
 
-/// Opens the log directories and recovers their logs (L-20 … L-27). Also returns the partitions
-/// that could not be opened.
+/// Opens the log directories and recovers their logs (L-20 … L-27). Also returns those that
+/// could not be loaded.
 pub(super) async fn open_logs(
     live: &Arc<LiveConfig>,
     metadata: &Metadata,
     node_id: BrokerId,
     io: &Pool,
     clock: &Clock,
-) -> Result<(Arc<LogDirs>, Arc<TailBudget>, HashSet<TopicPartition>), ServerError> {
+) -> Result<(Arc<LogDirs>, Arc<TailBudget>, Vec<FailedLog>), ServerError> {
     let config = live.get();
     let tail = usize::try_from(config.strandline.tail_memory_bytes).unwrap_or(usize::MAX);
     let tail = TailBudget::new(tail);
@@ -49,22 +48,13 @@ pub(super) async fn open_logs(
     let threads = usize::try_from(config.settings.num_recovery_threads_per_data_dir);
     options.recovery_threads = threads.unwrap_or(1);
     options.reserve_bytes = RESERVE_BYTES;
+    options.spares_damaged_logs = true;
     options.clock = clock.clone();
     options.open_files = max_open_files(open_file_limit(), config.log_dirs.len());
     let (image, live) = (metadata.image(), Arc::clone(live));
     let opened = io.run(move || {
         let mut dirs = LogDirs::open(&config.log_dirs, &options)?;
-        let loaded = dirs.load(&|partition, topic_id| {
-            let topic = image
-                .topics()
-                .by_name(&partition.topic)
-                .filter(|it| it.id() == topic_id);
-            let topic = match topic.and_then(|it| it.partition(partition.partition)) {
-                Some(_) => topic_config(&image, &partition.topic, &config),
-                None => kept_config(&image, (topic_id, partition.partition), &config)?,
-            };
-            Some(log_config(&topic, live.producer_id_expiration_ms()))
-        })?;
+        let loaded = dirs.load(&|partition, id| config_of(&image, &live, (partition, id)))?;
         dirs.remove_strays(&|topic_id| image.topics().was_removed(topic_id));
         Ok((dirs, loaded))
     });
@@ -80,15 +70,24 @@ pub(super) async fn open_logs(
              in -stray, which can be deleted by hand"
         );
     }
-    let mut broken = HashSet::new();
-    for FailedLog {
-        partition, error, ..
-    } in loaded.failed
-    {
-        tracing::error!(%partition, %error, "the log cannot be opened: the partition is offline");
-        broken.insert(partition);
-    }
-    Ok((Arc::new(dirs), tail, broken))
+    Ok((Arc::new(dirs), tail, loaded.failed))
+}
+
+/// Returns `None` unless the broker keeps the logs of this topic.
+pub(super) fn config_of(
+    image: &Image,
+    live: &LiveConfig,
+    (partition, topic_id): (&TopicPartition, TopicId),
+) -> Option<LogConfig> {
+    let topic = image
+        .topics()
+        .by_name(&partition.topic)
+        .filter(|it| it.id() == topic_id);
+    let topic = match topic.and_then(|it| it.partition(partition.partition)) {
+        Some(_) => topic_config(image, &partition.topic, &live.get()),
+        None => kept_config(image, (topic_id, partition.partition), &live.get())?,
+    };
+    Some(log_config(&topic, live.producer_id_expiration_ms()))
 }
 
 /// Returns how many files each log directory may keep open. Leaves most descriptors for

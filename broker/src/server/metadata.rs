@@ -15,12 +15,14 @@ use strandline_types::{BrokerId, millis_or_zero};
 use tokio::net::TcpListener;
 
 use crate::cluster::configs::{self, Validator};
+use crate::observability::health::Health;
 use crate::server::controller_listener::ControllerListener;
 use crate::server::error::ServerError;
 use crate::server::formation::Gate;
 use crate::server::logs::reject_orphaned_logs;
 use crate::server::sasl::check_sasl;
 use crate::server::security::NodeSecurity;
+use crate::server::tls::Admission;
 use crate::server::twin;
 
 /// Opens the metadata and applies its dynamic settings.
@@ -28,7 +30,7 @@ pub(super) async fn open_metadata(
     live: &Arc<LiveConfig>,
     controller: Option<TcpListener>,
     security: &NodeSecurity,
-    gate: &Arc<Gate>,
+    (gate, health): (&Arc<Gate>, &Health),
     (clock, tasks, shutdown): (&Clock, &Tasks, &Shutdown),
 ) -> Result<Metadata, ServerError> {
     let config = live.get();
@@ -55,7 +57,7 @@ pub(super) async fn open_metadata(
         DiskReserve::make_room(dir);
     }
     let metadata = if is_in_cluster {
-        let listener = ControllerListener::open(&config, security, clock)?;
+        let listener = ControllerListener::open(&config, security, health, clock)?;
         let encryption = listener.clone().map(|it| it as Arc<dyn PeerEncryption>);
         let cluster = cluster_options(&config, controller, encryption, tasks, shutdown);
         options.gate = Some(Arc::clone(gate) as _);
@@ -76,6 +78,10 @@ pub(super) async fn open_metadata(
         metadata.shutdown().await;
         return Err(ServerError::OtherMeaning);
     }
+    security.tls.check_principals(Admission {
+        authorization: Arc::clone(&security.authorization),
+        images: metadata.subscribe(),
+    });
     configs::follow(live, &metadata.image(), node_id);
     Ok(metadata)
 }

@@ -10,6 +10,7 @@ use strandline_metadata::has_legacy_quorum;
 use strandline_telemetry::MetricsRegistry;
 use strandline_types::BrokerId;
 
+use crate::observability::health::Health;
 use crate::server::controller_listener::ControllerListener;
 use crate::server::metadata::cluster_options;
 use crate::server::security::open_security;
@@ -35,7 +36,7 @@ async fn ask(config: &BrokerConfig) -> Option<bool> {
     let (registry, background) = (MetricsRegistry::new(), (&clock, &tasks, &shutdown));
     let tls = open_tls(config, &registry, background).ok()?;
     let security = open_security(config, tls, &registry, background).ok()?;
-    let listener = ControllerListener::open(config, &security, &clock).ok()?;
+    let listener = ControllerListener::open(config, &security, &Health::default(), &clock).ok()?;
     let cluster = cluster_options(config, None, listener.map(|it| it as _), &tasks, &shutdown);
     Some(has_legacy_quorum(BrokerId(config.settings.node_id), &cluster, &clock).await)
 }

@@ -36,6 +36,7 @@ use crate::observability::metrics::BrokerMetrics;
 use crate::replication::followed::Followed;
 use crate::security::quotas::Quotas;
 use crate::server::bucket_check;
+use crate::server::damaged_logs::Unloaded;
 use crate::server::error::ServerError;
 use crate::server::first_start;
 use crate::server::formation::Gate;
@@ -102,7 +103,14 @@ pub(crate) async fn open(
     let security = open_security(&live.get(), sockets.tls, registry, background)?;
     let expects_store = first_start::check_store(&live.get(), &clock).await?;
     let gate = Gate::new(live.get(), &clock);
-    let metadata = open_metadata(&live, sockets.controller, &security, &gate, background).await?;
+    let metadata = open_metadata(
+        &live,
+        sockets.controller,
+        &security,
+        (&gate, health),
+        background,
+    )
+    .await?;
     let (config, cluster_id) = (live.get(), metadata.cluster_id().to_owned());
     let own_tier = || open_tier(&config, &cluster_id, registry, &clock);
     let tier = if replay.is_some() { None } else { own_tier()? };
@@ -127,6 +135,7 @@ pub(crate) async fn open(
         console_quotas: Default::default(),
         console: Default::default(),
         importer: Default::default(),
+        links: Default::default(),
         balancer: Balancer::new(&host, &metadata, &security.tls),
         export: Participant::new(&host, &cluster_id, registry),
         cleaner: CleanerThreads::new(host.clone(), Arc::clone(&metrics.cleaner)),
@@ -209,12 +218,17 @@ impl<'a> Storage<'a> {
         let (config, io) = (live.get(), pool("io", 4, 64)?);
         let node_id = BrokerId(config.settings.node_id);
         health.set(Phase::Starting(RECOVERING));
-        let (bucket, (log_dirs, tail, broken)) = tokio::try_join!(
+        let (bucket, (log_dirs, tail, failed)) = tokio::try_join!(
             bucket_check::check_at_start(&config, metadata, tier.as_deref(), gate, expects_store),
             open_logs(&live, metadata, node_id, &io, &clock)
         )?;
+        let known = (metadata.image(), &live);
+        let unloaded =
+            Unloaded::after_repairs((&log_dirs, failed), known, tier.as_deref(), &io).await;
         health.set(Phase::Starting("registering and opening the partitions"));
-        let (run, doubts) = begin_run(metadata, &config, clients, &log_dirs, bucket).await?;
+        let dirs = (&*log_dirs, unloaded.has_hopeless());
+        let (run, doubts) = begin_run(metadata, &config, clients, dirs, bucket).await?;
+        let broken = unloaded.set_aside();
         let (settings, dirs) = (Arc::clone(&live), Arc::clone(&log_dirs));
         let (controller, applied_sender) = controller(metadata, node_id, &run, &clock);
         let replicas =

@@ -42,7 +42,7 @@ pub(super) async fn begin_run(
     metadata: &Metadata,
     config: &BrokerConfig,
     sockets: &[BoundListener],
-    log_dirs: &LogDirs,
+    (log_dirs, has_damaged_log): (&LogDirs, bool),
     bucket: Option<(&RemoteTier, CheckedBucket)>,
 ) -> Result<(Run, Doubts), ServerError> {
     let node_id = BrokerId(config.settings.node_id);
@@ -63,6 +63,9 @@ pub(super) async fn begin_run(
         previous,
         has_instance_disks,
     );
+    if has_damaged_log {
+        doubts.await_consent(log_dirs);
+    }
     let token = random_uuid();
     let registration = BrokerRegistration {
         broker_id: node_id,

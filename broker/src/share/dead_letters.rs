@@ -17,7 +17,7 @@ use strandline_share::DeadLetters;
 use strandline_telemetry::Throttle;
 use strandline_types::Offset;
 
-use self::letters::Letters;
+use self::letters::{Envelope, Letters};
 use self::topic::{Target, TopicError};
 use crate::broker::Broker;
 use crate::share::queue::Queue;
@@ -86,40 +86,52 @@ pub(super) async fn forward(broker: &Broker, queue: &Queue) -> Infallible {
 
 /// Writes one batch. Returns the offset before which `due` needs no more letters.
 async fn write(broker: &Broker, queue: &Queue, due: &[DeadLetters]) -> Result<Offset, Error> {
+    static OMISSION_LOG: Throttle = Throttle::new(10_000);
     let (group_id, source) = (&*queue.key.group_id, &queue.partition);
     let settings = settings::of_group(&broker.config, &broker.image(), group_id);
     let (Some(name), Some(first)) = (&settings.deadletterqueue_topic_name, due.first()) else {
         return Ok(Offset::MAX);
     };
     let target = Target::find(broker, name, &source.id).await?;
-    let (originals, mut end) = match settings.deadletterqueue_copy_record_enable {
-        true => originals::read(broker, source, first.offsets.start, due).await?,
-        false => (Vec::new(), Offset::MAX),
+    let (originals, end) = match settings.deadletterqueue_copy_record_enable {
+        true => originals::read(broker, source, first.offsets.start, due)
+            .await
+            .map(|(found, end)| (Some(found), end))?,
+        false => (None, Offset::MAX),
     };
-    let mut letters = Letters::new(
-        group_id,
-        &source.id,
-        target.max_bytes,
-        broker.clock.now_ms(),
-    );
-    let mut originals = originals.iter().peekable();
-    for (offset, cause) in due
-        .iter()
-        .flat_map(|it| it.offsets.clone().map(move |offset| (offset, it)))
-    {
-        if offset >= end
-            || !letters.add(offset, cause, originals.next_if(|it| it.offset == offset))?
-        {
-            end = offset;
-            break;
-        }
-    }
-    let batch = letters.finish()?;
+    let envelope = Envelope {
+        group_id: group_id.to_owned(),
+        source: source.id.clone(),
+        room: target.room,
+        now_ms: broker.clock.now_ms(),
+    };
+    let due = due.to_vec();
+    let built = broker
+        .cpu
+        .run(move || envelope.build(&due, originals.as_deref(), end));
+    let Letters {
+        batch,
+        end,
+        omitted,
+    } = built.await.map_err(|_| PartitionError::Moved)??;
     target.send(broker, &batch).await?;
     broker
         .queues
         .metrics
         .dead_letters
         .inc_by(batch.header().record_count.unsigned_abs().into());
+    broker
+        .queues
+        .metrics
+        .dead_letters_without_record
+        .inc_by(omitted.len() as u64);
+    if let Some((offset, reason)) = omitted.first()
+        && let Some(suppressed) = OMISSION_LOG.pass(broker.clock.monotonic_ms())
+    {
+        tracing::warn!(
+            group = ?group_id, partition = %source.id, offset, reason, suppressed,
+            "a dead letter lacks its record: read it from its topic before retention removes it, and check max.message.bytes of the dead-letter topic"
+        );
+    }
     Ok(end)
 }

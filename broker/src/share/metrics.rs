@@ -18,6 +18,8 @@ metric_set! {
         pub(super) buffer_bytes: Gauge = "strandline_share_buffer_bytes",
         /// Records written to dead-letter topics.
         pub(super) dead_letters: Counter = "strandline_share_dead_letters_total",
+        /// Dead letters that should have a copy of their record, but lack it.
+        pub(super) dead_letters_without_record: Counter = "strandline_share_dead_letters_without_record_total",
         /// Failed attempts to write dead letters.
         pub(super) dead_letter_errors: Counter = "strandline_share_dead_letter_errors_total",
     }

@@ -8,9 +8,12 @@ use bytes::Bytes;
 use strandline_hosting::{Aborted, PartitionError};
 use strandline_log::FileSlice;
 use strandline_net::{FileRange, Part};
-use strandline_records::BatchHeader;
-use strandline_share::Extent;
+use strandline_records::{Batch, BatchHeader, Compacted, Compression, DecompressedBatch};
+use strandline_share::{Acquisition, Extent};
 use strandline_types::{IsolationLevel, Offset};
+
+/// An upload joins no more bytes than this.
+const MAX_JOINED_BYTES: usize = 16 << 20;
 
 /// Consecutive batches, with an extent for each offset from the start of the read.
 #[derive(Debug)]
@@ -28,7 +31,7 @@ impl Run {
     pub(crate) fn new(
         offset: Offset,
         isolation: IsolationLevel,
-        parts: Vec<Part>,
+        (parts, is_remote): (Vec<Part>, bool),
         aborted: &[Aborted],
     ) -> Result<Self, PartitionError> {
         let mut run = Self {
@@ -53,10 +56,13 @@ impl Run {
                 let is_aborted =
                     header.attributes.is_transactional() && aborting.contains(&header.producer_id);
                 let has_records = header.record_count > 0 && !is_marker && !is_aborted;
+                // A joined batch has no mark, but it is always in the bucket and always zstd.
+                let is_joined =
+                    is_remote && header.attributes.compression() == Ok(Compression::Zstd);
                 run.extend(header.base_offset, None, (index, position));
                 run.extend(
                     header.next_offset(),
-                    has_records.then(|| header.size_in_bytes()),
+                    has_records.then(|| (header.size_in_bytes(), is_joined)),
                     (index, position),
                 );
                 position += header.size_in_bytes();
@@ -91,6 +97,54 @@ impl Run {
             .collect()
     }
 
+    /// Returns `true` if the acquisition has only a small part of a joined batch.
+    pub(crate) fn needs_trimming(&self, acquisition: &Acquisition) -> bool {
+        acquisition
+            .extents
+            .iter()
+            .any(|at| self.is_mostly_unused(*at, acquisition))
+    }
+
+    /// Like [`Self::batches`], but without the other members' records of joined batches. Each member
+    /// would otherwise get the whole batch with each fetch. Needs the CPU.
+    pub(crate) fn trimmed_batches(&self, acquisition: &Acquisition) -> Vec<Part> {
+        let trim = |part: &Part| {
+            let Part::Bytes(bytes) = part else {
+                return None;
+            };
+            let batch =
+                DecompressedBatch::new(Batch::from_bytes(bytes.clone()).ok()?, MAX_JOINED_BYTES)
+                    .ok()?;
+            let ranges = &acquisition.ranges;
+            let is_acquired = |offset| {
+                ranges
+                    .get(ranges.partition_point(|it| it.offsets.end <= offset))
+                    .is_some_and(|it| it.offsets.start <= offset)
+            };
+            match batch.compact(|record| is_acquired(record.offset), None) {
+                Ok(Compacted::Rewritten(batch)) => Some(Part::Batch(Arc::new(batch))),
+                _ => None,
+            }
+        };
+        let parts = acquisition.extents.iter().flat_map(|at| {
+            let must_trim = self.is_mostly_unused(*at, acquisition);
+            self.batches(&[*at])
+                .into_iter()
+                .map(move |it| must_trim.then(|| trim(&it)).flatten().unwrap_or(it))
+        });
+        parts.collect()
+    }
+
+    fn is_mostly_unused(&self, extent: usize, acquisition: &Acquisition) -> bool {
+        let Extent {
+            offsets, is_joined, ..
+        } = &self.extents[extent];
+        let overlaps = acquisition.ranges.iter().map(|it| {
+            (it.offsets.end.min(offsets.end) - it.offsets.start.max(offsets.start)).max(0)
+        });
+        *is_joined && overlaps.sum::<i64>() * 2 < offsets.end - offsets.start
+    }
+
     /// Returns the size of the batches of these extents.
     pub(crate) fn size(&self, extents: &[usize]) -> usize {
         extents
@@ -106,7 +160,8 @@ impl Run {
             + size_of_val(&*self.places)
     }
 
-    fn extend(&mut self, end: Offset, bytes: Option<usize>, place: (usize, usize)) {
+    fn extend(&mut self, end: Offset, batch: Option<(usize, bool)>, place: (usize, usize)) {
+        let (bytes, is_joined) = (batch.map(|it| it.0), batch.is_some_and(|it| it.1));
         if end <= self.offsets.end {
             return;
         }
@@ -117,6 +172,7 @@ impl Run {
                 self.extents.push(Extent {
                     offsets: start..end,
                     bytes,
+                    is_joined,
                 });
                 self.places.push(place);
             }

@@ -21,6 +21,20 @@ use crate::retry::RetryPolicy;
 
 /// The slowest expected speed of a copy inside the store.
 const COPIED_BYTES_PER_SECOND: u64 = 5 << 20;
+/// S3 omits its header for the standard class.
+const CLASS_HEADERS: [&str; 3] = [
+    "x-amz-storage-class",
+    "x-goog-storage-class",
+    "x-ms-access-tier",
+];
+const FREE_TO_READ: [&str; 6] = [
+    "STANDARD",
+    "REDUCED_REDUNDANCY",
+    "MULTI_REGIONAL",
+    "REGIONAL",
+    "Hot",
+    "Premium",
+];
 
 impl Bucket {
     /// Moves an object to `class`, and keeps its encryption. `size_bytes` determines the timeout.
@@ -66,6 +80,21 @@ impl Bucket {
             self.back_off(policy, number).await;
             number += 1;
         }
+    }
+
+    /// Returns `true` if the object is in a class that charges for the bytes that are read, or in
+    /// which a read changes its price.
+    pub async fn charges_for_reading(&self, key: &str) -> Result<bool, BucketError> {
+        let Some(rest) = &self.rest else {
+            return Ok(false);
+        };
+        let url = &rest.url(self.path(key).as_ref(), &[]);
+        let head = || async move { Ok((rest.send(Request::head(url)).await?, 0)) };
+        let found = self.retrying(Op::Head, key, self.retry.read, head).await?;
+        let mut classes = CLASS_HEADERS
+            .iter()
+            .filter_map(|it| found.headers().get(*it));
+        Ok(classes.any(|class| FREE_TO_READ.iter().all(|it| class != it)))
     }
 
     async fn try_set_class(

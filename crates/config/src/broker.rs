@@ -431,9 +431,15 @@ fn derive_from_cluster(layers: &mut Layers) {
         .value(cheap)
         .map_or(is_new, |it| it.text.trim().eq_ignore_ascii_case("true"));
     let sweep_ms = if is_cheap { "604800000" } else { "86400000" };
+    let scrub_ms = if layers.dynamic.scrubs_by_default {
+        "604800000"
+    } else {
+        "0"
+    };
     layers.derived.extend([
         (cheap, is_new.to_string()),
         ("strandline.tier.sweep.interval.ms", sweep_ms.to_owned()),
+        ("strandline.tier.scrub.interval.ms", scrub_ms.to_owned()),
         ("default.replication.factor", if_large("3")),
         ("min.insync.replicas", if_large("2")),
         ("strandline.undo.window.ms", undo_window_ms.to_owned()),

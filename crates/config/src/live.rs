@@ -177,6 +177,7 @@ mod tests {
             longest_retention: None,
             broker_defaults: BTreeMap::new(),
             has_new_defaults: false,
+            scrubs_by_default: false,
             cluster: BTreeMap::new(),
             broker: BTreeMap::from([
                 ("max.connections".to_owned(), "9".to_owned()),

@@ -94,6 +94,8 @@ settings! {
     tier_storage_class_after_ms: i64 = long("strandline.tier.storage.class.after.ms", "2592000000").at_least(0).dynamic();
     "How often the brokers remove unreferenced objects and unfinished uploads from the bucket, in ms. 0 disables the sweep."
     tier_sweep_interval_ms: i64 = derived("strandline.tier.sweep.interval.ms", Long, "604800000 with `strandline.tier.cheap.defaults.enable`, otherwise 86400000").at_least(0).dynamic();
+    "The shortest time between two passes of the scrub, which checks the objects in the bucket, in ms. 0 disables the scrub."
+    tier_scrub_interval_ms: i64 = derived("strandline.tier.scrub.interval.ms", Long, "604800000, or 0 in a cluster that release 0.4.0 or an earlier one has created").at_least(0).dynamic();
     "How long an expired, merged or swept object stays in the bucket, in ms. Reads in progress can finish during this time."
     tier_delete_delay_ms: i64 = long("strandline.tier.delete.delay.ms", "600000").at_least(0);
     "How long the bucket keeps the records of a deleted topic, or those that a lowered retention removes, in ms. `strandline undelete` restores them. 0 turns this off. The controller's value applies."

@@ -70,6 +70,12 @@ pub trait Backend: Debug + Send + Sync {
     /// Returns `true` if a share group cannot write its dead letters.
     fn are_dead_letters_failing(&self) -> bool;
 
+    /// Returns one line for each cause for which the nodes cannot open new connections to each other.
+    fn broken_links(&self) -> BoxFuture<'_, Vec<String>>;
+
+    /// Returns `true` if a listener keeps its previous certificates, because its files are unusable.
+    fn has_refused_tls_files(&self) -> bool;
+
     /// Returns a function that finds a topic's `min.insync.replicas`.
     fn min_in_sync<'a>(&'a self, image: &'a Image) -> Box<dyn Fn(&str) -> usize + 'a>;
 

@@ -38,6 +38,24 @@ impl<'p> Appender<'p> {
         self.partition.replica().is_refusing
     }
 
+    /// Returns why the batch must wait for space on a disk, if it must.
+    pub fn refusal(self, batch: &Batch) -> Option<&'static str> {
+        let (is_refusing, until_ms) = {
+            let replica = self.partition.replica();
+            (replica.is_refusing, replica.held_until_ms)
+        };
+        if is_refusing {
+            return Some(
+                "this partition cannot upload its records, and the broker's disk is above its watermark",
+            );
+        }
+        // The transaction's own producer must be able to finish.
+        let is_held = until_ms > i64::MIN
+            && self.partition.clock.monotonic_ms() < until_ms
+            && !self.partition.log.is_awaited(batch.header().producer_id);
+        is_held.then_some("an open transaction or a repair keeps this partition's records on a disk that is filling up")
+    }
+
     /// Returns the options for validating produced batches.
     pub fn validate_options(self, full_check: bool) -> ValidateOptions {
         log_settings::validate_options(&self.partition.config(), full_check)

@@ -22,7 +22,9 @@ use std::sync::Arc;
 use strandline_env::Shutdown;
 use strandline_partition::work::Store;
 
+use crate::healing::answers;
 use crate::host::Host;
+use crate::tiering::copying;
 use crate::tiering::relief::leaders;
 pub use full_follower::learn_tiered_end;
 pub use state::{DirVerdict, Verdict};
@@ -89,6 +91,17 @@ pub async fn answer(host: &Host, question: Question) -> Answer {
             host.replicas.neighbours().demands.take_cut.notify_one();
             Answer::Reached(true)
         }
+        Question::Batches { partition, offsets } => {
+            Answer::Batches(answers::batches(host, partition, offsets).await)
+        }
+        Question::Damaged { partition, key } => {
+            Answer::LocalStart(answers::damaged(host, partition, &key))
+        }
+        Question::Listed(listings) => {
+            answers::listed(host, listings);
+            Answer::Reached(true)
+        }
+        Question::Chains(keys) => Answer::Chains(copying::answer(host, &keys)),
         Question::Ping => Answer::Reached(true),
         Question::LocalStart(topic_id, index) => {
             let partition = host.replicas.follower("", topic_id, index);

@@ -12,10 +12,10 @@ use strandline_partition::work::{Exports, Jobs, Kind, Memory};
 use strandline_tiering::{RemotePartition, TieringError};
 use strandline_types::{LeaderEpoch, Offset, TopicId, TopicPartition};
 
+use crate::healing::report;
 use crate::partition::chain::Chain;
 use crate::partition::{Partition, PartitionError};
 use crate::reads::aborted::{Aborted, aborted_locally};
-use crate::replication::damage;
 use crate::replication::leader::Leader;
 use crate::tiering::{demand, entry, gaps, lag, lineage, snapshot};
 
@@ -256,10 +256,9 @@ impl LedPartition {
         self.with_progress(|progress| progress.in_cut = offsets);
     }
 
-    /// Reports a damaged batch. Returns whether another replica takes over, or `None` after the term.
-    pub(crate) fn report_damage(&self) -> Option<bool> {
-        self.current_epoch()
-            .map(|_| damage::hand_over_once(&self.partition))
+    /// Asks for the repair of damaged batches.
+    pub(crate) fn report_damage(&self, offsets: Range<Offset>) {
+        report::suspect_offsets(&self.partition, offsets);
     }
 }
 

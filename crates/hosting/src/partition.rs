@@ -9,12 +9,14 @@
 mod append_room;
 pub(crate) mod chain;
 pub(crate) mod client_load;
+pub(crate) mod copies;
 mod demands;
 mod error;
 mod fenced_log;
 pub(crate) mod intake;
 pub(crate) mod neighbours;
 pub(crate) mod settings;
+pub(crate) mod suspects;
 pub(crate) mod wait;
 pub(crate) mod watch;
 

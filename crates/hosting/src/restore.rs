@@ -9,7 +9,7 @@ pub(crate) mod chain_log;
 pub mod coordinators;
 mod cut_log;
 pub(crate) mod error;
-mod newest_cut;
+pub(crate) mod newest_cut;
 pub(crate) mod open_transactions;
 mod partition;
 pub(crate) mod producers;

@@ -5,6 +5,7 @@
 
 pub mod bucket_survey;
 pub(crate) mod compaction;
+pub(crate) mod copying;
 pub mod deletion;
 pub(crate) mod demand;
 pub mod disk_watermark;
@@ -22,7 +23,7 @@ mod setbacks;
 pub(crate) mod snapshot;
 mod turn;
 pub(crate) mod turns;
-mod upload;
+pub(crate) mod upload;
 
 pub use snapshot::is_due;
 pub use turn::{TierTurn, take_one_turn};

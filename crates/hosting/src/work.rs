@@ -6,15 +6,18 @@ use strandline_env::Shutdown;
 use strandline_metadata::Metadata;
 
 use crate::disks::log_cleaner::CleanerThreads;
+use crate::healing::repairs::Repairs;
+use crate::healing::scrub::Scrub;
 use crate::history::hiding::Hiding;
 use crate::host::Host;
 use crate::tables::Tables;
+use crate::tiering::copying::Copying;
 use crate::tiering::listing::Listing;
 use crate::tiering::turns::Turns;
 pub use scheduler::{Job, Scan, Work, schedule};
 pub use strandline_partition::work::{Kind, Need, Outcome, Room};
 
-/// Starts the work of leaders. The cold tier must be enabled.
+/// Starts the work that needs the cold tier.
 pub fn start(
     host: &Host,
     metadata: &Metadata,
@@ -26,4 +29,11 @@ pub fn start(
     schedule(host, cleaner.in_bucket(), shutdown);
     schedule(host, tables.clone(), shutdown);
     schedule(host, Hiding::new(host, metadata), shutdown);
+    schedule(host, Scrub::new(host), shutdown);
+    schedule(host, Copying::new(host), shutdown);
+}
+
+/// Starts the repairs, which need no cold tier.
+pub fn start_repairs(host: &Host, shutdown: &Shutdown) {
+    schedule(host, Repairs(host.clone()), shutdown);
 }

@@ -27,6 +27,22 @@ pub(crate) fn encode(entries: &mut [(TopicPartition, Offset)]) -> String {
     text
 }
 
+/// Like [`encode`], with a checksum in an entry of its own. Other programs take that for an unknown partition.
+pub(crate) fn encode_checked(entries: &[(TopicPartition, Offset)]) -> String {
+    let sum = checksum(entries.iter().map(|(id, offset)| (id, offset)));
+    let own = checksum_key().filter(|_| !entries.is_empty());
+    encode(&mut [entries, own.map(|it| (it, sum)).as_slice()].concat())
+}
+
+fn checksum_key() -> Option<TopicPartition> {
+    Some(TopicPartition::new(TopicName::new("__checksum").ok()?, -1))
+}
+
+fn checksum<'a>(entries: impl Iterator<Item = (&'a TopicPartition, &'a Offset)>) -> Offset {
+    let crcs = entries.map(|(id, offset)| crc32c::crc32c(format!("{id} {offset}").as_bytes()));
+    crcs.fold(0, u32::wrapping_add).into()
+}
+
 /// Reads a checkpoint. A missing file counts as empty. Fails if the file is unreadable or
 /// malformed.
 pub(crate) fn read(path: &Path) -> Result<OffsetMap, LogError> {
@@ -59,7 +75,9 @@ fn decode(text: &str) -> Option<OffsetMap> {
         }
         map.insert(TopicPartition::new(topic, partition), offset);
     }
-    (map.len() == count).then_some(map)
+    let is_whole = map.len() == count;
+    let stored = map.remove(&checksum_key()?);
+    (is_whole && stored.is_none_or(|it| it == checksum(map.iter()))).then_some(map)
 }
 
 /// The last written content of each checkpoint, by file name.

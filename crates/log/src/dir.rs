@@ -21,7 +21,7 @@ use crate::files::FileCache;
 use crate::janitor::Janitor;
 use crate::log::Log;
 use crate::pending::Pending;
-use crate::reserve::{DiskReserve, SPACE_RETRY};
+use crate::reserve::{DiskReserve, SPACE_RETRY, Urgency};
 use crate::tail::TailBudget;
 use crate::vouching;
 use crate::write_queue::WriteQueue;
@@ -141,6 +141,17 @@ impl DirShared {
         } else {
             Ok(())
         }
+    }
+
+    /// Like [`DirShared::check_space`], but a write with an urgency may use the reserve.
+    pub(crate) fn check_room(
+        &self,
+        urgency: impl FnOnce() -> Option<Urgency>,
+    ) -> Result<(), LogError> {
+        if !self.reserve.is_full() || urgency().is_some_and(|it| self.reserve.has_room_for(it)) {
+            return Ok(());
+        }
+        Err(LogError::DiskFull(Arc::clone(&self.path)))
     }
 
     /// Releases the disk reserve if `error` reports a full disk.

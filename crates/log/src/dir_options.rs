@@ -22,6 +22,9 @@ pub struct LogDirOptions {
     pub open_files: usize,
     /// Space reserved for recovering from a full disk. See [`DiskReserve`](crate::DiskReserve).
     pub reserve_bytes: u64,
+    /// Whether a log with a damaged batch fails to load, so that the caller can repair it before a
+    /// recovery removes records. See [`LogDir::load_again`](crate::LogDir::load_again).
+    pub spares_damaged_logs: bool,
     /// Clock for the timers of the directory's threads.
     pub clock: Clock,
 }
@@ -37,6 +40,7 @@ impl LogDirOptions {
             recovery_threads,
             open_files: 256,
             reserve_bytes: 0,
+            spares_damaged_logs: false,
             clock: Clock::system(),
         }
     }

@@ -10,7 +10,6 @@ use rustix::fs::OFlags;
 
 use crate::dir::DirShared;
 use crate::error::LogError;
-use crate::fetch::{FetchPart, LogRead};
 use crate::log::Log;
 use crate::log_dir::LogDir;
 use crate::meta_properties;
@@ -64,23 +63,16 @@ impl DiskWatch {
         }
     }
 
-    /// Runs a read, and loads its file ranges into the page cache, so that sending them does not
-    /// wait for the disk. Blocks. Fails at once while many reads of this disk are stuck.
-    pub fn read_to_send(
+    /// Runs a read for a client. Blocks. Fails at once while many reads of this disk are stuck.
+    pub fn read_to_send<T>(
         &self,
-        read: impl FnOnce() -> Result<LogRead, LogError>,
-    ) -> Result<LogRead, LogError> {
+        read: impl FnOnce() -> Result<T, LogError>,
+    ) -> Result<T, LogError> {
         let failed = |error| LogError::io("read", self.0.path.to_path_buf(), error);
         if self.0.pending.are_reads_stuck() {
             return Err(failed(io::ErrorKind::TimedOut.into()));
         }
         let _running = self.0.pending.begin(Operation::Read);
-        let read = read()?;
-        for part in &read.parts {
-            if let FetchPart::File(it) = part {
-                strandline_env::page_cache::load(&it.file, it.position, it.len).map_err(failed)?;
-            }
-        }
-        Ok(read)
+        read()
     }
 }

@@ -36,6 +36,11 @@ impl FileSlice {
         Ok(bytes.freeze())
     }
 
+    pub(crate) fn first_header(&self) -> Option<BatchHeader> {
+        let first = BatchWalk::new(&self.file, self.position, u64::MAX, 0).next();
+        first.ok().flatten().map(|it| it.header)
+    }
+
     /// Returns the header of each batch. Blocks on the page cache or the device.
     pub fn headers(&self) -> Result<Vec<BatchHeader>, LogError> {
         let end = self.position + self.len as u64;
@@ -65,6 +70,15 @@ impl FetchPart {
             Self::Batch(batch) => batch.size_in_bytes(),
             Self::File(slice) => slice.len,
             Self::Bytes(bytes) => bytes.len(),
+        }
+    }
+
+    /// Returns the header of the first batch, if it is readable. Blocks on the page cache or the device.
+    pub(crate) fn first_header(&self) -> Option<BatchHeader> {
+        match self {
+            Self::Batch(batch) => Some(batch.header()),
+            Self::File(slice) => slice.first_header(),
+            Self::Bytes(bytes) => BatchHeader::parse(bytes).ok(),
         }
     }
 

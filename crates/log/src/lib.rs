@@ -9,6 +9,7 @@
     allow(clippy::disallowed_methods, reason = "tests may use the real time")
 )]
 
+mod abort_check;
 mod checkpoint;
 mod cleaner;
 mod config;
@@ -18,6 +19,7 @@ mod disk_watch;
 mod error;
 mod fetch;
 mod files;
+mod flaw;
 mod index;
 mod index_files;
 mod janitor;
@@ -63,6 +65,7 @@ pub use dir::OnOffline;
 pub use disk_watch::DiskWatch;
 pub use error::{AppendError, LogError, StorageFault};
 pub use fetch::{FetchPart, FileSlice, LogRead};
+pub use flaw::{Damage, Fit, Flaw, Patch};
 pub use leader_epochs::{EpochEnd, EpochStart, LeaderEpochs};
 pub use log::{
     Appended, Log, LogSuffix, OnWritten, RetentionOutcome, SegmentStatus, TimestampedOffset,
@@ -71,7 +74,7 @@ pub use log_dir::{
     FailedLog, KeptLog, LoadedLogs, LogDir, LogDirOptions, LogMove, MoveProgress, OpenKeptLog,
     RemoteStart, Strays,
 };
-pub use log_range::{Damage, LogPosition, LogRange};
+pub use log_range::{LogPosition, LogRange};
 pub use offsets::LogOffsets;
 pub use producer_snapshot::first_open_offset;
 pub use producer_state::{BatchMetadata, OpenTransactions, ProducerEntry};

@@ -26,8 +26,7 @@ use crate::sys;
 use recover::{Checked, Recovery};
 
 pub(crate) use removal::{remove_segments, truncate_segment};
-pub(crate) use tidy::modified_ms;
-pub(crate) use tidy::names;
+pub(crate) use tidy::{modified_ms, names, segment_bases};
 
 /// The inputs for loading a partition.
 pub(crate) struct LoadRequest<'r> {
@@ -42,6 +41,8 @@ pub(crate) struct LoadRequest<'r> {
     /// Truncate the log at a corrupt batch. If false, a corrupt header is an error and checksums
     /// are left to readers.
     pub(crate) may_truncate: bool,
+    /// Fail instead of accepting or removing batches that a crash cannot explain.
+    pub(crate) is_strict: bool,
     /// The segment metadata saved at a clean shutdown. Empty otherwise.
     pub(crate) stop_summary: &'r StopSummary,
     /// The checkpointed recovery point, or 0 if there is none.
@@ -97,6 +98,12 @@ pub(crate) fn load(request: LoadRequest<'_>) -> Result<LogParts, LogError> {
     swap::finish_swaps(&folder)?;
     let bases = tidy::segment_bases(&folder)?;
     let mut loaded = load_segments(&request, &bases)?;
+    let closed_at =
+        (request.is_clean && request.is_recovery_point_known).then_some(request.recovery_point);
+    if request.is_strict && closed_at.is_some_and(|it| it != loaded.log_end) {
+        let why = "the log does not end where it was closed";
+        return Err(LogError::corrupt(&*folder, why));
+    }
     let checkpointed = request.log_start.unwrap_or(0);
     if loaded.log_end < checkpointed && !bases.is_empty() {
         tracing::warn!(
@@ -227,6 +234,10 @@ impl Loading<'_> {
         }
         match request.gap_before(base, log_end) {
             Gap::Cleaned => Ok(true),
+            Gap::Unexplained if request.is_strict => {
+                let why = format!("the offsets {log_end} to {base} (exclusive) are missing");
+                Err(LogError::corrupt(&*request.folder, why))
+            }
             Gap::Unexplained => {
                 tracing::warn!(
                     partition = %request.partition, log_end, base,
@@ -298,6 +309,12 @@ impl Loading<'_> {
             config: &request.config,
             recovery_point: request.recovery_point,
             may_truncate,
+            // After a power loss, unflushed bytes can have any content.
+            strict_below: match (request.is_strict, request.power_was_lost) {
+                (false, _) => 0,
+                (true, true) => request.recovery_point,
+                (true, false) => Offset::MAX,
+            },
         };
         let recovered = recovery.run()?;
         self.was_recovered = true;
@@ -367,7 +384,8 @@ fn load_epochs(
         (Some(_), true) => request.recovery_point.max(loaded.segments.first_base()),
         (Some(_), false) => loaded.log_end,
     };
-    let mut epochs = stored.unwrap_or_default();
+    let is_strict = request.is_strict && !request.power_was_lost && stored.is_some();
+    let (mut epochs, mut has_other_epoch) = (stored.unwrap_or_default(), false);
     changed |= epochs.truncate_from_end(loaded.log_end);
     let mut checked_to = from;
     replay::walk_from(folder, &loaded.extents(), from, |_, batch| {
@@ -377,11 +395,16 @@ fn load_epochs(
         let differs = |offset| epochs.epoch_for_offset(offset).is_some_and(|e| e != epoch);
         if differs(header.base_offset) || differs(header.last_offset()) {
             changed |= epochs.truncate_from_end(checked_to);
+            has_other_epoch = true;
         }
         changed |= epochs.assign(epoch, header.base_offset);
         checked_to = header.next_offset();
         Ok(())
     })?;
+    if is_strict && has_other_epoch {
+        let why = "a leader epoch differs from the log's history";
+        return Err(LogError::corrupt(&**folder, why));
+    }
     // If a tiered log has no checkpointed start offset, older records may be in the bucket. Keep
     // their epochs (L-26, S-13).
     if !request.config.remote || request.log_start.is_some() {

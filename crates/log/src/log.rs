@@ -1,7 +1,9 @@
 //! The `Log` type for one partition, with accessors for its offsets, settings and leader epochs.
 
+mod abort_indexes;
 mod append;
 mod aside;
+mod checking;
 mod cleaning;
 mod file_names;
 mod first_unread;
@@ -87,6 +89,7 @@ pub struct Log {
     /// Serializes retention passes. Files are deleted in offset order, so that a crash leaves no
     /// gap.
     retention_lock: Mutex<()>,
+    abort_checks: Mutex<()>,
     /// Notified when the writer makes progress and a thread is waiting.
     progress: Condvar,
     on_written: RwLock<Option<Arc<OnWritten>>>,
@@ -146,6 +149,7 @@ impl Log {
             tail,
             state: Mutex::new(state),
             retention_lock: Mutex::new(()),
+            abort_checks: Mutex::new(()),
             progress: Condvar::new(),
             on_written: RwLock::new(None),
             is_log_start_known: AtomicBool::new(parts.is_log_start_known),

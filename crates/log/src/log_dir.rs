@@ -1,6 +1,7 @@
 //! A locked log directory: opening, creating logs, checkpointing and clean shutdown (L-20…L-27,
 //! S-24).
 
+mod damaged;
 mod folders;
 mod kept;
 mod load;
@@ -62,6 +63,7 @@ pub struct LogDir {
     shared: Arc<DirShared>,
     directory_id: String,
     recovery_threads: usize,
+    spares_damaged_logs: bool,
     was_clean: bool,
     power_was_lost: bool,
     /// The directory had partitions when it was opened.
@@ -102,6 +104,7 @@ impl LogDir {
             shared: Arc::clone(&shared),
             directory_id,
             recovery_threads: options.recovery_threads.max(1),
+            spares_damaged_logs: options.spares_damaged_logs,
             was_clean,
             power_was_lost,
             was_used,

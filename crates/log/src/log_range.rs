@@ -10,18 +10,15 @@ use strandline_types::Offset;
 
 use crate::error::LogError;
 use crate::fetch::FileSlice;
+use crate::flaw::{Damage, Stretch};
 use crate::leader_epochs::LeaderEpochs;
 use crate::log::Log;
 use crate::producer_snapshot;
 use crate::replay::{self, Extent};
-use crate::scan::{BatchWalk, WalkError};
+use crate::scan::BatchWalk;
 use crate::segment::SegmentFile;
 use crate::sys;
 use crate::transaction_index::AbortedTransaction;
-
-const OUT_OF_ORDER: &str = "the offsets are out of order";
-/// Buffer size for the corruption scan.
-const VERIFY_BYTES: usize = 256 * 1024;
 
 /// Consecutive written batches in one segment. The open file keeps them readable even if retention
 /// deletes the segment.
@@ -49,17 +46,6 @@ pub struct LogPosition {
     pub segment_base: Offset,
     /// Byte position within the segment.
     pub position: u64,
-}
-
-/// Records of a range that cannot be read.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Damage {
-    /// First offset that is lost (inclusive).
-    pub from: Offset,
-    /// Next readable offset, or the end of the range.
-    pub to: Offset,
-    /// Description of the corruption.
-    pub reason: String,
 }
 
 impl Log {
@@ -95,20 +81,6 @@ impl Log {
             slice,
             log,
         }))
-    }
-
-    /// Returns true if the written batch that holds `offset` is damaged. Blocks on the device.
-    pub fn is_damaged_at(&self, offset: Offset) -> bool {
-        let slice = match self.written_slice(offset, Offset::MAX) {
-            Ok(Some((slice, _))) => slice,
-            other => return matches!(other, Err(LogError::Corrupt { .. })),
-        };
-        let end = slice.position + slice.len as u64;
-        let mut walk = BatchWalk::new(&slice.file, slice.position, end, VERIFY_BYTES);
-        let verified = walk
-            .next()
-            .and_then(|first| first.map_or(Ok(()), |batch| walk.verify(&batch)));
-        matches!(verified, Err(WalkError::Damaged { .. }))
     }
 
     /// Returns the position of the first written batch at or after `offset`, if any. For the
@@ -158,59 +130,20 @@ impl LogRange {
     /// Looks for the first damaged batch. Reads the whole range.
     pub fn find_damage(&self) -> Result<Option<Damage>, LogError> {
         let start = self.slice.position;
-        let end = start + self.slice.len as u64;
-        let mut walk = BatchWalk::new(&self.slice.file, start, end, VERIFY_BYTES);
-        let mut from = self.base_offset;
-        // Start of the offset gap before the previous batch, if there was one.
-        let mut before_gap = None;
-        loop {
-            let found = match walk.next() {
-                Ok(Some(batch)) => walk.verify(&batch).map(|()| Some(batch.header)),
-                Ok(None) => return Ok(None),
-                Err(error) => Err(error),
-            };
-            let reason = match found {
-                Ok(None) => return Ok(None),
-                // The checksum does not cover the offset, so either this batch or the previous one
-                // has a corrupt offset. Blame the previous batch if a gap preceded it.
-                Ok(Some(header)) if header.base_offset < from => {
-                    if let Some(from) = before_gap {
-                        let (to, reason) = (header.base_offset, OUT_OF_ORDER.to_owned());
-                        return Ok(Some(Damage { from, to, reason }));
-                    }
-                    OUT_OF_ORDER.to_owned()
-                }
-                Ok(Some(header)) if header.last_offset() >= self.next_offset => {
-                    OUT_OF_ORDER.to_owned()
-                }
-                Ok(Some(header)) => {
-                    before_gap = (header.base_offset > from).then_some(from);
-                    from = header.next_offset();
-                    continue;
-                }
-                Err(WalkError::Io(error)) => {
-                    return Err(LogError::io("read", &*self.log.folder(), error));
-                }
-                Err(damaged) => damaged.to_string(),
-            };
-            let to = self.first_intact(&mut walk)?;
-            return Ok(Some(Damage { from, to, reason }));
-        }
-    }
-
-    /// Returns the offset of the next intact batch, or the end of the range.
-    fn first_intact(&self, walk: &mut BatchWalk<'_>) -> Result<Offset, LogError> {
-        let fail = |e: WalkError| LogError::corrupt(&*self.log.folder(), e.to_string());
-        if !walk.skip_damage().map_err(fail)? {
-            return Ok(self.next_offset);
-        }
-        let next = walk.next().map_err(fail)?;
-        Ok(next.map_or(self.next_offset, |batch| batch.header.base_offset))
+        let stretch = Stretch {
+            file: &self.slice.file,
+            bytes: start..start + self.slice.len as u64,
+            offsets: self.base_offset..self.next_offset,
+            epochs: &self.leader_epochs,
+        };
+        let found = stretch.first_damage();
+        found.map_err(|e| LogError::io("read", &*self.log.folder(), e))
     }
 
     /// Returns the transactions whose abort markers are in the range.
     pub fn aborted_transactions(&self) -> Result<Vec<AbortedTransaction>, LogError> {
         let (base, next) = (self.base_offset, self.next_offset);
+        self.log.check_aborts(base..next)?;
         let mut aborted = self.log.aborted_transactions(base, next)?;
         aborted.retain(|a| (base..next).contains(&a.last_offset));
         Ok(aborted)

@@ -2,7 +2,7 @@
 //!
 //! A deletion must write a manifest, a metadata log entry or a checkpoint before it frees any
 //! space. A placeholder file reserves space for these writes. When the disk fills up, the file is
-//! shrunk, and only writes that help to free space are allowed. Normal operation resumes once the
+//! shrunk, and only writes that help to free space, or have an [`Urgency`], are allowed. Normal operation resumes once the
 //! free space is twice the size of the full reserve.
 //!
 //! A small part of the file is kept for the next startup, which must write even if another program
@@ -32,6 +32,17 @@ const STARTUP_SHARE_DIVISOR: u64 = 8;
 const STARTUP_FREE_BYTES: u64 = 2 << 20;
 /// Minimum free bytes before a disk stops counting as full, even without a reserve.
 const MIN_FREE: u64 = 64 * 1024;
+
+/// Why a batch may be written to a full disk. It must leave the reserve's size divided by this number.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Urgency {
+    /// It stores a group's progress, or a follower needs it before a marker.
+    Progress = 2,
+    /// It ends a transaction, after which uploads can free the disk.
+    EndsTransaction = 4,
+    /// It was accepted, and may be one of those or come before one.
+    Accepted = 8,
+}
 
 /// Reserved space on the disk that holds a directory.
 #[derive(Debug)]
@@ -84,6 +95,12 @@ impl DiskReserve {
     /// Returns true while the disk is full. Only writes that help to free space are then allowed.
     pub fn is_full(&self) -> bool {
         self.is_full.load(Ordering::Acquire)
+    }
+
+    /// Returns true if enough of the released reserve is left.
+    pub(crate) fn has_room_for(&self, urgency: Urgency) -> bool {
+        let needed = self.bytes / urgency as u64;
+        needed > 0 && space(&self.folder).is_some_and(|(_, free)| free > needed)
     }
 
     /// Returns the size of the disk at the last [`DiskReserve::refresh`].

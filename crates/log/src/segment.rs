@@ -9,6 +9,7 @@ use crate::config::LogConfig;
 use crate::index::Index;
 use crate::offset_index::OffsetEntry;
 use crate::time_index::TimeEntry;
+use crate::transaction_index::AbortSum;
 
 /// The files of a segment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -95,6 +96,7 @@ pub(crate) struct Segment {
     pub(crate) bytes_since_index_entry: u64,
     /// The segment has written or pending `.txnindex` entries.
     pub(crate) has_aborts: bool,
+    pub(crate) aborts: AbortSum,
     /// The `.txnindex` has unflushed entries. They must be flushed before the recovery point
     /// advances, because recovery cannot detect missing entries.
     pub(crate) has_unflushed_aborts: bool,
@@ -121,6 +123,7 @@ impl Segment {
             jitter_ms,
             bytes_since_index_entry: 0,
             has_aborts: false,
+            aborts: AbortSum::of(&[]),
             has_unflushed_aborts: false,
             offset_index: Index::default(),
             time_index: Index::default(),

@@ -57,6 +57,43 @@ impl AbortedTransaction {
     }
 }
 
+/// The checksum of a segment's entries, including unwritten ones. It is kept only in memory.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct AbortSum {
+    sum: u64,
+    /// Whether the entries come from the markers, rather than from the file of an earlier run.
+    pub(crate) is_checked: bool,
+}
+
+impl AbortSum {
+    /// Sums up entries that come from the markers.
+    pub(crate) fn of(entries: &[AbortedTransaction]) -> Self {
+        let (sum, is_checked) = (0, true);
+        let mut all = Self { sum, is_checked };
+        entries.iter().for_each(|it| all.add(it));
+        all
+    }
+
+    pub(crate) fn add(&mut self, it: &AbortedTransaction) {
+        // Each step is reversible, so a change of one field always changes the sum.
+        let step = |sum: u64, field: i64| {
+            let mixed = (sum ^ field.cast_unsigned()).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+            mixed.rotate_left(29)
+        };
+        let fields = [
+            it.producer_id,
+            it.first_offset,
+            it.last_offset,
+            it.last_stable_offset,
+        ];
+        self.sum = fields.into_iter().fold(self.sum.wrapping_add(1), step);
+    }
+
+    pub(crate) fn matches(self, entries: &[AbortedTransaction]) -> bool {
+        self.sum == Self::of(entries).sum
+    }
+}
+
 /// Reads a whole file's entries; a missing file has none.
 pub(crate) fn read(path: &Path) -> Result<Vec<AbortedTransaction>, LogError> {
     let bytes = sys::read_if_exists(path)?.unwrap_or_default();

@@ -24,6 +24,7 @@ use crate::janitor::Task;
 use crate::leader_epochs;
 use crate::log::{Log, RollItem, Status, WriteItem};
 use crate::pending::Operation;
+use crate::reserve::Urgency;
 use crate::segment::SegmentFile;
 use crate::sys;
 
@@ -136,7 +137,12 @@ fn write_items(
             continue;
         }
         // On a full disk, the remaining space is reserved for operations that free space.
-        dir.check_space()?;
+        dir.check_room(|| {
+            let state = log.lock_state();
+            let is_awaited = state.transactions_end > Some(log.written_end_offset())
+                || state.producers.open_transactions().count > 0;
+            (is_awaited || log.partition().topic.is_internal()).then_some(Urgency::Accepted)
+        })?;
         group.clear();
         let batches = rest.iter().map_while(|item| match item {
             WriteItem::Batch(batch) => Some(Arc::clone(batch)),

@@ -138,6 +138,16 @@ impl BrokerClient {
         decode_response::<R>(version, response).map_err(|e| CallError::MaybeDone(e.to_string()))
     }
 
+    /// Opens the connection that the next call uses.
+    ///
+    /// # Errors
+    /// Fails with the cause.
+    pub async fn connect(&self) -> std::io::Result<()> {
+        let opened = self.open().await?;
+        *self.connection.lock().await = Some(opened);
+        Ok(())
+    }
+
     /// Sends a request and waits for the response frame. Sets `used` to the connection that
     /// accepted the request.
     async fn exchange(

@@ -14,7 +14,7 @@ pub const TRANSACTION_VERSION: &str = "transaction.version";
 /// Level 1 enables consumer groups (KIP-848), whose records older brokers ignore.
 const GROUP_VERSION: &str = "group.version";
 
-/// Says which defaults the cluster was created with. Level 1 has an undo window and cheap tiering.
+/// Says which defaults the cluster was created with. Level 1 has an undo window and cheap tiering, and level 2 the scrub.
 pub const DEFAULTS_VERSION: &str = "strandline.defaults.version";
 
 /// Level 1 lets a local cluster without logins serve the console by default. It is separate from the
@@ -75,7 +75,7 @@ pub const SUPPORTED: [Supported; 7] = [
     Supported {
         name: DEFAULTS_VERSION,
         min: 0,
-        max: 1,
+        max: 2,
     },
     Supported {
         name: METADATA_VERSION,

@@ -31,7 +31,7 @@ impl Damage {
     /// follow the leader at all, so it does not wait.
     pub fn needs_copy(&self, members: &Members) -> bool {
         let others = members.in_sync.iter().filter(|id| **id != members.me);
-        let needed = 2.min(members.assigned.saturating_sub(1));
+        let needed = 2.min(members.replicas.len().saturating_sub(1));
         self.exists() && (others.count() >= needed || self.blocks_truncation)
     }
 }

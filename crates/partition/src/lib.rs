@@ -8,6 +8,7 @@
 //! simulated ones.
 
 mod damage;
+pub mod healing;
 mod members;
 mod periodic;
 mod role;

@@ -24,7 +24,8 @@ pub struct Members {
     /// The ISR, including the leader.
     pub in_sync: BrokerList,
     eligible: BrokerList,
-    pub(crate) assigned: usize,
+    /// All replicas.
+    pub replicas: BrokerList,
     /// The replication factor. It excludes replicas that a reassignment is adding.
     factor: usize,
 }
@@ -35,14 +36,14 @@ impl Members {
             me,
             in_sync: state.isr.clone(),
             eligible: state.eligible.clone(),
-            assigned: state.replicas.len(),
+            replicas: state.replicas.clone(),
             factor: state.needed_in_sync(usize::MAX),
         }
     }
 
     /// Returns `true` if the partition has more than one replica.
     pub fn is_replicated(&self) -> bool {
-        self.assigned > 1
+        self.replicas.len() > 1
     }
 
     /// Returns `true` if a replica is not in sync.
@@ -52,7 +53,7 @@ impl Members {
 
     /// Returns `true` if a reassignment is adding replicas.
     pub fn is_gaining_replicas(&self) -> bool {
-        self.assigned > self.factor
+        self.replicas.len() > self.factor
     }
 
     /// Compares the size of the ISR with `min_isr`, capped at the replication factor (P-10).

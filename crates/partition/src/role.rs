@@ -105,6 +105,8 @@ pub struct Replica<W, C> {
     pub dropped_end: Offset,
     /// Whether producers must wait until the store is back or the disk has space.
     pub is_refusing: bool,
+    /// Until this monotonic time, producers must wait for the open transaction that fills a replica's disk.
+    pub held_until_ms: i64,
 }
 
 impl<W, C: ChainHandle> Replica<W, C> {
@@ -127,6 +129,7 @@ impl<W, C: ChainHandle> Replica<W, C> {
             copying: None,
             dropped_end: 0,
             is_refusing: false,
+            held_until_ms: i64::MIN,
         };
         this.begin_role(assignment, log, now_ms);
         this.assert_invariants();
@@ -332,7 +335,11 @@ impl<W, C: ChainHandle> Replica<W, C> {
     pub fn jobs(&mut self, kind: Kind) -> Option<&mut Jobs> {
         match &mut self.role {
             Role::Leader(term) if kind != Kind::Restart => Some(&mut term.jobs),
-            Role::Follower(following) if kind == Kind::Restart => Some(&mut following.jobs),
+            Role::Follower(following)
+                if matches!(kind, Kind::Restart | Kind::Repair | Kind::Copy) =>
+            {
+                Some(&mut following.jobs)
+            }
             _ => None,
         }
     }

@@ -191,7 +191,14 @@ impl Client {
                 ))),
             }
         };
-        match self.options.clock.timeout(limit, handshake).await {
+        let outcome = self.options.clock.timeout(limit, handshake).await;
+        if let (Some(encryption), Ok(result)) = (&self.options.encryption, &outcome) {
+            encryption.note_outcome(
+                &self.address,
+                result.as_ref().ok().map(|it| it.1.peer.node_id),
+            );
+        }
+        match outcome {
             Ok(Ok((socket, agreement))) => {
                 tracing::info!(address = self.address, peer = %agreement.peer, "connected to a node");
                 Ok(Calls::start(socket, agreement, self.options.clone()))

@@ -23,4 +23,8 @@ pub trait PeerEncryption: fmt::Debug + Send + Sync {
 
     /// Secures a connection that another node opened.
     fn accept(&self, socket: TcpStream) -> Secured<'_>;
+
+    /// Learns which node has accepted a connection to `address`. `None` means that its process
+    /// runs, but the handshake has failed.
+    fn note_outcome(&self, _address: &str, _accepted_by: Option<i32>) {}
 }

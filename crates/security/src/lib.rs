@@ -35,5 +35,5 @@ pub use sealing::{seal, unseal};
 pub use strandline_types::{Allowance, Rate};
 pub use tls::configs::ClientTls;
 pub use tls::context::TlsContext;
-pub use tls::contexts::TlsContexts;
+pub use tls::contexts::{NodeAdmission, TlsContexts};
 pub use tls::error::{HandshakeError, StoreError, TlsError};

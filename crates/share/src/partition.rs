@@ -156,7 +156,15 @@ impl SharePartition {
         let (mut choice, mut used) = (Choice::new(demand), Vec::new());
         let (new, window_end) = (InFlight::default(), self.window_end());
         let mut has_changed = false;
-        for (index, Extent { offsets, bytes }) in extents.iter().enumerate().skip(first) {
+        for (
+            index,
+            Extent {
+                offsets,
+                bytes,
+                is_joined,
+            },
+        ) in extents.iter().enumerate().skip(first)
+        {
             if choice.demand.is_met() || offsets.start >= window_end {
                 break;
             }
@@ -164,7 +172,7 @@ impl SharePartition {
                 has_changed |= self.archive(offsets.clone(), InFlight::is_available);
                 continue;
             };
-            let end = offsets.end.min(match choice.demand.is_exact {
+            let end = offsets.end.min(match choice.demand.is_exact || *is_joined {
                 true => window_end,
                 false => self.records.start().saturating_add(MAX_WINDOW),
             });
@@ -174,7 +182,7 @@ impl SharePartition {
                 .within(offsets.start..end)
                 .chain([(unseen, &new)]);
             let available = all.filter(|(range, it)| it.is_available() && !range.is_empty());
-            if choice.offer(available, *bytes, &self.limits) {
+            if choice.offer(available, (*bytes, *is_joined), &self.limits) {
                 used.push(index);
             }
         }

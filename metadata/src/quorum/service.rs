@@ -1,7 +1,7 @@
 //! Handles requests on the controller listener, even before a quorum exists.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -12,7 +12,7 @@ use tokio::sync::watch;
 
 use crate::directory::Directory;
 use crate::error::RequestError;
-use crate::peers::{CONTROL, PULL, Peers, RAFT};
+use crate::peers::{CONTROL, LINKS, PULL, Peers, RAFT};
 use crate::quorum::Quorum;
 use crate::quorum::calls::fetch_status;
 use crate::quorum::messages::{Call, Joined, Status, decode_json, encode_response};
@@ -128,6 +128,10 @@ impl ControllerService {
                     .handle_pull(request.slice(1..))
                     .await
                     .unwrap_or_default(),
+                None => Vec::new(),
+            },
+            LINKS => match self.0.peers.link_test.get().and_then(Weak::upgrade) {
+                Some(test) => encode_response(&test.own_broken_links().await),
                 None => Vec::new(),
             },
             // Pings and unknown message types from newer versions get an empty response.

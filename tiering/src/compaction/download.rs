@@ -15,7 +15,7 @@ use crate::segment_object::splitter::BatchSplitter;
 use crate::wire::DecodeError;
 
 /// The checksum blocks in one request, which makes 8 MiB.
-const REQUEST_BLOCKS: u64 = 32;
+pub(crate) const REQUEST_BLOCKS: u64 = 32;
 
 pub(crate) struct Download<'a> {
     bucket: &'a Bucket,

@@ -24,6 +24,11 @@ impl SegmentName {
     }
 
     /// Parses a name relative to the partition's prefix. Returns `None` if it is not a segment
+    /// Returns the name at the end of a key, if that is the key of a segment object.
+    pub fn of_key(key: &str) -> Option<Self> {
+        Self::parse(key.rsplit('/').next()?)
+    }
+
     /// name.
     pub fn parse(relative: &str) -> Option<Self> {
         let (base, rest) = relative.split_once('-')?;
@@ -35,4 +40,9 @@ impl SegmentName {
         };
         (name.relative() == relative).then_some(name)
     }
+}
+
+/// Returns a number that stands for an object's relative name and its size in a listing.
+pub(crate) fn fingerprint(relative: &str, bytes: u64) -> u32 {
+    crc32c::crc32c_append(crc32c::crc32c(relative.as_bytes()), &bytes.to_be_bytes())
 }

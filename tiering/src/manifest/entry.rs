@@ -83,7 +83,7 @@ pub struct SegmentEntry {
 
 impl SegmentEntry {
     /// Minimum encoded size: a version 1 entry without epochs.
-    pub(super) const MIN_BYTES: usize = 8 + 8 + 4 + 16 + 8 + 8 + 4 + 4 + 4 + 8 + 8 + 8 + 1 + 2;
+    pub(crate) const MIN_BYTES: usize = 8 + 8 + 4 + 16 + 8 + 8 + 4 + 4 + 4 + 8 + 8 + 8 + 1 + 2;
 
     /// Returns the offset after the range.
     pub fn next_offset(&self) -> Offset {
@@ -157,7 +157,7 @@ impl SegmentEntry {
         }
     }
 
-    pub(super) fn encode(&self, out: &mut BytesMut) {
+    pub(crate) fn encode(&self, out: &mut BytesMut) {
         out.put_i64(self.base_offset);
         out.put_i64(self.last_offset);
         out.put_i32(self.leader_epoch);
@@ -182,7 +182,7 @@ impl SegmentEntry {
         self.tagged.encode(out);
     }
 
-    pub(super) fn decode(r: &mut Reader<'_>, version: FormatVersion) -> Result<Self, DecodeError> {
+    pub(crate) fn decode(r: &mut Reader<'_>, version: FormatVersion) -> Result<Self, DecodeError> {
         let what = "a segment";
         let mut entry = Self {
             base_offset: r.i64(what)?,

@@ -217,6 +217,12 @@ impl SealedLists {
         });
     }
 
+    /// Returns a list without a request to the bucket.
+    pub(crate) fn cached(&self, pointer: &SealedPointer) -> Option<Arc<Vec<SegmentEntry>>> {
+        let slots = self.slots.lock();
+        slots.by_uuid.get(&pointer.uuid)?.slot.get().cloned()
+    }
+
     /// Removes a list from the cache.
     pub(crate) fn forget(&self, pointer: &SealedPointer) {
         let mut slots = self.slots.lock();
@@ -224,7 +230,8 @@ impl SealedLists {
         slots.segments -= cached.map_or(0, |cached| cached.segments);
     }
 
-    async fn fetch(
+    /// Reads a list from the bucket, and leaves the cache as it is.
+    pub(crate) async fn fetch(
         &self,
         keys: &PartitionKeys,
         pointer: &SealedPointer,

@@ -19,8 +19,15 @@ use crate::read::segment::SegmentRef;
 #[derive(Debug)]
 pub struct PreparedRead {
     read: RemoteRead,
-    active: ActiveRead,
+    active: Option<ActiveRead>,
     end: Option<ReadEnd>,
+}
+
+impl From<RemoteRead> for PreparedRead {
+    fn from(read: RemoteRead) -> Self {
+        let (active, end) = (None, None);
+        Self { read, active, end }
+    }
 }
 
 impl PreparedRead {
@@ -31,8 +38,8 @@ impl PreparedRead {
 
     /// Returns the batches, and moves their reader on. The caller now accounts for their memory.
     pub fn take(self) -> RemoteRead {
-        if let Some(end) = &self.end {
-            self.active.end(end);
+        if let (Some(active), Some(end)) = (self.active, &self.end) {
+            active.end(end);
         }
         self.read
     }
@@ -152,6 +159,7 @@ impl RemotePartition {
             bytes: read.size_in_bytes as u64,
             max_bytes: max_bytes as u64,
         });
+        let active = Some(active);
         Ok(PreparedRead { read, active, end })
     }
 

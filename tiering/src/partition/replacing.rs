@@ -4,10 +4,11 @@
 //! deletion of the old ones. **Consistency**: a replacement is prepared for one manifest, and again
 //! if the chain advances.
 
+use std::slice;
 use std::sync::Arc;
 
 use futures::{StreamExt, TryStreamExt, stream};
-use strandline_types::LeaderEpoch;
+use strandline_types::{LeaderEpoch, Offset};
 
 use super::RemotePartition;
 use super::deletion::drop_segments;
@@ -33,6 +34,10 @@ pub(super) enum Replaced<'a> {
     All,
     /// Neighbours in the manifest, or in one sealed list.
     These(&'a [SegmentEntry]),
+    /// A damaged segment, by the same records.
+    Damaged(&'a SegmentEntry),
+    /// All segments from this offset on, by records that were not compacted (H-14).
+    Suffix(Offset),
 }
 
 impl RemotePartition {
@@ -124,16 +129,24 @@ impl RemotePartition {
         let (mut next, unused) = match old {
             Replaced::All => with_only(&view, &new).await?,
             Replaced::These(old) => self.with_replacement(&view, old, &new).await?,
+            Replaced::Damaged(old) => {
+                self.with_replacement(&view, slice::from_ref(old), &new)
+                    .await?
+            }
+            Replaced::Suffix(base) => with_suffix(&view, base, &new).await?,
         };
-        let (cleaning, end) = (
-            next.cleaning(),
-            new.last().map_or(0, SegmentEntry::next_offset),
-        );
-        next.set_cleaning(Cleaning {
-            cleaned_end: cleaning.cleaned_end.max(end),
-            ..cleaning
-        });
-        if matches!(old, Replaced::These(_)) {
+        if let Replaced::All | Replaced::These(_) = old {
+            let (cleaning, end) = (
+                next.cleaning(),
+                new.last().map_or(0, SegmentEntry::next_offset),
+            );
+            let cleaned_end = cleaning.cleaned_end.max(end);
+            next.set_cleaning(Cleaning {
+                cleaned_end,
+                ..cleaning
+            });
+        }
+        if !matches!(old, Replaced::All) {
             audit::check_replacement(view.manifest(), &next)?;
         }
         let due_ms = now_ms.saturating_add(self.shared.delete_grace_ms);
@@ -203,6 +216,34 @@ async fn with_only(
         return Err(TieringError::SegmentsChanged);
     }
     Ok((next, unused))
+}
+
+/// Returns the manifest with `new` in place of the segments from `base` on, which are dirty again.
+async fn with_suffix(
+    view: &ManifestView,
+    base: Offset,
+    new: &[SegmentEntry],
+) -> Result<(Manifest, Vec<String>), TieringError> {
+    let mut next = view.manifest().clone();
+    let lists = next
+        .sealed
+        .split_off(next.sealed.partition_point(|it| it.last_offset < base));
+    if let Some(first) = lists.first() {
+        next.inline = view.segments_from(first.base_offset).await?;
+    }
+    let kept = next.inline.partition_point(|it| it.base_offset < base);
+    let old = next.inline[kept..].to_vec();
+    splice(&mut next.inline, &old, new)?;
+    let cleaning = next.cleaning();
+    next.set_cleaning(Cleaning {
+        round_end: cleaning.round_end.min(base),
+        decided_end: cleaning.decided_end.min(base),
+        ..cleaning
+    });
+    let unused = names(&old)
+        .into_iter()
+        .chain(lists.into_iter().map(|it| it.relative));
+    Ok((next, unused.collect()))
 }
 
 fn splice(

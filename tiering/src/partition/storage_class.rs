@@ -9,8 +9,8 @@ use strandline_types::{LeaderEpoch, Offset};
 
 use super::RemotePartition;
 use crate::error::TieringError;
-use crate::manifest::Manifest;
 use crate::manifest::chain::Verdict;
+use crate::manifest::{Manifest, SegmentEntry};
 
 /// Tag of the manifest's field with the offset after the moved objects, and their class.
 pub(super) const MOVED_TAG: u16 = 1;
@@ -62,6 +62,16 @@ impl RemotePartition {
         }
         Ok(has_more)
     }
+}
+
+/// Returns `true` if the brokers have moved the object to any class.
+pub(super) fn is_moved(manifest: &Manifest, entry: &SegmentEntry) -> bool {
+    let end = manifest
+        .tagged
+        .get(MOVED_TAG)
+        .and_then(|it| it.first_chunk().copied());
+    entry.object_bytes >= MIN_OBJECT_BYTES
+        && end.is_some_and(|it| entry.last_offset < Offset::from_be_bytes(it))
 }
 
 fn moved_end(manifest: &Manifest, class: &str) -> Option<Offset> {

@@ -101,6 +101,21 @@ impl SegmentObjectWriter {
             .map(|()| crc)
     }
 
+    /// Fails if a batch has another leader epoch than `history` has for its offsets (H-15).
+    pub(crate) fn check_epochs(&self, history: &[EpochStart]) -> Result<(), String> {
+        let known = |offset| history.iter().rfind(|it| it.start_offset <= offset);
+        let is_wrong = |(epoch, ends): &&(i32, [Offset; 2])| {
+            ends.iter()
+                .any(|it| known(*it).is_some_and(|it| it.epoch != *epoch))
+        };
+        match self.index.runs.iter().find(is_wrong) {
+            Some((epoch, [first, _])) => Err(format!(
+                "the batch with offset {first} has the wrong leader epoch {epoch}"
+            )),
+            None => Ok(()),
+        }
+    }
+
     /// Returns the tail and a summary of the object. Fails if there are no batches, the last batch
     /// is incomplete, or the batches extend past `next_offset`.
     pub(crate) fn finish(
@@ -189,6 +204,8 @@ struct IndexBuilder {
     contiguous: bool,
     records: u64,
     epochs: Vec<EpochStart>,
+    /// Each run of batches with one epoch, and the last offsets of its first and its last batch.
+    runs: Vec<(i32, [Offset; 2])>,
 }
 
 impl IndexBuilder {
@@ -205,6 +222,7 @@ impl IndexBuilder {
             contiguous: true,
             records: 0,
             epochs: Vec::new(),
+            runs: Vec::new(),
         }
     }
 
@@ -231,6 +249,10 @@ impl IndexBuilder {
             self.min_timestamp = Some(self.min_timestamp.map_or(base, |min| min.min(base)));
         }
         let epoch = header.partition_leader_epoch;
+        match self.runs.last_mut().filter(|it| it.0 == epoch) {
+            Some((_, [_, last])) => *last = header.last_offset(),
+            None => self.runs.push((epoch, [header.last_offset(); 2])),
+        }
         if self.epochs.last().is_none_or(|last| last.epoch < epoch) {
             self.epochs.push(EpochStart {
                 epoch,

@@ -26,6 +26,10 @@ pub trait SegmentSource: Send + Sync + 'static {
     fn producer_snapshot(&self) -> io::Result<Bytes>;
     /// Fills `into`, starting at `position`.
     fn read_at(&self, position: u64, into: &mut [u8]) -> io::Result<()>;
+    /// Returns `true` if the batches come from a disk, where no checksum protects their leader epochs.
+    fn is_local_log(&self) -> bool {
+        false
+    }
     /// Returns how the upload joins and compresses the batches, if it does.
     fn recompression(&self) -> Option<Recompression> {
         None
@@ -63,6 +67,10 @@ impl<S: SegmentSource> SegmentSource for Recompressed<S> {
 
     fn read_at(&self, position: u64, into: &mut [u8]) -> io::Result<()> {
         self.0.read_at(position, into)
+    }
+
+    fn is_local_log(&self) -> bool {
+        self.0.is_local_log()
     }
 
     fn recompression(&self) -> Option<Recompression> {

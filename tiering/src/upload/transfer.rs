@@ -170,6 +170,10 @@ impl PartReader {
         if !self.feed.is_done() {
             return Ok((pieces, crc, Rest::More(self)));
         }
+        if self.source.is_local_log() {
+            let epochs = self.source.leader_epochs();
+            self.writer.check_epochs(&epochs).map_err(damaged)?;
+        }
         let extras = Extras {
             aborted: self.source.aborted_transactions()?,
             epochs: self.source.leader_epochs(),

@@ -55,6 +55,10 @@ pub(super) enum Permission<'a> {
     OnEntry(AclOperation, UndoKey),
     /// The handler lists only the topics that the client may describe.
     Filtered,
+    /// The reply says only what the client's own login is, and may do.
+    Anyone,
+    /// A registered broker as sender, even if its login lacks ClusterAction.
+    Registered,
 }
 
 pub(super) type Serving<'a> = BoxFuture<'a, Result<Fields, Refusal>>;
@@ -111,12 +115,16 @@ impl<'a> Record<'a> {
     ) -> Result<Option<Sender>, Refusal> {
         let context = self.context;
         match permission {
-            Permission::Broker => {
-                self.gate(AclOperation::ClusterAction)?;
+            Permission::Broker | Permission::Registered => {
+                if matches!(permission, Permission::Broker) {
+                    self.gate(AclOperation::ClusterAction)
+                        .inspect_err(|_| context.warn_if_broker(&incoming.fields))?;
+                }
                 let sender = context.sender(&incoming.fields).ok().flatten();
                 let unknown = || unavailable("the sender is not a registered broker");
                 return sender.ok_or_else(unknown).map(Some);
             }
+            Permission::Anyone => return Ok(None),
             Permission::Gate(operation) => return self.gate(operation).map(|()| None),
             Permission::On(operation, resource) => require(context, operation, resource, "")?,
             Permission::OnEntry(..) | Permission::Filtered => {}

@@ -7,6 +7,7 @@
 
 use serde_json::{Value, json};
 use strandline_hosting::health;
+use strandline_metadata::LinkTest;
 use strandline_node::call::adapter::Incoming;
 use strandline_node::call::{Call, Refusal, commands as cli};
 use strandline_node::import_messages::Report;
@@ -14,13 +15,16 @@ use strandline_types::AclOperation::{Alter, ClusterAction, Delete, Describe, Rea
 use strandline_types::Resource;
 
 use crate::api::calls::commands;
-use crate::api::calls::dispatcher::Permission::{Broker, Filtered, Gate, On, OnEntry};
+use crate::api::calls::dispatcher::Permission::{
+    Anyone, Broker, Filtered, Gate, On, OnEntry, Registered,
+};
 use crate::api::calls::dispatcher::{self, Operation, Permission, Serving};
 use crate::api::context::RequestContext;
 use crate::api::delegated::{self, AskConsole, Delegate};
 use crate::broker;
 use crate::cluster::balancer::AskUsage;
 use crate::cluster::calls::{LONG_TIMEOUT, Local};
+use crate::cluster::links::{ListBrokenLinks, TestLogin};
 use crate::cluster::peers::Sender;
 use crate::cluster::siblings::AskHealth;
 use crate::export::messages::ExportStep;
@@ -80,6 +84,8 @@ table! {
     ShareRequests: "share_state", Broker, Ok(broker.share_states.serve(sender.as_ref(), call.0).await);
     AppendLetters as Local: "dead_letters", Broker, letters::append(broker, call.0.0).await.map_err(Refusal::Unavailable);
     AskHealth: "health", Broker, Ok(health::answer(&broker.host(), call.0).await);
+    TestLogin: "test_login", Anyone, Ok(context.denied_principal());
+    ListBrokenLinks: "broken_links", Registered, Ok(broker.links().own_broken_links().await);
     ExportStep: "export_step", Broker, broker.export.handle(call.0).await.map_err(Refusal::Unavailable);
     AskUsage: "disk_usage", Gate(ClusterAction), broker.balancer.own_usage().await;
     AskConsole: "console_question", Broker, delegated::answer(broker, call).await;

@@ -184,6 +184,7 @@ fn follower(context: &RequestContext, request: &FetchRequest) -> Result<Option<S
         return Ok(None);
     }
     if !context.may(ClusterAction, Resource::CLUSTER) {
+        context.warn_if_broker(&request.unknown_tagged_fields);
         return Err(ErrorCode::TopicAuthorizationFailed);
     }
     let sender = context.sender(&request.unknown_tagged_fields);

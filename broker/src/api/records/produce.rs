@@ -277,9 +277,7 @@ async fn append(
         Ok(batch) => batch,
         Err(rejected) => return failed(PartitionResult::rejected(&rejected)),
     };
-    if Appender::of(&partition).is_refusing() {
-        let reason =
-            "uploads to the object store fail and the broker's disk is above its watermark";
+    if let Some(reason) = Appender::of(&partition).refusal(&batch) {
         return failed(PartitionResult {
             message: Some(reason.to_owned()),
             ..PartitionResult::error(ErrorCode::KafkaStorageError)

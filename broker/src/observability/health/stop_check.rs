@@ -14,9 +14,11 @@ use crate::observability::health::findings::Findings;
 const MAX_SILENCE: Duration = Duration::from_secs(2);
 
 /// Adds the partitions that would have too few in-sync replicas without the broker `me`.
+/// It does not wait for the brokers in `locked_out`, which cannot connect to `me`.
 pub(super) fn check_replicas(
     image: &Image,
     me: BrokerId,
+    locked_out: &[BrokerId],
     min_in_sync: impl Fn(&str) -> usize,
     reasons: &mut Findings,
 ) {
@@ -28,7 +30,14 @@ pub(super) fn check_replicas(
             }
             let stays = |id: &BrokerId| partition.isr.contains(id) && image.cluster().is_alive(*id);
             let others = partition.replicas.iter().filter(|id| **id != me);
-            let needed = min_in_sync.min(partition.replication_factor().saturating_sub(1));
+            let can_join = |id: &BrokerId| partition.leader != Some(me) || !locked_out.contains(id);
+            let possible = partition.replication_factor().saturating_sub(
+                1 + others
+                    .clone()
+                    .filter(|id| !stays(id) && !can_join(id))
+                    .count(),
+            );
+            let needed = min_in_sync.min(possible);
             if others.clone().filter(|id| stays(id)).count() < needed {
                 let absent = list(others.filter(|id| !stays(id)).copied());
                 let reason = format!("too few replicas would stay in sync, waiting for {absent}");

@@ -54,7 +54,13 @@ fn missing(fenced: &[i32], partition: PartitionRecord, log: LocalLog) -> String 
 
 fn reasons(fenced: &[i32], partition: PartitionRecord, min_in_sync: usize) -> String {
     let mut reasons = Findings::default();
-    stop_check::check_replicas(&image(fenced, partition), ME, |_| min_in_sync, &mut reasons);
+    stop_check::check_replicas(
+        &image(fenced, partition),
+        ME,
+        &[],
+        |_| min_in_sync,
+        &mut reasons,
+    );
     reasons.lines(false)
 }
 

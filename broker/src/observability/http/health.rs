@@ -85,7 +85,9 @@ impl StopChecks {
         }
         let Some(node) = node else {
             let mut reasons = Findings::default();
-            reasons.add("the node is starting, and cannot check the cluster yet");
+            if !self.health.is_locked_out() {
+                reasons.add("the node is starting, and cannot check the cluster yet");
+            }
             return reasons;
         };
         let mut newest = self.newest.lock().await;

@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use strandline_hosting::tiering::lag;
 use strandline_hosting::work::Kind;
-use strandline_hosting::{Partition, restore_task};
+use strandline_hosting::{Partition, healing, restore_task};
 use strandline_telemetry::{Labels, Page};
 
 use crate::broker::Broker;
@@ -21,6 +21,7 @@ pub(super) fn write(page: &mut Page, broker: &Broker, detail: Detail) {
     write_counts(page, &led, followed.len());
     write_failures(page, broker);
     write_halts(page, broker, &led);
+    write_damage(page, broker);
     // A sum of offsets would jump at each change of a leader.
     if detail == Detail::Partition {
         write_offsets(page, &led);
@@ -144,6 +145,34 @@ fn write_halts(page: &mut Page, broker: &Broker, led: &[Labelled]) {
         &["strandline_halted_partitions"],
         "Partitions whose work has stopped, because it would have broken an invariant",
         halted.iter().map(|(labels, count)| (labels, *count)),
+    );
+}
+
+fn write_damage(page: &mut Page, broker: &Broker) {
+    let found = healing::findings(&broker.host());
+    let [disk, bucket] = ["disk", "bucket"].map(|it| Labels::of("place", it));
+    page.gauges(
+        &["strandline_damage_findings"],
+        "Damaged ranges in this broker's logs, and damaged or missing objects of its chains, that are not repaired",
+        [(&disk, found.on_disk), (&bucket, found.in_bucket)],
+    );
+    page.counters(
+        &["strandline_repairs_total"],
+        "Repairs of damaged records and objects from an intact copy",
+        [
+            (&disk, found.repaired_on_disk),
+            (&bucket, found.repaired_in_bucket),
+        ],
+    );
+    page.counters(
+        &["strandline_scrubbed_bytes_total"],
+        "Bytes of objects that the scrub has checked",
+        [(Labels::default(), found.scrubbed_bytes)],
+    );
+    page.gauge(
+        &["strandline_scrub_last_full_pass_timestamp_seconds"],
+        "Start of the scrub's last full pass over this broker's chains, or 0",
+        found.scrubbed_ms.unwrap_or(0) / 1000,
     );
 }
 

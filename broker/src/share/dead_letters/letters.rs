@@ -6,39 +6,125 @@ use strandline_types::{Offset, TimestampType, TopicPartition};
 
 /// The most bytes that a letter's lengths and deltas need.
 const OVERHEAD_BYTES: usize = 48;
+/// The same for each header of the original.
+const HEADER_OVERHEAD_BYTES: usize = 10;
+const IS_GONE: &str = "The record is no longer in the log, or cannot be decoded.";
+const IS_TOO_LARGE: &str = "The record exceeds the size limit of the dead-letter topic.";
 
-pub(super) struct Letters<'a> {
-    group_id: &'a str,
-    source: &'a TopicPartition,
-    max_bytes: usize,
-    now_ms: i64,
-    batch: BatchBuilder,
+/// What the dead-letter topic accepts.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Room {
+    pub(super) max_bytes: usize,
+    pub(super) max_decompressed_bytes: usize,
+    /// The codecs that it stores unchanged, in the order of preference.
+    pub(super) codecs: &'static [Compression],
 }
 
-impl<'a> Letters<'a> {
-    pub(super) fn new(
-        group_id: &'a str,
-        source: &'a TopicPartition,
-        max_bytes: usize,
-        now_ms: i64,
-    ) -> Self {
-        let batch = BatchBuilder::new(Compression::None, TimestampType::CreateTime, 0);
-        Self {
-            group_id,
-            source,
-            max_bytes,
-            now_ms,
-            batch,
+/// What all letters of a batch have in common.
+#[derive(Debug)]
+pub(super) struct Envelope {
+    pub(super) group_id: String,
+    pub(super) source: TopicPartition,
+    pub(super) room: Room,
+    pub(super) now_ms: i64,
+}
+
+/// A batch of letters.
+#[derive(Debug)]
+pub(super) struct Letters {
+    pub(super) batch: Batch,
+    /// The offset before which all records have their letters.
+    pub(super) end: Offset,
+    /// The letters that lack their records, with the reasons.
+    pub(super) omitted: Vec<(Offset, &'static str)>,
+}
+
+/// What a letter has of its record.
+#[derive(Clone, Copy)]
+enum Content<'a> {
+    Nothing,
+    Copy(&'a Record),
+    Omitted(&'static str),
+}
+
+impl Envelope {
+    /// Builds the first letters of `due` before `end`. `originals` is set if letters copy their records.
+    pub(super) fn build(
+        &self,
+        due: &[DeadLetters],
+        originals: Option<&[Record]>,
+        mut end: Offset,
+    ) -> Result<Letters, BatchError> {
+        let (mut batch, mut omitted) = (builder(Compression::None), Vec::new());
+        let mut found = originals.unwrap_or_default().iter().peekable();
+        for (offset, cause) in due
+            .iter()
+            .flat_map(|it| it.offsets.clone().map(move |offset| (offset, it)))
+        {
+            if offset >= end {
+                break;
+            }
+            let mut content = match found.next_if(|it| it.offset == offset) {
+                Some(record) => Content::Copy(record),
+                None if originals.is_some() => Content::Omitted(IS_GONE),
+                None => Content::Nothing,
+            };
+            if !self.append(&mut batch, (offset, cause), content, self.room.max_bytes)? {
+                if !batch.is_empty() {
+                    end = offset;
+                    break;
+                }
+                if let Some(batch) = self.alone((offset, cause), content)? {
+                    return Ok(Letters {
+                        batch,
+                        end: offset + 1,
+                        omitted,
+                    });
+                }
+                if let Content::Copy(_) = content {
+                    content = Content::Omitted(IS_TOO_LARGE);
+                }
+                self.append(&mut batch, (offset, cause), content, usize::MAX)?;
+            }
+            if let Content::Omitted(why) = content {
+                omitted.push((offset, why));
+            }
         }
+        Ok(Letters {
+            batch: batch.build()?,
+            end,
+            omitted,
+        })
     }
 
-    /// Adds a letter, or returns `false` if the batch is full. An original that is too large for a
-    /// batch of its own is left out.
-    pub(super) fn add(
-        &mut self,
-        offset: Offset,
-        cause: &DeadLetters,
-        original: Option<&Record>,
+    /// Returns a batch with only this letter, if it fits with or without compression.
+    fn alone(
+        &self,
+        about: (Offset, &DeadLetters),
+        content: Content<'_>,
+    ) -> Result<Option<Batch>, BatchError> {
+        let Content::Copy(_) = content else {
+            return Ok(None);
+        };
+        for codec in self.room.codecs {
+            let mut batch = builder(*codec);
+            if self.append(&mut batch, about, content, self.room.max_decompressed_bytes)? {
+                let batch = batch.build()?;
+                if batch.size_in_bytes() <= self.room.max_bytes {
+                    return Ok(Some(batch));
+                }
+            }
+        }
+        Ok(None)
+    }
+
+    /// Adds a letter, unless the batch might exceed `max_bytes` with it.
+    fn append(
+        &self,
+        batch: &mut BatchBuilder,
+        (offset, cause): (Offset, &DeadLetters),
+        content: Content<'_>,
+        max_bytes: usize,
     ) -> Result<bool, BatchError> {
         let message = match cause.was_rejected {
             true => "Offset rejected by client.",
@@ -50,71 +136,47 @@ impl<'a> Letters<'a> {
             cause.delivery_count.into(),
         ]
         .map(|it: i64| it.to_string());
-        let headers = [
+        let mut own = vec![
             ("__dlq.errors.topic", self.source.topic.as_str()),
             ("__dlq.errors.partition", &partition),
             ("__dlq.errors.offset", &offset),
-            ("__dlq.errors.group", self.group_id),
+            ("__dlq.errors.group", &self.group_id),
             ("__dlq.errors.delivery.count", &count),
             ("__dlq.errors.message", message),
         ];
-        let mut content = original.map_or([None; 2], |it| [it.key.as_deref(), it.value.as_deref()]);
-        let sizes = headers.iter().map(|(name, value)| name.len() + value.len());
-        let bytes: usize = sizes
-            .chain(content.iter().flatten().map(|it| it.len()))
-            .sum();
-        if self.batch.size_in_bytes() + bytes + OVERHEAD_BYTES > self.max_bytes {
-            if !self.batch.is_empty() {
-                return Ok(false);
+        let (mut key, mut value, mut headers) = (None, None, Vec::new());
+        match content {
+            Content::Nothing => {}
+            Content::Omitted(why) => own.push(("__dlq.errors.record.omitted", why)),
+            Content::Copy(record) => {
+                (key, value) = (record.key.as_deref(), record.value.as_deref());
+                headers.extend(
+                    record
+                        .headers
+                        .iter()
+                        .map(|(name, value)| (&name[..], value.as_deref())),
+                );
             }
-            content = [None; 2];
         }
-        let headers = headers.map(|(name, value)| (name.as_bytes(), Some(value.as_bytes())));
-        self.batch
-            .append(self.now_ms, content[0], content[1], &headers)?;
+        let overhead = OVERHEAD_BYTES + headers.len() * HEADER_OVERHEAD_BYTES;
+        // Clients read the last header of a name, and the record may be a dead letter itself.
+        headers.extend(
+            own.iter()
+                .map(|(name, value)| (name.as_bytes(), Some(value.as_bytes()))),
+        );
+        let fields = headers
+            .iter()
+            .flat_map(|(name, value)| [Some(*name), *value])
+            .chain([key, value]);
+        let bytes: usize = fields.flatten().map(<[u8]>::len).sum();
+        if batch.size_in_bytes() + bytes + overhead > max_bytes {
+            return Ok(false);
+        }
+        batch.append(self.now_ms, key, value, &headers)?;
         Ok(true)
-    }
-
-    pub(super) fn finish(self) -> Result<Batch, BatchError> {
-        self.batch.build()
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use strandline_records::records;
-    use strandline_types::TopicName;
-
-    use super::*;
-
-    #[test]
-    fn a_batch_stays_within_the_limit_and_omits_a_huge_original() {
-        let source = TopicPartition {
-            topic: TopicName::new("jobs").unwrap(),
-            partition: 0,
-        };
-        let cause = DeadLetters {
-            offsets: 0..9,
-            delivery_count: 1,
-            was_rejected: true,
-        };
-        let mut letters = Letters::new("g", &source, 1_000, 0);
-        let added = [2_000, 400, 400].map(|size| {
-            let original = Record {
-                offset: 0,
-                timestamp: 0,
-                key: None,
-                value: Some(vec![0; size].into()),
-                headers: vec![],
-            };
-            letters.add(0, &cause, Some(&original)).unwrap()
-        });
-        assert_eq!(added, [true, true, false]);
-        let batch = letters.finish().unwrap();
-        let sizes = records(&batch, 1_000)
-            .unwrap()
-            .map(|it| it.unwrap().value.map(|it| it.len()));
-        assert_eq!(sizes.collect::<Vec<_>>(), [None, Some(400)]);
-        assert!(batch.size_in_bytes() <= 1_000);
-    }
+fn builder(codec: Compression) -> BatchBuilder {
+    BatchBuilder::new(codec, TimestampType::CreateTime, 0)
 }

@@ -6,15 +6,17 @@
 use std::time::Duration;
 
 use bytes::{Buf, Bytes};
+use strandline_config::{CompressionType, TopicConfig};
 use strandline_hosting::{Appender, topic_config};
 use strandline_metadata::{NewTopic, RequestError};
 use strandline_node::call::adapter::Raw;
-use strandline_records::{Batch, validate_produce};
+use strandline_records::{Batch, Compression, validate_produce};
 use strandline_types::{BrokerId, RequiredAcks, TopicId, TopicName, TopicPartition, size_or_zero};
 use uuid::Uuid;
 
 use crate::broker::Broker;
 use crate::cluster::auto_create;
+use crate::share::dead_letters::letters::Room;
 
 strandline_node::calls! {
     /// Appends like a produce request with `acks=all`. Has a topic id, a partition index and a batch.
@@ -55,7 +57,7 @@ pub(super) struct Target<'a> {
     topic_id: TopicId,
     index: i32,
     leader: BrokerId,
-    pub(super) max_bytes: usize,
+    pub(super) room: Room,
 }
 
 impl<'a> Target<'a> {
@@ -99,7 +101,7 @@ impl<'a> Target<'a> {
             topic_id: topic.id(),
             index,
             leader,
-            max_bytes: size_or_zero(settings.max_message_bytes),
+            room: room(&settings),
         })
     }
 
@@ -119,6 +121,22 @@ impl<'a> Target<'a> {
             .ask(peers, self.leader, call, COMMIT_TIMEOUT * 2)
             .await;
         result.map_err(|why| TopicError::Failed(self.name.clone(), why.to_string()))
+    }
+}
+
+fn room(settings: &TopicConfig) -> Room {
+    Room {
+        max_bytes: size_or_zero(settings.max_message_bytes),
+        max_decompressed_bytes: size_or_zero(settings.max_decompressed_message_bytes),
+        codecs: match settings.compression_type {
+            // Every client reads gzip.
+            CompressionType::Producer => &[Compression::None, Compression::Gzip, Compression::Zstd],
+            CompressionType::Uncompressed => &[Compression::None],
+            CompressionType::Gzip => &[Compression::Gzip],
+            CompressionType::Snappy => &[Compression::Snappy],
+            CompressionType::Lz4 => &[Compression::Lz4],
+            CompressionType::Zstd => &[Compression::Zstd],
+        },
     }
 }
 

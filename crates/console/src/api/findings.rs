@@ -34,7 +34,7 @@ type Fault = (
     &'static str,
 );
 
-const FAULTS: [Fault; 9] = [
+const FAULTS: [Fault; 12] = [
     (
         |it| it.partitions_to_restore > 0,
         Critical,
@@ -61,6 +61,27 @@ const FAULTS: [Fault; 9] = [
         Critical,
         "The metadata log cannot be written",
         "Repair that disk, and stop no other voter until then.",
+        "",
+    ),
+    (
+        |it| it.damaged_in_bucket > 0,
+        Critical,
+        "Objects in the bucket are damaged or missing, and no disk has replaced them",
+        "The broker's log names the objects and their offsets. Restore earlier versions of them while the bucket keeps those.",
+        "strandline verify",
+    ),
+    (
+        |it| it.damaged_on_disk > 0,
+        Critical,
+        "Records on the disks are damaged, and no intact copy has been found",
+        "The broker's log names the partitions and the offsets. Start their other replicas, and check the bucket.",
+        "",
+    ),
+    (
+        |it| it.has_refused_tls_files,
+        Warning,
+        "Changed TLS files are unusable",
+        "The broker's log names the cause. Correct the files before a restart, which would load them.",
         "",
     ),
     (
@@ -104,8 +125,13 @@ pub(super) fn of(
     health: &Health,
     partitions: &Partitions,
     reports: &[(BrokerId, Status)],
+    broken_links: &[String],
 ) -> Vec<Finding> {
-    let mut all = of_nodes(health);
+    let mut all = Vec::from_iter(broken_links.iter().map(|line| {
+        let action = "Correct the certificates, the logins, the ACLs or the network. Until then, restart only a node that is part of every failure.";
+        finding(Critical, format!("The nodes could not reconnect: {line}."), action)
+    }));
+    all.extend(of_nodes(health));
     for (is_on, severity, what, action, command) in FAULTS {
         let ids = Vec::from_iter(
             reports

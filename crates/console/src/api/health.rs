@@ -27,7 +27,11 @@ type Load = BTreeMap<BrokerId, (usize, usize)>;
 ))]
 pub(super) async fn get_health(call: Call) -> Result<Response> {
     call.require(AclOperation::Describe, Resource::CLUSTER)?;
-    let (reports, quorum) = &*call.console.overview.status().await?;
+    let (status, broken_links) = tokio::join!(
+        call.console.overview.status(),
+        call.client.node.backend.broken_links()
+    );
+    let (reports, quorum) = &*status?;
     let ((partitions, load), config) = (count(&call), call.client.node.host.config.get());
     let mut health = Health {
         status: Severity::Ok,
@@ -58,9 +62,20 @@ pub(super) async fn get_health(call: Call) -> Result<Response> {
         } else {
             0
         },
+        damage_findings: reports
+            .each
+            .iter()
+            .map(|it| it.1.damaged_on_disk + it.1.damaged_in_bucket)
+            .sum(),
+        scrubbed_ms: reports
+            .each
+            .iter()
+            .map(|it| it.1.scrubbed_ms)
+            .min()
+            .flatten(),
         as_of_ms: reports.freshness.as_of_ms,
     };
-    health.findings = findings::of(&health, &partitions, &reports.each);
+    health.findings = findings::of(&health, &partitions, &reports.each, &broken_links);
     health.status = health
         .findings
         .first()

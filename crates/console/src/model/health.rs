@@ -21,6 +21,10 @@ pub(crate) struct Health {
     pub(crate) recovery_point_ms: Option<i64>,
     /// The time between two cuts. 0 if the export is off.
     pub(crate) recovery_interval_ms: i64,
+    /// The damaged objects, and the damaged ranges of logs, that are not repaired.
+    pub(crate) damage_findings: usize,
+    /// Every broker has finished a pass of the scrub that began at or after this time. Null until then.
+    pub(crate) scrubbed_ms: Option<i64>,
     pub(crate) as_of_ms: i64,
 }
 

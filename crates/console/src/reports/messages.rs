@@ -55,6 +55,15 @@ pub(crate) struct Status {
     pub(crate) partitions_to_restore: usize,
     pub(crate) logs_set_aside: u64,
     pub(crate) are_dead_letters_failing: bool,
+    #[serde(default)]
+    pub(crate) has_refused_tls_files: bool,
+    #[serde(default)]
+    pub(crate) damaged_on_disk: usize,
+    #[serde(default)]
+    pub(crate) damaged_in_bucket: usize,
+    /// The start of the scrub's last full pass.
+    #[serde(default)]
+    pub(crate) scrubbed_ms: Option<i64>,
 }
 
 #[derive(Default, Serialize, Deserialize)]

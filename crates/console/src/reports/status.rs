@@ -1,7 +1,7 @@
 //! Lists this broker's disks and faults.
 
-use strandline_hosting::health;
 use strandline_hosting::tiering::lag;
+use strandline_hosting::{healing, health};
 
 use crate::backend::Node;
 use crate::model::health::Disk;
@@ -42,7 +42,12 @@ pub(crate) fn measure(node: &Node, started_ms: i64) -> Status {
     });
     let (image, now_ms) = (node.metadata.image(), host.clock.now_ms());
     let assigned = image.topics().iter().flat_map(|it| it.partitions());
+    let damage = healing::findings(host);
     let mut status = Status {
+        has_refused_tls_files: node.backend.has_refused_tls_files(),
+        damaged_on_disk: damage.on_disk,
+        damaged_in_bucket: damage.in_bucket,
+        scrubbed_ms: damage.scrubbed_ms,
         version: env!("CARGO_PKG_VERSION").to_owned(),
         started_ms,
         disks: disks.collect(),

@@ -182,6 +182,13 @@ impl Doubts {
         self.0.lock().accepts_loss
     }
 
+    /// Keeps the bucket from replacing a log that is set aside, until an operator agrees. Blocks.
+    pub fn await_consent(&self, dirs: &LogDirs) {
+        let (_writing, mut state) = (self.1.lock(), self.0.lock());
+        state.doubt = Doubt::Emptied;
+        store_unlocked(dirs, state);
+    }
+
     /// Stops waiting for absent disks. Blocks.
     pub(crate) fn consent(&self, dirs: &LogDirs, accepts_loss: bool) {
         let (_writing, mut state) = (self.1.lock(), self.0.lock());

@@ -17,7 +17,7 @@ const READ_BYTES: usize = 4 << 20;
 /// Other threads can run after this many bytes were read or checked.
 const STEP_BYTES: usize = 256 << 10;
 
-/// Reads the first batches of `range`. If one is damaged, another replica should lead.
+/// Reads the first batches of `range`. If the first is damaged, asks for its repair.
 pub(super) async fn read(
     partition: &LedPartition,
     range: Range<Offset>,
@@ -29,14 +29,9 @@ pub(super) async fn read(
     if read.is_ok() {
         partition.with_exports(|it| it.damaged_at.take_if(|at| *at == from));
     }
-    if let Err(ExportError::Log(error @ LogError::Corrupt { .. })) = &read
-        && let Some(hands_over) = partition.report_damage()
-        && partition.with_exports(|it| it.damaged_at.replace(from)) != Some(Some(from))
-    {
-        tracing::error!(
-            partition = %partition.id(), from, hands_over, %error,
-            "the recovery catalogue cannot get a batch that is damaged on this disk: leadership moves to another in-sync replica if there is one"
-        );
+    if let Err(ExportError::Log(LogError::Corrupt { .. })) = &read {
+        partition.report_damage(from..from + 1);
+        partition.with_exports(|it| it.damaged_at = Some(from));
     }
     read
 }
@@ -48,6 +43,13 @@ type Batches = (Bytes, Range<Offset>, LeaderEpoch);
 pub(super) fn read_log(log: &Log, range: Range<Offset>) -> Result<Batches, ExportError> {
     let from = range.start.max(log.local_log_start_offset());
     let mut read = log.read(from, READ_BYTES, range.end, true)?;
+    if let Some(damage) = log
+        .verify(from, &mut read)?
+        .filter(|_| read.parts.is_empty())
+    {
+        let (path, reason) = (log.folder().to_path_buf(), damage.reason);
+        return Err(LogError::Corrupt { path, reason }.into());
+    }
     let bytes = read.join(STEP_BYTES, yield_on_any_thread)?;
     let batches = read.batches()?;
     let (Some(first), Some(last)) = (batches.first(), batches.last()) else {

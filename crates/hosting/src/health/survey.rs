@@ -1,6 +1,7 @@
 //! The questions that a broker asks the others before it acts on a fault of its own.
 
 use std::fmt;
+use std::ops::Range;
 
 use futures::future::BoxFuture;
 use serde::{Deserialize, Serialize};
@@ -34,6 +35,24 @@ pub enum Question {
     Relieve(BrokerId, Relief),
     /// Asks the exporter for an early cut.
     TakeCut,
+    /// Its intact batches with some offsets.
+    Batches {
+        /// The topic and the partition's index.
+        partition: (TopicId, i32),
+        /// The offsets.
+        offsets: Range<Offset>,
+    },
+    /// Tells a replica that an object may be damaged, and asks from which offset it can replace objects.
+    Damaged {
+        /// The topic and the partition's index.
+        partition: (TopicId, i32),
+        /// The object.
+        key: String,
+    },
+    /// Tells a leader which objects of its partitions a listing has found.
+    Listed(Vec<((TopicId, i32), Vec<u32>)>),
+    /// The versions of chains that it leads.
+    Chains(Vec<(TopicId, i32)>),
 }
 
 /// What a follower's disks need from a leader.
@@ -43,6 +62,9 @@ pub struct Relief {
     pub uploads: Vec<((TopicId, i32), Offset)>,
     /// The rate at which the leader may accept records for the follower.
     pub bytes_per_s: Option<u64>,
+    /// The partitions whose producers must wait, because uploads cannot free them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub holds: Vec<(TopicId, i32)>,
 }
 
 /// The answer to a [`Question`].
@@ -61,7 +83,7 @@ pub enum Answer {
         /// Whether its disks are below their watermark.
         has_room: bool,
     },
-    /// See [`Question::LocalStart`]. `None` if it has no such log.
+    /// See [`Question::LocalStart`] and [`Question::Damaged`]. `None` if it has no such log.
     LocalStart(Option<Offset>),
     /// See [`Question::TieredEnd`].
     TieredEnd(Option<Offset>),
@@ -69,6 +91,10 @@ pub enum Answer {
     Reached(bool),
     /// See [`Question::Relieve`]: the partitions that it cannot upload.
     Blocked(Vec<(TopicId, i32)>),
+    /// See [`Question::Batches`]. `None` if it lacks some.
+    Batches(Option<Vec<u8>>),
+    /// See [`Question::Chains`]: the version, the cleaned end, the end and the size of each.
+    Chains(Vec<Option<(u32, Offset, Offset, u64)>>),
 }
 
 /// Why a broker gave no answer.

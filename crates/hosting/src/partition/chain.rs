@@ -163,6 +163,10 @@ impl Chain {
         self.0.listing.lock().take()
     }
 
+    pub(crate) fn tier(&self) -> Option<&Arc<RemoteTier>> {
+        self.0.tier.as_ref()
+    }
+
     /// Returns `true` if this broker has a cold tier.
     pub fn exists(&self) -> bool {
         self.0.tier.is_some()

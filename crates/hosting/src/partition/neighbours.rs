@@ -16,8 +16,10 @@ use tokio::sync::Notify;
 use crate::disks::doubts::Doubts;
 use crate::health::state::HealthState;
 use crate::partition::client_load::ClientLoad;
+use crate::partition::copies::Copies;
 use crate::partition::demands::Demands;
 use crate::partition::intake::Intake;
+use crate::partition::suspects::Suspects;
 use crate::second_clock::SecondClock;
 
 /// The brokers of the cluster, as of the last applied metadata, and what the partitions here share.
@@ -40,6 +42,8 @@ pub(crate) struct Neighbours {
     /// The rewinds, if the feature level has them. Take no other lock while holding this one.
     pub(crate) past: Mutex<Option<PastImage>>,
     pub(crate) health: HealthState,
+    pub(crate) suspects: Suspects,
+    pub(crate) copies: Copies,
 }
 
 /// What the partitions tell the ISR task.
@@ -75,6 +79,8 @@ impl Neighbours {
             second_clock: SecondClock::default(),
             doubts,
             health: HealthState::default(),
+            suspects: Suspects::default(),
+            copies: Copies::default(),
         }
     }
 

@@ -12,7 +12,7 @@ use strandline_types::{Offset, ProducerId};
 
 use crate::partition::{Partition, PartitionError};
 use crate::reads::cleaned;
-use crate::reads::reader::remote_error;
+use crate::reads::reader::{local_error, remote_error};
 
 /// An aborted transaction. Consumers skip its records from `first_offset` to its marker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -35,12 +35,16 @@ impl LocalAborts<'_> {
     /// Returns the whole list, sorted by first offset. Waits only if the range starts in the bucket.
     pub async fn complete(self) -> Result<Vec<Aborted>, PartitionError> {
         let (Range { start, end }, partition) = (self.offsets, self.partition);
-        cleaned::load(partition, start)
-            .await
-            .map_err(|e| remote_error(partition, &e))?;
-        let (mut found, cleaned_end) = match start < cleaned::bucket_end(partition) {
-            true => aborted_in_bucket(partition, start, end).await?,
-            false => (Vec::new(), 0),
+        let (mut found, cleaned_end) = match aborted_in_copy(partition, start..end) {
+            Some(listed) => listed,
+            None => {
+                let loaded = cleaned::load(partition, start).await;
+                loaded.map_err(|e| remote_error(partition, &e))?;
+                match start < cleaned::bucket_end(partition) {
+                    true => aborted_in_bucket(partition, start, end).await?,
+                    false => (Vec::new(), 0),
+                }
+            }
         };
         // K-3: if the bucket has dropped a marker, its entry would hide the producer's later transactions.
         let local = self.found.iter().filter(|it| it.last_offset >= cleaned_end);
@@ -76,7 +80,8 @@ pub async fn aborted_locally<'p>(
     let found = if partition.log.may_have_aborted_from(from) {
         let log = Arc::clone(&partition.log);
         let listed = io.run(move || log.aborted_transactions(from, to));
-        listed.await.map_err(|_| PartitionError::Moved)??
+        let listed = listed.await.map_err(|_| PartitionError::Moved)?;
+        listed.map_err(|error| local_error(partition, from..Offset::MAX, error))?
     } else {
         Vec::new()
     };
@@ -85,6 +90,31 @@ pub async fn aborted_locally<'p>(
         offsets: from..to,
         found,
     })
+}
+
+/// Like [`aborted_in_bucket`]. Returns `None` unless the local copy of the chain can tell.
+fn aborted_in_copy(
+    partition: &Partition,
+    offsets: Range<Offset>,
+) -> Option<(Vec<(Offset, ProducerId)>, Offset)> {
+    if !cleaned::is_cold(partition, offsets.start) {
+        return Some((Vec::new(), 0));
+    }
+    // A doubtful copy must not list the transactions for records of a newer version, whose read may be this old.
+    let read_ms = 2 * partition
+        .neighbours
+        .config
+        .remote_fetch_max_wait()
+        .as_millis();
+    let copy = cleaned::usable_copy(partition, i64::try_from(read_ms).ok()?)?;
+    let (facts, local_start) = (copy.facts, partition.log.local_log_start_offset());
+    if offsets.start >= facts.cleaned_end.max(local_start) {
+        return Some((Vec::new(), 0));
+    }
+    let listed = copy
+        .aborted(offsets)
+        .map(|it| (it.first_offset, it.producer_id));
+    (copy.has_objects() && facts.end >= local_start).then(|| (listed.collect(), facts.cleaned_end))
 }
 
 /// Also returns the chain's cleaned end.

@@ -1,19 +1,23 @@
-//! Finds the offsets whose local copies must not be served, because the chain is compacted. Rules: K-3.
+//! Finds the offsets whose local copies must not be served, because the chain is compacted. Rules: K-3, K-7.
 //!
 //! A reader could get an old value from the disk, continue in the bucket, and miss the tombstone that
 //! has expired there. A replica may therefore act on outdated knowledge only for [`slack_ms`].
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use strandline_config::TopicConfig;
-use strandline_tiering::TieringError;
+use strandline_tiering::{ChainCopy, ChainFacts, TieringError};
 use strandline_types::Offset;
 
 use crate::partition::Partition;
+use crate::partition::copies::Held;
 
 /// The limits of the time for which a follower trusts its manifest.
 const MIN_TRUST_MS: i64 = 1000;
 const MAX_TRUST_MS: i64 = 10_000;
+/// A working store replaces or confirms a copy within this time.
+const STORE_CHANCE_MS: i64 = 1000;
 
 /// Returns the time by which tombstones and markers in the bucket outlast `delete.retention.ms`.
 pub(crate) fn slack_ms(config: &TopicConfig) -> i64 {
@@ -32,8 +36,44 @@ pub(super) fn bucket_end(partition: &Partition) -> Offset {
 
 /// Returns `true` if a read at `offset` needs the bucket, if only for a newer manifest.
 pub(super) fn needs_bucket(partition: &Partition, offset: Offset) -> bool {
+    is_cold(partition, offset)
+        && usable_copy(partition, 0).is_none_or(|it| offset < it.facts.cleaned_end)
+}
+
+/// Like [`needs_bucket`], without regard to a copy of the chain.
+pub(super) fn is_cold(partition: &Partition, offset: Offset) -> bool {
     // In this order, a manifest that arrives in between is not missed.
     needs_manifest(partition, offset) || offset < bucket_end(partition)
+}
+
+/// Returns the local copy of the chain if it may serve a read now. A doubtful one serves only once the
+/// store had its chance for [`STORE_CHANCE_MS`] and `more_ms`.
+pub(super) fn usable_copy(partition: &Partition, more_ms: i64) -> Option<Arc<ChainCopy>> {
+    let held = partition
+        .may_have_cleaned_chain()
+        .then(|| partition.neighbours.copies.get(partition.identity()))??;
+    let is_current = match partition.term_epoch() {
+        Some(_) => (partition.chain().get())
+            .is_some_and(|it| ChainFacts::of(it.view().manifest()) == held.copy.facts),
+        None => held.doubted_ms.is_none() && is_recent_copy(partition, &held),
+    };
+    let has_waited =
+        |since_ms| partition.clock.monotonic_ms() - since_ms >= STORE_CHANCE_MS + more_ms;
+    (is_current || held.doubted_ms.is_some_and(has_waited) && is_recent_copy(partition, &held))
+        .then_some(held.copy)
+}
+
+/// Returns `true` if the chain cannot have dropped the tombstone of a value in the copy.
+pub(crate) fn is_recent_copy(partition: &Partition, held: &Held) -> bool {
+    let config = partition.config();
+    // An outdated copy has erased values.
+    let limit_ms = slack_ms(&config).min(if held.is_outdated {
+        config.max_compaction_lag_ms
+    } else {
+        i64::MAX
+    });
+    (0..limit_ms).contains(&partition.clock.now_ms().saturating_sub(held.confirmed_ms))
+        || !held.is_outdated && held.led_since.is_some_and(|it| partition.has_led_since(it))
 }
 
 /// Makes [`bucket_end`] recent enough for a read at `offset`.

@@ -6,10 +6,14 @@
 //!
 //! Rules: F-9, F-10, F-20 … F-23, F-26, F-60 … F-66, K-3.
 
+use std::ops::Range;
+use std::sync::Arc;
+
 use strandline_log::{DiskWatch, EpochEnd, LogError, LogRead};
-use strandline_tiering::{Cutoff, PreparedRead, TieringError};
+use strandline_tiering::{ChainCopy, Cutoff, PreparedRead, TieringError};
 use strandline_types::{IsolationLevel, LeaderEpoch, Offset};
 
+use crate::healing::report;
 use crate::partition::{Partition, PartitionError, compare_epochs};
 use crate::reads::cleaned;
 
@@ -93,11 +97,31 @@ impl<'p> Reader<'p> {
             // diverging log.
             return match self.plan_in_log(request) {
                 Ok((_, ReadPlan::Diverging(_))) | Err(_) => Err(PartitionError::NotLeader),
+                Ok((_, ReadPlan::Remote)) if self.lacks_bucket(request.offset) => {
+                    Err(PartitionError::NotLeader)
+                }
                 plan => plan,
             };
         }
         self.partition.check_epoch(request.current_leader_epoch)?;
         self.plan_in_log(request)
+    }
+
+    /// Returns `true` if a cold read needs the bucket, which other brokers reach and this one does not.
+    fn lacks_bucket(self, offset: Offset) -> bool {
+        let has_no_bucket = self
+            .partition
+            .neighbours
+            .health
+            .verdict
+            .borrow()
+            .has_no_bucket;
+        has_no_bucket && self.copy_with(offset).is_none()
+    }
+
+    fn copy_with(self, offset: Offset) -> Option<Arc<ChainCopy>> {
+        cleaned::usable_copy(self.partition, 0)
+            .filter(|it| it.has_objects() && offset < it.facts.end)
     }
 
     fn plan_in_log(self, request: &ReadRequest) -> Result<(Visible, ReadPlan), PartitionError> {
@@ -163,8 +187,8 @@ impl<'p> Reader<'p> {
         Some(read.map_err(read_error))
     }
 
-    /// Reads from the local log. Uses in-memory batches only if `may_hold` is set. Blocks on the
-    /// disk.
+    /// Reads from the local log, and ends before damaged batches. Uses in-memory batches only if
+    /// `may_hold` is set. Blocks on the disk.
     pub fn read_local(
         self,
         offset: Offset,
@@ -174,11 +198,26 @@ impl<'p> Reader<'p> {
         may_hold: bool,
     ) -> Result<LogRead, PartitionError> {
         let log = &self.partition.log;
-        let read = DiskWatch::of_log(log).read_to_send(|| match may_hold {
-            true => log.read(offset, max_bytes, upper, min_one),
-            false => log.read_from_files(offset, max_bytes, upper, min_one),
+        let read = DiskWatch::of_log(log).read_to_send(|| {
+            let mut read = match may_hold {
+                true => log.read(offset, max_bytes, upper, min_one),
+                false => log.read_from_files(offset, max_bytes, upper, min_one),
+            }?;
+            Ok((log.verify(offset, &mut read)?, read))
         });
-        read.map_err(read_error)
+        match read {
+            Ok((None, read)) => Ok(read),
+            Ok((Some(damage), read)) => {
+                report::suspect_offsets(self.partition, damage.from..damage.to);
+                (read.size_in_bytes > 0)
+                    .then_some(read)
+                    .ok_or(PartitionError::Storage)
+            }
+            // The records were deleted from the disk after `plan_read`. The caller must plan the
+            // read again (F-21).
+            Err(LogError::OffsetOutOfRange { .. }) => Err(PartitionError::Moved),
+            Err(error) => Err(local_error(self.partition, offset..offset + 1, error)),
+        }
     }
 
     /// Reads whole batches below `upper` from the bucket (F-64). Returns `None` if the `cutoff`
@@ -191,6 +230,23 @@ impl<'p> Reader<'p> {
         min_one: bool,
         cutoff: &Cutoff,
     ) -> Result<Option<PreparedRead>, PartitionError> {
+        if let Some(copy) = self.copy_with(offset) {
+            let end = copy
+                .facts
+                .cleaned_end
+                .max(self.partition.log.local_log_start_offset());
+            match Arc::clone(&copy)
+                .read(offset..end.min(upper), max_bytes, min_one)
+                .await
+            {
+                Ok(read) => return Ok((offset < end.min(upper)).then(|| read.into())),
+                Err(_) => self
+                    .partition
+                    .neighbours
+                    .copies
+                    .discard(self.partition.identity(), &copy),
+            }
+        }
         cleaned::load(self.partition, offset)
             .await
             .map_err(|e| remote_error(self.partition, &e))?;
@@ -218,6 +274,19 @@ fn read_error(error: LogError) -> PartitionError {
     }
 }
 
+/// Converts an error of the local log. For damage, it asks for a repair, and makes the client retry.
+pub(super) fn local_error(
+    of: &Partition,
+    offsets: Range<Offset>,
+    error: LogError,
+) -> PartitionError {
+    if let LogError::Corrupt { .. } = error {
+        report::suspect_offsets(of, offsets);
+        return PartitionError::Storage;
+    }
+    error.into()
+}
+
 /// Logs a cold tier error and converts it to the error for the reader.
 pub(super) fn remote_error(of: &Partition, error: &TieringError) -> PartitionError {
     let partition = &of.id;
@@ -225,6 +294,7 @@ pub(super) fn remote_error(of: &Partition, error: &TieringError) -> PartitionErr
         // The objects of a deleted topic may disappear during a read.
         return PartitionError::Moved;
     }
+    report::suspect_object(of, error);
     if of.chain().lists_missing_segment(error) {
         tracing::error!(%partition, %error, "an object listed in the manifest is missing from the bucket: its records cannot be read");
         return PartitionError::Storage;

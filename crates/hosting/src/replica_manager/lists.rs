@@ -3,11 +3,27 @@
 use std::sync::Arc;
 
 use strandline_config::TopicConfig;
+use strandline_partition::work::Key;
 
 use super::ReplicaManager;
 use crate::partition::Partition;
 
 impl ReplicaManager {
+    /// Finds a partition that this broker leads or follows.
+    pub(crate) fn hosted_by_id(&self, (id, index): Key) -> Option<Arc<Partition>> {
+        self.by_id(id, index)
+            .ok()
+            .or_else(|| self.follower("", id, index))
+    }
+
+    /// Returns `true` if this broker has a replica of the partition, even if that does not serve.
+    pub(crate) fn is_assigned(&self, (id, index): Key) -> bool {
+        let topics = self.index.load();
+        let topic = topics.names.get(&id).and_then(|it| topics.by_name.get(it));
+        let image = topic.and_then(|it| it.image.partition(index));
+        image.is_some_and(|it| it.replicas.contains(&self.node_id))
+    }
+
     /// Returns the partitions that this broker leads and serves.
     pub fn led(&self) -> Vec<Arc<Partition>> {
         self.led_matching(|_| true)

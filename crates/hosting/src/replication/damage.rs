@@ -1,15 +1,15 @@
-//! Repairs a replica that has a damaged batch. The replica gives up leadership, deletes its log and
+//! Replaces a log that `healing/disk.rs` cannot repair in place. The replica gives up leadership, deletes its log and
 //! copies the log from the new leader. `crates/partition/src/damage.rs` says when that is safe.
 
 use std::sync::atomic::Ordering;
 
-use strandline_types::{LeaderEpoch, Offset};
+use strandline_types::LeaderEpoch;
 
 use crate::partition::Partition;
 
 /// Handles a damaged batch on this leader's disk. Returns `true` if another in-sync replica has the
 /// batch. The controller then elects a new leader, and this replica copies the log again.
-pub fn hand_over(partition: &Partition) -> bool {
+pub(crate) fn hand_over(partition: &Partition) -> bool {
     let has_others = partition.members().in_sync.len() > 1;
     if has_others {
         note(partition, partition.leader_epoch(), false);
@@ -17,22 +17,16 @@ pub fn hand_over(partition: &Partition) -> bool {
     has_others
 }
 
-/// Like [`hand_over`], but returns `false` if an earlier term has already handed over. The other
-/// replicas may be damaged too.
-pub(crate) fn hand_over_once(partition: &Partition) -> bool {
-    let found_in = partition.replica().damage.found_in;
-    found_in.is_none_or(|epoch| partition.has_led_since(epoch)) && hand_over(partition)
-}
-
-/// Checks whether the batch at `offset` is damaged, and if so tries to hand over leadership.
-/// Called when a follower is stuck at that offset. Blocks on the disk.
-pub(crate) fn check_batch(partition: &Partition, offset: Offset) {
-    if partition.log.is_damaged_at(offset) {
-        let hands_over = hand_over(partition);
-        tracing::error!(
-            partition = %partition.id, offset, hands_over,
-            "a follower cannot copy a batch that is damaged on this disk: leadership moves to another in-sync replica if there is one"
-        );
+/// Makes this replica copy the log of another one, which has the damaged records in other bytes.
+pub(crate) fn give_up_log(partition: &Partition) {
+    let (found_in, leader) = {
+        let replica = partition.replica();
+        (replica.damage.found_in, replica.followed_leader())
+    };
+    match leader {
+        Some((_, epoch)) if found_in.is_none() => note(partition, epoch, false),
+        Some(_) => {}
+        None => drop(hand_over(partition)),
     }
 }
 

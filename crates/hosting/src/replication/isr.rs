@@ -9,9 +9,9 @@ use std::time::Duration;
 use strandline_env::Shutdown;
 use strandline_telemetry::Throttle;
 
+use crate::healing::report;
 use crate::host::Host;
 use crate::partition::Partition;
-use crate::replication::damage;
 use crate::replication::leader::Leader;
 
 /// Maximum time between checks of the followers.
@@ -138,16 +138,10 @@ async fn count_strays(host: &Host) {
     }
 }
 
-/// Checks in the background whether a damaged batch blocks a follower.
-fn check_stuck_follower(host: &Host, partition: &Arc<Partition>) {
+/// Asks for a check whether a damaged batch blocks a follower.
+fn check_stuck_follower(partition: &Partition) {
     if let Some(offset) = Leader::of(partition).take_stuck_offset() {
-        let (io, partition) = (host.io.clone(), Arc::clone(partition));
-        host.tasks.spawn("check a batch", async move {
-            // An error means that the broker is stopping.
-            let _ = io
-                .run(move || damage::check_batch(&partition, offset))
-                .await;
-        });
+        report::suspect_offsets(partition, offset..offset + 1);
     }
 }
 
@@ -172,7 +166,7 @@ async fn work(host: &Host) {
         let mut partitions = Vec::new();
         let (mut proposals, mut lagging) = (Vec::new(), BTreeSet::new());
         for partition in host.replicas.led_and_replicated() {
-            check_stuck_follower(host, &partition);
+            check_stuck_follower(&partition);
             if let Some(proposal) = Leader::of(&partition).propose_isr() {
                 lagging.extend(Leader::of(&partition).leaving(&proposal));
                 proposals.push(proposal);

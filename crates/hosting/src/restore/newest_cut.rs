@@ -10,22 +10,22 @@ use tokio::sync::{OnceCell, Semaphore};
 const PARALLEL_LOADS: usize = 4;
 
 #[derive(Debug)]
-pub(super) struct NewestCut {
-    pub(super) catalogue: Catalogue,
-    pub(super) loads: Semaphore,
+pub(crate) struct NewestCut {
+    pub(crate) catalogue: Catalogue,
+    pub(crate) loads: Semaphore,
     found: OnceCell<Found>,
 }
 
 /// The newest readable cut. It is empty if there is none.
 #[derive(Debug, Default)]
-pub(super) struct Found {
-    pub(super) cut: Cut,
+pub(crate) struct Found {
+    pub(crate) cut: Cut,
     /// Why a newer cut was skipped.
-    pub(super) damage: Option<String>,
+    pub(crate) damage: Option<String>,
 }
 
 impl NewestCut {
-    pub(super) fn new(tier: &RemoteTier) -> Self {
+    pub(crate) fn new(tier: &RemoteTier) -> Self {
         Self {
             catalogue: Catalogue::new(Arc::clone(tier.bucket()), tier.cluster_id()),
             loads: Semaphore::new(PARALLEL_LOADS),
@@ -33,7 +33,7 @@ impl NewestCut {
         }
     }
 
-    pub(super) async fn get(&self) -> Result<&Found, RecoveryError> {
+    pub(crate) async fn get(&self) -> Result<&Found, RecoveryError> {
         self.found.get_or_try_init(|| self.read()).await
     }
 

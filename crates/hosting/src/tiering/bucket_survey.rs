@@ -1,20 +1,25 @@
-//! Looks for partitions in the bucket that no broker leads, by default once a day.
+//! Lists the whole bucket, by default once a day. That finds partitions that no broker leads, and missing objects.
 //!
 //! The exporter does this for the cluster. It deletes a partition only if the
 //! metadata lists its topic as deleted, and its undo window is over. It only reports the others, because the metadata may come
 //! from an old backup. Two brokers can safely do this at the same time.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use strandline_env::Shutdown;
-use strandline_metadata::Metadata;
+use strandline_metadata::{Image, Metadata};
 use strandline_partition::Periodic;
+use strandline_partition::work::Key;
 use strandline_tiering::{RemoteTier, TieringError};
 
+use crate::healing::answers;
+use crate::health::survey::Question;
 use crate::host::Host;
 use crate::tiering::snapshot;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+const PARTITIONS_PER_CALL: usize = 50;
 
 /// Starts the periodic survey if the cold tier is enabled.
 pub fn start(host: &Host, metadata: &Metadata, shutdown: &Shutdown) {
@@ -53,6 +58,43 @@ async fn run(host: &Host, metadata: &Metadata, tier: &RemoteTier) {
     }
 }
 
+/// Lets each leader compare its chains with the listing. A leader that misses it gets the next one.
+async fn share_listing(host: &Host, image: &Image, mut listed: BTreeMap<Key, Vec<u32>>) {
+    let (neighbours, mut by_leader) = (host.replicas.neighbours(), BTreeMap::<_, Vec<_>>::new());
+    for topic in image.topics().iter() {
+        for (index, leader) in (0..)
+            .zip(topic.partitions())
+            .filter_map(|it| Some((it.0, it.1.leader?)))
+        {
+            let key = (topic.id(), index);
+            by_leader
+                .entry(leader)
+                .or_default()
+                .push((key, listed.remove(&key).unwrap_or_default()));
+        }
+    }
+    for (leader, all) in by_leader {
+        let Some(siblings) = neighbours
+            .health
+            .siblings
+            .get()
+            .filter(|_| leader != neighbours.node_id)
+        else {
+            answers::listed(host, all);
+            continue;
+        };
+        for some in all.chunks(PARTITIONS_PER_CALL) {
+            if siblings
+                .ask(leader, Question::Listed(some.to_vec()))
+                .await
+                .is_err()
+            {
+                break;
+            }
+        }
+    }
+}
+
 async fn survey(host: &Host, metadata: &Metadata, tier: &RemoteTier) -> Result<(), TieringError> {
     let found = tier.survey().await?;
     // The metadata must be newer than the listing, or a new topic would count as unknown.
@@ -60,6 +102,9 @@ async fn survey(host: &Host, metadata: &Metadata, tier: &RemoteTier) -> Result<(
         return Ok(());
     }
     let image = metadata.image();
+    if host.config.get().strandline.tier_scrub_interval_ms > 0 {
+        share_listing(host, &image, found.fingerprints).await;
+    }
     let (mut unknown, mut result) = (Vec::new(), Ok(()));
     for stored in found.partitions {
         if image.undo().topic(stored.topic_id).is_some() {

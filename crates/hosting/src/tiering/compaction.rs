@@ -15,6 +15,7 @@ use strandline_tiering::{CompactionReport, TieringError};
 use strandline_types::{millis_or_zero, size_or_zero};
 
 use crate::disks::cleaner_metrics::CleanerMetrics;
+use crate::healing::report;
 use crate::host::Host;
 use crate::partition::Partition;
 use crate::work::scheduler::{Job, Scan, Work};
@@ -97,7 +98,10 @@ impl Compaction {
                 tracing::debug!(%partition, %error, "compaction in the bucket was interrupted");
                 return Outcome::SKIPPED;
             }
-            Err(error) => return Outcome::failed(&error, !error.is_retriable()),
+            Err(error) => {
+                report::suspect_object(&round.partition, &error);
+                return Outcome::failed(&error, !error.is_retriable());
+            }
         };
         tracing::debug!(%partition, ?report, "a chain was compacted");
         warn_of_remains(&round, &report);

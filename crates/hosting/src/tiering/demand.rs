@@ -6,6 +6,18 @@ use strandline_types::Offset;
 use crate::partition::Partition;
 use crate::tiering::{outage, snapshot};
 
+/// A hold ends after this time, unless the next check of the disk renews it.
+const HOLD_MS: i64 = 3000;
+
+/// Makes a leader refuse records for a moment, because its held segments fill a replica's disk.
+pub(super) fn hold_back(partition: &Partition) {
+    let now_ms = partition.clock.monotonic_ms();
+    if std::mem::replace(&mut partition.replica().held_until_ms, now_ms + HOLD_MS) < now_ms {
+        let last_stable_offset = partition.log.last_stable_offset();
+        tracing::warn!(partition = %partition.id, last_stable_offset, "holding back this partition's producers, because an open transaction or a repair keeps its records on a disk that is filling up");
+    }
+}
+
 /// Demands the upload of the records below `end`. Does nothing on a follower.
 pub(crate) fn upload_below(partition: &Partition, end: Offset) {
     let end = end.min(partition.log.log_end_offset());

@@ -7,7 +7,7 @@
 //! 2. It deletes un-tiered segments of topics with the policy `drop`, if the store is down or their
 //!    uploads do not keep up. It keeps those that another in-sync replica can upload.
 //! 3. If the store is down, the other tiered partitions refuse new records. If it is up, only
-//!    those refuse whose uploads fail with a permanent error, or do not keep up despite throttling.
+//!    those refuse whose uploads fail with a permanent error, wait for a transaction, or do not keep up despite throttling.
 //!
 //! `health/store.rs` tests the store. `docs/formats/bucket-protocol.md` describes the crash safety of
 //! step 2.
@@ -218,6 +218,7 @@ impl Watermark {
                         p.term_epoch().is_some() && !outage::has_drop_policy(&p) && !is_throttled;
                     let backlog = (p.identity(), outage::backlog_bytes(&p));
                     outage::is_stuck(&p)
+                        || outage::is_held(&p)
                         || counts && backlogs.is_lasting(&earlier, backlog, now_ms, GRACE_MS)
                 }
             };

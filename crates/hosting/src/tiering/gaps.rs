@@ -8,7 +8,7 @@ use strandline_partition::tiering as plan;
 use strandline_tiering::{RemotePartition, TieringError};
 use strandline_types::{LeaderEpoch, Offset};
 
-use crate::health::{Answer, AskError, Question};
+use crate::health::survey::{Answer, AskError, Question};
 use crate::partition::Partition;
 use crate::tiering::{outage, snapshot};
 

@@ -5,6 +5,7 @@ use strandline_partition::Now;
 use strandline_telemetry::data_log::{self, Event};
 use strandline_types::Offset;
 
+use crate::healing::report;
 use crate::partition::Partition;
 use crate::tiering::lag::highest_tiered_offset;
 use crate::tiering::snapshot;
@@ -12,10 +13,15 @@ use crate::tiering::snapshot;
 /// Deletes expired segments, and rolls the active segment if it is due. Call this every
 /// `log.retention.check.interval.ms`.
 pub fn apply(partition: &Partition, now_ms: i64) -> Result<(), LogError> {
-    let highest = highest_tiered_offset(partition);
+    let highest = highest_tiered_offset(partition).min(Some(unpinned(partition, Offset::MAX) - 1));
     retain(partition, now_ms, |now_ms| {
         partition.log.apply_retention(now_ms, highest)
     })
+}
+
+/// Lowers the end of the records that may go, if the repair of an object needs some of them (H-14).
+pub(crate) fn unpinned(partition: &Partition, end: Offset) -> Offset {
+    end.min(report::pinned_from(partition))
 }
 
 /// Runs a pass of retention. If that can remove a record's last copy, a second clock must agree (H-2).
@@ -65,7 +71,7 @@ pub(super) fn apply_to_sealed(
     now_ms: i64,
 ) -> Result<(), LogError> {
     // The role may have changed since the caller's decision.
-    let highest = highest_tiered_offset(partition).min(Some(tiered_end - 1));
+    let highest = highest_tiered_offset(partition).min(Some(unpinned(partition, tiered_end) - 1));
     retain(partition, now_ms, |now_ms| {
         partition.log.apply_retention_to_sealed(now_ms, highest)
     })

@@ -27,6 +27,20 @@ pub fn is_stuck(partition: &Partition) -> bool {
             .is_some_and(|it| it.is_permanent)
 }
 
+/// Returns `true` if an open transaction or a repair keeps whole segments on the disk.
+pub(super) fn is_held(partition: &Partition) -> bool {
+    let (log, pinned) = (
+        &partition.log,
+        local_retention::unpinned(partition, Offset::MAX),
+    );
+    let offsets = log.offsets();
+    let committed = sealed_below(partition, offsets.high_watermark).into_iter();
+    committed
+        .filter(|it| it.next_offset > offsets.last_stable.min(pinned))
+        .count()
+        > 1
+}
+
 /// Returns the size of the sealed segments that the leader could upload now.
 pub fn backlog_bytes(partition: &Partition) -> u64 {
     let (log, from) = (&partition.log, tiered_end(partition));
@@ -71,7 +85,10 @@ pub fn drop_below(partition: &Partition, end: Offset) -> u64 {
 
 /// Returns the sealed local segments that are also in the bucket.
 pub(super) fn tiered_copies(partition: &Partition) -> Vec<SegmentStatus> {
-    sealed_below(partition, tiered_end(partition))
+    sealed_below(
+        partition,
+        local_retention::unpinned(partition, tiered_end(partition)),
+    )
 }
 
 /// Returns `true` if dropping limits the size of the log. A long transaction prevents that.

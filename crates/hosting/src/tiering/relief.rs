@@ -132,6 +132,7 @@ fn check(host: &Host, blocked: &Blocked) -> Round {
         round.can_fill_quickly |= measured.disk.can_fill_quickly() && measured.is_watched;
         round.logs += measured.logs.len() as u32;
         round.demand_uploads(&measured);
+        round.hold_back(&measured);
         round.throttle(host, measured);
     }
     round
@@ -162,6 +163,21 @@ impl Round {
                     end + i64::from(log.is_disk_full()),
                 ),
                 None => drop(demand::free_below(partition, end)),
+            }
+        }
+    }
+
+    /// Makes the producers of the logs wait that uploads cannot free, so that all others continue.
+    fn hold_back(&mut self, MeasuredDisk { disk, logs, .. }: &MeasuredDisk) {
+        let spaces: Vec<_> = logs.iter().map(|it| it.space).collect();
+        for it in disk
+            .holds(&spaces)
+            .into_iter()
+            .filter_map(|at| logs.get(at))
+        {
+            match it.leader {
+                Some(id) => self.requests.hold(id, it.partition.identity()),
+                None => demand::hold_back(&it.partition),
             }
         }
     }

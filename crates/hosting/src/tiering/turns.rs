@@ -10,6 +10,7 @@ use strandline_partition::work::{Kind, Need, Outcome, Room, Uploads};
 use strandline_tiering::{BACKLOG_CONNECTIONS, RemotePartition, TieringError};
 use strandline_types::LeaderEpoch;
 
+use crate::healing::report;
 use crate::host::Host;
 use crate::led_partition::LedPartition;
 use crate::partition::Partition;
@@ -148,12 +149,9 @@ async fn take_turn(host: &Host, partition: &Arc<Partition>, ranges: usize) -> (O
     if let Some(remote) = &turn.used {
         update_table(partition, remote, epoch);
     }
-    if turn
-        .setbacks
-        .errors()
-        .chain(tiered.as_ref().err())
-        .any(may_be_outdated)
-    {
+    let errors = || turn.setbacks.errors().chain(tiered.as_ref().err());
+    errors().for_each(|it| report::suspect_object(partition, it));
+    if errors().any(may_be_outdated) {
         host.controller.has_newest_metadata().await;
     }
     turn.log_setbacks();

@@ -1,6 +1,7 @@
 //! Uploads the next ranges of a partition's log, and handles damaged batches. Rules: K-4, K-6, S-1, S-49.
 
 use std::io;
+use std::ops::Range;
 use std::sync::Arc;
 
 use strandline_env::Pool;
@@ -12,8 +13,8 @@ use strandline_tiering::{
 };
 use strandline_types::{LeaderEpoch, Offset, size_or_zero};
 
+use crate::healing::{disk, report};
 use crate::partition::Partition;
-use crate::replication::damage;
 use crate::tiering::{entry, gaps, snapshot};
 
 /// A smaller upload mostly waits for the store. It is never delayed, and needs no further connections.
@@ -24,19 +25,26 @@ const BACKLOG_BYTES: usize = 512 << 20;
 const JOINED_BATCH_BYTES: usize = 256 << 10;
 
 /// What an upload needs.
-pub(super) struct Uploader<'a> {
-    pub(super) partition: &'a Partition,
-    pub(super) remote: &'a RemotePartition,
-    pub(super) epoch: LeaderEpoch,
-    pub(super) io: &'a Pool,
-    pub(super) now_ms: i64,
+pub(crate) struct Uploader<'a> {
+    pub(crate) partition: &'a Partition,
+    pub(crate) remote: &'a RemotePartition,
+    pub(crate) epoch: LeaderEpoch,
+    pub(crate) io: &'a Pool,
+    pub(crate) now_ms: i64,
     /// The most ranges to write at once.
-    pub(super) max_ranges: usize,
+    pub(crate) max_ranges: usize,
 }
 
 impl Uploader<'_> {
     /// Returns the number of ranges, which is 0 if the log has none that the plan accepts.
     pub(super) async fn run(&self, plan: Upload) -> Result<usize, TieringError> {
+        match self.run_once(plan).await {
+            Err(error) if is_damage(&error) => self.after_damage(plan, error).await,
+            uploaded => uploaded,
+        }
+    }
+
+    async fn run_once(&self, plan: Upload) -> Result<usize, TieringError> {
         let (end, expiry) = (self.remote.view().end_offset(), self.expiry(&plan));
         if let Some(least_end) = entry::whole_end(self.partition, end.unwrap_or(0)) {
             return if plan.limit < least_end {
@@ -52,12 +60,6 @@ impl Uploader<'_> {
         let ends_segment = range.ends_segment;
         let ranges = self.with_backlog(range.clone(), plan.limit).await;
         match self.upload(&ranges, plan.limit, expiry).await {
-            Err(damaged @ TieringError::DamagedSource { .. }) => {
-                if damage::hand_over_once(self.partition) {
-                    return Err(damaged);
-                }
-                self.upload_around_damage(range).await?;
-            }
             // An earlier upload of this range may have succeeded although it returned an error. If
             // the reloaded manifest has not advanced, the overlap is a permanent error.
             Err(overlap @ TieringError::Overlap { .. }) => {
@@ -75,14 +77,10 @@ impl Uploader<'_> {
 
     /// Replaces the chain's records with all those of the log below `limit`.
     async fn upload_whole(&self, limit: Offset) -> Result<usize, TieringError> {
-        let (partition, mut staged) = (self.partition, Vec::new());
-        if let Err(error) = self.stage_all(limit, &mut staged).await {
-            if matches!(error, TieringError::DamagedSource { .. }) {
-                damage::hand_over_once(partition);
-            }
-            self.remote.discard(&staged).await;
-            return Err(error);
-        }
+        let partition = self.partition;
+        let staged = self
+            .stage(partition.log.stored_start_offset()..limit)
+            .await?;
         if !staged.is_empty() {
             self.remote
                 .replace_all(&staged, self.epoch, partition.clock.now_ms())
@@ -93,9 +91,26 @@ impl Uploader<'_> {
         Ok(staged.len())
     }
 
-    async fn stage_all(&self, limit: Offset, staged: &mut Vec<Staged>) -> Result<(), TieringError> {
+    /// Writes the objects for these offsets without committing them.
+    pub(crate) async fn stage(&self, offsets: Range<Offset>) -> Result<Vec<Staged>, TieringError> {
+        let mut staged = Vec::new();
+        if let Err(error) = self.stage_all(offsets.clone(), &mut staged).await {
+            if is_damage(&error) {
+                report::suspect_offsets(self.partition, offsets);
+            }
+            self.remote.discard(&staged).await;
+            return Err(error);
+        }
+        Ok(staged)
+    }
+
+    async fn stage_all(
+        &self,
+        offsets: Range<Offset>,
+        staged: &mut Vec<Staged>,
+    ) -> Result<(), TieringError> {
         let log = &self.partition.log;
-        let (cleanings, mut from) = (log.cleanings(), log.stored_start_offset());
+        let (cleanings, mut from, limit) = (log.cleanings(), offsets.start, offsets.end);
         while from < limit
             && let Some(range) = self.range(from, limit).await?
         {
@@ -183,15 +198,36 @@ impl Uploader<'_> {
         Ok(())
     }
 
-    /// Handles a damaged batch that no other replica can provide. Uploads the records before the
-    /// batch and marks the damaged offsets as a gap, so later batches can still be tiered.
-    async fn upload_around_damage(&self, range: LogRange) -> Result<(), TieringError> {
-        let base = range.base_offset;
-        let found = on_disk(self.io, move || range.find_damage()).await?;
-        let Some(Damage { from, to, reason }) = found else {
-            // The upload saw damage, but this second read did not. Let the next upload try again.
-            return Err(TieringError::Cancelled);
+    /// Repairs the log, and tries again. If every copy of a batch is bad, uploads the records before
+    /// it and marks its offsets as a gap, so that later batches can still be tiered (H-14).
+    async fn after_damage(&self, plan: Upload, error: TieringError) -> Result<usize, TieringError> {
+        let (partition, log) = (self.partition, &self.partition.log);
+        let end = self.remote.view().end_offset();
+        let is_whole = entry::whole_end(partition, end.unwrap_or(0)).is_some();
+        let base = if is_whole {
+            0
+        } else {
+            end.unwrap_or(0).max(plan.from)
+        }
+        .max(log.local_log_start_offset());
+        let next = log
+            .segment_statuses()
+            .into_iter()
+            .map(|it| it.next_offset)
+            .find(|it| *it > base && !is_whole);
+        let left = disk::repair(partition, self.io, base..next.unwrap_or(plan.limit)).await;
+        let left = left.map_err(|error| TieringError::Source(io::Error::other(error)))?;
+        let first = left
+            .iter()
+            .find(|it| it.0.damage.to > base && it.0.damage.from < plan.limit);
+        let Damage {
+            from, to, reason, ..
+        } = match first {
+            None => return self.run_once(plan).await,
+            Some((flaw, true)) if !is_whole && flaw.damage.to <= plan.limit => flaw.damage.clone(),
+            Some(_) => return Err(error),
         };
+        let from = from.max(base);
         if from > base
             && let Some(intact) = self.range(base, from).await?
         {
@@ -199,10 +235,25 @@ impl Uploader<'_> {
         }
         let lost = to - from;
         tracing::error!(
-            partition = %self.partition.id, from, to, lost, reason,
+            partition = %partition.id, from, to, lost, reason,
             "records are damaged on the disk and cannot be tiered: uploads skip them and leave a gap"
         );
-        gaps::record(self.partition, self.remote, from..to, self.epoch).await
+        gaps::record(partition, self.remote, from..to, self.epoch).await?;
+        partition.with_progress(self.epoch, |it| {
+            it.uploaded(Some(to) == next && to <= log.active_base_offset())
+        });
+        Ok(1)
+    }
+}
+
+fn is_damage(error: &TieringError) -> bool {
+    match error {
+        TieringError::DamagedSource { .. } => true,
+        TieringError::Source(error) => {
+            let cause = error.get_ref().and_then(|it| it.downcast_ref());
+            matches!(cause, Some(LogError::Corrupt { .. }))
+        }
+        _ => false,
     }
 }
 

@@ -143,17 +143,11 @@ impl<W: Work> Scheduler<W> {
 
     fn look_at(&mut self, key: Key) {
         if !self.lane.repeat(key)
-            && let Some(partition) = self.find(key)
+            && let Some(partition) = self.host.replicas.hosted_by_id(key)
             && let Some(need) = self.work.need(&partition)
         {
             self.offer(&partition, need);
         }
-    }
-
-    fn find(&self, (topic_id, index): Key) -> Option<Arc<Partition>> {
-        let replicas = &self.host.replicas;
-        let led = replicas.by_id(topic_id, index).ok();
-        led.or_else(|| replicas.follower("", topic_id, index))
     }
 
     fn offer(&mut self, partition: &Partition, need: Need) {
@@ -168,7 +162,7 @@ impl<W: Work> Scheduler<W> {
             let Some(next @ (key, is_heavy)) = self.lane.pop(room) else {
                 return room;
             };
-            let Some(partition) = self.find(key) else {
+            let Some(partition) = self.host.replicas.hosted_by_id(key) else {
                 continue;
             };
             if partition.with_jobs(W::KIND, |it| self.lane.begin(next, it, now_ms)) != Some(true) {

@@ -14,7 +14,7 @@ use crate::error::LogError;
 use crate::log::{CLEANED, CLEANED_KINDS, FolderGuard};
 use crate::segment::{Segment, SegmentFile};
 use crate::sys;
-use crate::transaction_index::AbortedTransaction;
+use crate::transaction_index::{AbortSum, AbortedTransaction};
 
 /// Flush interval in bytes. One large flush at the end would stall other files on the device.
 const FLUSH_BYTES: u64 = 16 * 1024 * 1024;
@@ -135,6 +135,7 @@ impl CleanedSegment {
         segment.time_index.written(times.count);
         segment.written_size = segment.size;
         segment.has_aborts = !self.aborted.is_empty();
+        segment.aborts = AbortSum::of(&self.aborted);
         segment.modified_ms = modified_ms;
         segment.created_ms = modified_ms;
         Ok(segment)

@@ -168,7 +168,11 @@ impl DirShared {
         let unloaded = found.unloaded.iter().cloned();
         let unloaded = unloaded.filter(|(id, _)| logs.iter().all(|log| log.partition() != id));
         let mut all: Vec<_> = of_logs.chain(unloaded).collect();
-        let text = checkpoint::encode(&mut all);
+        // A log start that is too high would delete records.
+        let text = match checkpoint.name == checkpoint::LOG_START {
+            true => checkpoint::encode_checked(&all),
+            false => checkpoint::encode(&mut all),
+        };
         let path = self.path.join(checkpoint.name);
         self.files
             .with_eviction(|| sys::replace_file(&path, text.as_bytes(), true))?;

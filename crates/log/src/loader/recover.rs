@@ -9,6 +9,7 @@ use strandline_types::{NO_TIMESTAMP, Offset};
 use super::{removal, tidy};
 use crate::config::LogConfig;
 use crate::error::LogError;
+use crate::flaw;
 use crate::index::{self, Index, IndexEntry};
 use crate::log::jitter;
 use crate::offset_index::{self, OffsetEntry};
@@ -19,13 +20,14 @@ use crate::segment::{Segment, SegmentFile, timestamp_of_records};
 use crate::stop_summary::SegmentSummary;
 use crate::sys;
 use crate::time_index::{self, TimeEntry};
-use crate::transaction_index::{self, AbortedTransaction};
+use crate::transaction_index::{self, AbortSum, AbortedTransaction};
 use crate::vouching;
 
 const CHECK_WINDOW: usize = 4096;
 const RECOVER_WINDOW: usize = 1024 * 1024;
 
 /// The result of [`check_segment`].
+#[expect(clippy::large_enum_variant, reason = "a result is consumed at once")]
 pub(super) enum Checked {
     /// The segment and its end offset.
     Good(Segment, Offset),
@@ -112,6 +114,8 @@ pub(super) fn check_segment(
     segment.size = size;
     segment.written_size = size;
     segment.has_aborts = !aborted.is_empty();
+    segment.aborts = AbortSum::of(&aborted);
+    segment.aborts.is_checked = size == 0;
     segment.has_unflushed_aborts = segment.has_aborts;
     segment.offset_index = Index::in_file(offsets.len() as u32, offsets.last().copied());
     segment.time_index = Index::in_file(times.len() as u32, times.last().copied());
@@ -205,6 +209,8 @@ pub(super) struct Recovery<'r> {
     /// Truncate the file after the last valid batch. If false, corruption is an error and checksums
     /// are left to readers.
     pub(super) may_truncate: bool,
+    /// Below this offset, any damage is an error.
+    pub(super) strict_below: Offset,
 }
 
 impl Recovery<'_> {
@@ -214,7 +220,7 @@ impl Recovery<'_> {
         let (file, metadata) = open(self.folder, self.base)?;
         let mut segment = empty_segment(self.folder, self.base, self.config);
         let mut producers = replay::producers_before(self.folder, self.before, self.base)?;
-        let (mut aborted, mut next_offset) = (Vec::new(), self.base);
+        let (mut aborted, mut next_offset, mut follows_gap) = (Vec::new(), self.base, false);
         let modified_ms = segment.modified_ms;
         let mut walk = BatchWalk::new(&file, 0, metadata.len(), RECOVER_WINDOW);
         let stop = loop {
@@ -230,15 +236,19 @@ impl Recovery<'_> {
             }
             let entry = replay::replay_batch(&mut producers, &walk, &batch);
             aborted.extend(entry.map_err(|e| LogError::io("read", path.clone(), e))?);
+            follows_gap = batch.header.base_offset > next_offset;
             next_offset = batch.header.next_offset();
         };
+        let is_strict = next_offset < self.strict_below;
+        if is_strict && follows_gap && self.next_base.is_none() && !self.config.compact {
+            return Err(LogError::corrupt(path, "the last batch follows a gap"));
+        }
         if let Some(reason) = &stop {
-            if !self.may_truncate {
+            let is_torn = self.is_torn_write(&file, segment.size, metadata.len());
+            if !self.may_truncate || is_strict && !is_torn {
                 return Err(LogError::corrupt(path, reason.clone()));
             }
-            if let Some(dir) = self.folder.parent()
-                && !self.is_torn_write(&file, segment.size, metadata.len())
-            {
+            if let Some(dir) = self.folder.parent().filter(|_| !is_torn) {
                 // The truncation may drop acknowledged records, so mark the directory as
                 // incomplete. Other replicas or the bucket may still have the records.
                 vouching::revoke(dir)?;
@@ -257,6 +267,7 @@ impl Recovery<'_> {
         }
         write_indexes(self.folder, &mut segment)?;
         segment.has_aborts = !aborted.is_empty();
+        segment.aborts = AbortSum::of(&aborted);
         segment.has_unflushed_aborts = segment.has_aborts;
         let is_flushed = next_offset <= self.recovery_point;
         write_transaction_index(self.folder, self.base, &aborted, is_flushed)?;
@@ -275,6 +286,7 @@ impl Recovery<'_> {
         self.later.is_empty()
             && walk.is_at_partial_batch()
             && matches!(walk.skip_damage(), Ok(false))
+            && flaw::read_as_one_batch(file, position..end).is_none()
     }
 }
 
@@ -303,7 +315,8 @@ fn next_valid(
     if next_base.is_some_and(|next| last_offset >= next) {
         return wrong("the offsets overlap the next segment");
     }
-    if recovery.may_truncate {
+    // A damaged batch would put wrong entries into the indexes.
+    if recovery.may_truncate || last_offset < recovery.strict_below {
         walk.verify(&batch)?;
     }
     Ok(Some(batch))

@@ -28,7 +28,7 @@ pub(crate) fn names(folder: &Path) -> Result<Vec<String>, LogError> {
 }
 
 /// Returns the base offsets of the segments, ascending. Index files without a log file are removed.
-pub(super) fn segment_bases(folder: &Path) -> Result<Vec<Offset>, LogError> {
+pub(crate) fn segment_bases(folder: &Path) -> Result<Vec<Offset>, LogError> {
     let names = names(folder)?;
     let files: Vec<_> = names
         .iter()

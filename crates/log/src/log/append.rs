@@ -5,13 +5,14 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use strandline_records::{Batch, BatchHeader, EndTransactionMarker};
-use strandline_types::{LeaderEpoch, NO_TIMESTAMP, Offset, TimestampType};
+use strandline_types::{LeaderEpoch, NO_TIMESTAMP, Offset, TRANSACTION_STATE_TOPIC, TimestampType};
 
 use super::{Log, LogState, RollItem, WriteItem};
 use crate::dir::DirShared;
 use crate::error::AppendError;
 use crate::producer_snapshot;
 use crate::producer_state::{BatchMetadata, Verdict};
+use crate::reserve::Urgency;
 use crate::roll::{outgrows_disk, should_roll};
 use crate::segment::Segment;
 use crate::verification::AppendChecks;
@@ -104,11 +105,11 @@ impl Log {
                 Err(error) => {
                     // If the previous batch was rejected because the disk is full, this batch is
                     // out of sequence. Report the full disk, which is the real cause.
-                    dir.check_space()?;
+                    dir.check_room(|| self.urgency_of(&header))?;
                     return Err(error);
                 }
             };
-            dir.check_space()?;
+            dir.check_room(|| self.urgency_of(&header))?;
             header.base_offset = self.log_end_offset();
             header.partition_leader_epoch = epoch;
             batch.set_offset_and_epoch(header.base_offset, epoch);
@@ -116,6 +117,16 @@ impl Log {
         };
         dir.tail.enforce();
         Ok(appended)
+    }
+
+    /// Says how much of a full disk's reserve a batch may use.
+    #[cold]
+    pub(super) fn urgency_of(&self, header: &BatchHeader) -> Option<Urgency> {
+        let topic = &self.partition.topic;
+        if header.attributes.is_control() || topic.as_str() == TRANSACTION_STATE_TOPIC {
+            return Some(Urgency::EndsTransaction);
+        }
+        topic.is_internal().then_some(Urgency::Progress)
     }
 
     /// A local transaction has no records here, so its marker succeeds without taking an offset (I-1).
@@ -188,7 +199,9 @@ impl Log {
             None => state.producers.apply_data(header),
             Some(marker) => {
                 if let Some(aborted) = state.producers.apply_marker(header, marker) {
-                    state.segments.active_mut().has_aborts = true;
+                    let active = state.segments.active_mut();
+                    active.has_aborts = true;
+                    active.aborts.add(&aborted);
                     state.unwritten_aborts.push(aborted);
                     self.push_item(state, WriteItem::Aborted(Box::new(aborted)));
                 }

@@ -20,6 +20,7 @@ use super::{Log, LogParts, Status};
 use crate::error::{AppendError, LogError};
 use crate::loader::{self, LoadRequest};
 use crate::replay::{self, Extent};
+use crate::reserve::Urgency;
 use crate::scan::BatchWalk;
 use crate::segment::SegmentFile;
 use crate::stop_summary::StopSummary;
@@ -65,7 +66,12 @@ impl Log {
             // Load it once, and under the lock, which a move also takes.
             dir = self.dir();
             self.check_open_in(&dir, &state)?;
-            dir.check_space()?;
+            dir.check_room(|| {
+                // The marker comes after the leader's other records.
+                let is_awaited = state.producers.open_transactions().count > 0;
+                self.urgency_of(&header)
+                    .or(is_awaited.then_some(Urgency::Progress))
+            })?;
             let end = self.log_end_offset();
             if header.last_offset_delta < 0 || header.base_offset < end {
                 let base = header.base_offset;
@@ -174,6 +180,7 @@ impl Log {
             power_was_lost: false,
             // The replica stays in the ISR, so the loader must not remove any further records.
             may_truncate: false,
+            is_strict: false,
             stop_summary: &StopSummary::default(),
             recovery_point: self.recovery_point(),
             is_recovery_point_known: true,

@@ -203,7 +203,10 @@ impl Log {
     }
 
     fn read_failed(&self, error: LogError) -> LogError {
-        tracing::error!(partition = %self.partition, %error, "cannot read the log");
+        // The log's owner reports damage, once it has looked for an intact copy.
+        if !matches!(error, LogError::Corrupt { .. }) {
+            tracing::error!(partition = %self.partition, %error, "cannot read the log");
+        }
         error
     }
 
@@ -295,12 +298,13 @@ impl Log {
         let wanted = |e: &OffsetEntry| base.saturating_add(i64::from(e.relative_offset)) <= at;
         let from = self.look_up(view, file, view.at_start, wanted)?;
         let mut walk = BatchWalk::new(file, from, view.size, WINDOW_BYTES);
+        let mut next = base;
         loop {
-            match self.step(view, &mut walk) {
+            match self.step(view, &mut walk, next) {
                 Ok(Some(batch)) if batch.header.last_offset() >= at => {
                     return Ok(Some(batch_bounds(&batch)));
                 }
-                Ok(Some(_)) => {}
+                Ok(Some(batch)) => next = batch.header.next_offset(),
                 Ok(None) => return Ok(None),
                 Err(error) => {
                     let found = self.find_after_damage(view, file, from, at);
@@ -320,6 +324,8 @@ impl Log {
         at: Offset,
     ) -> Option<FileBatch> {
         let mut walk = BatchWalk::new(file, from, view.size, WINDOW_BYTES);
+        // The end of the last batch that has continued its predecessor.
+        let mut next = (from == 0).then_some(view.base);
         loop {
             let found = walk.next().and_then(|batch| match batch {
                 Some(batch) => walk.verify(&batch).map(|()| Some(batch)),
@@ -328,8 +334,12 @@ impl Log {
             match found {
                 // The offset can be corrupt even though the checksum, which excludes it, is valid.
                 Ok(Some(batch)) if batch.header.next_offset() > view.end_offset => {}
+                Ok(Some(batch)) if Some(batch.header.base_offset) < next => {}
                 Ok(Some(batch)) if batch.header.last_offset() >= at => {
                     return Some(batch).filter(|batch| batch.header.base_offset <= at);
+                }
+                Ok(Some(it)) if next.is_none_or(|next| next == it.header.base_offset) => {
+                    next = Some(it.header.next_offset());
                 }
                 Ok(Some(_)) => {}
                 Ok(None) => return None,
@@ -363,7 +373,7 @@ impl Log {
         let (mut end, mut end_offset) = from;
         let mut walk = BatchWalk::new(file, close.max(end), view.size, WINDOW_BYTES);
         // Stop at corruption. The earlier batches are valid, and the next read reports the error.
-        while let Ok(Some(batch)) = self.step(view, &mut walk) {
+        while let Ok(Some(batch)) = self.step(view, &mut walk, end_offset) {
             if batch.end() > limit || batch.header.next_offset() > upper {
                 // End the read before this batch. The index lookup may have jumped ahead of `end`,
                 // but the batches that it skipped are within both limits.
@@ -381,15 +391,15 @@ impl Log {
         &self,
         view: &SegmentView,
         walk: &mut BatchWalk<'_>,
+        next: Offset,
     ) -> Result<Option<FileBatch>, LogError> {
         let path = || SegmentFile::Log.path(&self.folder(), view.base);
         let batch = walk.next().map_err(|e| e.in_file(path()))?;
         match batch {
-            Some(batch) if batch.header.next_offset() > view.end_offset => {
-                let reason = format!(
-                    "position {}: offsets exceed the segment's end",
-                    batch.position
-                );
+            Some(it)
+                if it.header.base_offset < next || it.header.last_offset() >= view.end_offset =>
+            {
+                let reason = format!("position {}: the offsets are out of order", it.position);
                 Err(LogError::corrupt(path(), reason))
             }
             batch => Ok(batch),
@@ -427,7 +437,13 @@ impl Log {
                 SegmentFile::Log.path(&self.folder(), view.base),
                 e,
             )),
-            _ if position >= view.size => Ok(view.size), // indexed, not written yet
+            // Only an entry in memory can belong to a batch that is not written yet.
+            _ if position >= view.size
+                && offset >= view.end_offset
+                && matches!(found, Found::Entry(_)) =>
+            {
+                Ok(view.size)
+            }
             _ => {
                 let base = view.base;
                 tracing::error!(

@@ -124,8 +124,18 @@ impl Log {
                 )?
             }
         };
-        let relative = entry.map_or(0, |e: TimeEntry| i64::from(e.relative_offset));
-        Ok(candidate.base.saturating_add(relative))
+        let Some(entry) = entry else {
+            return Ok(candidate.base);
+        };
+        // The index has no checksum, so its batch must confirm the entry.
+        let offset = candidate
+            .base
+            .saturating_add(i64::from(entry.relative_offset));
+        let read = self.read(offset, 1, Offset::MAX, true).ok();
+        let header = read.and_then(|it| it.parts.first()?.first_header());
+        let is_right = header
+            .is_some_and(|it| (it.last_offset(), it.max_timestamp) == (offset, entry.timestamp));
+        Ok(if is_right { offset } else { candidate.base })
     }
 
     /// Returns the first local record with the maximum timestamp (O-9); `None` when no record has

@@ -1,13 +1,10 @@
 //! The `Log` methods for finding aborted transactions (F-31) and verifying new ones (P-70…P-74).
 
-use std::path::PathBuf;
-
 use strandline_types::{Offset, ProducerEpoch, ProducerId};
 
 use super::Log;
 use crate::error::LogError;
 use crate::producer_state::OpenTransactions;
-use crate::segment::{Segment, SegmentFile, SegmentId};
 use crate::transaction_index::{self, AbortedTransaction};
 use crate::verification::{VerificationGuard, VerificationRequest};
 
@@ -56,6 +53,13 @@ impl Log {
         state.transactions_end.unwrap_or(self.log_end_offset())
     }
 
+    /// Returns true if this producer's open transaction holds back the last stable offset.
+    pub fn is_awaited(&self, producer_id: ProducerId) -> bool {
+        let state = self.state.lock();
+        let entry = state.producers.entries().get(&producer_id);
+        entry.is_some_and(|it| it.current_txn_first_offset == self.last_stable_offset())
+    }
+
     /// Returns a summary of the open transactions.
     pub fn open_transactions(&self) -> OpenTransactions {
         self.state.lock().producers.open_transactions()
@@ -80,7 +84,6 @@ impl Log {
             found.clear(); // entries may have moved between files
         }
         found.sort_by_key(|a| (a.first_offset, a.last_offset));
-        found.dedup(); // an entry may be both in the file and in `unwritten_aborts`
         Ok(found)
     }
 
@@ -92,39 +95,14 @@ impl Log {
         to: Offset,
         found: &mut Vec<AbortedTransaction>,
     ) -> Result<bool, LogError> {
-        let (segments, unwritten, files) = {
-            let state = self.state.lock();
-            self.check_open(&state)?;
-            let with_aborts = state.segments.from(from).filter(|s| s.has_aborts);
-            let segments: Vec<_> = with_aborts.map(Segment::id).collect();
-            (
-                segments,
-                state.unwritten_aborts.clone(),
-                (state.cleaning.swaps, self.file_generation()),
-            )
-        };
-        let mut is_complete = false;
-        for segment in segments {
-            let entries = match self.open_segment_file(segment, SegmentFile::TransactionIndex) {
-                Ok(file) => transaction_index::read_file(&file, || self.path_of(segment))?,
-                Err(e) if e.is_not_found() => Vec::new(), // not written yet, or replaced
-                Err(e) => return Err(e),
+        for index in self.abort_indexes(from..Offset::MAX)? {
+            let Some(entries) = self.read_aborts(&index)? else {
+                return Ok(false);
             };
             if transaction_index::collect(&entries, from, to, found) {
-                is_complete = true;
                 break;
             }
         }
-        if !is_complete {
-            transaction_index::collect(&unwritten, from, to, found);
-        }
-        let state = self.state.lock();
-        // The files of a deleted log are missing too.
-        self.check_open(&state)?;
-        Ok((state.cleaning.swaps, self.file_generation()) == files)
-    }
-
-    fn path_of(&self, segment: SegmentId) -> PathBuf {
-        SegmentFile::TransactionIndex.path(&self.folder(), segment.base_offset)
+        Ok(true)
     }
 }

@@ -124,6 +124,7 @@ impl LogDir {
             is_clean: false,
             power_was_lost: true,
             may_truncate: true,
+            is_strict: false,
             stop_summary: &StopSummary::default(),
             recovery_point: kept.recovery_point,
             is_recovery_point_known: true,

@@ -12,6 +12,7 @@ use strandline_types::{TopicId, TopicPartition};
 use super::LogDir;
 use crate::checkpoint::{self, OffsetMap};
 use crate::config::LogConfig;
+use crate::dir::UnloadedOffsets;
 use crate::error::LogError;
 use crate::janitor::Task;
 use crate::loader::{self, LoadRequest};
@@ -64,7 +65,7 @@ impl LogDir {
         config_of: &(dyn Fn(&TopicPartition, TopicId) -> Option<LogConfig> + Sync),
     ) -> Result<LoadedLogs, LogError> {
         let began = self.shared.clock.instant();
-        let checkpoints = Checkpoints::read(self.path(), self.was_clean);
+        let checkpoints = Checkpoints::read(self.path(), self.was_clean, self.spares_damaged_logs);
         let folders = Mutex::new(self.partition_folders()?);
         let loaded = Mutex::new(LoadedLogs::default());
         let factor = if self.was_clean { CLEAN_LOAD_FACTOR } else { 1 };
@@ -82,10 +83,6 @@ impl LogDir {
                             Ok(Some(log)) => loaded.logs.push(log),
                             Ok(None) => loaded.strays.push(folder),
                             Err(error) => {
-                                tracing::error!(
-                                    %partition, %error,
-                                    "partition cannot be loaded; this replica is offline"
-                                );
                                 loaded.failed.push(FailedLog {
                                     partition,
                                     dir: Arc::clone(&self.shared.path),
@@ -179,7 +176,7 @@ impl LogDir {
         Ok(folders)
     }
 
-    fn load_one(
+    pub(super) fn load_one(
         &self,
         partition: &TopicPartition,
         folder: &Path,
@@ -188,6 +185,7 @@ impl LogDir {
     ) -> Result<Option<Arc<Log>>, LogError> {
         let known_recovery_point = checkpoints.recovery.get(partition).copied();
         let recovery_point = known_recovery_point.unwrap_or(0);
+        partition_metadata::repair(folder, &|id| config_of(partition, id).is_some());
         let topic_id = match partition_metadata::read(folder) {
             Ok(None) if partition_metadata::is_unfinished(folder) => {
                 tracing::info!(
@@ -220,6 +218,7 @@ impl LogDir {
             is_clean: self.was_clean,
             power_was_lost: self.power_was_lost,
             may_truncate: true,
+            is_strict: checkpoints.is_strict,
             stop_summary: &checkpoints.stop_summary,
             recovery_point,
             is_recovery_point_known: known_recovery_point.is_some(),
@@ -251,7 +250,7 @@ impl LogDir {
 
 /// The checkpoints read at startup. An unreadable file counts as empty, which causes extra recovery
 /// work but no data loss.
-struct Checkpoints {
+pub(super) struct Checkpoints {
     recovery: OffsetMap,
     log_start: OffsetMap,
     high_watermark: OffsetMap,
@@ -260,10 +259,32 @@ struct Checkpoints {
     stop_summary: StopSummary,
     /// Number of segments that needed recovery.
     recovered: AtomicUsize,
+    is_strict: bool,
 }
 
 impl Checkpoints {
-    fn read(dir: &Path, was_clean: bool) -> Self {
+    /// Returns the entries of one partition that has failed to load.
+    pub(super) fn of(
+        offsets: &UnloadedOffsets,
+        partition: &TopicPartition,
+        is_strict: bool,
+    ) -> Self {
+        let only = |all: &OffsetMap| {
+            let entry = all.get(partition).map(|it| (partition.clone(), *it));
+            entry.into_iter().collect()
+        };
+        Self {
+            recovery: only(&offsets.recovery),
+            log_start: only(&offsets.log_start),
+            high_watermark: only(&offsets.high_watermark),
+            cleaned_to: only(&offsets.cleaned_to),
+            stop_summary: StopSummary::default(),
+            recovered: AtomicUsize::new(0),
+            is_strict,
+        }
+    }
+
+    fn read(dir: &Path, was_clean: bool, is_strict: bool) -> Self {
         let read = |name: &str| -> OffsetMap {
             checkpoint::read(&dir.join(name)).unwrap_or_else(|error| {
                 tracing::warn!(
@@ -282,6 +303,7 @@ impl Checkpoints {
                 .filter(|_| was_clean)
                 .unwrap_or_default(),
             recovered: AtomicUsize::new(0),
+            is_strict,
         }
     }
 }

@@ -91,6 +91,7 @@ impl LogDir {
                 is_clean: true,
                 power_was_lost: false,
                 may_truncate: true,
+                is_strict: false,
                 stop_summary: &StopSummary::default(),
                 recovery_point: start.next_offset,
                 is_recovery_point_known: true,

@@ -35,6 +35,8 @@ pub struct LogSpace {
     pub sealed: u64,
     /// The active segment, if it can be uploaded.
     pub active: u64,
+    /// Segments that must stay until a transaction ends, or an object is repaired.
+    pub held: u64,
 }
 
 /// A limit on the producers of a disk's logs.
@@ -117,6 +119,22 @@ impl Disk {
         Some(largest.map(|it| it.1).collect())
     }
 
+    /// Returns the positions of the logs whose producers must wait, because their held segments
+    /// would otherwise take the budget of all others.
+    pub fn holds(&self, logs: &[LogSpace]) -> Vec<usize> {
+        let (budget, held) = (
+            self.shares(logs).1,
+            logs.iter().map(|it| it.held).sum::<u64>(),
+        );
+        if budget > self.headroom() || held < self.headroom() / 2 {
+            return Vec::new();
+        }
+        let least = (held / 2 / logs.iter().filter(|it| it.held > 0).count().max(1) as u64).max(1);
+        (0..logs.len())
+            .filter(|at| logs[*at].held >= least)
+            .collect()
+    }
+
     /// Returns `true` if other data has taken nearly all the space below the watermark.
     fn is_crowded(&self, budget: u64) -> bool {
         budget <= self.headroom() / 2
@@ -182,6 +200,21 @@ mod tests {
             Some(vec![1]),
             "a crowded disk makes no tiny objects"
         );
+    }
+
+    #[test]
+    fn only_logs_that_hold_much_of_a_crowded_disk_wait() {
+        let holds = |other: u64, held: [u64; 3]| {
+            let logs = held.map(|it| LogSpace {
+                held: it * MIB,
+                ..active(1)
+            });
+            disk(1000 * MIB, (other + held.iter().sum::<u64>()) * MIB, &logs).holds(&logs)
+        };
+        assert_eq!(holds(0, [600, 2, 0]), [0; 0]);
+        assert_eq!(holds(0, [700, 2, 0]), [0]);
+        assert_eq!(holds(0, [350, 0, 350]), [0, 2]);
+        assert_eq!(holds(800, [20, 2, 0]), [0; 0], "other data is the cause");
     }
 
     #[test]

@@ -18,15 +18,21 @@ pub enum Kind {
     Table,
     /// The search for the records that a lowered retention hides.
     Hiding,
-    /// The replacement of a follower's log. Only this kind runs on followers.
+    /// The replacement of a follower's log. Leaders do not run it.
     Restart,
     /// The export to the recovery catalogue. The cuts start it, so it has no lane.
     Export,
+    /// The repair of a damaged file or object. Followers run it too.
+    Repair,
+    /// The check of one object in the bucket.
+    Scrub,
+    /// The renewal of the local copy of a compacted chain. Followers run it too.
+    Copy,
 }
 
 impl Kind {
     /// All kinds, in the order of their numbers.
-    pub const ALL: [Self; 7] = [
+    pub const ALL: [Self; 10] = [
         Self::Tiering,
         Self::Listing,
         Self::Compaction,
@@ -34,6 +40,9 @@ impl Kind {
         Self::Hiding,
         Self::Restart,
         Self::Export,
+        Self::Repair,
+        Self::Scrub,
+        Self::Copy,
     ];
 
     /// Returns the name in log lines and metrics.
@@ -46,6 +55,9 @@ impl Kind {
             Self::Hiding => "hiding",
             Self::Restart => "restart",
             Self::Export => "export",
+            Self::Repair => "repair",
+            Self::Scrub => "scrub",
+            Self::Copy => "copy",
         }
     }
 
@@ -63,6 +75,9 @@ impl Kind {
             // Each attempt downloads the whole chain.
             Self::Compaction if is_permanent => (1000, 3_600_000),
             Self::Compaction => (1000, 60_000),
+            Self::Repair if is_permanent => (1000, 60_000),
+            Self::Repair | Self::Copy => (500, 10_000),
+            Self::Scrub => (10_000, 3_600_000),
             Self::Table => (200, 30_000),
             // The partition lacks a replica in the meantime.
             Self::Restart => (500, 5000),

@@ -8,15 +8,19 @@ use std::sync::Arc;
 
 use rustls::client::Resumption;
 use rustls::crypto::{CryptoProvider, aws_lc_rs};
+use rustls::pki_types::CertificateDer;
 use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
 use rustls::sign::SingleCertAndKey;
 use rustls::version::{TLS12, TLS13};
 use rustls::{
-    ClientConfig, RootCertStore, ServerConfig, SupportedCipherSuite, SupportedProtocolVersion,
+    CertificateError, ClientConfig, RootCertStore, ServerConfig, SupportedCipherSuite,
+    SupportedProtocolVersion,
 };
 use strandline_config::{ClientAuth, SslSettings};
+use strandline_types::Principal;
 
-use crate::tls::error::TlsError;
+use crate::tls::certificate::Certificate;
+use crate::tls::error::{HandshakeError, TlsError};
 use crate::tls::principal_rules::PrincipalRules;
 use crate::tls::stores::{self, Stores};
 use crate::tls::verifier::AnyHostName;
@@ -47,6 +51,22 @@ pub(super) struct Configs {
 }
 
 impl Configs {
+    /// Returns the principal of a client, given the verified chain from its handshake.
+    pub(super) fn principal(
+        &self,
+        chain: Option<&[CertificateDer<'_>]>,
+    ) -> Result<Principal, HandshakeError> {
+        let Some(first) = chain.and_then(<[_]>::first) else {
+            return Ok(Principal::anonymous());
+        };
+        let malformed = |_| rustls::Error::from(CertificateError::BadEncoding);
+        let subject = Certificate::parse(first).map_err(malformed)?.subject();
+        match self.rules.apply(&subject) {
+            Some(name) => Ok(Principal::user(&name)),
+            None => Err(HandshakeError::NoRule(subject)),
+        }
+    }
+
     pub(super) fn build(ssl: &SslSettings, stores: &Stores) -> Result<Self, TlsError> {
         let provider = Arc::new(provider(ssl));
         let identity = stores.keys.identity(ssl, &provider)?;

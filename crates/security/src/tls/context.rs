@@ -10,17 +10,16 @@ use std::sync::Arc;
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
 use rustls::pki_types::CertificateDer;
-use rustls::{CertificateError, ClientConfig, ServerConfig};
+use rustls::{ClientConfig, ServerConfig};
 use strandline_config::SslSettings;
 use strandline_env::Clock;
 use strandline_telemetry::Throttle;
 use strandline_types::Principal;
 
-use crate::tls::certificate::Certificate;
 use crate::tls::configs::{self, Configs, NO_TRUST_STORE};
 use crate::tls::error::{HandshakeError, StoreError, TlsError};
 use crate::tls::metrics::TlsMetrics;
-use crate::tls::rehearsal;
+use crate::tls::rehearsal::{self, Demands};
 use crate::tls::stores::Stores;
 
 /// Minimum interval between log lines about failed handshakes.
@@ -107,15 +106,7 @@ impl TlsContext {
         &self,
         chain: Option<&[CertificateDer<'_>]>,
     ) -> Result<Principal, HandshakeError> {
-        let Some(first) = chain.and_then(<[_]>::first) else {
-            return Ok(Principal::anonymous());
-        };
-        let malformed = |_| rustls::Error::from(CertificateError::BadEncoding);
-        let subject = Certificate::parse(first).map_err(malformed)?.subject();
-        match self.configs.load().rules.apply(&subject) {
-            Some(name) => Ok(Principal::user(&name)),
-            None => Err(HandshakeError::NoRule(subject)),
-        }
+        self.configs.load().principal(chain)
     }
 
     /// Counts a handshake, and logs a failure. The log line is throttled, because rejected clients
@@ -137,10 +128,16 @@ impl TlsContext {
         }
     }
 
-    /// Loads the stores again if they have changed. Blocks on the disk.
-    pub(super) fn reload(&self) {
+    /// Returns `true` if the listener keeps its previous stores, because the files are unusable.
+    pub(super) fn has_refused_files(&self) -> bool {
+        self.renewal.lock().error.is_some()
+    }
+
+    /// Loads the stores again if they have changed. `demands` is set if nodes connect through this
+    /// listener. Blocks on the disk.
+    pub(super) fn reload(&self, demands: Option<Demands<'_>>) {
         let mut renewal = self.renewal.lock();
-        let error = self.renew(&mut renewal).err();
+        let error = self.renew(&mut renewal, demands).err();
         if let Some(error) = error.as_ref().filter(|_| error != renewal.error) {
             tracing::error!(listener = self.listener, %error, "cannot load the changed TLS files: the listener keeps its previous certificates until the files are corrected");
         }
@@ -152,13 +149,18 @@ impl TlsContext {
     pub(super) fn follow(&self, ssl: SslSettings) {
         let old = std::mem::replace(&mut self.renewal.lock().ssl, ssl.clone());
         if old != ssl {
-            self.reload();
+            // The settings have passed `check`, and the other nodes follow them too.
+            self.reload(None);
         }
     }
 
-    /// Checks that [`Self::follow`] could use the settings. `own_host` is set if nodes connect through
+    /// Checks that [`Self::follow`] could use the settings. `demands` is set if nodes connect through
     /// this listener. Blocks on the disk.
-    pub(super) fn check(&self, ssl: &SslSettings, own_host: Option<&str>) -> Result<(), TlsError> {
+    pub(super) fn check(
+        &self,
+        ssl: &SslSettings,
+        demands: Option<Demands<'_>>,
+    ) -> Result<(), TlsError> {
         let renewal = self.renewal.lock();
         if *ssl == renewal.ssl {
             return Ok(());
@@ -173,12 +175,12 @@ impl TlsContext {
             ));
         }
         let changed = self.read_changed(ssl, &renewal.stores)?;
-        let (Some((stores, configs)), Some(host)) = (changed, own_host) else {
+        let (Some((stores, configs)), Some(demands)) = (changed, demands) else {
             return Ok(());
         };
         configs.client.ok_or(NO_TRUST_STORE)?;
         let old = self.configs.load_full();
-        rehearsal::check((&old.ssl, &renewal.stores), (ssl, &stores), host)
+        rehearsal::check((&old.ssl, &renewal.stores), (ssl, &stores), demands)
     }
 
     /// Returns `None` if the settings are in use and the stores are equal to `old`.
@@ -199,10 +201,19 @@ impl TlsContext {
         Ok(Some((stores, configs)))
     }
 
-    fn renew(&self, renewal: &mut Renewal) -> Result<(), TlsError> {
+    fn renew(&self, renewal: &mut Renewal, demands: Option<Demands<'_>>) -> Result<(), TlsError> {
         let Some((stores, configs)) = self.read_changed(&renewal.ssl, &renewal.stores)? else {
             return Ok(());
         };
+        let old = self.configs.load_full();
+        // A setting that names a file which has appeared since then must still take effect.
+        if let Some(demands) = demands.filter(|_| old.ssl == renewal.ssl) {
+            rehearsal::check_files(
+                (&old.ssl, &renewal.stores),
+                (&renewal.ssl, &stores),
+                demands,
+            )?;
+        }
         self.configs.store(Arc::new(configs));
         renewal.stores = stores;
         tracing::info!(

@@ -1,23 +1,33 @@
 //! The TLS contexts of all listeners of a node.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::fmt;
+use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
 use strandline_config::{BrokerConfig, HostPort};
 use strandline_env::Clock;
 use strandline_telemetry::MetricsRegistry;
+use strandline_types::Principal;
 
 use crate::tls::configs::Configs;
 use crate::tls::context::TlsContext;
 use crate::tls::error::TlsError;
 use crate::tls::metrics::TlsMetrics;
+use crate::tls::rehearsal::Demands;
 use crate::tls::stores::Stores;
+
+/// Decides whether a principal may act as a node.
+pub trait NodeAdmission: fmt::Debug + Send + Sync {
+    /// Returns `true` if the principal has ClusterAction on the cluster.
+    fn admits(&self, principal: &Principal) -> bool;
+}
 
 /// The TLS contexts of a node, by listener name in upper case.
 #[derive(Debug)]
 pub struct TlsContexts {
     all: Mutex<BTreeMap<String, Arc<TlsContext>>>,
+    admission: OnceLock<Box<dyn NodeAdmission>>,
     metrics: TlsMetrics,
     clock: Clock,
 }
@@ -27,6 +37,7 @@ impl TlsContexts {
     pub fn new(registry: &MetricsRegistry, clock: Clock) -> Self {
         Self {
             all: Mutex::default(),
+            admission: OnceLock::new(),
             metrics: TlsMetrics::register(registry),
             clock,
         }
@@ -76,10 +87,7 @@ impl TlsContexts {
         let all: Vec<_> = self.all.lock().values().cloned().collect();
         for context in all {
             let name = context.listener();
-            let host = config
-                .connects_through(name)
-                .then(|| own_host(config, name));
-            context.check(&config.ssl(name), host.as_deref())?;
+            self.with_demands(config, name, |it| context.check(&config.ssl(name), it))?;
         }
         for name in config.tls_listeners().filter(|it| self.get(it).is_none()) {
             let ssl = config.ssl(name);
@@ -98,11 +106,45 @@ impl TlsContexts {
 
     /// Loads the stores that have changed. A listener keeps its previous stores if the new ones are
     /// unusable, and the problem is logged. Blocks on the disk.
-    pub fn reload(&self) {
+    pub fn reload(&self, config: &BrokerConfig) {
         let all: Vec<_> = self.all.lock().values().cloned().collect();
         for context in all {
-            context.reload();
+            self.with_demands(config, context.listener(), |it| context.reload(it));
         }
+    }
+
+    /// From now on, a new certificate between nodes must keep a principal that `admission` admits.
+    pub fn check_principals(&self, admission: impl NodeAdmission + 'static) {
+        self.admission.get_or_init(|| Box::new(admission));
+    }
+
+    /// Returns the listeners whose files are unusable. A restart would load those files.
+    pub fn with_refused_files(&self) -> Vec<String> {
+        let all: Vec<_> = self.all.lock().values().cloned().collect();
+        let refusing = all.iter().filter(|it| it.has_refused_files());
+        refusing.map(|it| it.listener().to_owned()).collect()
+    }
+
+    fn with_demands<T>(
+        &self,
+        config: &BrokerConfig,
+        listener: &str,
+        run: impl FnOnce(Option<Demands<'_>>) -> T,
+    ) -> T {
+        let has_sasl = config.has_sasl(listener)
+            || config.controller_sasl_listener.as_deref() == Some(listener);
+        let admits = |it: &Principal| {
+            has_sasl
+                || self
+                    .admission
+                    .get()
+                    .is_none_or(|admission| admission.admits(it))
+        };
+        let host = &own_host(config, listener);
+        run(config.connects_through(listener).then_some(Demands {
+            host,
+            admits: &admits,
+        }))
     }
 }
 

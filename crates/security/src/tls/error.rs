@@ -19,6 +19,11 @@ pub enum TlsError {
     /// A rule of `ssl.principal.mapping.rules` is invalid.
     #[error("ssl.principal.mapping.rules: {0}")]
     Rules(String),
+    /// A node's new certificate has a principal that the other nodes would deny.
+    #[error(
+        "the certificate's principal {0} lacks ClusterAction on the cluster: keep the subject, add an ACL, or add it to super.users"
+    )]
+    Denied(String),
 }
 
 /// Why a key store or a trust store is unusable.

@@ -1,4 +1,4 @@
-//! Tries new TLS settings of a listener between nodes in memory, before the node uses them.
+//! Tries new TLS settings or files of a listener between nodes in memory, before the node uses them.
 //!
 //! A node that the others reject could not receive the correction. This node's current settings
 //! stand for the other nodes, as in Kafka.
@@ -8,6 +8,7 @@ use std::sync::Arc;
 use rustls::pki_types::ServerName;
 use rustls::{ClientConnection, Connection, ServerConnection};
 use strandline_config::SslSettings;
+use strandline_types::Principal;
 
 use crate::tls::configs::Configs;
 use crate::tls::error::TlsError;
@@ -15,15 +16,49 @@ use crate::tls::stores::Stores;
 
 const LOCKS_OUT: TlsError = TlsError::Settings(
     "the other nodes could not connect with these settings: first add a new authority to every \
-     trust store, then change the key stores, and keep this node's host in its certificate",
+     trust store, then change the key stores, and keep this node's host, serverAuth and clientAuth \
+     in its certificate",
 );
 
-/// Checks that `new` and `old` accept each other, and that `new` is valid for `host`. Skips a check
-/// that `old` fails by itself, so that an expired certificate can be replaced.
+/// What a listener between nodes demands of a certificate.
+#[derive(Clone, Copy)]
+pub(super) struct Demands<'a> {
+    /// The host by which the other nodes reach this one.
+    pub(super) host: &'a str,
+    /// Whether a principal may act as a node.
+    pub(super) admits: &'a dyn Fn(&Principal) -> bool,
+}
+
+/// Checks that `new` accepts itself, that `new` and `old` accept each other, and that `new` meets
+/// the demands. Skips a check that `old` fails by itself, so that an expired certificate can be
+/// replaced.
 pub(super) fn check(
     old: (&SslSettings, &Stores),
     new: (&SslSettings, &Stores),
-    host: &str,
+    demands: Demands<'_>,
+) -> Result<(), TlsError> {
+    check_with(old, old, new, demands)
+}
+
+/// Like [`check`], but expects the other nodes to get the new trust store too, as they do if one
+/// file or secret serves all of them.
+pub(super) fn check_files(
+    old: (&SslSettings, &Stores),
+    new: (&SslSettings, &Stores),
+    demands: Demands<'_>,
+) -> Result<(), TlsError> {
+    let others = Stores {
+        keys: old.1.keys.clone(),
+        trusted: new.1.trusted.clone(),
+    };
+    check_with(old, (old.0, &others), new, demands)
+}
+
+fn check_with(
+    old: (&SslSettings, &Stores),
+    others: (&SslSettings, &Stores),
+    new: (&SslSettings, &Stores),
+    demands: Demands<'_>,
 ) -> Result<(), TlsError> {
     for checks_host in [false, true] {
         let build = |(ssl, stores): (&SslSettings, &Stores)| {
@@ -33,25 +68,35 @@ pub(super) fn check(
             }
             Configs::build(&ssl, stores)
         };
-        let (old, new) = (build(old)?, build(new)?);
-        let host = if checks_host { host } else { "any" };
-        let works = |client, server| handshake(client, server, host).is_some();
-        if works(&old, &old) && !(works(&old, &new) && works(&new, &old)) {
-            return Err(LOCKS_OUT);
+        let (old, others, new) = (build(old)?, build(others)?, build(new)?);
+        let host = if checks_host { demands.host } else { "any" };
+        let Some(before) = handshake(&old, &old, host) else {
+            continue;
+        };
+        for (client, server) in [(&new, &new), (&others, &new), (&new, &others)] {
+            let principal = handshake(client, server, host).ok_or(LOCKS_OUT)?;
+            if (demands.admits)(&before) && !(demands.admits)(&principal) {
+                return Err(TlsError::Denied(principal.as_str().to_owned()));
+            }
         }
     }
     Ok(())
 }
 
-fn handshake(client: &Configs, server: &Configs, host: &str) -> Option<()> {
+/// Returns the client's principal if both sides accept the connection.
+fn handshake(client: &Configs, configs: &Configs, host: &str) -> Option<Principal> {
     let name = ServerName::try_from(host.to_owned()).ok()?;
     let mut client = Connection::from(ClientConnection::new(client.client.clone()?, name).ok()?);
-    let mut server = Connection::from(ServerConnection::new(Arc::clone(&server.server)).ok()?);
+    let mut server = Connection::from(ServerConnection::new(Arc::clone(&configs.server)).ok()?);
     while client.wants_write() || server.wants_write() {
         send(&mut client, &mut server)?;
         send(&mut server, &mut client)?;
     }
-    (!client.is_handshaking() && !server.is_handshaking()).then_some(())
+    let is_done = !client.is_handshaking() && !server.is_handshaking();
+    configs
+        .principal(server.peer_certificates())
+        .ok()
+        .filter(|_| is_done)
 }
 
 fn send(from: &mut Connection, to: &mut Connection) -> Option<()> {

@@ -28,7 +28,7 @@ pub(super) struct Stores {
 }
 
 /// An undecoded key store or trust store.
-#[derive(PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq)]
 pub(crate) struct Store {
     /// The setting, and the path if it names a file.
     pub(crate) place: String,

@@ -230,7 +230,7 @@ fn only_a_usable_renewal_replaces_the_certificate() {
     let contexts = TlsContexts::new(&registry, clock);
     let renew = |contents: &str| {
         std::fs::write(&file, contents).unwrap();
-        contexts.reload();
+        contexts.reload(&config("", &[]));
         let failed = "strandline_tls_reload_failed{listener=\"SSL\"} 1";
         !registry.encode().unwrap().contains(failed)
     };

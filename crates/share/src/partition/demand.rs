@@ -13,6 +13,8 @@ pub struct Extent {
     pub offsets: Range<Offset>,
     /// The batch's size. It is `None` for markers, aborted records and the gaps of compaction.
     pub bytes: Option<usize>,
+    /// Whether an upload may have joined it from many batches. A fetch then takes only its demand.
+    pub is_joined: bool,
 }
 
 /// What a fetch still wants, from all its partitions together.
@@ -68,13 +70,13 @@ impl<'a> Choice<'a> {
     pub(super) fn offer<'r>(
         &mut self,
         available: impl Iterator<Item = (Range<Offset>, &'r InFlight)>,
-        bytes: usize,
+        (bytes, is_exact): (usize, bool),
         limits: &Limits,
     ) -> bool {
         let mut is_used = false;
         for (offsets, record) in available {
             let fits = is_used || !self.demand.has_records || bytes <= self.demand.bytes;
-            if !fits || !self.take(offsets, record, limits) {
+            if !fits || !self.take(offsets, record, is_exact, limits) {
                 self.demand.records = 0;
                 break;
             }
@@ -93,7 +95,13 @@ impl<'a> Choice<'a> {
         self.ranges
     }
 
-    fn take(&mut self, mut offsets: Range<Offset>, record: &InFlight, limits: &Limits) -> bool {
+    fn take(
+        &mut self,
+        mut offsets: Range<Offset>,
+        record: &InFlight,
+        is_exact: bool,
+        limits: &Limits,
+    ) -> bool {
         let (demand, delivery_count) = (&mut *self.demand, record.delivery_count());
         let company = record.max_company(limits);
         let suspects = company.map(|_| delivery_count);
@@ -103,7 +111,7 @@ impl<'a> Choice<'a> {
         if let Some(company) = company {
             (demand.records, demand.is_exact) = (demand.records.min(company), true);
         }
-        if demand.is_exact {
+        if demand.is_exact || is_exact {
             offsets.end = offsets
                 .end
                 .min(offsets.start.saturating_add(demand.records));

@@ -51,6 +51,16 @@ impl Queue {
 }
 
 #[test]
+fn a_fetch_takes_only_its_demand_from_a_joined_batch() {
+    let mut extents = batches(2, 100);
+    extents[0].is_joined = true;
+    let mut queue = Queue::new(extents);
+    assert_eq!(queue.take("a", 10), [(0..10, 1)]);
+    assert_eq!(queue.take("b", 85), [(10..95, 1)]);
+    assert_eq!(queue.take("c", 10), [(95..200, 1)]);
+}
+
+#[test]
 fn a_fetch_ends_with_a_batch_unless_its_limit_is_exact() {
     let mut queue = Queue::new(batches(9, 4));
     assert_eq!(queue.take("a", 5), [(0..8, 1)]);

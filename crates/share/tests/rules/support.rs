@@ -45,6 +45,7 @@ pub(crate) fn batches(count: i64, length: i64) -> Vec<Extent> {
         .map(|n| Extent {
             offsets: n * length..(n + 1) * length,
             bytes: Some(100),
+            is_joined: false,
         })
         .collect()
 }

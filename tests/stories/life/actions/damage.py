@@ -116,11 +116,12 @@ def flip_in_file(turn: Turn) -> None:
     node.refusal = str(path.parent)
     spawn([node])
     turn.waits.until("not_whole", lambda: node.has_refused or node.ready())
-    if node.has_refused:
+    if has_refused := node.has_refused:
         turn.did(variant="only_copy" if unreplicated else "refused", detail=node.last_words(1))
         empty([node])
         if not turn.others:
             rebuild_from_bucket(turn)
         spawn([node])
+    if has_refused or unreplicated:
         restore(turn)
     node.refusal = None

@@ -75,6 +75,7 @@ impl SingleRead {
 
     /// Returns `None` if the caller must try again later.
     pub(crate) async fn run(self, context: &RequestContext) -> Result<Option<Run>, ErrorCode> {
+        let is_remote = self.is_remote();
         let mut pass = pass::read(context, &self.wanted, &self.limits).await;
         let Some(read) = pass.entries.pop().map(|entry| entry.result) else {
             return Ok(None);
@@ -87,7 +88,7 @@ impl SingleRead {
         }
         let has_files = read.parts.iter().any(|part| matches!(part, Part::File(_)));
         let (offset, isolation) = (self.wanted[0].fetch.fetch_offset, self.limits.isolation);
-        let divide = move || Run::new(offset, isolation, read.parts, &read.aborted);
+        let divide = move || Run::new(offset, isolation, (read.parts, is_remote), &read.aborted);
         let run = match has_files {
             true => context
                 .broker

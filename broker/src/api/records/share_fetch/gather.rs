@@ -190,9 +190,7 @@ impl Gather<'_> {
                 run
             };
             turn = None;
-            self.haul
-                .take(queue, &run, &context.broker.network, until)
-                .await;
+            self.haul.take(queue, &run, &context.broker, until).await;
         }
         Ok(())
     }

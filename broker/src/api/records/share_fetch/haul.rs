@@ -6,10 +6,11 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Instant;
 
-use strandline_net::{FREE_BYTES, Network, Part, Share};
+use strandline_net::{FREE_BYTES, Part, Share};
 use strandline_share::{Acquisition, Demand, PartitionId};
 use strandline_types::Offset;
 
+use crate::broker::Broker;
 use crate::share::queue::Queue;
 use crate::share::run::{Run, memory_of};
 
@@ -68,8 +69,8 @@ impl Haul {
     pub(super) async fn take(
         &mut self,
         queue: &Arc<Queue>,
-        run: &Run,
-        network: &Network,
+        run: &Arc<Run>,
+        broker: &Broker,
         until: Instant,
     ) {
         let (mut demand, floor) = (self.demand, self.floor(queue));
@@ -86,7 +87,6 @@ impl Haul {
                 .extents
                 .last()
                 .map_or(floor, |last| run.extents[*last].offsets.end);
-            let held = memory_of(&parts);
             let mut reserved = Reserved {
                 queue: Arc::clone(queue),
                 acquisition,
@@ -94,6 +94,19 @@ impl Haul {
                 bytes,
                 memory: None,
             };
+            if run.needs_trimming(&reserved.acquisition) {
+                let (run, acquisition) = (Arc::clone(run), reserved.acquisition.clone());
+                if let Ok(parts) = broker
+                    .cpu
+                    .run(move || run.trimmed_batches(&acquisition))
+                    .await
+                {
+                    // The parts of a cold read are all in memory.
+                    (reserved.bytes, reserved.parts) = (memory_of(&parts), parts);
+                }
+            }
+            let (network, bytes, held) =
+                (&broker.network, reserved.bytes, memory_of(&reserved.parts));
             if held > 0 && self.bytes + held > FREE_BYTES {
                 reserved.memory = network.memory.try_for_response(held);
                 // A fetch that waited with a part of the memory could block others like it.

@@ -82,6 +82,9 @@ function Figures({ health }: { health: Health }) {
             ? `A cut is due every ${duration(intervalMs)}`
             : `A rebuild restores ${time(pointMs)}`}
       </Stat>
+      <Stat label="Known damage" value={health.damage_findings ? count(health.damage_findings) : "none"}>
+        {health.scrubbed_ms == null ? "No full scrub yet" : `Last full scrub ${time(health.scrubbed_ms)}`}
+      </Stat>
     </dl>
   );
 }

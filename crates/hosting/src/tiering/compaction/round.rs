@@ -5,7 +5,7 @@ use std::sync::Arc;
 use strandline_config::TopicConfig;
 use strandline_log::CleanerOptions;
 use strandline_tiering::{
-    CompactionOptions, CompactionPlan, CompactionPolicy, CompactionReport, MergeLimits,
+    ChainFacts, CompactionOptions, CompactionPlan, CompactionPolicy, CompactionReport, MergeLimits,
     RemotePartition, TieringError,
 };
 use strandline_types::{LeaderEpoch, size_or_zero};
@@ -47,6 +47,18 @@ impl Round {
         }
         let is_foreign = partition.with_progress(epoch, |it| it.is_contested || it.is_other_log)?;
         if is_foreign || entry::whole_end(&partition, remote.view().end_offset()?).is_some() {
+            return None;
+        }
+        let (facts, now_ms) = (
+            ChainFacts::of(remote.view().manifest()),
+            partition.clock.monotonic_ms(),
+        );
+        if (partition.neighbours.copies).delays_round(
+            partition.identity(),
+            facts,
+            cleaned::slack_ms(&config),
+            now_ms,
+        ) {
             return None;
         }
         let policy = CompactionPolicy {

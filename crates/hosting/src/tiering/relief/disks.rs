@@ -11,7 +11,7 @@ use strandline_types::{BrokerId, Offset};
 use crate::host::Host;
 use crate::partition::Partition;
 use crate::tiering::relief::leaders::Blocked;
-use crate::tiering::{demand, outage, snapshot};
+use crate::tiering::{demand, local_retention, outage, snapshot};
 
 /// A file system with log directories.
 pub(super) struct MeasuredDisk {
@@ -89,10 +89,13 @@ fn measure_log(partition: Arc<Partition>, blocked: &Blocked) -> MeasuredLog {
     // Slower producers would only prolong an open transaction.
     let is_in_transaction = |base| offsets.last_stable < offsets.high_watermark.min(base);
     let (mut space, mut base) = (LogSpace::default(), offsets.local_log_start);
+    let pinned = local_retention::unpinned(&partition, Offset::MAX);
     for segment in partition.log.segment_statuses() {
         let is_tiered = segment.next_offset <= tiered_end;
-        let can_leave = is_tiered || can_upload && !is_in_transaction(base);
+        let is_held = segment.next_offset > pinned || !is_tiered && is_in_transaction(base);
+        let can_leave = is_tiered || can_upload;
         match (segment.next_offset > active_base, is_tiered) {
+            _ if is_held => space.held += segment.bytes,
             _ if !can_leave => {}
             (true, _) => space.active += segment.bytes,
             (false, true) => space.copies += segment.bytes,

@@ -33,6 +33,10 @@ impl Requests {
             .push((partition, end));
     }
 
+    pub(super) fn hold(&mut self, leader: BrokerId, partition: Key) {
+        self.0.entry(leader).or_default().holds.push(partition);
+    }
+
     pub(super) fn limit(&mut self, leader: BrokerId, bytes_per_s: u64) {
         let limit = &mut self.0.entry(leader).or_default().bytes_per_s;
         *limit = Some(bytes_per_s.min(limit.unwrap_or(u64::MAX)));
@@ -124,6 +128,11 @@ pub(crate) fn answer(host: &Host, follower: BrokerId, relief: Relief) -> Vec<Key
         relief.bytes_per_s,
         host.clock.monotonic(),
     );
+    let held = relief
+        .holds
+        .iter()
+        .filter_map(|it| host.replicas.by_id(it.0, it.1).ok());
+    held.for_each(|it| demand::hold_back(&it));
     let blocked = relief.uploads.into_iter().filter(|((id, index), end)| {
         let led = host.replicas.by_id(*id, *index);
         !led.is_ok_and(|partition| demand::free_below(&partition, *end))

@@ -1,0 +1,106 @@
+//! Handles the logs that cannot be loaded at startup. Rules: H-14.
+//!
+//! The broker repairs such a log, and loads it again. If it is still damaged, the broker sets it aside.
+//! The replica then counts as emptied: it copies its leader's log, or waits for `strandline restore`.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+
+use strandline_config::LiveConfig;
+use strandline_env::Pool;
+use strandline_hosting::{LogDirs, healing, topic_config};
+use strandline_log::{FailedLog, LogDir, LogError};
+use strandline_metadata::Image;
+use strandline_tiering::RemoteTier;
+use strandline_types::TopicPartition;
+
+use crate::server::logs::config_of;
+
+/// The logs that are still not loaded.
+#[derive(Debug, Default)]
+pub(super) struct Unloaded {
+    /// They stay offline until the next start.
+    broken: HashSet<TopicPartition>,
+    /// Nothing can repair their files.
+    hopeless: Vec<(Arc<LogDir>, TopicPartition, LogError)>,
+}
+
+impl Unloaded {
+    /// Repairs and loads the logs that have failed.
+    pub(super) async fn after_repairs(
+        (dirs, failed): (&LogDirs, Vec<FailedLog>),
+        (image, live): (Arc<Image>, &Arc<LiveConfig>),
+        tier: Option<&RemoteTier>,
+        io: &Pool,
+    ) -> Self {
+        let mut left = Self::default();
+        for FailedLog {
+            partition,
+            dir,
+            error,
+        } in failed
+        {
+            let dir = dirs.all().iter().find(|it| it.path() == &*dir);
+            let Some(dir) = dir.filter(|_| matches!(error, LogError::Corrupt { .. })) else {
+                left.keep_offline(partition, &error);
+                continue;
+            };
+            let (topic, mut may_give_up) = (image.topics().by_name(&partition.topic), false);
+            if let Some(topic) = topic {
+                let is_dense = !topic_config(&image, &partition.topic, &live.get())
+                    .cleanup_policy
+                    .compact;
+                let has_answers =
+                    healing::repair_unloaded(dir, (&partition, topic.id()), is_dense, tier, io)
+                        .await;
+                let is_replicated = topic
+                    .partition(partition.partition)
+                    .is_some_and(|it| it.replicas.len() > 1);
+                may_give_up = is_replicated || has_answers && tier.is_some();
+            }
+            let (of, id, image, live) = (
+                Arc::clone(dir),
+                partition.clone(),
+                Arc::clone(&image),
+                Arc::clone(live),
+            );
+            let load = move || {
+                of.load_again(&id, &|it, topic_id| {
+                    config_of(&image, &live, (it, topic_id))
+                })
+            };
+            match io.run(load).await.unwrap_or(Err(LogError::Closed)) {
+                Ok(()) => {}
+                Err(error @ LogError::Corrupt { .. }) if may_give_up => {
+                    left.hopeless.push((Arc::clone(dir), partition, error))
+                }
+                Err(error) => left.keep_offline(partition, &error),
+            }
+        }
+        left
+    }
+
+    fn keep_offline(&mut self, partition: TopicPartition, error: &LogError) {
+        tracing::error!(%partition, %error, "the log cannot be opened: the partition is offline");
+        self.broken.insert(partition);
+    }
+
+    /// Returns `true` if a log is about to be set aside.
+    pub(super) fn has_hopeless(&self) -> bool {
+        !self.hopeless.is_empty()
+    }
+
+    /// Sets the hopeless logs aside, once the doubt about them is stored. Returns the offline partitions. Blocks.
+    pub(super) fn set_aside(mut self) -> HashSet<TopicPartition> {
+        for (dir, partition, error) in std::mem::take(&mut self.hopeless) {
+            match dir.set_unloaded_aside(&partition) {
+                Ok(folder) => tracing::error!(
+                    %partition, %error, folder = %folder.display(),
+                    "a damaged log is set aside: this replica copies its leader's log, or waits for 'strandline restore'"
+                ),
+                Err(_) => self.keep_offline(partition, &error),
+            }
+        }
+        self.broken
+    }
+}

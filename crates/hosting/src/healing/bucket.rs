@@ -1,0 +1,175 @@
+//! Confirms that an object is damaged, and replaces it from an intact copy. Rules: H-14.
+//!
+//! **Crash safety**: a replacement is one commit. Until then, all replicas keep the object's records.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use strandline_env::Pool;
+use strandline_metadata::HandOver;
+use strandline_tiering::{ChainObject, RemotePartition, SegmentEntry, TieringError};
+use strandline_types::{BrokerId, LeaderEpoch, Offset};
+
+use crate::health::survey::{Answer, Question};
+use crate::partition::Partition;
+use crate::partition::suspects::DoubtedObject;
+use crate::tiering::lineage;
+use crate::tiering::upload::Uploader;
+
+/// A leader's repair of its chain.
+pub(super) struct Mender<'a> {
+    pub(super) partition: &'a Partition,
+    pub(super) remote: &'a Arc<RemotePartition>,
+    pub(super) epoch: LeaderEpoch,
+    pub(super) io: &'a Pool,
+}
+
+impl Mender<'_> {
+    /// Returns `true` once the chain has the object intact, or no longer needs it.
+    pub(super) async fn repair(
+        &self,
+        key: &str,
+        known: &DoubtedObject,
+    ) -> Result<bool, TieringError> {
+        let (partition, remote) = (self.partition, self.remote);
+        let Some(object) = remote.find_object(key).await? else {
+            return Ok(true);
+        };
+        let starts = self.pin(key).await;
+        // Only a changed object is worth another download.
+        let stamp = remote.stamp_of(key).await?;
+        if known.confirmed != Some(stamp) {
+            match remote.check(&object, Duration::ZERO).await {
+                Err(error) if error.damaged_key().is_some() => {}
+                checked => return checked.map(|()| true),
+            }
+            // Retention or compaction may have removed it in the meantime.
+            if remote.find_object(key).await?.is_none() {
+                return Ok(true);
+            }
+            self.note(key, |it| it.confirmed = Some(stamp));
+        }
+        lineage::check(partition, remote, self.epoch)?;
+        let (offsets, is_missing) = (object.offsets(), stamp.is_none());
+        if let Some(source) = self.replace(&object).await? {
+            partition
+                .neighbours
+                .suspects
+                .repaired_in_bucket
+                .fetch_add(1, Ordering::Relaxed);
+            tracing::warn!(partition = %partition.id, key, ?offsets, is_missing, source, "repaired an object that was damaged or missing in the bucket");
+            return Ok(true);
+        }
+        if !self.hand_over(&object, starts).await && !known.is_reported {
+            self.note(key, |it| it.is_reported = true);
+            tracing::error!(
+                partition = %partition.id, key, ?offsets, is_missing,
+                "an object is damaged or missing in the bucket, and no running replica has all its records: restore it from an earlier version"
+            );
+        }
+        Ok(false)
+    }
+
+    fn note(&self, key: &str, change: impl FnOnce(&mut DoubtedObject)) {
+        let (suspects, own) = (
+            &self.partition.neighbours.suspects,
+            self.partition.identity(),
+        );
+        suspects.with(own, |it| it.objects.get_mut(key).map(change));
+    }
+
+    /// Makes all replicas keep the object's records. Returns where the others' logs start.
+    async fn pin(&self, key: &str) -> Vec<(BrokerId, Offset)> {
+        let (partition, neighbours) = (self.partition, &self.partition.neighbours);
+        neighbours.suspects.add_object(
+            partition.identity(),
+            key,
+            true,
+            partition.clock.monotonic_ms(),
+        );
+        let (members, mut starts) = (partition.members(), Vec::new());
+        for id in neighbours
+            .others()
+            .into_iter()
+            .filter(|it| members.replicas.contains(it))
+        {
+            let question = Question::Damaged {
+                partition: partition.identity(),
+                key: key.to_owned(),
+            };
+            if let Some(siblings) = neighbours.health.siblings.get()
+                && let Ok(Answer::LocalStart(Some(start))) = siblings.ask(id, question).await
+            {
+                starts.push((id, start));
+            }
+        }
+        starts
+    }
+
+    /// Returns the source of the intact copy, if this broker has one.
+    async fn replace(&self, object: &ChainObject) -> Result<Option<&'static str>, TieringError> {
+        let (partition, remote, epoch) = (self.partition, self.remote, self.epoch);
+        let ChainObject::Segment(entry) = object else {
+            let is_done = remote
+                .rewrite(object, epoch, partition.clock.now_ms())
+                .await?;
+            return Ok(is_done.then_some("the leader's memory"));
+        };
+        if let Some(copy) = partition.neighbours.copies.any(partition.identity())
+            && remote.put_back_from(&copy, entry, epoch).await?
+        {
+            return Ok(Some("the local copy of the chain"));
+        }
+        if intact_from(partition) > entry.base_offset {
+            return Ok(None);
+        }
+        self.upload(entry).await.map(|()| Some("the log"))
+    }
+
+    async fn upload(&self, damaged: &SegmentEntry) -> Result<(), TieringError> {
+        let (partition, remote, epoch) = (self.partition, self.remote, self.epoch);
+        let uploader = Uploader {
+            partition,
+            remote,
+            epoch,
+            io: self.io,
+            // Retention takes this time for records without a timestamp.
+            now_ms: damaged.created_ms,
+            max_ranges: 1,
+        };
+        let staged = uploader.stage(remote.offsets_to_mend(damaged)).await?;
+        remote
+            .mend(damaged, &staged, epoch, partition.clock.now_ms())
+            .await
+    }
+
+    /// Gives the leadership to a replica that has the records. Returns `false` if none takes it.
+    async fn hand_over(&self, object: &ChainObject, starts: Vec<(BrokerId, Offset)>) -> bool {
+        let (partition, leader_epoch) = (self.partition, self.epoch);
+        let (ChainObject::Segment(entry), Some(siblings)) =
+            (object, partition.neighbours.health.siblings.get())
+        else {
+            return false;
+        };
+        for (successor, _) in starts.into_iter().filter(|it| it.1 <= entry.base_offset) {
+            let request = HandOver {
+                partition: partition.identity(),
+                leader_epoch,
+                successor,
+            };
+            if matches!(siblings.hand_over(request).await, Ok(true)) {
+                tracing::info!(partition = %partition.id, %successor, "another replica takes over, because it has the records of a damaged object");
+                return true;
+            }
+        }
+        false
+    }
+}
+
+/// Returns the offset from which the log can replace tiered records. It must have all later tombstones (K-4).
+pub(super) fn intact_from(partition: &Partition) -> Offset {
+    let log = &partition.log;
+    log.local_log_start_offset()
+        .max(log.tombstones().removed_end())
+}

@@ -1,0 +1,276 @@
+//! Repairs the flaws of an open log. Rules: H-14.
+//!
+//! **Consistency**: a copy counts only if its batches have the leader epochs of this log's history,
+//! so it has the same records. Two repairs of one flaw therefore write the same bytes.
+
+use std::ops::Range;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use strandline_env::Pool;
+use strandline_log::{Fit, Flaw, Log, LogError, Patch};
+use strandline_partition::healing::{Evidence, Remedy};
+use strandline_types::Offset;
+
+use crate::healing::in_bucket;
+use crate::health::survey::{Answer, AskError, Question};
+use crate::partition::Partition;
+use crate::replication::damage;
+use crate::restore::newest_cut::NewestCut;
+use crate::tiering::{demand, local_retention};
+
+/// A repair of the epoch history changes what counts as a flaw, and a search returns a limited number.
+const MAX_PASSES: usize = 8;
+
+/// Repairs the segments with some of `offsets`. Returns the flaws that remain, each with `true` if
+/// every copy is known to be bad.
+pub(crate) async fn repair(
+    partition: &Partition,
+    io: &Pool,
+    offsets: Range<Offset>,
+) -> Result<Vec<(Flaw, bool)>, LogError> {
+    let mut search = Search {
+        partition,
+        io,
+        cut: partition.chain().tier().map(|it| NewestCut::new(it)),
+    };
+    let mut left = Vec::new();
+    for _ in 0..MAX_PASSES {
+        let within = offsets.clone();
+        let flaws = search.on_log(move |log| log.find_flaws(within)).await?;
+        let found = flaws.len();
+        left.clear();
+        for flaw in flaws {
+            match search.repair(&flaw).await? {
+                Step::Repaired => {}
+                Step::HistoryChanged => break,
+                Step::Left { is_lost } => left.push((flaw, is_lost)),
+            }
+        }
+        if left.len() == found {
+            break;
+        }
+    }
+    note_remaining(partition, &offsets, &left);
+    Ok(left)
+}
+
+/// Updates the findings, and logs each flaw once.
+fn note_remaining(partition: &Partition, searched: &Range<Offset>, left: &[(Flaw, bool)]) {
+    let known = partition
+        .neighbours
+        .suspects
+        .with(partition.identity(), |it| {
+            let known = it.flaws.clone();
+            it.flaws
+                .retain(|it| it.end < searched.start || it.start >= searched.end);
+            let new: Vec<_> = left
+                .iter()
+                .map(|it| it.0.offsets())
+                .filter(|new| !it.flaws.contains(new))
+                .collect();
+            it.flaws.extend(new);
+            known
+        });
+    for (flaw, is_lost) in left.iter().filter(|it| !known.contains(&it.0.offsets())) {
+        let (offsets, path, reason) = (flaw.offsets(), flaw.path.display(), &flaw.damage.reason);
+        let next = match is_lost {
+            true => "no other replica and no object has them intact",
+            false => "the repair waits for another replica or for the bucket",
+        };
+        tracing::error!(partition = %partition.id, ?offsets, %path, reason, "records are damaged on this disk, and cannot be read here: {next}");
+    }
+}
+
+enum Step {
+    Repaired,
+    HistoryChanged,
+    Left { is_lost: bool },
+}
+
+struct Search<'a> {
+    partition: &'a Partition,
+    io: &'a Pool,
+    cut: Option<NewestCut>,
+}
+
+impl Search<'_> {
+    async fn on_log<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Log) -> Result<T, LogError> + Send + 'static,
+    ) -> Result<T, LogError> {
+        let log = Arc::clone(&self.partition.log);
+        self.io
+            .run(move || work(&log))
+            .await
+            .unwrap_or(Err(LogError::Closed))
+    }
+
+    async fn repair(&mut self, flaw: &Flaw) -> Result<Step, LogError> {
+        let own = flaw.clone();
+        let own = self.on_log(move |_| Ok(own.own_copy())).await?;
+        if !flaw.is_about_epoch()
+            && let Some(patch) = own
+        {
+            return self.patch(flaw, patch, "its neighbours").await;
+        }
+        if flaw.is_about_epoch() && self.rebuild_epochs(flaw, false).await? {
+            return Ok(Step::HistoryChanged);
+        }
+        let mut evidence = Evidence::default();
+        match self.find_copy(flaw, &mut evidence).await {
+            Some((Fit::Exact(patch), source)) => return self.patch(flaw, patch, source).await,
+            Some(_) if flaw.is_about_epoch() && self.rebuild_epochs(flaw, true).await? => {
+                return Ok(Step::HistoryChanged);
+            }
+            _ => {}
+        }
+        match own {
+            Some(patch) => self.patch(flaw, patch, "the epoch history").await,
+            None => Ok(self.without_patch(flaw, evidence).await),
+        }
+    }
+
+    async fn patch(
+        &self,
+        flaw: &Flaw,
+        patch: Patch,
+        source: &'static str,
+    ) -> Result<Step, LogError> {
+        let (partition, own) = (self.partition, flaw.clone());
+        self.on_log(move |log| log.patch(&own, &patch)).await?;
+        partition
+            .neighbours
+            .suspects
+            .repaired_on_disk
+            .fetch_add(1, Ordering::Relaxed);
+        let (offsets, path, reason) = (flaw.offsets(), flaw.path.display(), &flaw.damage.reason);
+        tracing::warn!(partition = %partition.id, ?offsets, %path, reason, source, "repaired records that were damaged on this disk");
+        partition.watchers.wake();
+        Ok(Step::Repaired)
+    }
+
+    async fn rebuild_epochs(&self, flaw: &Flaw, is_confirmed: bool) -> Result<bool, LogError> {
+        let (partition, at) = (self.partition, flaw.damage.from);
+        let is_changed = match self
+            .on_log(move |log| log.rebuild_epochs(at, is_confirmed))
+            .await
+        {
+            // Another flaw must go first.
+            Err(LogError::Corrupt { .. }) => false,
+            rebuilt => rebuilt?,
+        };
+        if is_changed {
+            partition
+                .neighbours
+                .suspects
+                .repaired_on_disk
+                .fetch_add(1, Ordering::Relaxed);
+            tracing::warn!(partition = %partition.id, "repaired a damaged leader-epoch-checkpoint from the batches");
+        }
+        Ok(is_changed)
+    }
+
+    /// Returns the first copy that has the flaw's bytes, and where it is.
+    async fn find_copy(&self, flaw: &Flaw, evidence: &mut Evidence) -> Option<(Fit, &'static str)> {
+        let (partition, io, key) = (self.partition, self.io, self.partition.identity());
+        let (members, siblings) = (
+            partition.members(),
+            partition.neighbours.health.siblings.get(),
+        );
+        for id in members.replicas.iter().filter(|it| **it != members.me) {
+            let question = Question::Batches {
+                partition: key,
+                offsets: flaw.offsets(),
+            };
+            let answer = match siblings.filter(|_| partition.neighbours.is_alive(*id)) {
+                Some(siblings) => siblings.ask(*id, question).await,
+                None => Err(AskError::Silent),
+            };
+            let fit = match answer {
+                Ok(Answer::Batches(copy)) => {
+                    in_bucket::fit(io, flaw, copy.and_then(in_bucket::parse)).await
+                }
+                // An older broker can only give its whole log.
+                Ok(_) | Err(AskError::Unsupported) => Some(Fit::Rewritten),
+                Err(AskError::Silent) => {
+                    evidence.is_incomplete = true;
+                    None
+                }
+            };
+            match fit {
+                Some(fit @ (Fit::Exact(_) | Fit::Same)) => return Some((fit, "another replica")),
+                Some(Fit::Rewritten) => evidence.is_on_replica |= members.in_sync.contains(id),
+                _ => {}
+            }
+        }
+        let in_cut = in_bucket::of_cut(self.cut.as_ref()?, key, flaw).await;
+        evidence.is_incomplete |= in_cut.is_err();
+        if let Some(fit @ (Fit::Exact(_) | Fit::Same)) =
+            in_bucket::fit(io, flaw, in_cut.ok().flatten()).await
+        {
+            return Some((fit, "the newest cut"));
+        }
+        let chain = partition.chain();
+        let in_chain = async {
+            let remote = chain.open().await?;
+            if partition.term_epoch().is_none() {
+                remote.refresh().await?;
+            }
+            in_bucket::of_chain(&remote, flaw).await
+        };
+        let in_chain = in_chain.await;
+        evidence.is_incomplete |= in_chain.is_err();
+        match in_bucket::fit(io, flaw, in_chain.ok().flatten()).await? {
+            fit @ (Fit::Exact(_) | Fit::Same) => return Some((fit, "the chain")),
+            Fit::Rewritten => {
+                evidence.is_in_chain = partition.replica().last_known_tiered_end() >= flaw.damage.to
+            }
+            Fit::Foreign => {}
+        }
+        None
+    }
+
+    /// Gives up the local copy in favour of one that has the records in other bytes.
+    async fn without_patch(&self, flaw: &Flaw, mut evidence: Evidence) -> Step {
+        let (partition, to) = (self.partition, flaw.damage.to);
+        // Another replica can lead without records that are not committed.
+        evidence.is_on_replica |= flaw.damage.from >= partition.log.high_watermark()
+            && !partition.others_in_sync().is_empty();
+        let remedy = evidence.remedy();
+        match remedy {
+            Remedy::UseChain => {
+                let segments = partition.log.segment_statuses();
+                let end = segments
+                    .iter()
+                    .map(|it| it.next_offset)
+                    .find(|it| *it >= to)
+                    .unwrap_or(to);
+                demand::free_below(partition, end);
+                if partition.replica().last_known_tiered_end() >= end && self.drop_below(end).await
+                {
+                    let offsets = flaw.offsets();
+                    tracing::warn!(partition = %partition.id, ?offsets, "records were damaged on this disk: the bucket serves them from now on");
+                    return Step::Repaired;
+                }
+            }
+            Remedy::CopyReplica => damage::give_up_log(partition),
+            Remedy::Wait | Remedy::Lost => {}
+        }
+        Step::Left {
+            is_lost: remedy == Remedy::Lost,
+        }
+    }
+
+    async fn drop_below(&self, end: Offset) -> bool {
+        let (end, now_ms) = (
+            local_retention::unpinned(self.partition, end),
+            self.partition.clock.now_ms(),
+        );
+        let dropped = self.on_log(move |log| {
+            log.roll_below(end, now_ms)?;
+            log.delete_local_below(end, now_ms)
+        });
+        dropped.await.is_ok_and(|it| it.deleted_segments > 0)
+    }
+}

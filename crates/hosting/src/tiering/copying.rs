@@ -1,0 +1,346 @@
+//! The work of keeping a local copy of each small compacted chain on every replica. Rules: K-7.
+//!
+//! A follower learns the chain's version from its leader, so it reads the bucket only after a change.
+
+use std::collections::{HashMap, HashSet};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::{BoxFuture, join_all};
+use strandline_partition::work::{Key, Kind, Need, Outcome, Room};
+use strandline_tiering::{ChainCopy, ChainFacts, TieringError};
+use strandline_types::{BrokerId, Offset};
+
+use crate::healing::report;
+use crate::health::survey::{Answer, Question};
+use crate::host::Host;
+use crate::partition::Partition;
+use crate::partition::copies::Held;
+use crate::reads::cleaned;
+use crate::work::scheduler::{Job, Scan, Work};
+
+/// The directory within a log directory that has one directory per copy.
+const FOLDER: &str = "compacted-copies";
+/// The objects of a larger chain are not copied.
+const MAX_CHAIN_BYTES: u64 = 32 << 20;
+/// All copies take at most this much, and a fiftieth of the smallest disk. The smallest chains go first.
+const MAX_BYTES: u64 = 1 << 30;
+const DISK_DIVISOR: u64 = 50;
+const PARALLEL: usize = 8;
+
+/// [`ChainFacts`] as they travel between brokers.
+pub(crate) type Facts = (u32, Offset, Offset, u64);
+
+/// The copy that a job must make: its version, when that was the newest, and whether it gets the objects.
+type Wanted = (ChainFacts, i64, bool);
+
+pub(crate) struct Copying {
+    host: Host,
+    /// The directories on the disks. `None` until they were loaded.
+    folders: Option<HashMap<PathBuf, Option<Key>>>,
+}
+
+impl Copying {
+    pub(crate) fn new(host: &Host) -> Self {
+        let (host, folders) = (host.clone(), None);
+        Self { host, folders }
+    }
+
+    /// Removes the copies of partitions that are gone, or may not use them again. Returns the budget.
+    async fn tidy(&mut self, partitions: &[Arc<Partition>]) -> Option<u64> {
+        let (host, copies) = (self.host.clone(), &self.host.replicas.neighbours().copies);
+        if self.folders.is_none() {
+            self.folders = Some(self.host.io.run(move || load(&host)).await.ok()?);
+        }
+        let folders = self.folders.as_mut()?;
+        let is_live = |it: &&Arc<Partition>| {
+            copies
+                .get(it.identity())
+                .is_none_or(|held| !held.is_outdated || cleaned::is_recent_copy(it, &held))
+        };
+        let needed: HashSet<_> = partitions
+            .iter()
+            .filter(is_live)
+            .map(|it| folder_of(it))
+            .collect();
+        // A partition that waits for its restore comes back.
+        let waits = |key: Key| {
+            self.host.replicas.is_assigned(key) && self.host.replicas.hosted_by_id(key).is_none()
+        };
+        let unused: Vec<_> = folders
+            .extract_if(|path, key| !needed.contains(path) && !key.is_some_and(waits))
+            .collect();
+        for key in unused.iter().filter_map(|it| it.1) {
+            copies.any(key).inspect(|it| copies.discard(key, it));
+        }
+        folders.extend(
+            partitions
+                .iter()
+                .filter(is_live)
+                .map(|it| (folder_of(it), Some(it.identity()))),
+        );
+        if partitions.is_empty() && unused.is_empty() {
+            return None;
+        }
+        let dirs = Arc::clone(&self.host.log_dirs);
+        let on_disk = move || {
+            for (path, _) in unused {
+                // The next start removes what is left.
+                let _ = std::fs::remove_dir_all(path);
+            }
+            let disk = dirs.online().filter_map(|it| Some(it.space()?.0)).min();
+            disk.map_or(MAX_BYTES, |it| MAX_BYTES.min(it / DISK_DIVISOR))
+        };
+        self.host.io.run(on_disk).await.ok()
+    }
+
+    /// Returns the newest version of each chain that this broker or the leader knows.
+    async fn versions(&self, partitions: &[Arc<Partition>]) -> HashMap<Key, ChainFacts> {
+        let (mut known, mut asked) = (HashMap::new(), HashMap::<BrokerId, Vec<Key>>::new());
+        for partition in partitions {
+            let leader = partition.replica().followed_leader();
+            match leader {
+                Some((id, _)) => asked.entry(id).or_default().push(partition.identity()),
+                None => known.extend(of_chain(partition).map(|it| (partition.identity(), it))),
+            }
+        }
+        let siblings = self.host.replicas.neighbours().health.siblings.get();
+        let ask = async |(id, keys): (BrokerId, Vec<Key>)| match siblings?
+            .ask(id, Question::Chains(keys.clone()))
+            .await
+        {
+            Ok(Answer::Chains(facts)) => Some(keys.into_iter().zip(facts)),
+            _ => None,
+        };
+        for (key, facts) in join_all(asked.into_iter().map(ask))
+            .await
+            .into_iter()
+            .flatten()
+            .flatten()
+        {
+            known.extend(facts.map(|(version, cleaned_end, end, bytes)| {
+                (
+                    key,
+                    ChainFacts {
+                        version,
+                        cleaned_end,
+                        end,
+                        bytes,
+                    },
+                )
+            }));
+        }
+        known
+    }
+}
+
+impl Work for Copying {
+    const KIND: Kind = Kind::Copy;
+    const FAILURE: &'static str = "cannot copy a compacted chain to the disk, will try again";
+
+    fn room(&mut self) -> Room {
+        Room::of(PARALLEL)
+    }
+
+    fn interval(&self) -> Option<Duration> {
+        Some(Duration::from_secs(1))
+    }
+
+    async fn scan(&mut self) -> Scan {
+        let mut partitions = self.host.replicas.led_and_followed();
+        let mut scan = Scan {
+            checked: partitions.len(),
+            due: Vec::new(),
+        };
+        partitions.retain(|it| it.may_have_cleaned_chain());
+        let Some(mut budget) = self.tidy(&partitions).await else {
+            return scan;
+        };
+        let now_ms = self.host.clock.now_ms();
+        let versions = self.versions(&partitions).await;
+        let facts = |it: &Partition| versions.get(&it.identity()).copied();
+        partitions.sort_by_key(|it| facts(it).map(|it| it.bytes));
+        for partition in partitions {
+            let held = observe(&partition, facts(&partition), now_ms);
+            let Some(facts) = facts(&partition).or(held.as_ref().map(|it| it.copy.facts)) else {
+                continue;
+            };
+            let fits = (1..=MAX_CHAIN_BYTES.min(budget)).contains(&facts.bytes);
+            budget -= facts.bytes * u64::from(fits);
+            let is_due = held.is_none_or(|it| {
+                let is_unsaved = it.confirmed_ms - it.saved_ms
+                    > cleaned::slack_ms(&partition.config()).max(60_000) / 4;
+                is_unsaved
+                    || versions.contains_key(&partition.identity())
+                        && (it.is_outdated || it.copy.has_objects() != fits)
+            });
+            if is_due && !partition.log.is_disk_full() {
+                partition.remember(Kind::Copy, Some(Arc::<Wanted>::new((facts, now_ms, fits))));
+                scan.due.push((partition, Need::default()));
+            }
+        }
+        scan
+    }
+
+    fn start(&mut self, Job { partition, .. }: Job) -> BoxFuture<'static, Outcome> {
+        let host = self.host.clone();
+        Box::pin(async move {
+            let wanted = partition
+                .remember(Kind::Copy, None)
+                .and_then(|it| it.downcast::<Wanted>().ok());
+            let Some(wanted) = wanted else {
+                return Outcome::SKIPPED;
+            };
+            match renew(&host, &partition, *wanted).await {
+                Ok(()) => Outcome::DONE,
+                Err(error) => {
+                    report::suspect_object(&partition, &error);
+                    tracing::debug!(partition = %partition.id, %error, "cannot copy the chain yet");
+                    // Tiering reports an outage, and the log directory a bad disk.
+                    Outcome::failed("", false)
+                }
+            }
+        })
+    }
+}
+
+/// Returns the version of each chain that this broker leads, as far as it knows it.
+pub(crate) fn answer(host: &Host, keys: &[Key]) -> Vec<Option<Facts>> {
+    let facts = |key: &Key| {
+        let partition = host.replicas.by_id(key.0, key.1).ok()?;
+        let held = partition.neighbours.copies.get(*key);
+        let held = held.filter(|it| {
+            it.led_since
+                .is_some_and(|epoch| partition.has_led_since(epoch))
+        });
+        let it = of_chain(&partition).or(held.map(|it| it.copy.facts))?;
+        Some((it.version, it.cleaned_end, it.end, it.bytes))
+    };
+    keys.iter().map(facts).collect()
+}
+
+fn of_chain(partition: &Partition) -> Option<ChainFacts> {
+    partition.term_epoch()?;
+    Some(ChainFacts::of(partition.chain().get()?.view().manifest()))
+}
+
+/// Records what the newest version says about the copy, and returns that.
+fn observe(partition: &Partition, newest: Option<ChainFacts>, now_ms: i64) -> Option<Held> {
+    let (copies, key) = (&partition.neighbours.copies, partition.identity());
+    let (monotonic_ms, slack_ms) = (
+        partition.clock.monotonic_ms(),
+        cleaned::slack_ms(&partition.config()),
+    );
+    if let Some(newest) = newest {
+        copies.delays_round(key, newest, slack_ms, monotonic_ms);
+    }
+    let is_recent = cleaned::is_recent_copy(partition, &copies.get(key)?);
+    let epoch = partition.term_epoch();
+    copies.change(key, |it| {
+        it.is_outdated = newest.map_or(it.is_outdated, |newest| newest != it.copy.facts);
+        if newest.is_some() && !it.is_outdated {
+            (it.confirmed_ms, it.doubted_ms) = (now_ms, None);
+        } else {
+            it.doubted_ms.get_or_insert(monotonic_ms);
+            if epoch.is_some() && is_recent && !it.is_outdated {
+                (it.confirmed_ms, it.led_since) = (now_ms, epoch);
+            }
+        }
+        it.clone()
+    })
+}
+
+async fn renew(
+    host: &Host,
+    partition: &Partition,
+    (facts, at_ms, with_objects): Wanted,
+) -> Result<(), TieringError> {
+    let (copies, key, folder) = (
+        &partition.neighbours.copies,
+        partition.identity(),
+        folder_of(partition),
+    );
+    let save = async |copy: Arc<ChainCopy>, at_ms| {
+        let saved = host.io.run(move || copy.save(at_ms).map(|()| copy)).await;
+        Ok::<_, TieringError>(saved.map_err(|_| TieringError::Cancelled)??)
+    };
+    let keep = |copy: Arc<ChainCopy>| {
+        let (doubted_ms, led_since, is_outdated) = (None, None, false);
+        copies.set(
+            key,
+            Held {
+                copy,
+                confirmed_ms: at_ms,
+                saved_ms: at_ms,
+                doubted_ms,
+                is_outdated,
+                led_since,
+            },
+        );
+    };
+    let held = copies.get(key);
+    let is_same = held.as_ref().is_some_and(|it| it.copy.facts == facts);
+    if let Some(held) = held
+        .as_ref()
+        .filter(|it| is_same && (with_objects || !it.copy.has_objects()))
+    {
+        if held.confirmed_ms != held.saved_ms {
+            save(Arc::clone(&held.copy), held.confirmed_ms).await?;
+            copies.change(key, |it| it.saved_ms = held.confirmed_ms);
+        }
+        if held.copy.has_objects() == with_objects {
+            return Ok(());
+        }
+    } else if !with_objects || held.is_none() {
+        // The facts need no store, and let the log serve the later records.
+        keep(save(Arc::new(ChainCopy::of_facts(&folder, facts)), at_ms).await?);
+    }
+    if with_objects {
+        let remote = partition.chain().open().await?;
+        if ChainFacts::of(remote.view().manifest()) != facts && partition.term_epoch().is_none() {
+            remote.refresh().await?;
+        }
+        keep(Arc::new(remote.copy_to(&folder, at_ms).await?));
+    }
+    Ok(())
+}
+
+fn folder_of(partition: &Partition) -> PathBuf {
+    let (id, index) = partition.identity();
+    partition
+        .log
+        .log_dir()
+        .join(FOLDER)
+        .join(format!("{id}.{index}"))
+}
+
+/// Loads the copies of the last run, and returns their directories. Blocks.
+fn load(host: &Host) -> HashMap<PathBuf, Option<Key>> {
+    let key_of = |path: &Path| {
+        let (id, index) = path.file_name()?.to_str()?.split_once('.')?;
+        let (key, (copy, confirmed_ms)) = (
+            (id.parse().ok()?, index.parse().ok()?),
+            ChainCopy::load(path)?,
+        );
+        let held = Held {
+            copy: Arc::new(copy),
+            confirmed_ms,
+            saved_ms: confirmed_ms,
+            doubted_ms: Some(host.clock.monotonic_ms()),
+            is_outdated: false,
+            led_since: None,
+        };
+        host.replicas.neighbours().copies.set(key, held);
+        Some(key)
+    };
+    let listed = host
+        .log_dirs
+        .online()
+        .filter_map(|it| std::fs::read_dir(it.path().join(FOLDER)).ok());
+    listed
+        .flatten()
+        .flatten()
+        .map(|it| (it.path(), key_of(&it.path())))
+        .collect()
+}

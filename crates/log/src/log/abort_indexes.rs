@@ -1,0 +1,254 @@
+//! Reads the `.txnindex` files of an open log, and rebuilds a damaged one from the markers. Rules: F-31, H-15.
+//!
+//! The files have no checksum. The log keeps one in memory, and compares the entries of an earlier
+//! run with the markers before their first use.
+//!
+//! **Crash safety**: the next run checks a partly rewritten file like any other.
+
+use std::ops::Range;
+
+use strandline_types::Offset;
+
+use super::Log;
+use crate::abort_check::Markers;
+use crate::error::LogError;
+use crate::replay::Extent;
+use crate::segment::{SegmentFile, SegmentId};
+use crate::sys;
+use crate::transaction_index::{self, AbortSum, AbortedTransaction};
+
+/// A segment's aborted transactions at one moment.
+#[derive(Debug, Clone)]
+pub(super) struct AbortIndex {
+    id: SegmentId,
+    sum: AbortSum,
+    has_aborts: bool,
+    /// The log end offset at that moment.
+    log_end: Offset,
+    unwritten: Vec<AbortedTransaction>,
+    /// The log's swaps and its file generation.
+    files: (u32, u64),
+}
+
+impl Log {
+    /// Returns the indexes of the segments with some of `offsets`.
+    pub(super) fn abort_indexes(
+        &self,
+        offsets: Range<Offset>,
+    ) -> Result<Vec<AbortIndex>, LogError> {
+        let state = self.state.lock();
+        self.check_open(&state)?;
+        let (log_end, files) = (self.log_end_offset(), self.files_now(&state));
+        let segments = state.segments.with_ends(log_end);
+        let segments = segments.filter(|(it, end)| {
+            *end > offsets.start
+                && it.base_offset < offsets.end
+                && (it.has_aborts || !it.aborts.is_checked)
+        });
+        let index = |(segment, end): (&crate::segment::Segment, Offset)| AbortIndex {
+            id: segment.id(),
+            sum: segment.aborts,
+            has_aborts: segment.has_aborts,
+            log_end,
+            unwritten: (state.unwritten_aborts.iter().copied())
+                .filter(|it| (segment.base_offset..end).contains(&it.last_offset))
+                .collect(),
+            files,
+        };
+        Ok(segments.map(index).collect())
+    }
+
+    fn files_now(&self, state: &super::LogState) -> (u32, u64) {
+        (state.cleaning.swaps, self.file_generation())
+    }
+
+    /// Returns a segment's entries, or `None` if the caller must start again, because the files have changed.
+    pub(super) fn read_aborts(
+        &self,
+        index: &AbortIndex,
+    ) -> Result<Option<Vec<AbortedTransaction>>, LogError> {
+        if !index.has_aborts {
+            return Ok(Some(Vec::new()));
+        }
+        let (entries, is_unchanged) = self.stored_aborts(index)?;
+        if !is_unchanged || !index.sum.is_checked {
+            return self.check_index(index.id).map(|()| None);
+        }
+        Ok(self.is_current(index)?.then_some(entries))
+    }
+
+    /// Checks the indexes of these offsets that no reader has checked, including missing ones. Blocks.
+    pub(crate) fn check_aborts(&self, offsets: Range<Offset>) -> Result<(), LogError> {
+        let all = self.abort_indexes(offsets)?.into_iter();
+        let mut unchecked = all.filter(|it| !it.sum.is_checked);
+        unchecked.try_for_each(|it| self.check_index(it.id))
+    }
+
+    /// Also returns whether the entries match their checksum.
+    fn stored_aborts(
+        &self,
+        index: &AbortIndex,
+    ) -> Result<(Vec<AbortedTransaction>, bool), LogError> {
+        let path = || SegmentFile::TransactionIndex.path(&self.folder(), index.id.base_offset);
+        let file = self.open_segment_file(index.id, SegmentFile::TransactionIndex);
+        let mut entries = match file.and_then(|it| transaction_index::read_file(&it, path)) {
+            Err(LogError::Corrupt { .. }) => return Ok((Vec::new(), false)),
+            Err(error) if error.is_not_found() => Vec::new(),
+            entries => entries?,
+        };
+        entries.retain(|it| it.last_offset < index.log_end);
+        // The writer may have written some of these since.
+        let last = entries.last().map(|it| it.last_offset);
+        entries.extend(
+            index
+                .unwritten
+                .iter()
+                .filter(|it| Some(it.last_offset) > last),
+        );
+        let is_unchanged = index.sum.matches(&entries);
+        Ok((entries, is_unchanged))
+    }
+
+    /// Returns `false` if retention, the cleaner, a truncation or a move has changed the segment's files.
+    fn is_current(&self, index: &AbortIndex) -> Result<bool, LogError> {
+        let state = self.state.lock();
+        self.check_open(&state)?;
+        let now = state.segments.floor(index.id.base_offset);
+        Ok(self.files_now(&state) == index.files && now.is_some_and(|it| it.0.id() == index.id))
+    }
+
+    /// Compares an index with the markers, and rewrites it if it is wrong.
+    fn check_index(&self, id: SegmentId) -> Result<(), LogError> {
+        let _alone = self.abort_checks.lock();
+        loop {
+            let base = id.base_offset;
+            let Some(index) = self
+                .abort_indexes(base..base + 1)?
+                .pop()
+                .filter(|it| it.id == id)
+            else {
+                return Ok(());
+            };
+            let right = match self.right_aborts(&index) {
+                _ if !self.is_current(&index)? => return Ok(()),
+                right => right?,
+            };
+            let is_sealed = {
+                let mut state = self.state.lock();
+                if let Some(segment) = state.segments.at_mut(base).filter(|_| right.is_none()) {
+                    segment.aborts.is_checked = true;
+                }
+                base < state.writer_base && index.unwritten.is_empty()
+            };
+            match right {
+                None => return Ok(()),
+                Some((end, entries)) if is_sealed && self.ends_at(base, end) => {
+                    return self.rewrite_aborts(&index, &entries);
+                }
+                // The writer appends to the file of its segment.
+                Some(_) => self.seal(base)?,
+            }
+        }
+    }
+
+    fn ends_at(&self, base: Offset, end: Offset) -> bool {
+        let state = self.state.lock();
+        state
+            .segments
+            .floor(base)
+            .is_some_and(|it| it.1 == Some(end))
+    }
+
+    /// Returns `None` if the index is right. Otherwise returns the right entries below an offset.
+    fn right_aborts(
+        &self,
+        index: &AbortIndex,
+    ) -> Result<Option<(Offset, Vec<AbortedTransaction>)>, LogError> {
+        let (mut stored, is_unchanged) = self.stored_aborts(index)?;
+        if is_unchanged && index.sum.is_checked {
+            return Ok(None);
+        }
+        let all = self.written_extents().into_iter().map(|it| it.1);
+        let extents: Vec<Extent> = all.filter(|it| it.base <= index.id.base_offset).collect();
+        let extent = extents.last().copied().ok_or(LogError::Closed)?;
+        let file = self.open_segment_file(index.id, SegmentFile::Log)?;
+        let markers = {
+            let _same_folder = self.hold_paths();
+            Markers::read(&self.folder(), &extents, &file)
+        };
+        let known_end = extent.end.min(index.log_end);
+        let below =
+            |all: &[AbortedTransaction]| all.partition_point(|it| it.last_offset < known_end);
+        stored.truncate(below(&stored));
+        let right = markers.map(|it| it.correct(&stored));
+        if is_unchanged
+            && right
+                .as_ref()
+                .is_ok_and(|it| it.get(..below(it)) == Some(&stored))
+        {
+            return Ok(None);
+        }
+        // A damaged batch must not change an intact index.
+        let flaws = self.flaws_in(index.id, extent)?;
+        match (flaws.into_iter().find(|it| !it.is_about_epoch()), right) {
+            (None, Ok(right)) => Ok(Some((extent.end, right))),
+            (Some(_), _) | (_, Err(LogError::Corrupt { .. })) if is_unchanged => Ok(None),
+            (Some(flaw), _) => Err(LogError::corrupt(flaw.path, flaw.damage.reason)),
+            (None, Err(error)) => Err(error),
+        }
+    }
+
+    /// Waits until the writer has left the segment at `base`.
+    fn seal(&self, base: Offset) -> Result<(), LogError> {
+        let mut state = self.state.lock();
+        self.check_open(&state)?;
+        if state.segments.active().base_offset == base {
+            self.roll_if_not_empty(&mut state, self.dir().clock.now_ms());
+        }
+        self.wait_until(&mut state, |it| {
+            let queue = &it.queue;
+            it.writer_base > base
+                || queue.is_done()
+                || queue.is_waiting_for_space
+                || queue.is_parked
+        })?;
+        (state.writer_base > base)
+            .then_some(())
+            .ok_or(LogError::Closed)
+    }
+
+    fn rewrite_aborts(
+        &self,
+        index: &AbortIndex,
+        entries: &[AbortedTransaction],
+    ) -> Result<(), LogError> {
+        // A truncation holds this lock while it waits for the cleaner, which may be the caller.
+        let _no_truncation = self.retention_lock.try_lock().ok_or(LogError::Closed)?;
+        if !self.is_current(index)? {
+            return Ok(());
+        }
+        let (kind, base) = (SegmentFile::TransactionIndex, index.id.base_offset);
+        let file = match self.open_segment_file(index.id, kind) {
+            Err(e) if e.is_not_found() && !self.state.lock().cleaning.is_swapping => {
+                self.open_file(base, kind, true)?
+            }
+            file => file?,
+        };
+        let path = kind.path(&self.folder(), base);
+        let bytes: Vec<u8> = entries
+            .iter()
+            .flat_map(AbortedTransaction::encode)
+            .collect();
+        sys::write_all_at(&file, &bytes, 0)
+            .and_then(|()| sys::set_len(&file, bytes.len() as u64))
+            .and_then(|()| sys::sync_data(&file))
+            .map_err(|e| LogError::io("repair", &*path, e))?;
+        let mut state = self.state.lock();
+        if let Some(segment) = state.segments.at_mut(base).filter(|it| it.id() == index.id) {
+            (segment.aborts, segment.has_aborts) = (AbortSum::of(entries), !entries.is_empty());
+        }
+        drop(state);
+        tracing::warn!(partition = %self.partition, path = %path.display(), "repaired a damaged index of aborted transactions from the markers in the log");
+        Ok(())
+    }
+}

@@ -1,0 +1,103 @@
+"""An outage of the store, or a partition that cannot upload, spares what does not depend on it (K-7, S-40)."""
+
+import contextlib
+import os
+
+import pytest
+
+import wire
+from changelog import EAGER, TOPIC, Changelog
+from faulty_store import EXPECTED_WITHOUT_THE_STORE, FaultyStore
+from mounts import SmallDisk
+from operated import COLD, LOCAL, batch_of, eventually, numbered
+from share_queue import Queue, Transactions
+
+pytestmark = pytest.mark.expected_lines("this broker is unhealthy", "watermark", "disk", *EXPECTED_WITHOUT_THE_STORE)
+
+
+@pytest.fixture
+def stack(operate):
+    """Closes before the clusters of `operate` do."""
+    with contextlib.ExitStack() as opened:
+        yield opened
+
+
+def copies(site, number):
+    return [it for it in site.disk(number, "log").glob("compacted-copies/**/*") if it.is_file()]
+
+
+def has_copies(site, wanted, unwanted):
+    contents = [b"".join(it.read_bytes() for it in copies(site, number)) for number in site.nodes]
+    return all(wanted in it and unwanted not in it for it in contents)
+
+
+def test_a_small_compacted_topic_is_readable_without_the_store_after_a_rolling_restart(operate, stack, s3):
+    store = stack.enter_context(FaultyStore(s3))
+    site = operate(3, store.settings())
+    stack.callback(site.kill)
+    site.start().create(TOPIC, EAGER)
+    site.create("never-uploaded", {"cleanup.policy": "compact"})
+    log, fresh = Changelog(site), site.write("never-uploaded", numbered("fresh"))
+    for value, replaced in ((b"first value", b"no value"), (b"second value", b"first value")):
+        log.write([(b"key", value), (b"key", value), (b"other", b"stays")])
+        log.await_clean()
+        eventually(lambda it=(value, replaced): has_copies(site, *it), "the copies of the round")
+    store.down()
+    for number in site.nodes:
+        site.stop(number)
+        site.start(number).await_whole()
+    assert log.check()
+    assert site.read("never-uploaded") == fresh
+    store.heal()
+    site.delete(TOPIC)
+    eventually(lambda: not any(copies(site, number) for number in site.nodes), "the removal of the copies")
+
+
+def test_a_follower_without_the_bucket_sends_cold_readers_to_the_leader(operate, stack, s3):
+    site = operate(3)
+    paths = {number: stack.enter_context(FaultyStore(s3)) for number in site.nodes}
+    for number, path in paths.items():
+        site.nodes[number].settings.update(path.settings())
+    stack.callback(site.kill)
+    written = site.start().history("orders")
+    paths[3].down()
+
+    def error_of_follower():
+        with wire.Connection(site.nodes[3].bootstrap) as connection:
+            return wire.fetch(connection, "orders", 0, rack="rack-3")[0]
+
+    eventually(lambda: error_of_follower() == 6, "NOT_LEADER_OR_FOLLOWER")
+    request = {"RackId": "rack-3", "Topics": [{"Topic": "orders", "Partitions": [{"PartitionMaxBytes": 1 << 20}]}]}
+
+    def is_served():
+        return site.call("Fetch", 12, request, site.nodes[1].bootstrap)["Responses"][0]["Partitions"][0]["Records"]
+
+    eventually(is_served, "the leader to serve the reader itself")
+    assert site.read("orders") == written
+
+
+def test_an_open_transaction_holds_back_only_its_partition(operate, stack):
+    site, disk = operate(1), stack.enter_context(SmallDisk(64))
+    site.nodes[1].settings["strandline.data.dir"] = disk.path
+    stack.callback(site.kill)
+    queue = Queue(site.start(), "events").create({**COLD, "segment.bytes": 1 << 20}, [1])
+    site.create("other", LOCAL)
+    transactions = Transactions(queue)
+    transactions.write(b"open")
+
+    def is_held():
+        batch = batch_of([(None, os.urandom(900_000))])
+        with wire.Connection(site.bootstrap, timeout=2) as connection:
+            try:
+                return wire.produce(connection, "events", 0, batch)[0] != 0
+            except TimeoutError:
+                return True
+
+    eventually(lambda: is_held() and is_held(), "the producer to be held back")
+    assert 50 < disk.used_percent() < 97
+    assert site.write("other", numbered("other")) == site.read("other")
+    site.commit("group", "other", 1)
+    assert site.delete_records("other", 1) == set()
+    transactions.abort()
+    site.write("events", numbered("later"))
+    site.await_cold("events")
