@@ -9,7 +9,7 @@ import wire
 from changelog import EAGER, TOPIC, Changelog
 from faulty_store import EXPECTED_WITHOUT_THE_STORE, FaultyStore
 from mounts import SmallDisk
-from operated import COLD, LOCAL, batch_of, eventually, numbered
+from operated import COLD, DAY_MS, LOCAL, batch_of, eventually, numbered
 from share_queue import Queue, Transactions
 
 pytestmark = pytest.mark.expected_lines("this broker is unhealthy", "watermark", "disk", *EXPECTED_WITHOUT_THE_STORE)
@@ -35,7 +35,7 @@ def test_a_small_compacted_topic_is_readable_without_the_store_after_a_rolling_r
     store = stack.enter_context(FaultyStore(s3))
     site = operate(3, store.settings())
     stack.callback(site.kill)
-    site.start().create(TOPIC, EAGER)
+    site.start().create(TOPIC, EAGER | {"delete.retention.ms": DAY_MS})
     site.create("never-uploaded", {"cleanup.policy": "compact"})
     log, fresh = Changelog(site), site.write("never-uploaded", numbered("fresh"))
     for value, replaced in ((b"first value", b"no value"), (b"second value", b"first value")):

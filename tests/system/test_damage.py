@@ -1,15 +1,17 @@
 """Each field of each kind of stored file and object is damaged in turn, in a topic of its own (H-14, H-15)."""
 
 import contextlib
+import shutil
 
 import pytest
 
 import wire
+from changelog import EAGER, TOPIC, Changelog
 from console_api import Api
-from operated import COLD, eventually
-from stored_fields import FILES, MANIFEST, SEGMENT_OBJECT, UPLOADING, at, committed, fill, flip, in_footer
+from operated import COLD, LOCAL, decode, eventually, numbered
+from stored_fields import FILES, MANIFEST, ON_DISK, SEGMENT_OBJECT, UPLOADING, at, committed, fill, flip, in_batch, in_footer
 
-pytestmark = pytest.mark.expected_lines("(?i)damaged|corrupt|rebuil|missing|checksum")
+pytestmark = pytest.mark.expected_lines("(?i)damaged|corrupt|rebuil|missing|checksum|index does not match")
 
 SCRUBBING = {"strandline.tier.scrub.interval.ms": 1000}
 NO_CUTS = {"strandline.recovery.interval.ms": 0}
@@ -103,12 +105,13 @@ def test_a_damaged_file_without_a_copy_is_named_and_stays_out_of_the_bucket(oper
         with pytest.raises(AssertionError):
             committed(site, topic, 1)
     assert site.cluster.metric(FINDINGS, place="disk") >= len(lost)
-    for topic in lost:
-        assert site.offset(topic, wire.LATEST_TIERED) < 7
     for path in site.segment_objects():
         data = path.read_bytes()
         batches = data[: int.from_bytes(data[in_footer(58)(data) :][:8], "big")]
         assert batches and any(batches in it for it in intact.values())
+    move_to_bucket(site, ["batch-record", "marker-type"])
+    for topic in ("batch-record", "marker-type"):
+        assert eventually(lambda topic=topic: committed(site, topic, 1), f"the rest of {topic}") == written
 
 
 def test_the_scrub_replaces_damaged_objects_from_the_disks(operate):
@@ -178,6 +181,108 @@ def test_a_damaged_checkpoint_hides_no_record(operate, name):
         path.write_bytes(intact)
         flip(path, at(position))
         site.start().await_whole()
-        assert committed(site, "orders", 1).items() >= {it for it in written.items() if it[0] >= 2}
+        assert site.read("orders").items() >= {it for it in written.items() if it[0] >= 2}
         assert site.offset("orders", wire.EARLIEST) <= 2
         site.stop(1)
+
+
+def log_file(site, topic, number=1, suffix="log"):
+    return min(site.disk(number, "log").glob(f"{topic}-0/*.{suffix}"))
+
+
+def write_batches(site, topic, count=4, length=10):
+    return {at: it for number in range(count) for at, it in site.write(topic, numbered(f"batch-{number}", length)).items()}
+
+
+def test_a_lost_abort_index_is_rebuilt_before_a_read(operate):
+    site = operate(1, NO_CUTS).start()
+    written = fill(site, ["removed", "emptied"])
+    site.stop(1)
+    log_file(site, "removed", suffix="txnindex").unlink()
+    log_file(site, "emptied", suffix="txnindex").write_bytes(b"")
+    assert_whole(site.start(), ["removed", "emptied"], written)
+
+
+def test_an_object_that_has_the_log_start_is_replaced(operate):
+    site = operate(1, SCRUBBING | NO_CUTS).start()
+    written = fill_both_tiers(site, ["orders"])
+    site.delete_records("orders", 1)
+    flip(objects_of(site, "orders")[0], in_batch(1, 70))
+    site.await_line("repaired an object")
+    move_to_bucket(site, ["orders"])
+    assert site.read("orders").items() >= {it for it in written.items() if it[0] >= 1}
+
+
+def test_a_batch_that_has_the_log_start_is_repaired(operate):
+    site = operate(3, NO_CUTS).start()
+    site.create("orders", ON_DISK)
+    written = write_batches(site, "orders")
+    site.delete_records("orders", 15)
+    flip(log_file(site, "orders"), in_batch(1, 70))
+    move_to_bucket(site, ["orders"])
+    assert site.read("orders") == {at: it for at, it in written.items() if at >= 15}
+
+
+@pytest.mark.parametrize("length", [10, 11])
+def test_a_read_that_starts_in_a_shifted_batch_gets_no_wrong_offset(operate, length):
+    """The flip raises the second batch's offset from 10, or lowers it from 11."""
+    site = operate(1).start()
+    offsets = (length, length + 1, length + 5)
+    for offset in offsets:
+        site.create(f"from-{offset}", LOCAL)
+        written = write_batches(site, f"from-{offset}", length=length)
+    site.stop(1)
+    site.start().await_whole()
+    for offset in offsets:
+        flip(log_file(site, f"from-{offset}"), in_batch(1, 7))
+        with wire.Connection(site.bootstrap) as connection:
+            assert dict(decode(wire.fetch(connection, f"from-{offset}", offset)[2])).items() <= written.items()
+        assert site.read(f"from-{offset}") == written
+
+
+def test_a_batch_with_the_epoch_of_its_neighbour_changes_no_history(operate):
+    site = operate(3, NO_CUTS).start()
+    site.create("orders", ON_DISK)
+    write_batches(site, "orders")
+    site.assign("orders", [2, 1, 3])
+    write_batches(site, "orders")
+    intact = log_file(site, "orders", 2).read_bytes().rstrip(b"\0")
+    with open(log_file(site, "orders", 2), "r+b") as file:
+        file.seek(in_batch(4, 15)(intact))
+        file.write(b"\0")
+    move_to_bucket(site, ["orders"])
+    assert objects_of(site, "orders")[0].read_bytes().startswith(intact)
+
+
+def test_a_finding_ends_with_its_records(operate):
+    site = operate(1, NO_CUTS).start()
+    site.create("orders", LOCAL)
+    write_batches(site, "orders")
+    site.stop(1)
+    flip(log_file(site, "orders"), in_batch(1, 70))
+    site.start().await_whole()
+    with pytest.raises(AssertionError, match="error 56"):
+        site.read_once("orders", site.nodes[1])
+    site.await_line("cannot be read here", "offsets=10..20")
+    site.delete_records("orders", 20)
+    eventually(lambda: not site.cluster.metric(FINDINGS), "the end of the finding")
+    assert min(site.read("orders")) == 20
+
+
+@pytest.mark.expected_lines("offline", "the local copy is gone", "may have lost records")
+def test_a_compacted_copy_does_not_complete_a_log(operate):
+    """The log would have a value without its tombstone, and a later repair would upload that."""
+    site = operate(1, SCRUBBING).start()
+    site.create(TOPIC, EAGER | {"local.retention.ms": 3_600_000})
+    log = Changelog(site)
+    for record in [(b"gone", b"old"), (b"gone", None), (b"stays", b"new")]:
+        log.write([record])
+    log.await_clean()
+    site.stop(1)
+    data = log_file(site, TOPIC).read_bytes()
+    log_file(site, TOPIC).write_bytes(data[: in_batch(1, 0)(data)].ljust(len(data), b"\0"))
+    shutil.rmtree(site.disk(1, "log") / "compacted-copies", ignore_errors=True)
+    site.spawn(1)
+    site.await_line("a damaged log is set aside")
+    eventually(lambda: site.command("restore").returncode == 0, "the restore")
+    assert log.check()

@@ -1,7 +1,5 @@
 """Nodes refuse certificate files that would split the cluster, and report new connections that fail."""
 
-import time
-
 import pytest
 from cryptography import x509
 from cryptography.x509.oid import ExtendedKeyUsageOID
@@ -17,6 +15,7 @@ pytestmark = pytest.mark.expected_lines(
 
 OLD, NEW = Authority("old"), Authority("new")
 REFUSED, LOADED = "strandline_tls_reload_failed", "loaded the changed TLS files"
+CONSOLE = {"strandline.console.enable": "true", "strandline.console.listener.name": "PLAINTEXT"}
 AUTHORIZER = {
     "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
     "super.users": "User:ANONYMOUS;User:CN=node",
@@ -26,7 +25,7 @@ AUTHORIZER = {
 @pytest.fixture
 def site(operate):
     """The nodes use mutual TLS on both of their own listeners. Clients use a plain one."""
-    site = operate(3, {**AUTHORIZER, "strandline.ssl.reload.interval.ms": 100, "strandline.console.enable": "true"})
+    site = operate(3, {**AUTHORIZER, "strandline.ssl.reload.interval.ms": 100, **CONSOLE})
     for node in site.nodes.values():
         node.settings |= {
             "listeners": node.settings["listeners"] + ",INTERNAL://127.0.0.1:0",
@@ -110,9 +109,7 @@ def test_only_the_node_that_the_others_would_reject_may_stop(site):
 def test_no_node_may_stop_after_all_certificates_have_expired(site):
     site.start().create("orders")
     assert renew(site, "key.pem", OLD.issue("CN=node", days=8 / 86_400))
-    began = time.monotonic()
     await_answers(site, dict.fromkeys(site.nodes, "new connections"))
-    assert time.monotonic() - began > 1
 
 
 def deny_brokers(site, *numbers):

@@ -227,16 +227,25 @@ def test_partitions_leave_brokers_that_are_gone(operate):
 
 
 def test_partitions_leave_unregistered_brokers_only_by_command(operate):
-    site = operate(3).start()
-    site.create("orders", {"min.insync.replicas": 1}, replicas=[3])
+    site = operate(3, roles={1: "broker,controller", 2: "broker", 3: "broker"}).start()
+    site.create("orders", {"min.insync.replicas": 1}, replicas=[2, 3])
     written = site.write("orders", numbered("orders"))
     site.cut()
-    # The controller keeps a broker that has all committed records.
-    site.empty(3, part="log")
-    site.spawn(3)
-    site.await_line("partitions are offline, because their logs")
-    site.stop(3)
-    assert site.call("UnregisterBroker", 0, {"BrokerId": 3})["ErrorCode"] == 0
+    # The controller keeps a broker that may have all committed records, so each first returns without them.
+    site.empty(2, 3, part="log")
+
+    def alive():
+        return {it["BrokerId"] for it in site.call("DescribeCluster", 0, {}, site.nodes[1].bootstrap)["Brokers"]}
+
+    for number in (2, 3):
+        eventually(lambda: alive() == {1}, "the other brokers to be fenced")
+        site.spawn(number)
+        eventually(lambda number=number: number in alive(), "the registration")
+        site.kill(number)
+    eventually(lambda: alive() == {1}, "the other brokers to be fenced")
+    for number in (2, 3):
+        response = site.call("UnregisterBroker", 0, {"BrokerId": number})
+        assert response["ErrorCode"] == 0, response
     eventually(lambda: "orders-0" in site.command("restore", "--dry-run").stdout, "the plan")
     assert site.partitions()["orders"].leader == -1
     assert "restored 1 partition" in succeeded(site.command("restore"))

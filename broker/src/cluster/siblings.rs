@@ -43,7 +43,9 @@ impl Siblings for Questions {
             let (peers, timeout) = match question {
                 Question::Store => (&self.slow, STORE_TIMEOUT),
                 Question::Batches { .. } | Question::Listed(_) => (&self.repairs, STORE_TIMEOUT),
-                Question::Damaged { .. } | Question::Chains(_) => (&self.repairs, TIMEOUT),
+                Question::Damaged { .. } | Question::Intact(..) | Question::Chains(_) => {
+                    (&self.repairs, TIMEOUT)
+                }
                 Question::Ping => (&self.pings, TIMEOUT / 2),
                 Question::Relieve(..) | Question::TakeCut => (&self.relief, TIMEOUT),
                 Question::Disks

@@ -92,10 +92,14 @@ pub async fn answer(host: &Host, question: Question) -> Answer {
             Answer::Reached(true)
         }
         Question::Batches { partition, offsets } => {
-            Answer::Batches(answers::batches(host, partition, offsets).await)
+            answers::batches(host, partition, offsets).await
         }
         Question::Damaged { partition, key } => {
             Answer::LocalStart(answers::damaged(host, partition, &key))
+        }
+        Question::Intact(partition, key) => {
+            answers::intact(host, partition, &key);
+            Answer::Reached(true)
         }
         Question::Listed(listings) => {
             answers::listed(host, listings);

@@ -245,6 +245,7 @@ impl Flaw {
     pub fn fit(&self, copy: &[Batch]) -> Fit {
         let (offsets, size) = (self.offsets(), self.size_in_bytes());
         let (mut bytes, mut next, mut has_epochs) = (Vec::new(), offsets.start, true);
+        let mut records = 0;
         for batch in copy {
             let header = batch.header();
             let is_enough = offsets.end == Offset::MAX && bytes.len() as u64 >= size;
@@ -263,18 +264,23 @@ impl Flaw {
                     Fit::Foreign
                 };
             }
-            next = header.next_offset();
+            (next, records) = (
+                header.next_offset(),
+                records + i64::from(header.record_count),
+            );
             bytes.extend_from_slice(batch.head());
             bytes.extend_from_slice(batch.body());
         }
         let mut own = vec![0; bytes.len()];
         let read = sys::read_up_to(&self.file, &mut own, self.damage.bytes.start);
         let has_size = bytes.len() as u64 == size;
+        // A compacted copy may lack the tombstones of values that the log still has.
+        let is_complete = next == offsets.end && records == offsets.end - offsets.start;
         if has_size && read.is_ok_and(|it| it == own.len()) && own == bytes {
             Fit::Same
         } else if !has_epochs {
             Fit::Foreign
-        } else if has_size || self.may_resize && next == offsets.end {
+        } else if has_size || self.may_resize && is_complete {
             Fit::Exact(Patch(bytes))
         } else {
             Fit::Rewritten

@@ -83,3 +83,6 @@ pub use tail::TailBudget;
 pub use tombstones::Tombstones;
 pub use transaction_index::{AbortedTransaction, decode_transaction_index};
 pub use verification::{AppendChecks, VerificationGuard, VerificationRequest};
+
+/// The directory within a log directory that has the copies of compacted chains.
+pub const COPIES_FOLDER: &str = "compacted-copies";

@@ -97,6 +97,8 @@ pub(crate) struct Segment {
     /// The segment has written or pending `.txnindex` entries.
     pub(crate) has_aborts: bool,
     pub(crate) aborts: AbortSum,
+    /// The log had transactional producers when it was loaded, so a missing `.txnindex` may be a lost one.
+    pub(crate) had_transactions: bool,
     /// The `.txnindex` has unflushed entries. They must be flushed before the recovery point
     /// advances, because recovery cannot detect missing entries.
     pub(crate) has_unflushed_aborts: bool,
@@ -105,6 +107,11 @@ pub(crate) struct Segment {
 }
 
 impl Segment {
+    /// Returns `false` if a reader needs no look at its aborted transactions.
+    pub(crate) fn may_have_aborts(&self) -> bool {
+        self.has_aborts || self.had_transactions && !self.aborts.is_checked
+    }
+
     pub(crate) fn new(base_offset: Offset, now_ms: i64, jitter_ms: i64) -> Self {
         Self {
             base_offset,
@@ -124,6 +131,7 @@ impl Segment {
             bytes_since_index_entry: 0,
             has_aborts: false,
             aborts: AbortSum::of(&[]),
+            had_transactions: false,
             has_unflushed_aborts: false,
             offset_index: Index::default(),
             time_index: Index::default(),

@@ -250,12 +250,13 @@ impl RemotePartition {
     /// so below the cleaned end its records need all later tombstones.
     pub fn offsets_to_mend(&self, damaged: &SegmentEntry) -> Range<Offset> {
         let manifest = self.chain.manifest();
+        let start = damaged.base_offset.max(manifest.log_start_offset);
         match manifest
             .end_offset()
             .filter(|_| damaged.base_offset < manifest.cleaned_end())
         {
-            Some(end) => damaged.base_offset..end,
-            None => damaged.base_offset..damaged.next_offset(),
+            Some(end) => start..end,
+            None => start..damaged.next_offset(),
         }
     }
 

@@ -36,7 +36,7 @@ pub(super) enum Replaced<'a> {
     These(&'a [SegmentEntry]),
     /// A damaged segment, by the same records.
     Damaged(&'a SegmentEntry),
-    /// All segments from this offset on, by records that were not compacted (H-14).
+    /// The segments from this offset to the cleaned end or further, by records that were not compacted (H-14).
     Suffix(Offset),
 }
 
@@ -178,7 +178,7 @@ impl RemotePartition {
         let (mut next, mut unused) = (view.manifest().clone(), names(old));
         let base = old.first().map_or(0, |it| it.base_offset);
         let Some(at) = next.sealed.iter().position(|it| it.last_offset >= base) else {
-            splice(&mut next.inline, old, new)?;
+            splice(&mut next, old, new)?;
             return Ok((next, unused));
         };
         let inline = view.live_segments(&next.sealed[at]).await?;
@@ -187,7 +187,7 @@ impl RemotePartition {
             inline,
             ..next.clone()
         };
-        splice(&mut list.inline, old, new)?;
+        splice(&mut list, old, new)?;
         self.chain.seal(&mut list).await?;
         unused.extend(
             next.sealed
@@ -232,8 +232,18 @@ async fn with_suffix(
         next.inline = view.segments_from(first.base_offset).await?;
     }
     let kept = next.inline.partition_point(|it| it.base_offset < base);
-    let old = next.inline[kept..].to_vec();
-    splice(&mut next.inline, &old, new)?;
+    // Segments that were uploaded in the meantime stay, unless a round has changed them.
+    let end = new.last().map_or(0, SegmentEntry::next_offset);
+    if end < next.cleaned_end() {
+        return Err(TieringError::SegmentsChanged);
+    }
+    let old = Vec::from_iter(
+        next.inline[kept..]
+            .iter()
+            .take_while(|it| it.base_offset < end)
+            .cloned(),
+    );
+    splice(&mut next, &old, new)?;
     let cleaning = next.cleaning();
     next.set_cleaning(Cleaning {
         round_end: cleaning.round_end.min(base),
@@ -247,11 +257,13 @@ async fn with_suffix(
 }
 
 fn splice(
-    all: &mut Vec<SegmentEntry>,
+    manifest: &mut Manifest,
     old: &[SegmentEntry],
     new: &[SegmentEntry],
 ) -> Result<(), TieringError> {
-    let range = |it: &[SegmentEntry]| Some(it.first()?.base_offset..it.last()?.next_offset());
+    let (all, start) = (&mut manifest.inline, manifest.log_start_offset);
+    let range =
+        |it: &[SegmentEntry]| Some(it.first()?.base_offset.max(start)..it.last()?.next_offset());
     let at = all.windows(old.len().max(1)).position(|it| it == old);
     let at = at
         .filter(|_| range(old) == range(new))

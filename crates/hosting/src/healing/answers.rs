@@ -8,28 +8,38 @@ use strandline_partition::work::{Key, Kind};
 use strandline_types::Offset;
 
 use crate::healing::{bucket, report};
+use crate::health::survey::Answer;
 use crate::host::Host;
 
 /// The most bytes in an answer. A larger flaw is repaired by a copy of the whole log.
 const MAX_BYTES: usize = 16 << 20;
 
-/// Returns the batches with these offsets, or `None` unless this replica has them all intact.
-pub(crate) async fn batches(host: &Host, key: Key, offsets: Range<Offset>) -> Option<Vec<u8>> {
-    let partition = host.replicas.hosted_by_id(key)?;
+/// Answers with the batches that have these offsets. A replica that cannot read now may still have them.
+pub(crate) async fn batches(host: &Host, key: Key, offsets: Range<Offset>) -> Answer {
+    let Some(partition) = host.replicas.hosted_by_id(key) else {
+        return Answer::Reached(false);
+    };
     let (log, wanted) = (Arc::clone(&partition.log), offsets.clone());
-    let read = host.io.run(move || read(&log, wanted)).await.ok()?;
-    if let Err(LogError::Corrupt { .. }) = read {
-        report::suspect_offsets(&partition, offsets);
+    match host.io.run(move || read(&log, wanted)).await {
+        Ok(Ok(copy)) => Answer::Batches(copy),
+        Ok(Err(LogError::Corrupt { .. })) => {
+            report::suspect_offsets(&partition, offsets);
+            Answer::Batches(None)
+        }
+        _ => Answer::Reached(false),
     }
-    read.ok()?
 }
 
 fn read(log: &Log, offsets: Range<Offset>) -> Result<Option<Vec<u8>>, LogError> {
-    if log.log_end_offset() < offsets.end {
+    // The log can start within the first batch.
+    let start = offsets.start.max(log.log_start_offset());
+    if log.log_end_offset() < offsets.end
+        || !(log.local_log_start_offset()..offsets.end).contains(&start)
+    {
         return Ok(None);
     }
-    let mut read = log.read(offsets.start, MAX_BYTES, offsets.end, false)?;
-    if let Some(damage) = log.verify(offsets.start, &mut read)? {
+    let mut read = log.read(start, MAX_BYTES, offsets.end, false)?;
+    if let Some(damage) = log.verify(start, &mut read)? {
         let (path, reason) = (log.folder().to_path_buf(), damage.reason);
         return Err(LogError::Corrupt { path, reason });
     }
@@ -45,6 +55,20 @@ pub(crate) fn damaged(host: &Host, key: Key, object: &str) -> Option<Offset> {
         .add_object(key, object, true, host.clock.monotonic_ms());
     partition.ask_for(Kind::Repair);
     (!partition.log.is_offline()).then(|| bucket::intact_from(&partition))
+}
+
+/// Ends a follower's pin of an object.
+pub(crate) fn intact(host: &Host, key: Key, object: &str) {
+    if let Some(partition) = host
+        .replicas
+        .hosted_by_id(key)
+        .filter(|it| it.term_epoch().is_none())
+    {
+        partition
+            .neighbours
+            .suspects
+            .with(key, |it| it.objects.remove(object));
+    }
 }
 
 /// Takes the exporter's listing of partitions that this broker leads.

@@ -107,6 +107,24 @@ impl Mender<'_> {
         starts
     }
 
+    /// Lets the other replicas delete the object's records. A pin that this misses ends by itself.
+    pub(super) async fn unpin(&self, key: &str) {
+        let (partition, members) = (self.partition, self.partition.members());
+        let Some(siblings) = partition.neighbours.health.siblings.get() else {
+            return;
+        };
+        for id in partition
+            .neighbours
+            .others()
+            .into_iter()
+            .filter(|it| members.replicas.contains(it))
+        {
+            let _ = siblings
+                .ask(id, Question::Intact(partition.identity(), key.to_owned()))
+                .await;
+        }
+    }
+
     /// Returns the source of the intact copy, if this broker has one.
     async fn replace(&self, object: &ChainObject) -> Result<Option<&'static str>, TieringError> {
         let (partition, remote, epoch) = (self.partition, self.remote, self.epoch);
@@ -121,10 +139,14 @@ impl Mender<'_> {
         {
             return Ok(Some("the local copy of the chain"));
         }
-        if intact_from(partition) > entry.base_offset {
+        if intact_from(partition) > self.live_start(entry) {
             return Ok(None);
         }
         self.upload(entry).await.map(|()| Some("the log"))
+    }
+
+    fn live_start(&self, entry: &SegmentEntry) -> Offset {
+        entry.base_offset.max(self.partition.log.log_start_offset())
     }
 
     async fn upload(&self, damaged: &SegmentEntry) -> Result<(), TieringError> {
@@ -138,7 +160,12 @@ impl Mender<'_> {
             now_ms: damaged.created_ms,
             max_ranges: 1,
         };
-        let staged = uploader.stage(remote.offsets_to_mend(damaged)).await?;
+        let offsets = remote.offsets_to_mend(damaged);
+        // The chain must first learn the log's new start.
+        if offsets.start < self.live_start(damaged) {
+            return Err(TieringError::SegmentsChanged);
+        }
+        let staged = uploader.stage(offsets).await?;
         remote
             .mend(damaged, &staged, epoch, partition.clock.now_ms())
             .await
@@ -152,7 +179,10 @@ impl Mender<'_> {
         else {
             return false;
         };
-        for (successor, _) in starts.into_iter().filter(|it| it.1 <= entry.base_offset) {
+        for (successor, _) in starts
+            .into_iter()
+            .filter(|it| it.1 <= self.live_start(entry))
+        {
             let request = HandOver {
                 partition: partition.identity(),
                 leader_epoch,

@@ -51,6 +51,7 @@ pub(crate) async fn repair(
             break;
         }
     }
+    left.retain(|it| it.0.damage.to > partition.log.log_start_offset());
     note_remaining(partition, &offsets, &left);
     Ok(left)
 }
@@ -114,13 +115,13 @@ impl Search<'_> {
         {
             return self.patch(flaw, patch, "its neighbours").await;
         }
-        if flaw.is_about_epoch() && self.rebuild_epochs(flaw, false).await? {
-            return Ok(Step::HistoryChanged);
+        if own.is_none() && flaw.damage.to <= self.partition.log.log_start_offset() {
+            return Ok(Step::Left { is_lost: true });
         }
         let mut evidence = Evidence::default();
         match self.find_copy(flaw, &mut evidence).await {
             Some((Fit::Exact(patch), source)) => return self.patch(flaw, patch, source).await,
-            Some(_) if flaw.is_about_epoch() && self.rebuild_epochs(flaw, true).await? => {
+            copy if flaw.is_about_epoch() && self.rebuild_epochs(flaw, copy.is_some()).await? => {
                 return Ok(Step::HistoryChanged);
             }
             _ => {}
@@ -191,12 +192,12 @@ impl Search<'_> {
                 Ok(Answer::Batches(copy)) => {
                     in_bucket::fit(io, flaw, copy.and_then(in_bucket::parse)).await
                 }
-                // An older broker can only give its whole log.
-                Ok(_) | Err(AskError::Unsupported) => Some(Fit::Rewritten),
-                Err(AskError::Silent) => {
+                Ok(Answer::Reached(_)) | Err(AskError::Silent) => {
                     evidence.is_incomplete = true;
                     None
                 }
+                // An older broker can only give its whole log.
+                Ok(_) | Err(AskError::Unsupported) => Some(Fit::Rewritten),
             };
             match fit {
                 Some(fit @ (Fit::Exact(_) | Fit::Same)) => return Some((fit, "another replica")),

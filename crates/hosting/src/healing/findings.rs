@@ -33,8 +33,12 @@ pub fn findings(host: &Host) -> Findings {
     };
     for key in suspects.keys() {
         let leads = host.replicas.by_id(key.0, key.1).is_ok();
+        let start = host
+            .replicas
+            .hosted_by_id(key)
+            .map_or(0, |it| it.log.local_log_start_offset());
         suspects.with(key, |it| {
-            all.on_disk += it.flaws.len();
+            all.on_disk += it.flaws.iter().filter(|it| it.end > start).count();
             all.in_bucket += it
                 .objects
                 .values()

@@ -51,7 +51,8 @@ pub(super) async fn of_chain(
 ) -> Result<Option<Vec<Batch>>, TieringError> {
     let (view, offsets) = (remote.view(), flaw.offsets());
     let (mut at, end) = (
-        offsets.start,
+        // The chain can start within the first batch.
+        offsets.start.max(view.manifest().log_start_offset),
         offsets.end.min(view.end_offset().unwrap_or(0)),
     );
     let mut parts = Vec::new();
@@ -73,7 +74,7 @@ pub(super) async fn of_chain(
             _ => return Ok(None),
         }
     }
-    Ok((at > offsets.start).then(|| parse(parts)).flatten())
+    Ok((!parts.is_empty()).then(|| parse(parts)).flatten())
 }
 
 /// Splits bytes into their batches.

@@ -148,7 +148,10 @@ async fn repair_chain(partition: &Partition, io: &Pool) -> Result<bool, TieringE
     );
     for (object, known) in suspects.with(key, |it| it.objects.clone()) {
         match mender.repair(&object, &known).await {
-            Ok(true) => drop(suspects.with(key, |it| it.objects.remove(&object))),
+            Ok(true) => {
+                suspects.with(key, |it| it.objects.remove(&object));
+                mender.unpin(&object).await;
+            }
             // One object must not keep the others from their repair.
             left => result = result.and(left),
         }

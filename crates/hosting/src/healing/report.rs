@@ -32,7 +32,10 @@ pub(crate) fn suspect_object(partition: &Partition, error: &TieringError) {
 /// Returns the offset from which the log must keep its tiered records for a repair.
 pub(crate) fn pinned_from(partition: &Partition) -> Offset {
     let (start, now_ms) = (
-        partition.log.local_log_start_offset(),
+        // An object that has the log start needs only the records from there on.
+        Some(partition.log.local_log_start_offset())
+            .filter(|it| *it > partition.log.log_start_offset())
+            .unwrap_or(0),
         partition.clock.monotonic_ms(),
     );
     partition

@@ -49,6 +49,8 @@ pub enum Question {
         /// The object.
         key: String,
     },
+    /// Tells a follower that an object of its partition is intact, so that it may delete those records.
+    Intact((TopicId, i32), String),
     /// Tells a leader which objects of its partitions a listing has found.
     Listed(Vec<((TopicId, i32), Vec<u32>)>),
     /// The versions of chains that it leads.
@@ -87,7 +89,8 @@ pub enum Answer {
     LocalStart(Option<Offset>),
     /// See [`Question::TieredEnd`].
     TieredEnd(Option<Offset>),
-    /// See [`Question::CallBack`], [`Question::Ping`] and [`Question::TakeCut`].
+    /// See [`Question::CallBack`], [`Question::Ping`] and [`Question::TakeCut`]. `false` also answers
+    /// [`Question::Batches`] if the log cannot be read now.
     Reached(bool),
     /// See [`Question::Relieve`]: the partitions that it cannot upload.
     Blocked(Vec<(TopicId, i32)>),

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::{BoxFuture, join_all};
+use strandline_log::COPIES_FOLDER;
 use strandline_partition::work::{Key, Kind, Need, Outcome, Room};
 use strandline_tiering::{ChainCopy, ChainFacts, TieringError};
 use strandline_types::{BrokerId, Offset};
@@ -20,8 +21,6 @@ use crate::partition::copies::Held;
 use crate::reads::cleaned;
 use crate::work::scheduler::{Job, Scan, Work};
 
-/// The directory within a log directory that has one directory per copy.
-const FOLDER: &str = "compacted-copies";
 /// The objects of a larger chain are not copied.
 const MAX_CHAIN_BYTES: u64 = 32 << 20;
 /// All copies take at most this much, and a fiftieth of the smallest disk. The smallest chains go first.
@@ -311,7 +310,7 @@ fn folder_of(partition: &Partition) -> PathBuf {
     partition
         .log
         .log_dir()
-        .join(FOLDER)
+        .join(COPIES_FOLDER)
         .join(format!("{id}.{index}"))
 }
 
@@ -337,7 +336,7 @@ fn load(host: &Host) -> HashMap<PathBuf, Option<Key>> {
     let listed = host
         .log_dirs
         .online()
-        .filter_map(|it| std::fs::read_dir(it.path().join(FOLDER)).ok());
+        .filter_map(|it| std::fs::read_dir(it.path().join(COPIES_FOLDER)).ok());
     listed
         .flatten()
         .flatten()

@@ -22,7 +22,7 @@ use crate::transaction_index::{self, AbortSum, AbortedTransaction};
 pub(super) struct AbortIndex {
     id: SegmentId,
     sum: AbortSum,
-    has_aborts: bool,
+    may_have_aborts: bool,
     /// The log end offset at that moment.
     log_end: Offset,
     unwritten: Vec<AbortedTransaction>,
@@ -48,7 +48,7 @@ impl Log {
         let index = |(segment, end): (&crate::segment::Segment, Offset)| AbortIndex {
             id: segment.id(),
             sum: segment.aborts,
-            has_aborts: segment.has_aborts,
+            may_have_aborts: segment.may_have_aborts(),
             log_end,
             unwritten: (state.unwritten_aborts.iter().copied())
                 .filter(|it| (segment.base_offset..end).contains(&it.last_offset))
@@ -62,12 +62,30 @@ impl Log {
         (state.cleaning.swaps, self.file_generation())
     }
 
+    /// Returns `true` if the index would need a check, but all transactions before `offset` have ended
+    /// in earlier segments.
+    pub(super) fn is_after_transactions(
+        &self,
+        index: &AbortIndex,
+        offset: Offset,
+    ) -> Result<bool, LogError> {
+        let base = index.id.base_offset;
+        if !index.may_have_aborts || index.sum.is_checked || base < offset {
+            return Ok(false);
+        }
+        let (_, state) = crate::replay::read_snapshot(&self.folder(), base)?;
+        Ok(state.is_some_and(|it| {
+            it.open_producers()
+                .all(|(_, it)| it.current_txn_first_offset >= offset)
+        }))
+    }
+
     /// Returns a segment's entries, or `None` if the caller must start again, because the files have changed.
     pub(super) fn read_aborts(
         &self,
         index: &AbortIndex,
     ) -> Result<Option<Vec<AbortedTransaction>>, LogError> {
-        if !index.has_aborts {
+        if !index.may_have_aborts {
             return Ok(Some(Vec::new()));
         }
         let (entries, is_unchanged) = self.stored_aborts(index)?;

@@ -6,11 +6,15 @@ use strandline_types::Offset;
 
 use super::Log;
 use crate::error::LogError;
-use crate::fetch::{FetchPart, LogRead};
+use crate::fetch::{FetchPart, FileSlice, LogRead};
 use crate::flaw::{Damage, Flaw, Patch, Stretch};
 use crate::leader_epochs::LeaderEpochs;
 use crate::replay::{self, Extent};
+use crate::scan::BatchWalk;
 use crate::segment::{SegmentFile, SegmentId};
+
+/// The default distance between two entries of an offset index.
+const HEADER_WINDOW_BYTES: usize = 4096;
 
 impl Log {
     /// Checks the file ranges of a read from `start`, which also loads them into the page cache.
@@ -23,7 +27,10 @@ impl Log {
                 break;
             };
             let base = slice.first_header().map(|it| it.base_offset);
-            let from = if at == 0 { start } else { Offset::MAX };
+            let from = match base {
+                Some(base) if at == 0 => self.lower_bound(slice, base, start),
+                base => base.unwrap_or(start),
+            };
             let end = later
                 .first()
                 .and_then(FetchPart::first_header)
@@ -31,7 +38,7 @@ impl Log {
             let stretch = Stretch {
                 file: &slice.file,
                 bytes: slice.position..slice.position + slice.len as u64,
-                offsets: base.unwrap_or(start).min(from)..end.unwrap_or(read.end_offset),
+                offsets: from..end.unwrap_or(read.end_offset),
                 epochs: epochs.get_or_insert_with(|| self.leader_epochs()),
             };
             let found = stretch.first_damage();
@@ -45,6 +52,37 @@ impl Log {
             size += slice.len;
         }
         Ok(None)
+    }
+
+    /// Returns the offset at which the first batch of a read from `start` can begin. Its own `base`
+    /// may be damaged.
+    fn lower_bound(&self, slice: &FileSlice, base: Offset, start: Offset) -> Offset {
+        if base > start {
+            return start;
+        }
+        let previous_end = || {
+            let extent = self
+                .written_extents()
+                .into_iter()
+                .rfind(|it| it.1.base <= base)?
+                .1;
+            let from = replay::index_position(&self.folder(), &extent, base, &slice.file);
+            let mut walk = BatchWalk::new(
+                &slice.file,
+                from.min(slice.position),
+                slice.position,
+                HEADER_WINDOW_BYTES,
+            );
+            let last = std::iter::from_fn(|| walk.next().ok()?).last()?;
+            // A damaged batch before the read must not stop it.
+            let end = Some(last.header.next_offset()).filter(|it| *it <= start);
+            end.filter(|_| last.end() == slice.position)
+        };
+        // After a gap, a batch is also compared with the next one.
+        (base < start)
+            .then(previous_end)
+            .flatten()
+            .unwrap_or(base - 1)
     }
 
     /// Reads all segments that have some of `offsets`, and returns their flaws in order. Blocks.

@@ -69,7 +69,7 @@ impl Log {
     /// caller can skip [`Log::aborted_transactions`]. Does no I/O.
     pub fn may_have_aborted_from(&self, from: Offset) -> bool {
         let state = self.state.lock();
-        !state.unwritten_aborts.is_empty() || state.segments.from(from).any(|s| s.has_aborts)
+        !state.unwritten_aborts.is_empty() || state.segments.from(from).any(|s| s.may_have_aborts())
     }
 
     /// Returns the local aborted transactions that overlap `[from, to)`, ordered by first offset.
@@ -96,6 +96,9 @@ impl Log {
         found: &mut Vec<AbortedTransaction>,
     ) -> Result<bool, LogError> {
         for index in self.abort_indexes(from..Offset::MAX)? {
+            if self.is_after_transactions(&index, to)? {
+                break;
+            }
             let Some(entries) = self.read_aborts(&index)? else {
                 return Ok(false);
             };

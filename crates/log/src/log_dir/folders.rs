@@ -28,7 +28,10 @@ pub(super) fn reject_foreign_partitions(dir: &Path) -> Result<(), LogError> {
 
 /// Returns `true` for a directory, unless it holds the node's metadata or its other data.
 pub(super) fn may_be_partition(path: &Path) -> bool {
-    path.is_dir() && !path.ends_with(DATA_FOLDER) && !meta_properties::exists(path).unwrap_or(false)
+    path.is_dir()
+        && !path.ends_with(DATA_FOLDER)
+        && !path.ends_with(crate::COPIES_FOLDER)
+        && !meta_properties::exists(path).unwrap_or(false)
 }
 
 /// Reads `<topic>-<partition>`.
