@@ -11,7 +11,7 @@ from console_api import Api
 from operated import COLD, LOCAL, decode, eventually, numbered
 from stored_fields import FILES, MANIFEST, ON_DISK, SEGMENT_OBJECT, UPLOADING, at, committed, fill, flip, in_batch, in_footer
 
-pytestmark = pytest.mark.expected_lines("(?i)damaged|corrupt|rebuil|missing|checksum|index does not match")
+pytestmark = pytest.mark.expected_lines("(?i)damaged|corrupt|rebuil|missing|checksum|index does not match|truncated the log")
 
 SCRUBBING = {"strandline.tier.scrub.interval.ms": 1000}
 NO_CUTS = {"strandline.recovery.interval.ms": 0}
@@ -269,7 +269,7 @@ def test_a_finding_ends_with_its_records(operate):
     assert min(site.read("orders")) == 20
 
 
-@pytest.mark.expected_lines("offline", "the local copy is gone", "may have lost records")
+@pytest.mark.expected_lines("below its recovery point", "the bucket is ahead")
 def test_a_compacted_copy_does_not_complete_a_log(operate):
     """The log would have a value without its tombstone, and a later repair would upload that."""
     site = operate(1, SCRUBBING).start()
@@ -282,7 +282,6 @@ def test_a_compacted_copy_does_not_complete_a_log(operate):
     data = log_file(site, TOPIC).read_bytes()
     log_file(site, TOPIC).write_bytes(data[: in_batch(1, 0)(data)].ljust(len(data), b"\0"))
     shutil.rmtree(site.disk(1, "log") / "compacted-copies", ignore_errors=True)
-    site.spawn(1)
-    site.await_line("a damaged log is set aside")
-    eventually(lambda: site.command("restore").returncode == 0, "the restore")
+    site.start().await_line("the bucket is ahead of the disk")
+    assert not site.cluster.logged("repaired records")
     assert log.check()

@@ -102,20 +102,13 @@ pub(crate) async fn open(
     let background = (&clock, &tasks, shutdown);
     let security = open_security(&live.get(), sockets.tls, registry, background)?;
     let expects_store = first_start::check_store(&live.get(), &clock).await?;
-    let gate = Gate::new(live.get(), &clock);
-    let metadata = open_metadata(
-        &live,
-        sockets.controller,
-        &security,
-        (&gate, health),
-        background,
-    )
-    .await?;
+    let start @ (gate, _) = (&Gate::new(live.get(), &clock), health);
+    let metadata = open_metadata(&live, sockets.controller, &security, start, background).await?;
     let (config, cluster_id) = (live.get(), metadata.cluster_id().to_owned());
     let own_tier = || open_tier(&config, &cluster_id, registry, &clock);
     let tier = if replay.is_some() { None } else { own_tier()? };
     let served = Served::new(&metadata, replay);
-    let storage = Storage::new(live, &metadata, tier, &gate, expects_store);
+    let storage = Storage::new(live, &metadata, tier, gate, expects_store);
     let (host, tail, run, applied_sender) =
         storage.open(sockets.clients, health, clock, tasks).await?;
     let node_id = BrokerId(config.settings.node_id);

@@ -12,13 +12,16 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use bytes::BytesMut;
-use strandline_records::{Batch, BatchHeader, LOG_OVERHEAD_BYTES};
+use strandline_records::{
+    BATCH_HEAD_BYTES, Batch, BatchHeader, EndTransactionMarker, LOG_OVERHEAD_BYTES,
+};
 use strandline_types::{LeaderEpoch, Offset};
 
 use crate::error::LogError;
 use crate::leader_epochs::LeaderEpochs;
 use crate::scan::{BatchWalk, FileBatch, WalkError};
 use crate::sys;
+use crate::transaction_index::AbortedTransaction;
 
 const OUT_OF_ORDER: &str = "the offsets are out of order";
 const WRONG_EPOCH: &str = "the leader epoch differs from the log's history";
@@ -237,6 +240,27 @@ impl Flaw {
         batch.set_offset_and_epoch(base, epoch.unwrap_or(header.partition_leader_epoch));
         match self.fit(&[batch]) {
             Fit::Exact(patch) => Some(patch),
+            _ => None,
+        }
+    }
+
+    /// Builds a damaged abort marker anew, if the flaw has nothing else. Blocks.
+    pub fn marker_for(&self, abort: &AbortedTransaction) -> Option<Patch> {
+        let mut head = [0; BATCH_HEAD_BYTES];
+        sys::read_up_to(&self.file, &mut head, self.damage.bytes.start).ok()?;
+        let old = BatchHeader::parse(&head).ok()?;
+        let marker = EndTransactionMarker {
+            committed: false,
+            coordinator_epoch: 0,
+        };
+        // An intact marker has the same time twice.
+        let timestamp = old.base_timestamp.min(old.max_timestamp);
+        let mut batch = marker
+            .to_batch(abort.producer_id, old.producer_epoch, timestamp)
+            .ok()?;
+        batch.set_offset_and_epoch(abort.last_offset, self.epoch()?);
+        match self.fit(&[batch]) {
+            Fit::Exact(patch) if self.damage.to - self.damage.from == 1 => Some(patch),
             _ => None,
         }
     }

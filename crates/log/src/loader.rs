@@ -128,19 +128,7 @@ pub(crate) fn load(request: LoadRequest<'_>) -> Result<LogParts, LogError> {
         !request.config.remote || request.log_start.is_some() || log_start == 0;
     let hidden_start = request.log_start.filter(|start| *start < log_start);
     let producers = load_producers(&request, &mut loaded)?;
-    if producers
-        .entries()
-        .values()
-        .any(|it| it.coordinator_epoch >= 0)
-    {
-        for base in &bases {
-            loaded
-                .segments
-                .at_mut(*base)
-                .into_iter()
-                .for_each(|it| it.had_transactions = true);
-        }
-    }
+    loaded.note_transactions(&producers, &bases);
     let epochs = load_epochs(&request, &loaded, hidden_start.unwrap_or(log_start))?;
     let high_watermark = request
         .high_watermark
@@ -181,6 +169,18 @@ struct LoadedSegments {
 }
 
 impl LoadedSegments {
+    fn note_transactions(&mut self, producers: &ProducerState, bases: &[Offset]) {
+        let has_markers = producers
+            .entries()
+            .values()
+            .any(|it| it.coordinator_epoch >= 0);
+        for base in bases {
+            if let Some(segment) = self.segments.at_mut(*base) {
+                segment.had_transactions = has_markers;
+            }
+        }
+    }
+
     fn extents(&self) -> Vec<Extent> {
         self.segments
             .with_ends(self.log_end)

@@ -126,6 +126,20 @@ impl Search<'_> {
             }
             _ => {}
         }
+        if own.is_none() && evidence.remedy() == Remedy::Lost {
+            let damaged = flaw.clone();
+            let marker = self.on_log(move |log| {
+                Ok(log
+                    .aborts_in(&damaged)
+                    .ok()
+                    .and_then(|it| damaged.marker_for(it.first()?)))
+            });
+            if let Some(patch) = marker.await? {
+                return self
+                    .patch(flaw, patch, "the index of aborted transactions")
+                    .await;
+            }
+        }
         match own {
             Some(patch) => self.patch(flaw, patch, "the epoch history").await,
             None => Ok(self.without_patch(flaw, evidence).await),

@@ -76,7 +76,6 @@ impl Copying {
         folders.extend(
             partitions
                 .iter()
-                .filter(is_live)
                 .map(|it| (folder_of(it), Some(it.identity()))),
         );
         if partitions.is_empty() && unused.is_empty() {
@@ -191,7 +190,16 @@ impl Work for Copying {
             let Some(wanted) = wanted else {
                 return Outcome::SKIPPED;
             };
-            match renew(&host, &partition, *wanted).await {
+            let renewed = renew(&host, &partition, *wanted).await;
+            // The scan that has removed a deleted partition's copy may have run before these writes.
+            if !host.replicas.is_assigned(partition.identity()) {
+                let (copies, folder) = (&partition.neighbours.copies, folder_of(&partition));
+                copies
+                    .any(partition.identity())
+                    .inspect(|it| copies.discard(partition.identity(), it));
+                let _ = host.io.run(move || std::fs::remove_dir_all(folder)).await;
+            }
+            match renewed {
                 Ok(()) => Outcome::DONE,
                 Err(error) => {
                     report::suspect_object(&partition, &error);

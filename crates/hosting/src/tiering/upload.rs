@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use strandline_env::Pool;
-use strandline_log::{Damage, LogError, LogRange};
+use strandline_log::{Damage, Flaw, LogError, LogRange};
 use strandline_partition::tiering::Upload;
 use strandline_records::Recompression;
 use strandline_tiering::{
@@ -198,6 +198,17 @@ impl Uploader<'_> {
         Ok(())
     }
 
+    /// Returns `false` if aborted records before the flaw would count as committed without its markers.
+    async fn may_skip(&self, flaw: &Flaw) -> bool {
+        let (log, flaw, from) = (
+            Arc::clone(&self.partition.log),
+            flaw.clone(),
+            flaw.damage.from,
+        );
+        let aborts = on_disk(self.io, move || log.aborts_in(&flaw)).await;
+        aborts.is_ok_and(|all| all.iter().all(|it| it.first_offset >= from))
+    }
+
     /// Repairs the log, and tries again. If every copy of a batch is bad, uploads the records before
     /// it and marks its offsets as a gap, so that later batches can still be tiered (H-14).
     async fn after_damage(&self, plan: Upload, error: TieringError) -> Result<usize, TieringError> {
@@ -224,7 +235,11 @@ impl Uploader<'_> {
             from, to, reason, ..
         } = match first {
             None => return self.run_once(plan).await,
-            Some((flaw, true)) if !is_whole && flaw.damage.to <= plan.limit => flaw.damage.clone(),
+            Some((flaw, true))
+                if !is_whole && flaw.damage.to <= plan.limit && self.may_skip(flaw).await =>
+            {
+                flaw.damage.clone()
+            }
             Some(_) => return Err(error),
         };
         let from = from.max(base);

@@ -12,6 +12,7 @@ use strandline_types::Offset;
 use super::Log;
 use crate::abort_check::Markers;
 use crate::error::LogError;
+use crate::flaw::Flaw;
 use crate::replay::Extent;
 use crate::segment::{SegmentFile, SegmentId};
 use crate::sys;
@@ -100,6 +101,13 @@ impl Log {
         let all = self.abort_indexes(offsets)?.into_iter();
         let mut unchecked = all.filter(|it| !it.sum.is_checked);
         unchecked.try_for_each(|it| self.check_index(it.id))
+    }
+
+    /// Returns the transactions whose abort markers the flaw has damaged. Blocks.
+    pub fn aborts_in(&self, flaw: &Flaw) -> Result<Vec<AbortedTransaction>, LogError> {
+        let mut all = self.aborted_transactions(flaw.damage.from, flaw.damage.to)?;
+        all.retain(|it| flaw.offsets().contains(&it.last_offset));
+        Ok(all)
     }
 
     /// Also returns whether the entries match their checksum.
