@@ -99,7 +99,8 @@ def test_a_damaged_file_without_a_copy_is_named_and_stays_out_of_the_bucket(oper
         return site.cluster.logged("cannot be read here", f"partition={topic}-0 ", "offsets=")
 
     lost = [topic for topic in FILES if eventually(lambda topic=topic: outcome(topic), f"the outcome of {topic}") != written]
-    assert "batch-record" in lost and all(FILES[topic][0] == "*.log" for topic in lost)
+    assert "batch-record" in lost
+    assert all(FILES[topic][0] == "*.log" for topic in lost)
     for topic in lost:
         assert site.cluster.logged("cannot be read here", f"partition={topic}-0 ")
         with pytest.raises(AssertionError):
@@ -108,7 +109,8 @@ def test_a_damaged_file_without_a_copy_is_named_and_stays_out_of_the_bucket(oper
     for path in site.segment_objects():
         data = path.read_bytes()
         batches = data[: int.from_bytes(data[in_footer(58)(data) :][:8], "big")]
-        assert batches and any(batches in it for it in intact.values())
+        assert batches
+        assert any(batches in it for it in intact.values())
     move_to_bucket(site, ["batch-record", "marker-type"])
     for topic in ("batch-record", "marker-type"):
         assert eventually(lambda topic=topic: committed(site, topic, 1), f"the rest of {topic}") == written

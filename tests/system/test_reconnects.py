@@ -101,7 +101,8 @@ def test_the_authority_can_change_in_stages(site):
 
 def test_only_the_node_that_the_others_would_reject_may_stop(site):
     site.start().create("orders")
-    assert renew(site, "trusted.pem", OLD.pem + NEW.pem, 3) and renew(site, "key.pem", NEW.issue("CN=node"), 3)
+    assert renew(site, "trusted.pem", OLD.pem + NEW.pem, 3)
+    assert renew(site, "key.pem", NEW.issue("CN=node"), 3)
     await_answers(site, {1: "from node 2 to node 3", 2: "from node 1 to node 3", 3: "yes"})
     eventually(lambda: "could not reconnect" in Api(site.nodes[1].http)("health")["findings"][0]["summary"], "a finding")
 

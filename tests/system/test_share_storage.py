@@ -25,7 +25,8 @@ def test_members_share_a_joined_batch(operate):
         own = range(10 * member, 10 * member + 10)
         assert list(fetched.counts) == list(own)
         [(end, _, _, records)] = batches(bytes(fetched.response["Responses"][0]["Partitions"][0]["Records"]))
-        assert end == len(jobs) and {at: value for at, (_, value) in records.items()} == {at: jobs[at] for at in own}
+        assert end == len(jobs)
+        assert {at: value for at, (_, value) in records.items()} == {at: jobs[at] for at in own}
 
 
 @pytest.mark.expected_lines("a dead letter lacks its record")
@@ -49,6 +50,7 @@ def test_a_dead_letter_has_the_whole_record_or_says_why_not(operate, codec):
     consumer.close()
     too_large = letters.pop(2)
     assert [(it.key(), it.value(), it.headers()[:3]) for it in letters] == [(b"key", values[at], HEADERS) for at in (0, 1, 3)]
-    assert too_large.value() is None and b"size limit" in dict(too_large.headers())["__dlq.errors.record.omitted"]
+    assert too_large.value() is None
+    assert b"size limit" in dict(too_large.headers())["__dlq.errors.record.omitted"]
     site.await_line("a dead letter lacks its record", "offset=2")
     assert site.cluster.metric("strandline_share_dead_letters_without_record_total") == 1

@@ -1,6 +1,6 @@
 //! Repairs damaged files and objects from their intact copies. Rules: H-14, H-15.
 //!
-//! Whoever meets damage tells `report.rs`. The repair (`repairs.rs`) then confirms it, and tries all copies:
+//! A reader or a writer that meets damage tells `report.rs`. The repair (`repairs.rs`) then confirms it, and tries all copies:
 //!
 //! | damage | copies | file |
 //! |---|---|---|

@@ -244,7 +244,7 @@ impl Flaw {
         }
     }
 
-    /// Builds a damaged abort marker anew, if the flaw has nothing else. Blocks.
+    /// Builds a damaged abort marker again, if the flaw has nothing else. Blocks.
     pub fn marker_for(&self, abort: &AbortedTransaction) -> Option<Patch> {
         let mut head = [0; BATCH_HEAD_BYTES];
         sys::read_up_to(&self.file, &mut head, self.damage.bytes.start).ok()?;

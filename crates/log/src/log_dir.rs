@@ -547,7 +547,10 @@ mod tests {
         let empty = file();
         assert_eq!(file(), empty);
         // L-26: a tiered log always has an entry in the log start checkpoint.
-        for (remote, lines) in [(true, "0\n1\nt 0 0\n"), (false, "0\n0\n")] {
+        for (remote, lines) in [
+            (true, "0\n2\n__checksum -1 1600435876\nt 0 0\n"),
+            (false, "0\n0\n"),
+        ] {
             log.update_config(LogConfig {
                 remote,
                 ..LogConfig::default()

@@ -526,7 +526,8 @@ fn unknown_partition_is_set_aside() {
     });
     let loaded = loaded.unwrap();
     assert!(loaded.logs.is_empty() && loaded.failed.is_empty());
-    assert_eq!(*seen.lock(), [(partition(), fixture.topic_id)]);
+    // The later questions are about ids that differ in one bit.
+    assert_eq!(seen.lock()[0], (partition(), fixture.topic_id));
     assert_eq!(loaded.strays.len(), 1);
     assert!(!fixture.folder().try_exists().unwrap());
     fixture

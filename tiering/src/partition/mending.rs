@@ -119,7 +119,7 @@ impl RemotePartition {
         Ok(keys)
     }
 
-    /// Returns an object's size and time, which change when somebody restores it. `None` if it is missing.
+    /// Returns an object's size and time, which change when an operator restores it. `None` if it is missing.
     pub async fn stamp_of(&self, key: &str) -> Result<Option<(u64, i64)>, TieringError> {
         match self.bucket().head(key).await {
             Ok(found) => Ok(Some((found.size, found.last_modified_ms))),

@@ -56,7 +56,7 @@ pub(super) enum Permission<'a> {
     /// The handler lists only the topics that the client may describe.
     Filtered,
     /// The reply says only what the client's own login is, and may do.
-    Anyone,
+    AnyClient,
     /// A registered broker as sender, even if its login lacks ClusterAction.
     Registered,
 }
@@ -124,7 +124,7 @@ impl<'a> Record<'a> {
                 let unknown = || unavailable("the sender is not a registered broker");
                 return sender.ok_or_else(unknown).map(Some);
             }
-            Permission::Anyone => return Ok(None),
+            Permission::AnyClient => return Ok(None),
             Permission::Gate(operation) => return self.gate(operation).map(|()| None),
             Permission::On(operation, resource) => require(context, operation, resource, "")?,
             Permission::OnEntry(..) | Permission::Filtered => {}

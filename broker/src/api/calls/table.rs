@@ -16,7 +16,7 @@ use strandline_types::Resource;
 
 use crate::api::calls::commands;
 use crate::api::calls::dispatcher::Permission::{
-    Anyone, Broker, Filtered, Gate, On, OnEntry, Registered,
+    AnyClient, Broker, Filtered, Gate, On, OnEntry, Registered,
 };
 use crate::api::calls::dispatcher::{self, Operation, Permission, Serving};
 use crate::api::context::RequestContext;
@@ -84,7 +84,7 @@ table! {
     ShareRequests: "share_state", Broker, Ok(broker.share_states.serve(sender.as_ref(), call.0).await);
     AppendLetters as Local: "dead_letters", Broker, letters::append(broker, call.0.0).await.map_err(Refusal::Unavailable);
     AskHealth: "health", Broker, Ok(health::answer(&broker.host(), call.0).await);
-    TestLogin: "test_login", Anyone, Ok(context.denied_principal());
+    TestLogin: "test_login", AnyClient, Ok(context.denied_principal());
     ListBrokenLinks: "broken_links", Registered, Ok(broker.links().own_broken_links().await);
     ExportStep: "export_step", Broker, broker.export.handle(call.0).await.map_err(Refusal::Unavailable);
     AskUsage: "disk_usage", Gate(ClusterAction), broker.balancer.own_usage().await;

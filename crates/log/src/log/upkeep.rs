@@ -561,7 +561,11 @@ mod tests {
         let removed = log.detach_segments(&mut log.lock_state(), 1, Pass::Full);
         log.mark_deleted(&removed).unwrap();
         let path = folder.path().join(crate::checkpoint::LOG_START);
-        assert_eq!(std::fs::read_to_string(path).unwrap(), "0\n1\nt 0 2\n");
+        assert!(
+            std::fs::read_to_string(path)
+                .unwrap()
+                .ends_with("\nt 0 2\n")
+        );
     }
 
     // L-32

@@ -52,12 +52,12 @@ impl Queue {
 
 #[test]
 fn a_fetch_takes_only_its_demand_from_a_joined_batch() {
-    let mut extents = batches(2, 100);
+    let mut extents = batches(2, 15);
     extents[0].is_joined = true;
     let mut queue = Queue::new(extents);
-    assert_eq!(queue.take("a", 10), [(0..10, 1)]);
-    assert_eq!(queue.take("b", 85), [(10..95, 1)]);
-    assert_eq!(queue.take("c", 10), [(95..200, 1)]);
+    assert_eq!(queue.take("a", 4), [(0..4, 1)]);
+    assert_eq!(queue.take("b", 9), [(4..13, 1)]);
+    assert_eq!(queue.take("c", 4), [(13..30, 1)]);
 }
 
 #[test]
