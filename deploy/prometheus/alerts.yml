@@ -231,7 +231,7 @@ groups:
           summary: "{{ $labels.instance }} has no intact copy of {{ $value }} damaged ranges or objects"
           runbook_url: docs/operations/alerts.md#strandlinedamagefound
       - alert: StrandlineScrubOverdue
-        expr: time() - (strandline_scrub_last_full_pass_timestamp_seconds{job="strandline"} > 0) > 30 * 24 * 3600
+        expr: time() - (strandline_scrub_last_full_pass_timestamp_seconds{job="strandline"} != 0) > 30 * 24 * 3600
         for: 1h
         labels: {severity: warning}
         annotations:

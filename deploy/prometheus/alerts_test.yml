@@ -341,14 +341,14 @@ tests:
               summary: a has no intact copy of 2 damaged ranges or objects
               runbook_url: docs/operations/alerts.md#strandlinedamagefound
   - name: "ScrubOverdue: a broker without a scrub raises no alert"
-    interval: 4m
+    interval: 1m
     input_series:
-      - {series: 'strandline_scrub_last_full_pass_timestamp_seconds{job="strandline",instance="a"}', values: 1x10900}
-      - {series: 'strandline_scrub_last_full_pass_timestamp_seconds{job="strandline",instance="b"}', values: 0x10900}
+      - {series: 'strandline_scrub_last_full_pass_timestamp_seconds{job="strandline",instance="a"}', values: -2591910x70}
+      - {series: 'strandline_scrub_last_full_pass_timestamp_seconds{job="strandline",instance="b"}', values: 0x70}
     alert_rule_test:
-      - {alertname: StrandlineScrubOverdue, eval_time: 30d}
+      - {alertname: StrandlineScrubOverdue, eval_time: 60m}
       - alertname: StrandlineScrubOverdue
-        eval_time: 30d2h
+        eval_time: 65m
         exp_alerts:
           - exp_labels: {job: strandline, severity: warning, instance: a}
             exp_annotations:

@@ -2,7 +2,6 @@
 
 import contextlib
 import random
-import re
 import shutil
 import sys
 from pathlib import Path
@@ -314,8 +313,7 @@ def one_of_two(suite):
 
 
 def late_marker(suite):
-    """A transaction commits while one of its partitions is on a full disk. The other partitions get their markers. The broker warns about
-    the missing marker and writes it when space is available."""
+    """A transaction commits while one of its partitions is on a full disk. All partitions get their markers."""
     settings = {"transaction.state.log.num.partitions": "1", "offsets.topic.num.partitions": "1"}
     with SmallDisk(48) as disk, brokers.inspected(settings=settings) as broker, suite.story():
         producer = Producer({"bootstrap.servers": broker.bootstrap, "transactional.id": "split", "log_level": 0, "transaction.timeout.ms": 600_000})
@@ -333,7 +331,7 @@ def late_marker(suite):
             for partition in (0, 1):
                 producer.produce("split", value(partition), partition=partition)
             equal(producer.flush(30), 0, "records not acknowledged")
-        with suite.check("a full disk and a transaction: the commit succeeds, and a marker is delayed unless another replica leads", needed=True):
+        with suite.check("a full disk and a transaction: the commit succeeds, and the reserve has room for its marker", needed=True):
             with Connection(broker.bootstrap, timeout=60) as connection:
                 sent = 0
                 while produce(connection, "split", lost, batch(record(0, None, value(7))))[0] == 0:
@@ -341,22 +339,13 @@ def late_marker(suite):
             equal((stable(1 - lost), broker.metric("strandline_partitions_without_marker")), (0, 0), "(last stable offset, missing markers) before the commit")
             producer.commit_transaction(30)
             wait_until(lambda: stable(1 - lost) == 2, "the marker of the other partition")
-            if broker.followers:
-                wait_until(lambda: stable(lost) >= sent + 2, "the marker on the new leader")
-            else:
-                wait_until(lambda: broker.metric("strandline_partitions_without_marker") == 1, "a partition without its marker")
-                wait_until(lambda: re.search(rf"WARN .*markers cannot be written.*partition=split-{lost}\b", plain_log(broker)), "a warning about the missing marker", 30)
-                equal(len(re.findall("markers cannot be written", plain_log(broker))), 1, "warnings in the first minute")
-        with suite.check("a full disk and a transaction: the marker is written when space is available"):
+            wait_until(lambda: stable(lost) >= sent + 2, "the marker on the full disk, or on the new leader")
+        with suite.check("a full disk and a transaction: nothing stays open when space is available"):
             disk.resize(200)
             wait_until(lambda: stable(lost) >= sent + 2, "the last stable offset of the partition on the full disk", 30)
             equal(stable(lost), wire.list_offset(bootstrap, "split", lost, wire.LATEST), "the last stable offset, at the end")
             wait_until(lambda: broker.metric("strandline_partitions_without_marker") == 0, "all markers")
         brokers.check_log(suite, broker, allow=brokers.ONLY_PANICS)
-
-
-def plain_log(broker):
-    return ANSI.sub("", broker.log_path.read_text(errors="replace"))
 
 
 def main():

@@ -554,7 +554,7 @@ def self_repair(check, stack):
 
 
 def damaged_batch(check, stack):
-    said = "cannot get a batch that is damaged"
+    said = "damaged on this disk"
     # Compaction must not find the damage first.
     kept = {"segment_bytes": 12 << 20, "min_compaction_lag_ms": 3_600_000}
 
@@ -589,7 +589,7 @@ def damaged_batch(check, stack):
         require(uploaded() - first < 1_000_000, "the upload repeats")
         node.kill()
     # The in-memory tail is off, so that the export reads the damaged file.
-    with check("another replica exports a batch that is damaged on the leader's disk"), \
+    with check("a leader repairs a damaged batch from another replica, and exports it"), \
             Cluster(3, {**SETTINGS, "strandline.tail.memory.bytes": "0"}) as cluster:
         cluster.assignment = (3, 2, 1)
         load.create(cluster, "kept", remote_storage_enable="false", **kept)

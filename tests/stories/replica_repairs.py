@@ -125,7 +125,7 @@ def damage_is_no_gap(cluster):
     damage(cluster, leader, "damaged")
     configure(cluster, "damaged", remote_log_copy_disable="false", local_retention_bytes="1")
     wait_until(lambda: wire.list_offset(cluster.bootstrap, "damaged", 0, wire.EARLIEST_LOCAL) > 100, "the first segments to be tiered", 60)
-    require(partition(cluster, "damaged").leader != leader, "the replica with the damaged disk leads")
+    require(cluster.brokers[leader].logged("repaired records", "another replica"), "the leader has not repaired its log")
     equal(load.read_all(cluster, "damaged", row=lambda m: int(m.value())), list(range(200)), "records")
 
 
@@ -210,7 +210,8 @@ def unopened(cluster):
     folder = cluster.brokers[broken].log_files("twice")["twice-0"][0].parent
     (folder / "partition.metadata").write_text("damaged")
     cluster.start(broken)
-    wait_until(lambda: broken not in partition(cluster, "twice").isrs, "the damaged replica to leave the ISR", 30)
+    wait_until(lambda: list(folder.parent.glob("twice-0.*-stray")), "the damaged log to be set aside", 30)
+    in_sync(cluster, "twice")
     client = admin(cluster)
     client.delete_topics(["twice"])["twice"].result(30)
     create(cluster, "twice", remote_storage_enable="false")
@@ -220,7 +221,7 @@ def unopened(cluster):
 def main():
     suite = Suite("replica-repairs")
     with suite.story(), Cluster(len(NODES), {**SETTINGS, "leader.imbalance.check.interval.seconds": "300"}) as cluster:
-        for what, check in (("a damaged batch on the leader's disk is tiered by another replica", damage_is_no_gap),
+        for what, check in (("a damaged batch on the leader's disk is repaired from another replica, and tiered", damage_is_no_gap),
                             ("a replica catches up after the records that it missed were deleted", deleted_while_down),
                             ("a coordinator loads from another replica if its disk is damaged", damaged_coordinator),
                             ("the old leader resumes as a follower after an operator elects a lagging replica", lagging_replica_elected),

@@ -126,6 +126,7 @@ BETWEEN_BROKERS = {
     "import_progress": peer(PEER, {"import": {"progress": 0}}),
     "import_commit": peer(PEER, {"import": {"commit": [["g", {"t": [{"partition": 0, "offset": 1, "metadata": ""}]}]]}}),
 }
+ABOUT_LOGINS = {name: peer(PEER, name) for name in ("test_login", "broken_links")}
 # Each row has the result in the metric, once the user has the permission.
 OF_COMMANDS = {
     "disk_usage": (peer(BALANCER, None), "success"),
@@ -232,6 +233,14 @@ def test_a_call_between_brokers_needs_cluster_action_and_a_registered_sender(sec
         secured.expect_count(name, "unavailable")
 
 
+def test_a_client_without_cluster_action_learns_only_its_own_name(secured):
+    if secured.is_old:
+        pytest.skip("release 0.4.0 lacks these calls")
+    secured.allow_only("Alter Cluster")
+    for name, reply in (("test_login", {"Ok": "User:alice"}), ("broken_links", {"Err": {"unavailable": NO_BROKER}})):
+        assert ABOUT_LOGINS[name].send(secured.alice) == b"\0\0\0\0\0\0\x01" + tagged({PEER: reply}), name
+
+
 def test_a_command_needs_its_permission_and_is_audited_under_its_name(secured):
     for name, (row, _) in secured.known(OF_COMMANDS):
         secured.allow_only("Describe Cluster" if "Describe" not in row.acl else "Read Group g", "Alter Topic other")
@@ -303,4 +312,4 @@ def test_every_call_is_documented_and_tested():
     served = re.findall(r'^    \S+(?: as Local)?: "(\w+)"', (source / "table.rs").read_text(), re.MULTILINE)
     served += re.findall(r'=> "(import_\w+)"', (source / "commands.rs").read_text())
     documented = re.findall(r"^\| `(\w+)` \|", (ROOT / "docs/reference/calls.md").read_text(), re.MULTILINE)
-    assert sorted(served) == sorted(documented) == sorted([*BETWEEN_BROKERS, *OF_COMMANDS, *OF_THE_UNDO_WINDOW])
+    assert sorted(served) == sorted(documented) == sorted([*BETWEEN_BROKERS, *ABOUT_LOGINS, *OF_COMMANDS, *OF_THE_UNDO_WINDOW])

@@ -50,7 +50,7 @@ def test_a_small_compacted_topic_is_readable_without_the_store_after_a_rolling_r
     assert site.read("never-uploaded") == fresh
     store.heal()
     site.delete(TOPIC)
-    eventually(lambda: not any(copies(site, number) for number in site.nodes), "the removal of the copies")
+    eventually(lambda: has_copies(site, b"", b"second value"), "the removal of the copies")
 
 
 def test_a_follower_without_the_bucket_sends_cold_readers_to_the_leader(operate, stack, s3):

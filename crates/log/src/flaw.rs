@@ -221,6 +221,17 @@ impl Flaw {
         self.damage.reason == WRONG_EPOCH
     }
 
+    /// Returns `true` if the batch's epoch is out of order with those of its neighbours. If they
+    /// agree with the history, the batch is wrong. Blocks.
+    pub fn is_epoch_out_of_order(&self) -> bool {
+        let batch = read_as_one_batch(&self.file, self.damage.bytes.clone());
+        let own = batch.map(|it| it.header().partition_leader_epoch);
+        let [before, after] =
+            [self.damage.from - 1, self.damage.to].map(|it| self.epochs.epoch_for_offset(it));
+        // The history may lack the entry of a file's last batch.
+        own.is_some() && (own < before || !self.may_resize && own > after)
+    }
+
     /// Returns the epoch that the log's history has for the first damaged offset.
     pub fn epoch(&self) -> Option<LeaderEpoch> {
         self.epochs.epoch_for_offset(self.damage.from)

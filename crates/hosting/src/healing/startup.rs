@@ -27,9 +27,17 @@ pub async fn repair_unloaded(
     // The next load reports a file that cannot be read.
     let flaws = io.run(move || of.flaws_of_unloaded(&own, is_dense)).await;
     let (cut, mut has_answers) = (tier.map(NewestCut::new), true);
-    for flaw in flaws.into_iter().flatten().flatten() {
+    let flaws: Vec<_> = flaws.into_iter().flatten().flatten().collect();
+    let is_one_epoch = flaws.iter().filter(|it| it.is_about_epoch()).count() == 1;
+    for flaw in flaws {
         let own = flaw.clone();
-        let own = io.run(move || own.own_copy()).await.ok().flatten();
+        let own = io.run(move || {
+            (
+                own.own_copy(),
+                !own.is_about_epoch() || is_one_epoch && own.is_epoch_out_of_order(),
+            )
+        });
+        let (own, is_batch_wrong) = own.await.unwrap_or_default();
         let mut found = None;
         if let Some((tier, cut)) = tier
             .zip(cut.as_ref())
@@ -48,7 +56,7 @@ pub async fn repair_unloaded(
         match (found, own) {
             (Some(Fit::Exact(patch)), _) => write(id, flaw, patch, io).await,
             // If the epoch history is wrong, the next load rebuilds it from the batches.
-            (None, Some(patch)) if !flaw.is_about_epoch() => write(id, flaw, patch, io).await,
+            (None, Some(patch)) if is_batch_wrong => write(id, flaw, patch, io).await,
             _ => {}
         }
     }
