@@ -15,7 +15,6 @@ from checks import Suite, equal, require, wait_until  # noqa: E402
 from confluent_kafka import Producer  # noqa: E402
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, ResourceType  # noqa: E402
 from mounts import SmallDisk  # noqa: E402
-from strandline import ANSI  # noqa: E402
 from wire import Connection, batch, produce, record  # noqa: E402
 
 STORAGE_ERROR = 56
