@@ -233,9 +233,8 @@ def test_a_call_between_brokers_needs_cluster_action_and_a_registered_sender(sec
         secured.expect_count(name, "unavailable")
 
 
+@pytest.mark.parametrize("secured", ["current"], indirect=True)
 def test_a_client_without_cluster_action_learns_only_its_own_name(secured):
-    if secured.is_old:
-        pytest.skip("release 0.4.0 lacks these calls")
     secured.allow_only("Alter Cluster")
     for name, reply in (("test_login", {"Ok": "User:alice"}), ("broken_links", {"Err": {"unavailable": NO_BROKER}})):
         assert ABOUT_LOGINS[name].send(secured.alice) == b"\0\0\0\0\0\0\x01" + tagged({PEER: reply}), name
