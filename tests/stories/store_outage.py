@@ -20,7 +20,7 @@ from bucket_commands import BucketCommands, parsed, says  # noqa: E402
 from checks import Suite, equal, require, wait_until  # noqa: E402
 from cluster import EXPECTED_AFTER_FAULTS, Cluster  # noqa: E402
 from confluent_kafka import Consumer, TopicPartition  # noqa: E402
-from faulty_store import DENY, EXPECTED_WITHOUT_THE_STORE, HANG, THROTTLE, FaultyStore  # noqa: E402
+from faulty_store import DENY, EXPECTED_WITHOUT_THE_STORE, HANG, RESET, THROTTLE, FaultyStore  # noqa: E402
 from flight_topic import LIMIT_S, RECORDS_PER_MIB, SWEEPING, FlightTopic  # noqa: E402
 from mounts import SmallDisk  # noqa: E402
 from seaweed import SeaweedFS  # noqa: E402
@@ -258,10 +258,10 @@ def order(suite, proxy, bucket):
                 topic.send(3.5, [partition])
             wait_until(lambda: all(broker.logged("tiering failed", f"ordered-{each}") for each in oldest_first), "failed uploads", LIMIT_S)
             since = len(proxy.requests)
-            proxy.heal()
+            # The youngest partition finds that the store is back, and must then wait for its turn.
+            proxy.hook = lambda request: proxy.heal() if f"/{oldest_first[-1]}/" in request.key else RESET
             wait_until(lambda: all(len(files) == 1 for files in broker.log_files(topic.name).values()), "the uploads", LIMIT_S, 0.2)
             ranks = [oldest_first.index(int(each.key.split("/")[-2])) for each in proxy.seen(since, operation="upload", status=200)]
-            # Any partition may be the first to find that the store is back.
             equal(ranks[1:], sorted(ranks[1:]), "age ranks of the uploads")
             topic.replay()
         brokers.check_log(suite, broker, EXPECTED_WITHOUT_THE_STORE)

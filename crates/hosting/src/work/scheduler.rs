@@ -117,8 +117,9 @@ impl<W: Work> Scheduler<W> {
                 () = clock.sleep(PAUSE_CHECK), if room.is_pausing => {}
                 Some((partition, outcome)) = self.running.next() => self.end(&partition, &outcome),
             }
-            if recoveries != self.lane.recoveries() {
-                next_scan = clock.instant();
+            // The partitions whose backoffs have ended get in line before the next job starts.
+            if recoveries != self.lane.recoveries() && interval.is_some() {
+                next_scan = clock.after(self.scan().await);
             }
         }
     }
