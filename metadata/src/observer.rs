@@ -73,7 +73,14 @@ impl Observer {
         let (own, directory) = (directory.node_id(), Arc::clone(directory));
         let opened = tokio::task::spawn_blocking(move || {
             directory.join(cluster_id.clone())?;
-            ImageStore::open(directory.path(), &cluster_id)
+            match ImageStore::open(directory.path(), &cluster_id) {
+                Err(error @ OpenError::Corrupt { .. }) => {
+                    tracing::warn!(%error, "the metadata is damaged on this disk: this node moves it aside, and copies it from the quorum");
+                    directory.renew()?;
+                    ImageStore::open(directory.path(), &cluster_id)
+                }
+                opened => opened,
+            }
         });
         let (store, image) = opened.await.map_err(OpenError::raft)??;
         let observer = Arc::new(Self {

@@ -69,6 +69,18 @@ pub(crate) enum ServerError {
         log_dir: PathBuf,
         metadata_dir: PathBuf,
     },
+    #[error(
+        "log directory {} belongs to cluster {found}, but this broker is in cluster {own} according to \
+         metadata directory {}: one meta.properties is damaged, or from another cluster",
+        log_dir.display(),
+        metadata_dir.display()
+    )]
+    OtherCluster {
+        log_dir: PathBuf,
+        found: String,
+        metadata_dir: PathBuf,
+        own: String,
+    },
     #[error("the metadata log failed: {0}")]
     MetadataLost(String),
     #[error(

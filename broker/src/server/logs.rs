@@ -8,7 +8,7 @@ use strandline_env::{Clock, Pool, open_file_limit};
 use strandline_hosting::kept_config;
 use strandline_hosting::{LogDirs, LogDirsError, log_config, topic_config};
 use strandline_log::{FailedLog, LogConfig, LogDirOptions, LogError, TailBudget};
-use strandline_metadata::{Image, Metadata};
+use strandline_metadata::{Image, Metadata, has_no_metadata, stored_cluster_id};
 use strandline_types::{BrokerId, TopicId, TopicPartition};
 
 use crate::server::error::ServerError;
@@ -30,6 +30,30 @@ pub(super) fn reject_orphaned_logs(config: &BrokerConfig) -> Result<(), ServerEr
         });
     }
     Ok(())
+}
+
+/// Fails if the metadata directory is from another cluster than the log directories. A voter with a
+/// damaged cluster id would otherwise wait for its quorum forever.
+pub(super) fn reject_foreign_metadata(config: &BrokerConfig) -> Result<(), ServerError> {
+    let metadata_dir = &config.metadata_log_dir;
+    let Some(own) = stored_cluster_id(metadata_dir).filter(|_| !has_no_metadata(metadata_dir))
+    else {
+        return Ok(());
+    };
+    let ids = config
+        .log_dirs
+        .iter()
+        .filter_map(|dir| Some((dir, stored_cluster_id(dir)?)));
+    let ids: Vec<_> = ids.collect();
+    match ids.first().filter(|_| ids.iter().all(|it| it.1 != own)) {
+        Some((log_dir, found)) => Err(ServerError::OtherCluster {
+            log_dir: log_dir.to_path_buf(),
+            found: found.clone(),
+            metadata_dir: metadata_dir.clone(),
+            own,
+        }),
+        None => Ok(()),
+    }
 }
 
 /// Opens the log directories and recovers their logs (L-20 … L-27). Also returns those that

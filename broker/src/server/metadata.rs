@@ -19,7 +19,7 @@ use crate::observability::health::Health;
 use crate::server::controller_listener::ControllerListener;
 use crate::server::error::ServerError;
 use crate::server::formation::Gate;
-use crate::server::logs::reject_orphaned_logs;
+use crate::server::logs::{reject_foreign_metadata, reject_orphaned_logs};
 use crate::server::sasl::check_sasl;
 use crate::server::security::NodeSecurity;
 use crate::server::tls::Admission;
@@ -48,6 +48,7 @@ pub(super) async fn open_metadata(
             .retain(|it| it.0 != SETTINGS_VERSION);
     }
     options.clock = clock.clone();
+    reject_foreign_metadata(&config)?;
     // A cluster member can recover its metadata from the other nodes.
     if !is_in_cluster {
         reject_orphaned_logs(&config)?;

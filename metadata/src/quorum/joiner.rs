@@ -18,7 +18,7 @@ use crate::quorum::calls::{call_voter, fetch_status};
 use crate::quorum::formation::{Step, next_step, stranded_entry};
 use crate::quorum::messages::{Call, Joined, Status};
 use crate::quorum::options::StartOptions;
-use crate::quorum::returning::{OwnLog, RejoinStep, rejoin_step};
+use crate::quorum::returning::{OwnLog, RejoinStep, has_leader, rejoin_step};
 use crate::quorum::service::ControllerService;
 
 /// Timeout for a status request to another voter.
@@ -27,6 +27,8 @@ pub(super) const STATUS_TIMEOUT: Duration = Duration::from_millis(500);
 /// Interval between polls of the other voters.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
+/// How long a voter with damaged files waits for the others to elect a leader.
+const LEADER_WAIT: Duration = Duration::from_secs(10);
 /// Minimum interval between log lines with the same reason for waiting.
 const LOG_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -48,7 +50,7 @@ impl Joiner<'_> {
             // Open the raft node as soon as the cluster id is known, even with an empty log, so
             // that it can receive entries from a leader.
             if quorum.is_none() && self.options.directory.cluster_id().is_some() {
-                quorum = Some(self.options.open_node(&self.peers).await?);
+                quorum = Some(self.open_or_renew().await?);
                 self.service.set_quorum(quorum.clone());
             }
             let statuses = self.poll_voters().await;
@@ -77,10 +79,7 @@ impl Joiner<'_> {
                     tracing::warn!(
                         "the metadata directory is outdated or a copy: this node moves its log aside and rejoins the quorum with an empty log"
                     );
-                    let directory = Arc::clone(&self.options.directory);
-                    tokio::task::spawn_blocking(move || directory.renew())
-                        .await
-                        .map_err(OpenError::raft)??;
+                    self.options.renew().await?;
                 }
                 Next::Retry(why) => {
                     wait_logger.log(why);
@@ -88,6 +87,26 @@ impl Joiner<'_> {
                 }
             }
         }
+    }
+
+    /// Opens the raft node. Replaces damaged files if the other voters have a leader, which has all
+    /// committed entries. Until then, this node reports no status, so it does not count as empty.
+    async fn open_or_renew(&self) -> Result<Arc<Quorum>, OpenError> {
+        let error = match self.options.open_node(&self.peers).await {
+            Err(error @ OpenError::Corrupt { .. }) => error,
+            opened => return opened,
+        };
+        let (clock, cluster_id) = (&self.peers.clock, self.options.directory.cluster_id());
+        let began = clock.instant();
+        while !has_leader(cluster_id, &self.poll_voters().await) {
+            if self.others().next().is_none() || clock.since(began) > LEADER_WAIT {
+                return Err(error);
+            }
+            clock.sleep(POLL_INTERVAL).await;
+        }
+        tracing::warn!(%error, "the metadata is damaged on this disk: this node moves it aside, and copies it from the quorum");
+        self.options.renew().await?;
+        self.options.open_node(&self.peers).await
     }
 
     pub(super) fn others(&self) -> impl Iterator<Item = &VoterAddress> {

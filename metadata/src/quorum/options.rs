@@ -42,6 +42,14 @@ impl StartOptions {
         Ok(Quorum::new(node.await?, peers.clone(), validator, timeout))
     }
 
+    /// See [`Directory::renew`].
+    pub(super) async fn renew(&self) -> Result<(), OpenError> {
+        let directory = Arc::clone(&self.directory);
+        tokio::task::spawn_blocking(move || directory.renew())
+            .await
+            .map_err(OpenError::raft)?
+    }
+
     /// Lets a copied directory keep its raft id. This is safe for a sole voter, because no other
     /// voter has newer metadata.
     pub(super) async fn accept_copy(&self) -> Result<(), OpenError> {

@@ -42,6 +42,23 @@ pub(super) enum RejoinStep {
     Wait(String),
 }
 
+/// A restarted node may report a stale leader, so only a node's report about itself counts.
+fn leads(voter: &VoterAddress, status: &Status) -> bool {
+    status.has_quorum && status.leader.as_ref() == Some(&voter.address)
+}
+
+/// Returns `true` if one of the other voters leads this cluster.
+pub(super) fn has_leader(
+    cluster_id: Option<&str>,
+    statuses: &[(VoterAddress, Option<Status>)],
+) -> bool {
+    statuses.iter().any(|(voter, status)| {
+        status
+            .as_ref()
+            .is_some_and(|it| leads(voter, it) && it.cluster_id.as_deref() == cluster_id)
+    })
+}
+
 /// Returns the next step. `statuses` holds the status of each other voter, or `None` if it did not
 /// respond.
 pub(super) fn rejoin_step(own: &OwnLog, statuses: &[(VoterAddress, Option<Status>)]) -> RejoinStep {
@@ -59,9 +76,7 @@ pub(super) fn rejoin_step(own: &OwnLog, statuses: &[(VoterAddress, Option<Status
             )),
         };
     }
-    // A restarted node may report a stale leader. Trust only nodes that report themselves as the
-    // leader.
-    let leaders = || members().filter(|(voter, s)| s.leader.as_ref() == Some(&voter.address));
+    let leaders = || members().filter(|(voter, status)| leads(voter, status));
     if let Some((voter, _)) = leaders().find(|(_, s)| s.generation < own.generation) {
         return RejoinStep::Wait(format!(
             "the metadata was recovered on this node, but {voter} still leads the old quorum. To rejoin the old \
