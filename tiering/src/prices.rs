@@ -24,6 +24,11 @@ impl Prices {
         price("1000.requests") / 1000.0 + price("gib") * bytes as f64 / GIB
     }
 
+    /// Returns `true` if a read has a price per byte.
+    pub fn charges_for_reading(&self) -> bool {
+        self.request(Op::Get, 1 << 30) > self.request(Op::Get, 0)
+    }
+
     /// Returns the price of storing one byte for a month.
     pub fn byte_month(&self) -> f64 {
         self.get("storage.per.gib.month") / GIB

@@ -57,9 +57,19 @@ pub(super) struct Newest {
     erasures: VecDeque<i64>,
 }
 
+/// The input of a sweep.
+#[derive(Debug)]
+pub(super) struct Sweep {
+    pub(super) cut: Cut,
+    /// The objects that are known to be missing or damaged.
+    pub(super) lost: HashSet<ObjectId>,
+    /// The time of the previous sweep's cut.
+    pub(super) since_ms: i64,
+}
+
 impl Newest {
-    /// Returns the cut to sweep from, if a sweep is due.
-    pub(super) fn begin_sweep(&mut self) -> Option<Cut> {
+    /// Returns what to sweep from, if a sweep is due.
+    pub(super) fn begin_sweep(&mut self) -> Option<Sweep> {
         let (cut, (number, at_ms)) = (&self.cut, self.swept);
         let is_due = cut.number >= number + CUTS_PER_SWEEP
             || cut.taken_ms >= at_ms + MAX_IDLE_MS
@@ -70,7 +80,16 @@ impl Newest {
         self.swept = (cut.number, cut.taken_ms);
         // The next cut writes the metadata again, so that the cuts do not all depend on one object.
         self.records.clear();
-        Some(cut.clone())
+        Some(Sweep {
+            cut: cut.clone(),
+            lost: self.lost.clone(),
+            // A new exporter does not know the previous sweep.
+            since_ms: if number == 0 {
+                cut.taken_ms - MAX_IDLE_MS
+            } else {
+                at_ms
+            },
+        })
     }
 
     /// Records a successful sweep from the cut of `taken_ms`, which lacks the objects `missing`.

@@ -7,11 +7,12 @@
 use std::collections::HashSet;
 
 use strandline_env::Task;
-use strandline_recovery::{Catalogue, Cut, ObjectId};
+use strandline_hosting::Host;
+use strandline_recovery::{Catalogue, ObjectId, RecoveryError};
 use tokio::sync::oneshot::{self, error::TryRecvError};
 
 use crate::export::capture::Brokers;
-use crate::export::exporter::Newest;
+use crate::export::exporter::{Newest, Sweep};
 
 /// Owns the sweep in progress.
 #[derive(Debug, Default)]
@@ -43,24 +44,18 @@ impl Sweeper {
         if self.0.is_some() {
             return;
         }
-        let Some(cut) = newest.begin_sweep() else {
+        let Some(input) = newest.begin_sweep() else {
             return;
         };
-        let delay_ms = brokers
-            .own
-            .host
-            .config
-            .get()
-            .strandline
-            .tier_delete_delay_ms;
+        let host = brokers.own.host.clone();
         let (node_id, mut images) = (brokers.node_id, brokers.metadata.subscribe());
-        let (catalogue, taken_ms) = (catalogue.clone(), cut.taken_ms);
+        let (catalogue, taken_ms) = (catalogue.clone(), input.cut.taken_ms);
         let (sender, missing) = oneshot::channel();
         let task = strandline_env::spawn("sweep the recovery catalogue", async move {
             let swept = tokio::select! {
                 biased;
                 _ = images.wait_for(|it| it.cluster().exporter() != Some(node_id)) => None,
-                swept = sweep(&catalogue, &cut, delay_ms) => swept,
+                swept = sweep(&catalogue, &input, &host) => swept,
             };
             if let Some(missing) = swept {
                 let _ = sender.send(missing);
@@ -92,20 +87,37 @@ impl Sweeper {
     }
 }
 
-/// Deletes the cuts that were replaced `delay_ms` before `cut`, and their objects. Returns the missing
-/// objects of `cut`, or `None` after a failure.
+/// Deletes the replaced cuts and their objects, and scrubs the others. Returns the missing and damaged
+/// objects of the cut, or `None` after a failure.
 pub(super) async fn sweep(
     catalogue: &Catalogue,
-    cut: &Cut,
-    delay_ms: i64,
+    input: &Sweep,
+    host: &Host,
 ) -> Option<HashSet<ObjectId>> {
-    let before_ms = cut.taken_ms.saturating_sub(delay_ms);
-    let swept = catalogue.sweep(cut, before_ms).await;
+    let (cut, config) = (&input.cut, host.config.get());
+    let before_ms = cut
+        .taken_ms
+        .saturating_sub(config.strandline.tier_delete_delay_ms);
+    let is_free = host
+        .replicas
+        .tier()
+        .is_some_and(|it| !it.prices().charges_for_reading());
+    let interval_ms = if is_free {
+        config.strandline.tier_scrub_interval_ms
+    } else {
+        0
+    };
+    let swept: Result<_, RecoveryError> = async {
+        let missing = catalogue.sweep(cut, before_ms).await?;
+        let schedule = (input.since_ms..cut.taken_ms, interval_ms);
+        Ok(&missing | &catalogue.scrub(cut, &input.lost, schedule).await?)
+    }
+    .await;
     match &swept {
         Ok(missing) if missing.is_empty() => {}
         Ok(missing) => tracing::warn!(
             objects = missing.len(),
-            "the recovery catalogue lacks objects: exporting their content again"
+            "the recovery catalogue lacks objects, or has damaged ones: exporting their content again"
         ),
         Err(error) => tracing::debug!(%error, "cannot sweep the recovery catalogue"),
     }

@@ -40,11 +40,10 @@ async fn take(broker: &Broker, may_be_incomplete: bool) -> Cut {
         .await
         .unwrap();
     let mut newest = newest.unwrap();
-    let delay_ms = broker.config.get().strandline.tier_delete_delay_ms;
-    if let Some(cut) = newest.begin_sweep()
-        && let Some(missing) = sweep(exporter.catalogue, &cut, delay_ms).await
+    if let Some(input) = newest.begin_sweep()
+        && let Some(missing) = sweep(exporter.catalogue, &input, &broker.export.host).await
     {
-        newest.end_sweep(cut.taken_ms, missing);
+        newest.end_sweep(input.cut.taken_ms, missing);
     }
     newest.cut
 }

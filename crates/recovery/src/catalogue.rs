@@ -220,11 +220,13 @@ impl Catalogue {
 
     /// Returns the objects in the bucket, whether or not a cut names them.
     pub async fn list_objects(&self) -> Result<Vec<ObjectId>, RecoveryError> {
+        Ok(self.list_sizes().await?.iter().map(|it| it.0).collect())
+    }
+
+    pub(crate) async fn list_sizes(&self) -> Result<Vec<(ObjectId, u64)>, RecoveryError> {
         let listed = self.bucket.list(&self.key("objects"), None).await?;
-        let ids = listed
-            .iter()
-            .filter_map(|it| self.parse_object_key(&it.key));
-        Ok(ids.collect())
+        let parse = |it: &ObjectInfo| Some((self.parse_object_key(&it.key)?, it.size));
+        Ok(listed.iter().filter_map(parse).collect())
     }
 
     pub(crate) fn parse_object_key(&self, key: &str) -> Option<ObjectId> {

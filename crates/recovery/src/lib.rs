@@ -22,6 +22,7 @@ mod layout;
 mod packer;
 mod pulse;
 mod repack;
+mod scrub;
 mod sweep;
 #[cfg(test)]
 mod tests;

@@ -7,7 +7,7 @@
 //!
 //! **Crash safety**: cuts are deleted before their objects.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
 use strandline_bucket::StoreKind;
 
@@ -18,7 +18,7 @@ use crate::kept::KeptCuts;
 
 impl Catalogue {
     /// Deletes the cuts that were replaced before `before_ms`, except for the predecessor of
-    /// `newest`. Returns the objects of `newest` that are missing.
+    /// `newest`. Returns the objects of `newest` that are missing or have another size.
     pub async fn sweep(
         &self,
         newest: &Cut,
@@ -28,9 +28,11 @@ impl Catalogue {
         let own = cuts.iter().find(|it| it.0 == newest.number);
         let committed_ms = own.map_or(i64::MIN, |it| it.1.last_modified_ms);
         cuts.retain(|(number, _)| *number < newest.number);
-        let listed: HashSet<_> = self.list_objects().await?.into_iter().collect();
-        let needed = newest.all_objects().map(|object| object.id);
-        let missing = needed.filter(|id| !listed.contains(id)).collect();
+        let listed: HashMap<_, _> = self.list_sizes().await?.into_iter().collect();
+        let missing = newest
+            .all_objects()
+            .filter(|it| listed.get(&it.id) != Some(&it.bytes));
+        let missing = missing.map(|object| object.id).collect();
         let old = cuts.iter().rfind(|it| it.1.last_modified_ms <= before_ms);
         let oldest_kept = match old {
             Some((number, _)) => self.read(*number).await,
@@ -57,7 +59,7 @@ impl Catalogue {
         if self.may_be_rebuilt(newest).await? {
             return Ok(missing);
         }
-        let unused = listed.into_iter();
+        let unused = listed.into_keys();
         let unused = unused.filter(|id| id.cut <= oldest_kept.number && !named.contains(id));
         let unused: Vec<_> = unused.map(|id| self.object_key(id)).collect();
         self.bucket.delete_many(&unused).await?;

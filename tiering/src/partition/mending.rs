@@ -170,8 +170,7 @@ impl RemotePartition {
     pub fn price_of_check(&self, entry: &SegmentEntry) -> Option<f64> {
         let prices = &self.shared.costs.prices;
         let (head, get) = (prices.request(Op::Head, 0), prices.request(Op::Get, 0));
-        let is_cheap =
-            prices.request(Op::Get, 1 << 30) <= get && !is_moved(&self.chain.manifest(), entry);
+        let is_cheap = !prices.charges_for_reading() && !is_moved(&self.chain.manifest(), entry);
         (is_cheap && !entry.is_gap()).then(|| head + get * (1 + requests_for(entry)) as f64)
     }
 

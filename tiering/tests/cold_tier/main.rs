@@ -15,6 +15,7 @@ mod hot_log;
 mod inspect;
 mod keyed;
 mod lookups;
+mod mending;
 mod merge;
 mod model;
 mod month;

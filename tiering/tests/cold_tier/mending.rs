@@ -1,0 +1,41 @@
+//! Tests of finding and replacing damaged sealed lists (H-14).
+
+use std::time::Duration;
+
+use strandline_tiering::ChainObject;
+
+use crate::support::{Log, assert_reads, bucket, id, lead, small, tier};
+
+#[tokio::test]
+async fn each_damaged_byte_of_a_sealed_list_is_found_and_replaced_from_memory() {
+    let (bucket, log) = (bucket("memory:"), Log::regular(8, 1));
+    let leader = lead(&tier(small(&bucket)), id(0), 0).await;
+    log.upload(&leader).await;
+    assert_reads(&leader, &log, 0, 1, true).await;
+    let list = leader.view().manifest().sealed[0].clone();
+    let listed = bucket.list("", None).await.unwrap().into_iter();
+    let key = listed
+        .map(|it| it.key)
+        .find(|it| it.ends_with(&list.relative))
+        .unwrap();
+    let (object, intact) = (ChainObject::List(list), bucket.get(&key).await.unwrap());
+    for at in 0..intact.len() {
+        let mut damaged = intact.to_vec();
+        damaged[at] ^= 1;
+        bucket.put(&key, bytes::Bytes::from(damaged)).await.unwrap();
+        // A broker without a copy serves nothing, and knows which offsets depend on the list.
+        let other = lead(&tier(small(&bucket)), id(0), 0).await;
+        let error = other.read(0, 1, true).await.unwrap_err();
+        assert_eq!(error.damaged_key(), Some(&*key), "byte {at}");
+        assert_eq!(
+            other.find_object(&key).await.unwrap().as_ref(),
+            Some(&object)
+        );
+        assert!(!other.rewrite(&object, 0, 0).await.unwrap());
+
+        let error = leader.check(&object, Duration::ZERO).await.unwrap_err();
+        assert_eq!(error.damaged_key(), Some(&*key), "byte {at}");
+        assert!(leader.rewrite(&object, 0, 0).await.unwrap());
+        assert_eq!(bucket.get(&key).await.unwrap(), intact);
+    }
+}
