@@ -91,6 +91,21 @@ MANIFEST: dict[str, Place] = {
     }.items()
 }  # fmt: skip
 
+CUT = {
+    name: at(position)
+    for name, position in {
+        "magic": 0, "version": 9, "reader": 11, "number": 12, "bucket": 20, "time": 31, "objects": 70, "pieces": -12, "crc": -1,
+    }.items()
+}  # fmt: skip
+# A file's header, and its first frame.
+METADATA_FILE = {
+    name: at(position)
+    for name, position in {
+        "magic": 0, "version": 8, "number": 12, "first": 20, "header-crc": 28,
+        "crc": 32, "length": 36, "sequence": 40, "synced": 48, "kind": 56, "body": 57,
+    }.items()
+}  # fmt: skip
+
 
 def flip(path: Path, place: Place) -> None:
     """Changes one bit, in the file that a running broker has open."""

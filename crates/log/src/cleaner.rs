@@ -10,9 +10,11 @@ mod offset_map;
 pub(crate) mod options;
 mod output;
 pub(crate) mod plan;
+pub(crate) mod refill;
 mod retention;
 pub(crate) mod round;
 mod source;
+pub(crate) mod splice;
 mod throttle;
 mod transactions;
 
@@ -21,6 +23,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use strandline_types::TopicPartition;
 
 use crate::cleaner::options::CleanerOptions;
 use crate::cleaner::round::CleanReport;
@@ -42,6 +45,8 @@ pub enum Cleaning {
     Done(CleanReport),
     /// A round started but did not complete. Other logs may still need cleaning.
     Interrupted,
+    /// A round has met damaged records in this log.
+    Damaged(TopicPartition),
     /// No log needs cleaning.
     NothingDue,
 }
@@ -51,7 +56,7 @@ impl Cleaning {
     pub fn report(self) -> Option<CleanReport> {
         match self {
             Self::Done(report) => Some(report),
-            Self::Interrupted | Self::NothingDue => None,
+            Self::Interrupted | Self::Damaged(_) | Self::NothingDue => None,
         }
     }
 }
@@ -156,7 +161,10 @@ impl LogCleaner {
                     %partition, %error, wait_ms,
                     "log compaction failed; retrying after a backoff"
                 );
-                Cleaning::Interrupted
+                match error {
+                    LogError::Corrupt { .. } => Cleaning::Damaged(partition.clone()),
+                    _ => Cleaning::Interrupted,
+                }
             }
         }
     }

@@ -7,7 +7,7 @@
 
 use std::fs::File;
 use std::io;
-use std::ops::Range;
+use std::ops::{Range, RangeInclusive};
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -239,14 +239,32 @@ impl Flaw {
 
     /// Repairs a header from its neighbours and the history, if the checksummed part is intact. Blocks.
     pub fn own_copy(&self) -> Option<Patch> {
+        self.own_copy_at(|own, possible| match possible.start() == possible.end() {
+            true => Some(*possible.start()),
+            // Between gaps, nothing else says where the batch belongs.
+            false => Some(own).filter(|it| possible.contains(it)),
+        })
+    }
+
+    /// Like [`Flaw::own_copy`], for a batch between gaps whose offset is damaged. Succeeds if only one
+    /// possible offset differs from it in a single bit. Blocks.
+    pub fn likely_copy(&self) -> Option<Patch> {
+        self.own_copy_at(|own, possible| {
+            let flipped = (0..Offset::BITS).map(|bit| own ^ 1 << bit);
+            let mut fitting = flipped.filter(|it| possible.contains(it));
+            fitting.next().filter(|_| fitting.next().is_none())
+        })
+    }
+
+    /// `place` gets the batch's base offset and the possible ones.
+    fn own_copy_at(
+        &self,
+        place: impl FnOnce(Offset, RangeInclusive<Offset>) -> Option<Offset>,
+    ) -> Option<Patch> {
         let mut batch = read_as_one_batch(&self.file, self.damage.bytes.clone())?;
         let (header, Range { start, end }) = (batch.header(), self.offsets());
         let span = i64::from(header.last_offset_delta) + 1;
-        // Between gaps, nothing else says where the batch belongs.
-        let base = match end - start == span {
-            true => start,
-            false => Some(header.base_offset).filter(|it| (start..=end - span).contains(it))?,
-        };
+        let base = place(header.base_offset, start..=end - span)?;
         let epoch = self.epochs.epoch_for_offset(base + span - 1);
         batch.set_offset_and_epoch(base, epoch.unwrap_or(header.partition_leader_epoch));
         match self.fit(&[batch]) {

@@ -58,7 +58,9 @@ mod writer;
 mod writers;
 
 pub use cleaner::options::CleanerOptions;
+pub use cleaner::refill::Refill;
 pub use cleaner::round::CleanReport;
+pub use cleaner::splice::{refill_for, splice};
 pub use cleaner::{CleanerStatus, Cleaning, LogCleaner};
 pub use config::LogConfig;
 pub use dir::OnOffline;

@@ -89,6 +89,8 @@ pub struct Log {
     /// Serializes retention passes. Files are deleted in offset order, so that a crash leaves no
     /// gap.
     retention_lock: Mutex<()>,
+    /// Held while `.cleaned` files are written.
+    pub(crate) rewrite_lock: Mutex<()>,
     abort_checks: Mutex<()>,
     /// Notified when the writer makes progress and a thread is waiting.
     progress: Condvar,
@@ -149,6 +151,7 @@ impl Log {
             tail,
             state: Mutex::new(state),
             retention_lock: Mutex::new(()),
+            rewrite_lock: Mutex::new(()),
             abort_checks: Mutex::new(()),
             progress: Condvar::new(),
             on_written: RwLock::new(None),

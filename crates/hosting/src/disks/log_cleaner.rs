@@ -10,7 +10,9 @@ use strandline_log::{CleanerOptions, CleanerStatus, Cleaning, Log, LogCleaner};
 use strandline_types::{millis_or_zero, size_or_zero};
 
 use crate::disks::cleaner_metrics::CleanerMetrics;
+use crate::healing::report;
 use crate::host::Host;
+use crate::partition::Partition;
 use crate::tiering::compaction::Compaction;
 
 /// Gives compaction a lower priority than client requests.
@@ -137,6 +139,11 @@ impl CleanerThreads {
                 // Skip the backoff, because another log may be due. The interrupted log causes no
                 // busy loop: it is closed, was modified concurrently, or is waiting for a retry.
                 Cleaning::Interrupted => {}
+                Cleaning::Damaged(id) => {
+                    for partition in self.partitions().filter(|it| it.id == id) {
+                        report::suspect_offsets(&partition, 0..partition.log.active_base_offset());
+                    }
+                }
                 Cleaning::NothingDue => {
                     let backoff = self.host.config.get().settings.log_cleaner_backoff_ms;
                     let backoff = millis_or_zero(backoff);
@@ -148,12 +155,15 @@ impl CleanerThreads {
 
     /// Returns the compacted logs, including follower logs. The cleaner only rolls the tiered ones.
     fn logs(&self) -> Vec<Arc<Log>> {
+        self.partitions().map(|it| Arc::clone(&it.log)).collect()
+    }
+
+    fn partitions(&self) -> impl Iterator<Item = Arc<Partition>> {
         let is_compacted = |config: &TopicConfig| config.cleanup_policy.compact;
         let led = self.host.replicas.led_matching(is_compacted);
         let followed = self.host.replicas.followed().into_iter();
-        let followed = followed.filter(|partition| is_compacted(&partition.config()));
-        let all = led.into_iter().chain(followed);
-        all.map(|partition| Arc::clone(&partition.log)).collect()
+        let followed = followed.filter(move |partition| is_compacted(&partition.config()));
+        led.into_iter().chain(followed)
     }
 
     /// Updates the cleaner's gauges.

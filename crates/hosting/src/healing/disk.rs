@@ -8,11 +8,11 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use strandline_env::Pool;
-use strandline_log::{Fit, Flaw, Log, LogError, Patch};
+use strandline_log::{Fit, Flaw, Log, LogError, Patch, Refill};
 use strandline_partition::healing::{Evidence, Remedy};
 use strandline_types::Offset;
 
-use crate::healing::in_bucket;
+use crate::healing::in_bucket::{self, Refilled};
 use crate::health::survey::{Answer, AskError, Question};
 use crate::partition::Partition;
 use crate::replication::damage;
@@ -40,11 +40,25 @@ pub(crate) async fn repair(
         let flaws = search.on_log(move |log| log.find_flaws(within)).await?;
         let found = flaws.len();
         left.clear();
+        let mut refills = Vec::new();
         for flaw in flaws {
             match search.repair(&flaw).await? {
                 Step::Repaired => {}
                 Step::HistoryChanged => break,
                 Step::Left { is_lost } => left.push((flaw, is_lost)),
+                Step::Refill(refill) => {
+                    refills.push(*refill);
+                    left.push((flaw, false));
+                }
+            }
+        }
+        if !refills.is_empty() {
+            for flaw in search
+                .on_log(move |log| strandline_log::splice(log, &refills))
+                .await?
+            {
+                search.note_repair(&flaw, "the newest cut");
+                left.retain(|it| it.0.damage != flaw.damage);
             }
         }
         if left.len() == found {
@@ -83,10 +97,23 @@ fn note_remaining(partition: &Partition, searched: &Range<Offset>, left: &[(Flaw
     }
 }
 
+/// Repairs a flaw that has no copy from what else the log knows. Blocks.
+fn last_resort(log: &Log, flaw: &Flaw) -> Option<(Patch, &'static str)> {
+    if let Some(patch) = flaw.likely_copy() {
+        return Some((patch, "its neighbours"));
+    }
+    let marker = flaw.marker_for(log.aborts_in(flaw).ok()?.first()?)?;
+    Some((marker, "the index of aborted transactions"))
+}
+
 enum Step {
     Repaired,
     HistoryChanged,
-    Left { is_lost: bool },
+    Left {
+        is_lost: bool,
+    },
+    /// The segment must be rewritten.
+    Refill(Box<Refill>),
 }
 
 struct Search<'a> {
@@ -126,24 +153,34 @@ impl Search<'_> {
             }
             _ => {}
         }
-        if own.is_none() && evidence.remedy() == Remedy::Lost {
+        if let Some(patch) = own {
+            return self.patch(flaw, patch, "the epoch history").await;
+        }
+        match self.refill(flaw).await? {
+            Refilled::Ready(refill) => return Ok(Step::Refill(refill)),
+            Refilled::NotYet => evidence.is_incomplete = true,
+            Refilled::Impossible => {}
+        }
+        if evidence.remedy() == Remedy::Lost {
             let damaged = flaw.clone();
-            let marker = self.on_log(move |log| {
-                Ok(log
-                    .aborts_in(&damaged)
-                    .ok()
-                    .and_then(|it| damaged.marker_for(it.first()?)))
-            });
-            if let Some(patch) = marker.await? {
-                return self
-                    .patch(flaw, patch, "the index of aborted transactions")
-                    .await;
+            if let Some((patch, source)) = self
+                .on_log(move |log| Ok(last_resort(log, &damaged)))
+                .await?
+            {
+                return self.patch(flaw, patch, source).await;
             }
         }
-        match own {
-            Some(patch) => self.patch(flaw, patch, "the epoch history").await,
-            None => Ok(self.without_patch(flaw, evidence).await),
-        }
+        Ok(self.without_patch(flaw, evidence).await)
+    }
+
+    async fn refill(&self, flaw: &Flaw) -> Result<Refilled, LogError> {
+        let own = flaw.clone();
+        let refill = self.on_log(move |log| strandline_log::refill_for(log, &own));
+        let Some((refill, cut)) = refill.await?.zip(self.cut.as_ref()) else {
+            return Ok(Refilled::Impossible);
+        };
+        let key = self.partition.identity();
+        Ok(in_bucket::refill(cut, key, (refill, flaw.offsets()), self.io).await)
     }
 
     async fn patch(
@@ -152,8 +189,14 @@ impl Search<'_> {
         patch: Patch,
         source: &'static str,
     ) -> Result<Step, LogError> {
-        let (partition, own) = (self.partition, flaw.clone());
+        let own = flaw.clone();
         self.on_log(move |log| log.patch(&own, &patch)).await?;
+        self.note_repair(flaw, source);
+        Ok(Step::Repaired)
+    }
+
+    fn note_repair(&self, flaw: &Flaw, source: &'static str) {
+        let partition = self.partition;
         partition
             .neighbours
             .suspects
@@ -162,7 +205,6 @@ impl Search<'_> {
         let (offsets, path, reason) = (flaw.offsets(), flaw.path.display(), &flaw.damage.reason);
         tracing::warn!(partition = %partition.id, ?offsets, %path, reason, source, "repaired records that were damaged on this disk");
         partition.watchers.wake();
-        Ok(Step::Repaired)
     }
 
     async fn rebuild_epochs(&self, flaw: &Flaw, is_confirmed: bool) -> Result<bool, LogError> {

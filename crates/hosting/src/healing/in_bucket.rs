@@ -1,12 +1,15 @@
 //! Looks for the intact copy of a local flaw in the newest cut and in the chain.
 
+use std::ops::Range;
 use std::sync::Arc;
 
-use strandline_log::{FetchPart, Fit, Flaw, LogRead};
+use strandline_env::Pool;
+use strandline_log::{FetchPart, Fit, Flaw, LogRead, Refill};
 use strandline_partition::work::Key;
 use strandline_records::Batch;
-use strandline_recovery::RecoveryError;
+use strandline_recovery::{Content, RecoveryError};
 use strandline_tiering::{RemotePartition, TieringError};
+use strandline_types::Offset;
 
 use crate::restore::newest_cut::NewestCut;
 
@@ -42,6 +45,64 @@ pub(super) async fn of_cut(
         }
     }
     Ok(Some(batches).filter(|it| !it.is_empty()))
+}
+
+/// What the cut offers for a flaw that compaction has made smaller than its copy.
+pub(super) enum Refilled {
+    Ready(Box<Refill>),
+    /// The store has failed, or the cut lacks later records so far.
+    NotYet,
+    Impossible,
+}
+
+/// Compacts the cut's records of a flaw again. Reads the cut up to the end of the log's compaction.
+pub(super) async fn refill(
+    cut: &NewestCut,
+    (id, index): Key,
+    (mut refill, offsets): (Refill, Range<Offset>),
+    io: &Pool,
+) -> Refilled {
+    let Ok(newest) = cut.get().await else {
+        return Refilled::NotYet;
+    };
+    let log = newest.cut.log(id, index);
+    let Some(log) =
+        log.filter(|it| it.content == Content::Compacted && it.end_offset >= offsets.end)
+    else {
+        return Refilled::Impossible;
+    };
+    for is_scan in [true, false] {
+        for piece in log
+            .pieces
+            .iter()
+            .filter(|it| it.next_offset > offsets.start)
+        {
+            if piece.base_offset >= offsets.end && refill.is_decided() {
+                break;
+            }
+            let batches = match cut.catalogue.get_piece(piece).await {
+                Ok(batches) => batches,
+                Err(error) if error.is_loss() => return Refilled::Impossible,
+                Err(_) => return Refilled::NotYet,
+            };
+            let step = if is_scan { Refill::scan } else { Refill::take };
+            let done = io.run(move || {
+                let done = batches.into_iter().try_for_each(|it| step(&mut refill, it));
+                done.map(|()| refill)
+            });
+            match done.await {
+                Ok(Ok(done)) => refill = done,
+                Ok(Err(_)) => return Refilled::Impossible,
+                Err(_) => return Refilled::NotYet,
+            }
+        }
+        if !refill.is_usable() {
+            return Refilled::Impossible;
+        } else if !refill.is_decided() {
+            return Refilled::NotYet;
+        }
+    }
+    Refilled::Ready(Box::new(refill))
 }
 
 /// Like [`of_cut`], for the chain.
@@ -88,11 +149,7 @@ pub(super) fn parse(bytes: Vec<u8>) -> Option<Vec<Batch>> {
 }
 
 /// Compares a flaw with a copy, on a thread that may block.
-pub(super) async fn fit(
-    io: &strandline_env::Pool,
-    flaw: &Flaw,
-    copy: Option<Vec<Batch>>,
-) -> Option<Fit> {
+pub(super) async fn fit(io: &Pool, flaw: &Flaw, copy: Option<Vec<Batch>>) -> Option<Fit> {
     let (flaw, copy) = (flaw.clone(), copy?);
     io.run(move || flaw.fit(&copy)).await.ok()
 }

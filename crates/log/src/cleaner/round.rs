@@ -107,6 +107,8 @@ impl<'r> Round<'r> {
     }
 
     pub(crate) fn run(mut self) -> Result<CleanReport, RoundError> {
+        let log = self.log;
+        let _only_writer = log.rewrite_lock.lock();
         // Cleaning needs free space, because it writes new segments before it deletes old ones.
         self.log.check_space()?;
         let producers = self.log.producer_positions();

@@ -1,6 +1,7 @@
 //! A buffered reader that returns the validated batches of a sealed segment (L-41).
 
 use std::fs::File;
+use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -45,6 +46,11 @@ impl SegmentSource {
             next_offset: view.id.base_offset,
             end: view.next_offset,
         })
+    }
+
+    /// Continues with these bytes of the file.
+    pub(crate) fn select(&mut self, bytes: Range<u64>) {
+        (self.position, self.size, self.buffer) = (bytes.start, bytes.end, Bytes::new());
     }
 
     /// Returns the next batch and the number of bytes that this call read from the file. Fails on a

@@ -32,7 +32,8 @@ fn a_damaged_segment_is_not_cleaned_and_is_tried_again_later() {
     flip(&path);
     let cleaner = cleaner();
     let logs = [Arc::clone(fixture.log())];
-    assert_eq!(cleaner.clean_dirtiest(&logs, 0), Cleaning::Interrupted);
+    let damaged = Cleaning::Damaged(logs[0].partition().clone());
+    assert_eq!(cleaner.clean_dirtiest(&logs, 0), damaged);
     let status = cleaner.status(&logs, 0);
     assert_eq!(
         (status.uncleanable_partitions, status.uncleanable_bytes > 0),
@@ -40,10 +41,7 @@ fn a_damaged_segment_is_not_cleaned_and_is_tried_again_later() {
     );
     assert_eq!(cleaner.clean_dirtiest(&logs, 14_999), Cleaning::NothingDue);
     // The clock is set back.
-    assert_eq!(
-        cleaner.clean_dirtiest(&logs, -3_600_000),
-        Cleaning::Interrupted
-    );
+    assert_eq!(cleaner.clean_dirtiest(&logs, -3_600_000), damaged);
     assert_eq!(
         cleaner.clean_dirtiest(&logs, -3_570_001),
         Cleaning::NothingDue
@@ -78,7 +76,10 @@ fn a_log_that_cannot_be_cleaned_does_not_hold_up_the_next_one() {
     .unwrap();
     let cleaner = cleaner();
     let both = [(); 2].map(|()| cleaner.clean_dirtiest(&logs, 0));
-    assert!(both.contains(&Cleaning::Interrupted), "{both:?}");
+    assert!(
+        both.iter().any(|it| matches!(it, Cleaning::Damaged(_))),
+        "{both:?}"
+    );
     let reports = both.into_iter().filter_map(Cleaning::report);
     let cleaned: Vec<_> = reports.map(|report| report.partition).collect();
     assert_eq!(cleaned, [other.partition().clone()]);

@@ -67,6 +67,7 @@ def burst(turn: Turn) -> None:
         return
     client = turn.stage.shared.client()
     client.timeout_s = 10
+    turn.ledger.topics[BRIEF].has_large_records = True
     turn.did()
     turn.in_effect.set()
     for _ in range((SMALL_DISK_MIB << 20) // LARGE_RECORD_BYTES):

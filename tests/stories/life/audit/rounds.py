@@ -73,8 +73,9 @@ def age(stage: Stage, views: Views) -> None:
                 raise Unmet(f"a transaction stays open at {stable} of {place}", place.topic)
             if place in tiered and max(tiered[place], client.offset(place, wire.EARLIEST)) < before.end:
                 raise Unmet(f"{place} is uploaded up to {tiered[place]}, not {before.end}", place.topic)
-            # A quiet topic may never reach min.cleanable.dirty.ratio.
-            must_compact = topic.max_lag_s < NEVER or (topic.is_compacted and not stage.mix.has("quiet_topics"))
+            # A quiet topic may never reach min.cleanable.dirty.ratio, nor one that keeps the records of a burst.
+            gets_dirty = not stage.mix.has("quiet_topics") and not topic.has_large_records
+            must_compact = topic.max_lag_s < NEVER or (topic.is_compacted and gets_dirty)
             if must_compact and not topic.pauses and (old := records.superseded(before)):
                 if old <= reading.read(client, View("the leader", place, 0)).records.keys():
                     raise Unmet(f"{place} is not compacted", place.topic)

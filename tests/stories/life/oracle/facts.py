@@ -89,6 +89,7 @@ class Topic:
     is_tiered: bool = True
     is_at_source: bool = False
     """Whether its producers write to the source of the import."""
+    has_large_records: bool = False
     exists: bool = True
     pauses: set[str] = field(default_factory=set)
     """The settings that keep its new records out of the bucket."""
