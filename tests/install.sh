@@ -11,6 +11,7 @@
 #   install.sh --console  only the packages that build and check the console
 #   install.sh --tables  only Iceberg's catalogue and the schema registry
 #   install.sh --spark   only Spark, which the long tests of tables need
+#   install.sh --sources  only the older Kafkas, which the long tests of the import need
 #   install.sh --tiered  also a Kafka with tiered storage, to validate the tests that read tiered data
 #   install.sh --kubernetes  also Kubernetes' control plane, for tests/stories/helm_upgrades.py
 set -euo pipefail
@@ -65,6 +66,14 @@ install_kafka_classes() {
 install_kafka_tiered() {
   rm -rf "$tools/kafka/lib-tiered"
   mvn -q -B -Dstyle.color=never -Ptiered -f "$tests/kafka/pom.xml" dependency:copy-dependencies "-DoutputDirectory=$tools/kafka/lib-tiered"
+}
+
+install_sources() {
+  rm -rf "$tools/sources"
+  for each in 2.1 2.6 3.7; do
+    mvn -q -B -Dstyle.color=never "-P$each" -f "$tests/kafka/sources.xml" dependency:copy-dependencies "-DoutputDirectory=$tools/sources/$each"
+  done
+  javac -proc:none -cp "$tools/sources/3.7/*" -d "$tools/sources/3.7" "$tests/kafka/SlowTieredStorage.java"
 }
 
 install_kafka_connect() {
@@ -195,6 +204,12 @@ if [ "${1:-}" = --console ]; then
 fi
 if [ "${1:-}" = --tables ]; then
   provide_tables
+  exit
+fi
+if [ "${1:-}" = --sources ]; then
+  # Several tests may ask at once.
+  mkdir -p "$tools" && exec 9>"$tools/.lock-sources" && flock 9
+  step sources "$tests"/kafka/{sources.xml,SlowTieredStorage.java}
   exit
 fi
 if [ "${1:-}" = --spark ]; then

@@ -172,6 +172,10 @@ impl Backend for BrokerBackend {
         !self.broker.network.tls.with_refused_files().is_empty()
     }
 
+    fn import_lag_ms(&self) -> i64 {
+        crate::import::importer(&self.broker).map_or(0, |it| it.lag_seconds() * 1000)
+    }
+
     fn recovery(&self) -> Recovery {
         self.broker.export.recovery()
     }

@@ -2,6 +2,7 @@
 
 mod batches;
 mod groups;
+mod reserve;
 mod runtime;
 pub(crate) mod settings;
 mod shards;

@@ -15,7 +15,7 @@ use strandline_metadata::Image;
 use strandline_node::call::{Refusal, unavailable};
 use strandline_node::import_messages::{Command, Report};
 use strandline_telemetry::MetricsRegistry;
-use strandline_types::{BrokerId, CONSUMER_OFFSETS_TOPIC};
+use strandline_types::{BrokerId, CONSUMER_OFFSETS_TOPIC, TopicId};
 
 use crate::broker::Broker;
 use crate::cluster::auto_create;
@@ -27,6 +27,8 @@ strandline_node::calls! {
     pub(crate) ExecuteImport(Box<Command>) -> Report, Peer "import" "command";
     /// Applies the newest metadata and this share of the rate limit.
     pub(crate) ImportProgress(Option<u64>) -> Progress, Peer "import" "progress";
+    /// Compares the copies of these topics with the source.
+    pub(crate) CheckImport(Vec<TopicId>) -> Vec<String>, Peer "import" "check";
     /// Commits copied offsets for groups that the broker coordinates.
     pub(crate) CommitImported(Vec<GroupOffsets>) -> Commits, Peer "import" "commit";
 }
@@ -82,6 +84,17 @@ impl Backend for BrokerBackend {
     fn progress(&self, id: BrokerId, share: u64) -> BoxFuture<'_, Result<Progress, Refusal>> {
         let call = ImportProgress(Some(share));
         Box::pin(self.broker.ask(&self.peers, id, call, TIMEOUT))
+    }
+
+    fn check(
+        &self,
+        id: BrokerId,
+        topics: &[TopicId],
+    ) -> BoxFuture<'_, Result<Vec<String>, Refusal>> {
+        Box::pin(
+            self.broker
+                .ask(&self.peers, id, CheckImport(topics.to_vec()), TIMEOUT),
+        )
     }
 
     fn commit(

@@ -245,6 +245,10 @@ fn start_tasks(
     registry: &MetricsRegistry,
     shutdown: &Shutdown,
 ) -> Arc<Console> {
+    let reports = Arc::clone(broker.links()).report();
+    broker
+        .tasks
+        .spawn_until("report broken links", shutdown, reports);
     broker.host().expect_cut();
     history::start(broker, shutdown);
     tier::start_tiering(broker, registry, shutdown);

@@ -289,11 +289,17 @@ _strandline() {
             strandline__subcmd__help__subcmd__import,promote)
                 cmd="strandline__subcmd__help__subcmd__import__subcmd__promote"
                 ;;
+            strandline__subcmd__help__subcmd__import,restart)
+                cmd="strandline__subcmd__help__subcmd__import__subcmd__restart"
+                ;;
             strandline__subcmd__help__subcmd__import,start)
                 cmd="strandline__subcmd__help__subcmd__import__subcmd__start"
                 ;;
             strandline__subcmd__help__subcmd__import,status)
                 cmd="strandline__subcmd__help__subcmd__import__subcmd__status"
+                ;;
+            strandline__subcmd__help__subcmd__import,verify)
+                cmd="strandline__subcmd__help__subcmd__import__subcmd__verify"
                 ;;
             strandline__subcmd__help__subcmd__metadata,recover)
                 cmd="strandline__subcmd__help__subcmd__metadata__subcmd__recover"
@@ -340,11 +346,17 @@ _strandline() {
             strandline__subcmd__import,promote)
                 cmd="strandline__subcmd__import__subcmd__promote"
                 ;;
+            strandline__subcmd__import,restart)
+                cmd="strandline__subcmd__import__subcmd__restart"
+                ;;
             strandline__subcmd__import,start)
                 cmd="strandline__subcmd__import__subcmd__start"
                 ;;
             strandline__subcmd__import,status)
                 cmd="strandline__subcmd__import__subcmd__status"
+                ;;
+            strandline__subcmd__import,verify)
+                cmd="strandline__subcmd__import__subcmd__verify"
                 ;;
             strandline__subcmd__import__subcmd__help,cancel)
                 cmd="strandline__subcmd__import__subcmd__help__subcmd__cancel"
@@ -358,11 +370,17 @@ _strandline() {
             strandline__subcmd__import__subcmd__help,promote)
                 cmd="strandline__subcmd__import__subcmd__help__subcmd__promote"
                 ;;
+            strandline__subcmd__import__subcmd__help,restart)
+                cmd="strandline__subcmd__import__subcmd__help__subcmd__restart"
+                ;;
             strandline__subcmd__import__subcmd__help,start)
                 cmd="strandline__subcmd__import__subcmd__help__subcmd__start"
                 ;;
             strandline__subcmd__import__subcmd__help,status)
                 cmd="strandline__subcmd__import__subcmd__help__subcmd__status"
+                ;;
+            strandline__subcmd__import__subcmd__help,verify)
+                cmd="strandline__subcmd__import__subcmd__help__subcmd__verify"
                 ;;
             strandline__subcmd__metadata,help)
                 cmd="strandline__subcmd__metadata__subcmd__help"
@@ -1673,7 +1691,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__help__subcmd__import)
-            opts="plan start status promote cancel"
+            opts="plan start status promote verify restart cancel"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1728,6 +1746,20 @@ _strandline() {
             COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
             return 0
             ;;
+        strandline__subcmd__help__subcmd__import__subcmd__restart)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
         strandline__subcmd__help__subcmd__import__subcmd__start)
             opts=""
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
@@ -1743,6 +1775,20 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__help__subcmd__import__subcmd__status)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__help__subcmd__import__subcmd__verify)
             opts=""
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
@@ -2093,7 +2139,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__import)
-            opts="-h --bootstrap-server --command-config --json --help plan start status promote cancel help"
+            opts="-h --bootstrap-server --command-config --json --help plan start status promote verify restart cancel help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -2141,7 +2187,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__import__subcmd__help)
-            opts="plan start status promote cancel help"
+            opts="plan start status promote verify restart cancel help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -2210,6 +2256,20 @@ _strandline() {
             COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
             return 0
             ;;
+        strandline__subcmd__import__subcmd__help__subcmd__restart)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
         strandline__subcmd__import__subcmd__help__subcmd__start)
             opts=""
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
@@ -2225,6 +2285,20 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__import__subcmd__help__subcmd__status)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__import__subcmd__help__subcmd__verify)
             opts=""
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
@@ -2314,6 +2388,32 @@ _strandline() {
             COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
             return 0
             ;;
+        strandline__subcmd__import__subcmd__restart)
+            opts="-h --partition --bootstrap-server --command-config --json --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --partition)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --bootstrap-server)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
         strandline__subcmd__import__subcmd__start)
             opts="-h --from --topics --exclude --source-config --acls --no-groups --groups --rate --bootstrap-server --command-config --json --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
@@ -2364,6 +2464,44 @@ _strandline() {
             fi
             case "${prev}" in
                 --timeout)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --bootstrap-server)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__import__subcmd__verify)
+            opts="-h --from --topics --exclude --source-config --bootstrap-server --command-config --json --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --from)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --topics)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --exclude)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --source-config)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;

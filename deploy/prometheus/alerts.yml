@@ -216,6 +216,20 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot write the dead letters of a share group"
           runbook_url: docs/operations/alerts.md#strandlinedeadlettersfailing
+      - alert: StrandlineImportLagging
+        expr: max by (job, namespace) (strandline_import_lag_seconds{job="strandline"}) > 300
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The import last had all records of its source {{ $value | humanizeDuration }} ago"
+          runbook_url: docs/operations/alerts.md#strandlineimportlagging
+      - alert: StrandlineImportStopped
+        expr: sum by (job, namespace) (strandline_import_stopped_partitions{job="strandline"}) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The import of {{ $value }} partitions has stopped"
+          runbook_url: docs/operations/alerts.md#strandlineimportstopped
       - alert: StrandlineHangingTransaction
         expr: sum by (job, namespace) (strandline_partitions_with_late_transactions{job="strandline"}) > 0
         for: 5m

@@ -466,3 +466,31 @@ tests:
             exp_annotations:
               summary: 2 brokers have a shorter default retention than the one that applies
               runbook_url: docs/operations/alerts.md#strandlineretentiondiffers
+  - name: "ImportLagging: the slowest broker counts"
+    interval: 1m
+    input_series:
+      - {series: 'strandline_import_lag_seconds{job="strandline",instance="a"}', values: 0+60x14}
+      - {series: 'strandline_import_lag_seconds{job="strandline",instance="b"}', values: 1x14}
+    alert_rule_test:
+      - {alertname: StrandlineImportLagging, eval_time: 10m}
+      - alertname: StrandlineImportLagging
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {job: strandline, severity: warning}
+            exp_annotations:
+              summary: The import last had all records of its source 12m 0s ago
+              runbook_url: docs/operations/alerts.md#strandlineimportlagging
+  - name: "ImportStopped: the brokers' partitions add up"
+    interval: 1m
+    input_series:
+      - {series: 'strandline_import_stopped_partitions{job="strandline",instance="a"}', values: 0 2x9}
+      - {series: 'strandline_import_stopped_partitions{job="strandline",instance="b"}', values: 0 1x9}
+    alert_rule_test:
+      - {alertname: StrandlineImportStopped, eval_time: 5m}
+      - alertname: StrandlineImportStopped
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {job: strandline, severity: critical}
+            exp_annotations:
+              summary: The import of 3 partitions has stopped
+              runbook_url: docs/operations/alerts.md#strandlineimportstopped

@@ -9,6 +9,7 @@ pub(crate) mod balancing;
 mod broker_epoch;
 pub(crate) mod cluster;
 pub(crate) mod configs;
+pub(crate) mod copied_acls;
 pub(crate) mod drains;
 pub(crate) mod features;
 pub(crate) mod gone;

@@ -199,6 +199,16 @@ pub enum OpenError {
         /// A description of the damage.
         reason: String,
     },
+    /// An intact frame has content that this version cannot read.
+    #[error("{} is corrupted at byte {position}, or from a newer version: {reason}", .path.display())]
+    Unreadable {
+        /// The file.
+        path: PathBuf,
+        /// The byte position of the frame.
+        position: u64,
+        /// What is unknown or wrong.
+        reason: String,
+    },
     /// A file was written by a newer version of Strandline.
     #[error("{} has format version {found}; this version reads up to {newest}", .path.display())]
     NewerFormat {
@@ -245,6 +255,15 @@ impl OpenError {
 
     pub(crate) fn raft(error: impl std::fmt::Display) -> Self {
         Self::Raft(error.to_string())
+    }
+
+    pub(crate) fn unreadable(path: &Path, position: u64, reason: impl ToString) -> Self {
+        let (path, reason) = (path.to_path_buf(), reason.to_string());
+        Self::Unreadable {
+            path,
+            position,
+            reason,
+        }
     }
 
     pub(crate) fn corrupt(path: &Path, position: u64, reason: impl Into<String>) -> Self {

@@ -22,7 +22,9 @@ use std::sync::Arc;
 
 use strandline_types::{BrokerId, Retention};
 
-use crate::record::{BalanceRecord, BucketRecord, GenerationRecord, ImportRecord, Record};
+use crate::record::{
+    BalanceRecord, BucketRecord, CopiedAcls, GenerationRecord, ImportRecord, Record,
+};
 
 pub use acls::AclsImage;
 pub(crate) use acls::{AclGeneration, WILDCARD, acl_of};
@@ -61,6 +63,7 @@ pub struct Image {
     pub(crate) undo: UndoImage,
     pub(crate) past: PastImage,
     pub(crate) import: Option<Arc<ImportRecord>>,
+    pub(crate) copied_acls: Option<Arc<CopiedAcls>>,
 }
 
 impl Image {
@@ -84,6 +87,7 @@ impl Image {
             undo: UndoImage::default(),
             past: PastImage::default(),
             import: None,
+            copied_acls: None,
         }
     }
 
@@ -169,6 +173,11 @@ impl Image {
         &self.undo
     }
 
+    /// Returns `None` until an import at level 3 has copied ACLs.
+    pub fn copied_acls(&self) -> Option<&CopiedAcls> {
+        self.copied_acls.as_deref()
+    }
+
     /// Returns the running import from another cluster.
     pub fn import(&self) -> Option<&Arc<ImportRecord>> {
         self.import.as_ref()
@@ -219,6 +228,9 @@ impl Image {
         self.scram.records(&mut each);
         self.undo.records(&mut each);
         self.past.records(&mut each);
+        if let Some(known) = self.copied_acls() {
+            each(Record::CopiedAcls(Box::new(known.clone())));
+        }
         if let Some(import) = &self.import {
             each(Record::Import(Some(Box::new((**import).clone()))));
         }

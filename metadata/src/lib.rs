@@ -14,6 +14,7 @@ mod format;
 mod handle;
 mod image;
 mod invariants;
+mod link_reports;
 mod links;
 mod member;
 mod observer;
@@ -37,6 +38,7 @@ pub use controller::acls::{AclFilter, PatternFilter};
 pub use controller::balancing::{BalancerStep, PlannedMove};
 pub use controller::cluster::BrokerRegistration;
 pub use controller::configs::{AlterConfigs, ConfigAlteration, ConfigChange, ConfigOp, altered};
+pub use controller::copied_acls::AclChanges;
 pub use controller::features::FeatureUpdate;
 pub use controller::gone::stranded;
 pub use controller::health::HandOver;
@@ -85,7 +87,7 @@ pub use record::{
     UserScramCredentialRecord,
 };
 pub use record::{ClientQuotaRecord, EntityType, QuotaEntity, QuotaKey, QuotaValue};
-pub use record::{ImportRecord, SourceAccess, TopicImport};
+pub use record::{CopiedAcls, ImportRecord, SourceAccess, TopicImport};
 pub use record::{KeptOutcomeRecord, RestoredTopicRecord, RewindRecord, RewindReport};
 pub use recover::{recover, stored_cluster_id};
 pub use strandline_peer::{ClusterSecret, PeerEncryption, PeerStream, Secured};

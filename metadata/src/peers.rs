@@ -15,6 +15,7 @@ use strandline_env::Clock;
 use strandline_peer::{PeerClient, PeerError, PeerOptions};
 use strandline_types::VoterAddress;
 
+use crate::link_reports::LinkReports;
 use crate::links::LinkTest;
 
 /// First byte of a raft message. See `raft/messages.rs`.
@@ -25,6 +26,8 @@ pub(crate) const CONTROL: u8 = 2;
 pub(crate) const PULL: u8 = 4;
 /// The only byte of a request for a node's broken links. See `links.rs`.
 pub(crate) const LINKS: u8 = 5;
+/// First byte of a JSON report of broken links. See `link_reports.rs`.
+pub(crate) const LINK_REPORT: u8 = 6;
 /// The only byte of a ping. The response is empty.
 const PING: u8 = 3;
 
@@ -52,6 +55,8 @@ pub(crate) struct Peers {
     clients: Arc<Mutex<Clients>>,
     /// Answers [`LINKS`].
     pub(crate) link_test: Arc<OnceLock<Weak<dyn LinkTest>>>,
+    /// Answers [`LINK_REPORT`].
+    pub(crate) link_reports: Arc<LinkReports>,
 }
 
 impl fmt::Debug for Peers {
@@ -70,6 +75,7 @@ impl Peers {
             clock,
             clients: Arc::default(),
             link_test: Arc::default(),
+            link_reports: Arc::default(),
         }
     }
 

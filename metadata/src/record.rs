@@ -27,7 +27,7 @@ pub use history::{
     BrokerDefaultsRecord, BrokerRetentionRecord, HideRecordsRecord, KeptTopicRecord,
     RetentionHoldRecord, UndoKey, UndoWindow,
 };
-pub use import::{ImportRecord, SourceAccess, TopicImport};
+pub use import::{CopiedAcls, ImportRecord, SourceAccess, TopicImport};
 pub use quota::{ClientQuotaRecord, EntityType, QuotaEntity, QuotaKey, QuotaValue};
 pub use rewind::{KeptOutcomeRecord, RestoredTopicRecord, RewindRecord, RewindReport};
 pub use scram::UserScramCredentialRecord;
@@ -436,8 +436,12 @@ pub enum Record {
     EndUndo(UndoKey),
     /// Starts, changes or ends the import from another cluster.
     Import(Option<Box<ImportRecord>>),
+    /// Replaces the ACLs that imports have seen.
+    CopiedAcls(Box<CopiedAcls>),
     /// Marks a topic as a copy, or makes it writable.
     TopicImport(TopicId, Option<Box<TopicImport>>),
+    /// Notes when a copy became writable, in ms since the Unix epoch.
+    TopicPromoted(TopicId, i64),
     /// Registers a broker's other defaults that remove data.
     BrokerDefaults(Box<BrokerDefaultsRecord>),
     /// A partition continues from an earlier end.

@@ -1,4 +1,4 @@
-"""The commands and files of the page "Move from Kafka", with the addresses of a test."""
+"""The commands and files of the pages about the import, with the addresses of a test."""
 
 import re
 import shlex
@@ -15,6 +15,32 @@ from operated import LIMIT_S, succeeded
 from strandline import binary
 
 
+def _shell(text: str, heading: str) -> list[str]:
+    [section] = [it for it in text.split("\n## ") if it.startswith(heading)]
+    blocks = re.findall(r"```sh\n(.*?)```", section, re.DOTALL)
+    require(blocks, f"no commands under {heading}")
+    java = mirror_maker.command("-Xmx400m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1")
+    programs = [
+        f'strandline() {{ {shlex.quote(binary())} "$@"; }}',
+        f'connect-mirror-maker.sh() {{ exec {shlex.join(java)} "$@"; }}',
+    ]
+    variables = re.findall(r'^\w+=".*"$', text, re.MULTILINE)
+    return ["bash", "-euc", "\n".join([*programs, *variables, *blocks])]
+
+
+def commands_of(page: str, heading: str, addresses: dict[str, str]) -> list[str]:
+    """Returns a shell command that runs the examples of one section, with other addresses."""
+    text = (ROOT / "docs/operations" / page).read_text()
+    for example, address in addresses.items():
+        text = text.replace(example, address)
+    return _shell(text, heading)
+
+
+def run_commands(line: list[str], folder: Path) -> str:
+    done = subprocess.run(line, cwd=folder, env=inherited(), text=True, capture_output=True, timeout=3 * LIMIT_S)
+    return succeeded(done) + done.stderr
+
+
 class Page:
     def __init__(self, source: SecuredSource, bootstrap: str, folder: Path, prefix: str) -> None:
         """Writes the page's files into `folder`. `prefix` replaces `orders` in the names of topics."""
@@ -28,18 +54,7 @@ class Page:
 
     def command(self, heading: str) -> list[str]:
         """Returns a shell command that runs the examples of one section."""
-        [section] = [it for it in self.text.split("\n## ") if it.startswith(heading)]
-        blocks = re.findall(r"```sh\n(.*?)```", section, re.DOTALL)
-        require(blocks, f"no commands under {heading}")
-        java = mirror_maker.command("-Xmx400m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1")
-        programs = [
-            f'strandline() {{ {shlex.quote(binary())} "$@"; }}',
-            f'connect-mirror-maker.sh() {{ exec {shlex.join(java)} "$@"; }}',
-        ]
-        variables = re.findall(r'^\w+=".*"$', self.text, re.MULTILINE)
-        return ["bash", "-euc", "\n".join([*programs, *variables, *blocks])]
+        return _shell(self.text, heading)
 
     def run(self, heading: str) -> str:
-        line = self.command(heading)
-        done = subprocess.run(line, cwd=self.folder, env=inherited(), text=True, capture_output=True, timeout=3 * LIMIT_S)
-        return succeeded(done) + done.stderr
+        return run_commands(self.command(heading), self.folder)

@@ -108,10 +108,12 @@ def consumer(side: Any, group: str, settings: Settings | None = None) -> context
     return contextlib.closing(Consumer({**own, **load.RECONNECTS_QUICKLY, **(settings or {})}))
 
 
-def read(side: Any, *topics: str, isolation: str = COMMITTED) -> list[Row]:
+def read(side: Any, *topics: str, isolation: str = COMMITTED, wait_ms: int = 20) -> list[Row]:
     """Returns all records, ordered by topic, partition and offset."""
     rows, unfinished, deadline = [], set(partitions(side, *topics)), time.monotonic() + 2 * LIMIT_S
-    with consumer(side, "reader", {"isolation.level": isolation, "enable.partition.eof": True}) as reader:
+    with consumer(
+        side, "reader", {"isolation.level": isolation, "enable.partition.eof": True, "fetch.wait.max.ms": wait_ms}
+    ) as reader:
         reader.assign([TopicPartition(*it, OFFSET_BEGINNING) for it in unfinished])
         while unfinished:
             require(time.monotonic() < deadline, f"cannot read to the end of {unfinished}")

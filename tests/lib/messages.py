@@ -34,9 +34,14 @@ def served(address):
             for key, (low, high) in wire.api_versions(address).items()}
 
 
+def codec(message, version):
+    """Returns the reader and writer of a request or a response."""
+    return _Codec(schemas()[message], version)
+
+
 def send(connection, api, version, request):
     """Sends a request. Returns a function that receives its response."""
-    asked, answered = (_Codec(schemas()[api + kind], version) for kind in ("Request", "Response"))
+    asked, answered = (codec(api + kind, version) for kind in ("Request", "Response"))
     key = asked.schema["apiKey"]
     correlation = connection.send(key, version, asked.write_struct(asked.schema["fields"], request))
     return lambda: answered.read_struct(answered.schema["fields"], connection.answer(key, version, correlation))

@@ -104,6 +104,7 @@ REPAIRED = {"topic": "t"} | dict.fromkeys(("rewrite", "recreate", "accept_loss")
 # The invalid pattern ends the command before it connects.
 START = {"servers": "127.0.0.1:1", "access": None, "topics": "(", "exclude": None, "copies_acls": False}
 PROMOTE = {"topics": None, "ends": None, "allows_consumers": False, "is_forced": True}
+RESTART = {"topic": "t", "partitions": [0]}
 BETWEEN_BROKERS = {
     "share_state": peer(SHARE, [[0, {"group_id": "g", "topic_id": ID, "partition": 0}, "Describe"]]),
     "dead_letters": peer(LETTERS, bytes(20)),
@@ -124,6 +125,7 @@ BETWEEN_BROKERS = {
     "producer_snapshot": peer(PEER, {"producers": [ID, 0, 5]}),
     "exporter_import": peer(PEER, {"import": {"command": "status"}}),
     "import_progress": peer(PEER, {"import": {"progress": 0}}),
+    "import_check": peer(PEER, {"import": {"check": [ID]}}),
     "import_commit": peer(PEER, {"import": {"commit": [["g", {"t": [{"partition": 0, "offset": 1, "metadata": ""}]}]]}}),
 }
 ABOUT_LOGINS = {name: peer(PEER, name) for name in ("test_login", "broken_links")}
@@ -151,6 +153,7 @@ OF_COMMANDS = {
         "invalid",
     ),
     "import_cancel": (command({"import": {"cancel": None}}, change={"import_cancel": {"topics": None}}), "invalid"),
+    "import_restart": (command({"import": {"restart": RESTART}}, change={"import_restart": RESTART}), "invalid"),
     "drain": (move({"drain": 9}), "invalid"),
     "undrain": (move({"undrain": 1}), "success"),
     "balance": (move("balance"), "success"),
@@ -159,7 +162,7 @@ OF_COMMANDS = {
     "balance_plan": (Row(LIST_MOVES, {BALANCER: "balance"}, "Describe Cluster"), "success"),
 }
 OF_THE_UNDO_WINDOW = ("undelete_list", "undelete", "undelete_replace", "rewind_list", "purge")
-AFTER_LAST_RELEASE = ("settle_rewinds", "kept_logs", "groups_at", "restore_gone")
+AFTER_LAST_RELEASE = ("settle_rewinds", "kept_logs", "groups_at", "restore_gone", "import_check", "import_restart")
 
 
 class Secured:
@@ -238,6 +241,14 @@ def test_a_client_without_cluster_action_learns_only_its_own_name(secured):
     secured.allow_only("Alter Cluster")
     for name, reply in (("test_login", {"Ok": "User:alice"}), ("broken_links", {"Err": {"unavailable": NO_BROKER}})):
         assert ABOUT_LOGINS[name].send(secured.alice) == b"\0\0\0\0\0\0\x01" + tagged({PEER: reply}), name
+
+
+@pytest.mark.parametrize("secured", ["current"], indirect=True)
+def test_an_import_request_cannot_use_the_identity_or_the_files_of_a_broker(secured):
+    secured.allow_only("Alter Cluster")
+    for sasl in (["AWS_MSK_IAM", None], ["OAUTHBEARER", 'M required tokenEndpointUrl="file:token";']):
+        start = START | {"topics": "t", "access": json.dumps({"tls": None, "sasl": sasl})}
+        assert b"need an entry" in command({"import": {"plan": start}}).send(secured.alice)
 
 
 def test_a_command_needs_its_permission_and_is_audited_under_its_name(secured):

@@ -5,11 +5,13 @@ import os
 
 import pytest
 
+import load
+import messages
 import wire
 from changelog import EAGER, TOPIC, Changelog
 from faulty_store import EXPECTED_WITHOUT_THE_STORE, FaultyStore
 from mounts import SmallDisk
-from operated import COLD, DAY_MS, LOCAL, batch_of, eventually, numbered
+from operated import COLD, DAY_MS, LIMIT_S, LOCAL, batch_of, eventually, numbered
 from share_queue import Queue, Transactions
 
 pytestmark = pytest.mark.expected_lines("this broker is unhealthy", "watermark", "disk", *EXPECTED_WITHOUT_THE_STORE)
@@ -101,3 +103,87 @@ def test_an_open_transaction_holds_back_only_its_partition(operate, stack):
     transactions.abort()
     site.write("events", numbered("later"))
     site.await_cold("events")
+
+
+SMALL_SEGMENTS = {**COLD, "segment.bytes": 1 << 20}
+ONE_COORDINATOR = {"transaction.state.log.num.partitions": 1}
+
+
+def on_small_disks(operate, stack, *sizes):
+    disks = [stack.enter_context(SmallDisk(it)) for it in sizes]
+    site = operate(len(sizes), ONE_COORDINATOR)
+    stack.callback(site.kill)
+    for node, disk in zip(site.nodes.values(), disks, strict=True):
+        node.settings["strandline.data.dir"] = disk.path
+    return site.start(), disks
+
+
+def begin(site, name):
+    producer = load.producer(site.bootstrap, transactional_id=name, transaction_timeout_ms=600_000)
+    producer.init_transactions(LIMIT_S)
+    producer.begin_transaction()
+    return producer
+
+
+def is_refused(site, topic, size):
+    with wire.Connection(site.leader(topic).bootstrap, timeout=LIMIT_S) as connection:
+        return wire.produce(connection, topic, 0, batch_of([(None, os.urandom(size))]))[0] != 0
+
+
+def test_a_transaction_cannot_fill_the_smaller_disks_of_followers(operate, stack):
+    site, disks = on_small_disks(operate, stack, 256, 64, 64)
+    site.create("events", SMALL_SEGMENTS | {"min.insync.replicas": 2})
+    site.create("other", {"min.insync.replicas": 2})
+    producer = begin(site, "large")
+    for _ in range(100):
+        producer.produce("events", os.urandom(900_000))
+        if producer.flush(5):
+            break
+    assert len(producer)
+    site.write("other", numbered("during"))
+    producer.abort_transaction(LIMIT_S)
+    eventually(lambda: max(it.used_percent() for it in disks[1:]) < 60, "the disks to empty")
+    site.write("events", numbered("after"))
+
+
+def test_offsets_are_committed_while_the_disks_of_both_followers_are_full(operate, stack):
+    site, disks = on_small_disks(operate, stack, 256, 64, 64)
+    site.alter(None, {"min.insync.replicas": 2})
+    site.create("local", LOCAL | {"min.insync.replicas": 1})
+    site.commit("readers", "local", 0)
+    while site.partitions()["local"].isr != [1]:
+        site.write("local", [(None, os.urandom(900_000))])
+    assert min(it.used_percent() for it in disks[1:]) > 90
+    site.commit("readers", "local", 1)
+
+
+def test_two_transactions_in_held_partitions_can_both_finish(operate, stack):
+    (site, _), producers = on_small_disks(operate, stack, 64), {}
+    for topic in "ab":
+        site.create(topic, SMALL_SEGMENTS)
+        producers[topic] = begin(site, topic)
+        producers[topic].produce(topic, b"first")
+        assert producers[topic].flush(LIMIT_S) == 0
+    eventually(lambda: all([is_refused(site, "a", 500_000), is_refused(site, "b", 500_000)]), "the holds")
+    producers["a"].produce("b", b"last")
+    producers["b"].produce("a", b"last")
+    assert [it.flush(10) for it in producers.values()] == [0, 0]
+
+
+@pytest.mark.expected_lines("could not store a transaction")
+def test_new_transactions_leave_room_for_an_abort(operate, stack):
+    site, [disk] = on_small_disks(operate, stack, 64)
+    site.create("events", SMALL_SEGMENTS)
+    site.create("local", LOCAL)
+    producer = begin(site, "large")
+    for _ in range(50):
+        producer.produce("events", os.urandom(900_000))
+        assert producer.flush(LIMIT_S) == 0
+    while not is_refused(site, "local", 100_000):
+        pass
+    request = {"TransactionalId": "x" * 10_000, "TransactionTimeoutMs": 60_000, "ProducerId": -1, "ProducerEpoch": -1}
+    with wire.Connection(site.bootstrap, timeout=LIMIT_S) as connection:
+        while not messages.call(connection, "InitProducerId", 4, request)["ErrorCode"]:
+            pass
+    producer.abort_transaction(LIMIT_S)
+    eventually(lambda: disk.used_percent() < 60, "the disk to empty")

@@ -192,3 +192,11 @@ def test_a_damaged_identity_is_named(operate):
             assert str(path.parent) in done.stderr, field
             path.write_bytes(intact)
     site.start(3).await_whole()
+
+
+def test_a_controller_ignores_its_unused_log_directory(operate):
+    site = operate(2, roles={1: "controller", 2: "broker"}).start()
+    site.stop(1)
+    site.disk(1, "log").mkdir(exist_ok=True)
+    (site.disk(1, "log") / "meta.properties").write_text("version=1\nnode.id=1\ncluster.id=another\n")
+    assert site.start(1).nodes[1].running

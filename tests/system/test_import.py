@@ -563,14 +563,16 @@ def test_deletions_that_overtake_the_import_stop_only_their_partitions(kafka, si
     assert bounds(site, "late.plain") == bounds(site, "late.keys") == [0, 20, 20]
 
 
-@pytest.mark.expected_lines(STOPPED_LINE)
-def test_an_old_record_format_stops_its_partition(kafka, site, moving):
+def test_an_old_record_format_is_converted(kafka, site, moving):
     message = struct.pack(">bbqii", 1, 0, int(time.time() * 1000), -1, 3) + b"old"
     kafka.plant("ancient", {0: struct.pack(">qiI", 0, len(message) + 4, zlib.crc32(message)) + message})
     assert values(kafka, "ancient") == ["old"]
-    moving.run("start", "--topics", "ancient", code=None)
-    assert "old format" in moving.await_reason("ancient", "stopped")
-    assert bounds(site, "ancient") == [0, 0, 0]
+    moving.copy("ancient")
+    site.kill()
+    kafka.write("ancient", numbered("later"))
+    site.start()
+    moving.wait()
+    assert_same(kafka, site, "ancient")
 
 
 # Promotion

@@ -42,13 +42,14 @@ def renew(site, name, contents, *numbers):
     """Returns whether the nodes have loaded the file."""
     nodes = site.chosen(numbers)
     before = [len(node.logged(LOADED)) for node in nodes]
+    listeners = nodes[0].settings["listener.security.protocol.map"].count(":SSL")
     for node in nodes:
         replace(node.dir / name, contents)
 
     def has_loaded():
-        return all(len(node.logged(LOADED)) == count + 2 for node, count in zip(nodes, before, strict=True))
+        return all(len(node.logged(LOADED)) == count + listeners for node, count in zip(nodes, before, strict=True))
 
-    eventually(lambda: has_loaded() or all(node.metric(REFUSED) == 2 for node in nodes), "a reload")
+    eventually(lambda: has_loaded() or all(node.metric(REFUSED) == listeners for node in nodes), "a reload")
     return has_loaded()
 
 
@@ -140,3 +141,25 @@ def test_a_starting_node_that_the_voters_reject_may_stop(site):
     site.spawn(3)
     await_answers(site, {3: "yes"})
     assert not site.nodes[3].ready()
+
+
+def test_a_controller_may_not_stop_if_a_broker_could_not_reconnect(operate):
+    site = operate(4, {"strandline.ssl.reload.interval.ms": 100}, roles={**dict.fromkeys((1, 2, 3), "controller"), 4: "broker"})
+    for node in site.nodes.values():
+        node.settings |= {
+            "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:SSL",
+            "ssl.client.auth": "required",
+            "ssl.keystore.location": replace(node.dir / "key.pem", OLD.issue("CN=node")),
+            "ssl.truststore.location": replace(node.dir / "trusted.pem", OLD.pem),
+        }
+
+    def may_stop():
+        return [node.get("/may-stop")[1].startswith("yes") for node in site.chosen((1, 2, 3))]
+
+    site.start()
+    eventually(lambda: all(may_stop()), "the first answers")
+    renew(site, "trusted.pem", OLD.pem + NEW.pem, 4)
+    renew(site, "key.pem", NEW.issue("CN=node"), 4)
+    eventually(lambda: not any(may_stop()), "the refusals")
+    renew(site, "key.pem", OLD.issue("CN=node"), 4)
+    eventually(lambda: all(may_stop()), "the end of the refusals")

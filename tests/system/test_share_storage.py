@@ -54,3 +54,33 @@ def test_a_dead_letter_has_the_whole_record_or_says_why_not(operate, codec):
     assert b"size limit" in dict(too_large.headers())["__dlq.errors.record.omitted"]
     site.await_line("a dead letter lacks its record", "offset=2")
     assert site.cluster.metric("strandline_share_dead_letters_without_record_total") == 1
+
+
+def test_a_member_gets_its_share_of_a_joined_batch_that_does_not_compress(operate):
+    site = operate(1, ONE_STATE_PARTITION).start()
+    queue = Queue(site, "jobs").create({"strandline.cold.compression": "zstd"}, [1]).subscribe()
+    for _ in range(100):
+        queue.write([(None, random.randbytes(4000))])
+    site.alter("jobs", COLD)
+    site.await_cold("jobs")
+    assert len(queue.session().await_records(MaxRecords=1, BatchSize=1).counts) == 1
+
+
+@pytest.mark.expected_lines("dead letter")
+def test_no_setting_of_the_dead_letter_topic_stalls_a_queue(operate):
+    site, nearly = operate(1, ONE_STATE_PARTITION).start(), 1_048_588 - 330
+    cases = {
+        "snappy": ({"compression.type": "snappy"}, b"key", nearly),
+        "gzip": ({"compression.type": "gzip"}, b"key", nearly),
+        "compacted": ({"cleanup.policy": "compact"}, b"key", 1_600_000),
+        "keyless": ({"cleanup.policy": "compact"}, None, 10),
+    }
+    for name, (settings, key, size) in cases.items():
+        site.create(f"dlq.{name}", {"errors.deadletterqueue.group.enable": "true", **settings})
+        queue = Queue(site, name).create({"max.message.bytes": 4 << 20}, [1])
+        queue.subscribe({"errors.deadletterqueue.topic.name": f"dlq.{name}", "errors.deadletterqueue.copy.record.enable": "true"})
+        queue.write([(key, random.randbytes(size))])
+        session = queue.session()
+        assert session.acknowledge(*acks(session.take(1), REJECT)) == 0
+        eventually(lambda name=name: site.offset(f"dlq.{name}", -1) == 1, f"the letter of {name}")
+    assert [site.read(f"dlq.{name}")[0][0] for name in ("compacted", "keyless")] == [b"key", b"keyless-0-0"]

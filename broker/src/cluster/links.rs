@@ -105,6 +105,11 @@ impl Links {
         survey
     }
 
+    /// Answers the questions of the nodes that are only controllers, until the future is dropped.
+    pub(crate) async fn report(self: Arc<Self>) {
+        self.metadata.report_links(&*self).await;
+    }
+
     fn other_brokers(&self) -> Vec<BrokerId> {
         let image = self.metadata.image();
         let alive = image.cluster().brokers().filter(|it| it.is_alive());
@@ -113,7 +118,7 @@ impl Links {
 
     async fn ask_brokers(&self) -> Vec<(BrokerId, Vec<BrokenLink>)> {
         let Some(peers) = &self.peers else {
-            return Vec::new();
+            return self.metadata.broken_links_of_observers(ASK_TIMEOUT).await;
         };
         let questions = self.other_brokers().into_iter().map(|id| async move {
             Some((

@@ -24,6 +24,7 @@ use tokio::runtime::Handle;
 use tokio::sync::{Notify, oneshot, watch};
 
 use crate::coordinators::batches::LoadError;
+use crate::coordinators::reserve;
 
 /// Delay between attempts to load a partition.
 const LOAD_RETRY: Duration = Duration::from_secs(1);
@@ -350,6 +351,9 @@ impl<M: Machine> Runtime<M> {
         }
         let now_ms = self.clock().now_ms();
         let appended = match &append.batch {
+            AppendBatch::Records(records) if reserve::must_wait(&self.partition, records) => {
+                return Err(AppendError::StorageError);
+            }
             AppendBatch::Records(records) => {
                 let batch = self.build(records, None, now_ms)?;
                 Appender::of(&self.partition).append(batch, now_ms)

@@ -133,7 +133,7 @@ impl Fetcher {
         let (mut backoff, mut is_unreachable) = (FIRST_BACKOFF, false);
         loop {
             let next = self.update_positions();
-            if self.session.is_empty() {
+            if self.session.positions().is_empty() {
                 self.session.reset();
                 let pause = next.unwrap_or(IDLE_WAIT).min(IDLE_WAIT);
                 let _ = clock.timeout(pause, self.led.changed()).await;
@@ -141,7 +141,7 @@ impl Fetcher {
             }
             let settings = Arc::clone(&self.broker.config.get());
             let me = (self.broker.node_id, self.broker.broker_epoch);
-            let request = self.session.request(&settings.settings, me, next);
+            let request = session::request(&mut self.session, &settings.settings, me, next);
             let request = request.with_unknown_tagged_field(SENDER_TAG, self.peers.stamp());
             let limit = settings.settings.replica_socket_timeout_ms;
             let limit = millis_or_zero(limit);
@@ -269,7 +269,7 @@ impl Fetcher {
                 let Some((partition, position)) = self
                     .candidates
                     .get(&key)
-                    .zip(self.session.position(&key).copied())
+                    .zip(self.session.positions().get(&key).copied())
                 else {
                     continue;
                 };

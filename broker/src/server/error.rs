@@ -32,6 +32,8 @@ pub(crate) enum ServerError {
     Tls { listener: String, source: TlsError },
     #[error("cannot use SASL on listener {listener}")]
     Sasl { listener: String, source: SaslError },
+    #[error("{0}")]
+    ImportLogins(String),
     #[error("cannot open the audit log {path} (strandline.audit.log.file)")]
     Audit {
         path: String,

@@ -36,7 +36,8 @@ pub(super) fn reject_orphaned_logs(config: &BrokerConfig) -> Result<(), ServerEr
 /// damaged cluster id would otherwise wait for its quorum forever.
 pub(super) fn reject_foreign_metadata(config: &BrokerConfig) -> Result<(), ServerError> {
     let metadata_dir = &config.metadata_log_dir;
-    let Some(own) = stored_cluster_id(metadata_dir).filter(|_| !has_no_metadata(metadata_dir))
+    let Some(own) = stored_cluster_id(metadata_dir)
+        .filter(|_| config.settings.is_broker() && !has_no_metadata(metadata_dir))
     else {
         return Ok(());
     };

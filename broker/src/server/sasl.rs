@@ -3,14 +3,18 @@
 use std::sync::Arc;
 
 use strandline_config::BrokerConfig;
-use strandline_security::{NodeLogin, NodeUsers, SaslContext, SaslError, SaslMetrics, ScramUsers};
+use strandline_security::{
+    NamedLogin, NodeLogin, NodeUsers, SaslContext, SaslError, SaslMetrics, ScramUsers,
+};
 use strandline_types::{ScramCredential, ScramMechanism};
 
 use crate::cluster::served::Served;
 use crate::server::error::ServerError;
 
-/// Checks the settings of the SASL client listeners, before the node waits for the quorum.
+/// Checks the settings of the SASL client listeners and of imports, before the node waits for the quorum.
 pub(super) fn check_sasl(config: &BrokerConfig, metrics: &SaslMetrics) -> Result<(), ServerError> {
+    NamedLogin::parse_all(config.strandline.import_logins.as_ref())
+        .map_err(ServerError::ImportLogins)?;
     for listener in config
         .listeners
         .iter()

@@ -56,9 +56,12 @@ impl Run {
                 let is_aborted =
                     header.attributes.is_transactional() && aborting.contains(&header.producer_id);
                 let has_records = header.record_count > 0 && !is_marker && !is_aborted;
-                // A joined batch has no mark, but it is always in the bucket and always zstd.
-                let is_joined =
-                    is_remote && header.attributes.compression() == Ok(Compression::Zstd);
+                // A joined batch has no mark, but it is always in the bucket, and zstd unless that gains nothing.
+                let is_joined = is_remote
+                    && matches!(
+                        header.attributes.compression(),
+                        Ok(Compression::Zstd | Compression::None)
+                    );
                 run.extend(header.base_offset, None, (index, position));
                 run.extend(
                     header.next_offset(),

@@ -49,7 +49,7 @@ pub use metrics::{BucketMetrics, Op, RequestObserver};
 pub use misconfiguration::Misconfiguration;
 pub use multipart::{PART_BYTES, SINGLE_PUT_BYTES};
 pub use open::OpenBucketError;
-pub use open::cloud_signer::{CloudService, CloudSigner, SigningError};
+pub use open::cloud_signer::{AwsKeys, CloudService, CloudSigner, SigningError};
 pub use options::{
     AzureOptions, BucketOptions, GcsOptions, ParseServerSideEncryptionError, S3Options,
     ServerSideEncryption, StoreKind,

@@ -16,14 +16,18 @@ mod error;
 pub mod group_offsets;
 pub mod groups;
 mod link;
+mod login;
 pub mod partitions;
 mod router;
 mod routes;
+pub mod session;
+pub mod slow_reads;
 pub mod topics;
 mod transport;
 pub mod versions;
 
 pub use client::{Client, Message, Pending, Retry, Terms, To, string};
 pub use error::{Error, Result, check, incomplete, only, worst};
+pub use login::login_of;
 pub use router::{Router, Settings, metadata_request};
 pub use transport::{Sockets, Transport};

@@ -1,18 +1,20 @@
 //! Reads offsets and records from the leaders of partitions.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
+use std::hash::BuildHasher;
 use std::time::Duration;
 
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use strandline_node::text::position::Position;
-use strandline_types::{LeaderEpoch, Offset, TopicId};
-use strandline_wire::messages::fetch_request::{FetchPartition, FetchTopic};
+use strandline_types::{LeaderEpoch, Offset, TopicId, TopicName};
+use strandline_wire::messages::fetch_request::{FetchPartition, FetchTopic, ForgottenTopic};
 use strandline_wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use strandline_wire::messages::{FetchRequest, FetchResponse, ListOffsetsRequest};
 
 use crate::client::{Client, Retry, Terms, To, string};
 use crate::error::{Error, Result, check, incomplete, worst};
+use crate::session::Session;
 
 /// The timestamp of the offset after the last record.
 pub const LATEST: i64 = -1;
@@ -193,15 +195,80 @@ pub async fn list_offsets(
 /// The id may be zero, and the epoch -1.
 pub type Wanted<'a> = (&'a str, TopicId, i32, LeaderEpoch, Offset);
 
-/// Fetches once from one leader, which waits up to `wait_ms` for a record. The limits apply to each
-/// partition and to all. The response has either the topics' names or their ids.
+/// Fetches once from one leader, with limits on the wait in ms, and on the bytes of each
+/// partition and of all. The response has either the topics' names or their ids.
 pub async fn fetch(
     client: &impl Client,
     leader: i32,
-    mut wanted: Vec<Wanted<'_>>,
-    (wait_ms, partition_bytes, max_bytes): (i32, i32, i32),
+    wanted: Vec<Wanted<'_>>,
+    limits: (i32, i32, i32),
     is_committed: bool,
 ) -> Result<FetchResponse> {
+    let has_ids = wanted.iter().all(|it| !it.1.is_zero());
+    let request = fetch_request(FetchRequest::default(), wanted, limits)
+        .with_isolation_level(is_committed.into());
+    let terms = if has_ids { Terms::ById } else { Terms::Plain };
+    let response = client.call(To::Broker(leader), &request, terms).await?;
+    check(&format!("broker {leader}"), response.error_code, None).map(|()| response)
+}
+
+/// A partition in a session: its topic's name and id, and its index.
+pub type SessionKey = (TopicName, TopicId, i32);
+
+/// Like [`fetch`] with `read_uncommitted`, but sends only what has changed since the session's last
+/// request. The response leaves out unchanged partitions. Returns `None` if the leader has lost the session.
+pub async fn fetch_changes<S: BuildHasher>(
+    client: &impl Client,
+    leader: i32,
+    session: &mut Session<SessionKey, (LeaderEpoch, Offset)>,
+    positions: HashMap<SessionKey, (LeaderEpoch, Offset), S>,
+    limits: (i32, i32, i32),
+) -> Result<Option<FetchResponse>> {
+    let is_full = session.begin_request();
+    let has_ids = positions.keys().all(|it| !it.1.is_zero());
+    let gone = session
+        .positions()
+        .keys()
+        .filter(|it| !positions.contains_key(*it));
+    for key in Vec::from_iter(gone.cloned()) {
+        session.set(key, None);
+    }
+    positions
+        .into_iter()
+        .for_each(|(key, it)| session.set(key, Some(it)));
+    let (request, mut changes) = session.take_changes();
+    changes.sort_unstable();
+    let forgotten = changes
+        .iter()
+        .filter(|it| it.1.is_none())
+        .map(|((name, id, index), _)| {
+            ForgottenTopic::default()
+                .with_topic(string(name).into())
+                .with_topic_id(id.0)
+                .with_partitions(vec![*index])
+        });
+    let request = request.with_forgotten_topics_data(forgotten.collect());
+    let wanted = changes.iter().filter_map(|((name, id, index), it)| {
+        it.map(|(epoch, offset)| (name.as_str(), *id, *index, epoch, offset))
+    });
+    let request = fetch_request(request, wanted.collect(), limits);
+    let terms = if has_ids { Terms::ById } else { Terms::Plain };
+    let response = client.call(To::Broker(leader), &request, terms).await;
+    let response = response.inspect_err(|_| session.reset())?;
+    match session.handle_response(&response) {
+        true => Ok(Some(response)),
+        false if is_full => {
+            check(&format!("broker {leader}"), response.error_code, None).map(|()| None)
+        }
+        false => Ok(None),
+    }
+}
+
+fn fetch_request(
+    base: FetchRequest,
+    mut wanted: Vec<Wanted<'_>>,
+    (wait_ms, partition_bytes, max_bytes): (i32, i32, i32),
+) -> FetchRequest {
     // The first partitions can fill the response, so they take turns.
     let first = strandline_env::random::<u32>() as usize % wanted.len().max(1);
     wanted.rotate_left(first);
@@ -218,14 +285,8 @@ pub async fn fetch(
             .with_topic_id(same[0].1.0)
             .with_partitions(partitions.collect())
     });
-    let request = FetchRequest::default()
-        .with_max_wait_ms(wait_ms)
+    base.with_max_wait_ms(wait_ms)
         .with_min_bytes(1)
         .with_max_bytes(max_bytes)
-        .with_isolation_level(is_committed.into())
-        .with_topics(topics.collect());
-    let has_ids = wanted.iter().all(|it| !it.1.is_zero());
-    let terms = if has_ids { Terms::ById } else { Terms::Plain };
-    let response = client.call(To::Broker(leader), &request, terms).await?;
-    check(&format!("broker {leader}"), response.error_code, None).map(|()| response)
+        .with_topics(topics.collect())
 }

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use strandline_config::HostPort;
 use strandline_env::Clock;
-use strandline_net::{BrokerClient, CallError};
-use strandline_security::{ClientTls, NodeLogin};
+use strandline_net::{BrokerClient, CallError, ClientLogin};
+use strandline_security::ClientTls;
 
 use crate::client::{Message, Pending};
 
@@ -35,7 +35,7 @@ pub struct Sockets {
     /// `None` for a plain listener.
     pub tls: Option<ClientTls>,
     /// `None` for a listener without SASL.
-    pub login: Option<Arc<NodeLogin>>,
+    pub login: Option<Arc<ClientLogin>>,
 }
 
 impl Transport for Sockets {

@@ -12,6 +12,16 @@ use crate::ssl::SslSettings;
 use crate::value::Secret;
 
 const PROTOCOL: &str = "security.protocol";
+const NAMED_LOGIN: &str = "strandline.import.login";
+/// The names in Java's client and in librdkafka, after `sasl.oauthbearer.`, each with its JAAS option.
+const OAUTH: [(&str, &str); 6] = [
+    ("token.endpoint.url", "tokenEndpointUrl"),
+    ("client.credentials.client.id", "clientId"),
+    ("client.credentials.client.secret", "clientSecret"),
+    ("client.id", "clientId"),
+    ("client.secret", "clientSecret"),
+    ("scope", "scope"),
+];
 
 /// How a command secures its connection.
 #[derive(Debug, Clone)]
@@ -28,6 +38,10 @@ pub struct ClientConfig {
     pub sasl_mechanism: String,
     /// `sasl.jaas.config`.
     pub jaas_config: Option<Secret>,
+    /// The settings for OAUTHBEARER, under the names of their options in a JAAS entry.
+    pub oauth: Vec<(&'static str, Secret)>,
+    /// `strandline.import.login`.
+    pub named_login: Option<String>,
 }
 
 impl ClientConfig {
@@ -45,6 +59,7 @@ impl ClientConfig {
             ConfigError::InvalidValue { name, .. } | ConfigError::Unresolved { name, .. } => {
                 name.starts_with("ssl.") || name.starts_with("sasl.")
             }
+            ConfigError::UnknownName { name, .. } => name != NAMED_LOGIN,
             _ => true,
         });
         // Brokers do not have these two settings. The merge has reported a malformed file.
@@ -65,7 +80,16 @@ impl ClientConfig {
                 .rfind(|it| it.name.trim_start_matches("schema.registry.") == name);
             last.map(|it| Secret::from(it.value.trim().to_owned()))
         };
+        let exact = |name: &str| {
+            let last = properties.iter().rfind(|it| it.name == name);
+            last.map(|it| it.value.trim().to_owned())
+        };
+        let oauth = OAUTH.iter().filter_map(|(name, option)| {
+            Some((*option, exact(&format!("sasl.oauthbearer.{name}"))?.into()))
+        });
         errors.into_result(Self {
+            oauth: oauth.collect(),
+            named_login: exact(NAMED_LOGIN),
             registry_user_info: of_registry("basic.auth.user.info"),
             registry_token: of_registry("bearer.auth.token"),
             security_protocol: protocol.unwrap_or(SecurityProtocol::Plaintext),

@@ -64,6 +64,9 @@ pub trait Backend: Debug + Send + Sync {
     /// Returns the groups that this broker coordinates.
     fn groups(&self) -> BoxFuture<'_, Vec<GroupLag>>;
 
+    /// Returns the longest time since one of this broker's copies last had all records of the source.
+    fn import_lag_ms(&self) -> i64;
+
     /// Returns the state of the recovery catalogue.
     fn recovery(&self) -> Recovery;
 

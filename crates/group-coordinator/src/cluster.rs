@@ -38,6 +38,10 @@ pub trait Cluster: fmt::Debug + Send + Sync {
     fn lowest_end_after(&self, _: (TopicId, i32), _stamp: i64) -> Option<Offset> {
         None
     }
+    /// Returns when the import of a topic ended, or `i64::MAX` while it lasts (I-5).
+    fn imported_until_ms(&self, _topic: &str) -> Option<i64> {
+        None
+    }
     /// Returns the longest `offsets.retention.minutes` of all brokers in ms, or 0 (H-12).
     fn offsets_retention_ms(&self) -> i64 {
         0

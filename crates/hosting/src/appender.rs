@@ -18,6 +18,9 @@ use crate::partition::intake::Source;
 use crate::partition::wait::Wait;
 use crate::partition::{CommitError, Partition};
 
+/// The rate at which a held partition takes the records of other transactions.
+const TRICKLE_BYTES_PER_MS: usize = 64;
+
 /// Time between checks that enough replicas are in sync.
 const ISR_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -49,11 +52,27 @@ impl<'p> Appender<'p> {
                 "this partition cannot upload its records, and the broker's disk is above its watermark",
             );
         }
-        // The transaction's own producer must be able to finish.
-        let is_held = until_ms > i64::MIN
-            && self.partition.clock.monotonic_ms() < until_ms
-            && !self.partition.log.is_awaited(batch.header().producer_id);
+        let is_held = until_ms > i64::MIN && self.is_held(batch, until_ms);
         is_held.then_some("an open transaction or a repair keeps this partition's records on a disk that is filling up")
+    }
+
+    #[cold]
+    fn is_held(self, batch: &Batch, until_ms: i64) -> bool {
+        let (now_ms, header) = (self.partition.clock.monotonic_ms(), batch.header());
+        // The transaction's own producer must be able to finish.
+        let is_awaited = now_ms < until_ms && self.partition.log.is_awaited(header.producer_id);
+        let mut replica = self.partition.replica();
+        if now_ms < replica.stopped_until_ms {
+            return true;
+        } else if now_ms >= until_ms || is_awaited {
+            return false;
+        }
+        // Another transaction may hold a partition that this one's producer needs.
+        let passes = header.attributes.is_transactional() && now_ms >= replica.trickle_ms;
+        if passes {
+            replica.trickle_ms = now_ms + (batch.size_in_bytes() / TRICKLE_BYTES_PER_MS) as i64;
+        }
+        !passes
     }
 
     /// Returns the options for validating produced batches.

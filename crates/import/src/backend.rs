@@ -7,7 +7,7 @@ use std::sync::Arc;
 use futures::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 use strandline_hosting::Host;
-use strandline_metadata::Metadata;
+use strandline_metadata::{METADATA_VERSION, Metadata, REWIND_LEVEL};
 use strandline_node::call::Refusal;
 use strandline_types::{BrokerId, LeaderEpoch, Offset, ProducerId, TopicId};
 
@@ -24,10 +24,24 @@ pub struct Node {
     pub backend: Arc<dyn Backend>,
 }
 
+impl Node {
+    /// Returns `true` if the metadata can hold skips, copied ACLs and the times of promotions.
+    pub(crate) fn has_import_level(&self) -> bool {
+        self.metadata.image().features().level(METADATA_VERSION) >= REWIND_LEVEL
+    }
+}
+
 /// The parts of a broker that are defined above this crate.
 pub trait Backend: Debug + Send + Sync {
     /// Calls [`crate::Importer::progress`] on any broker.
     fn progress(&self, broker: BrokerId, share: u64) -> BoxFuture<'_, Result<Progress, Refusal>>;
+
+    /// Calls [`crate::Importer::check`] on any broker.
+    fn check(
+        &self,
+        broker: BrokerId,
+        topics: &[TopicId],
+    ) -> BoxFuture<'_, Result<Vec<String>, Refusal>>;
 
     /// Commits copied offsets for groups that the broker coordinates (I-5).
     fn commit(

@@ -3,9 +3,14 @@
 //! **Crash safety**: the log end is the only checkpoint. **Consistency**: after any fault or leader
 //! change on either side, a partition compares its last batch with the source before it appends.
 
-mod batches;
+pub(crate) mod batches;
+mod bounds;
+mod check;
 pub(crate) mod copier;
+mod expiry;
 mod fetch;
+mod own_log;
 mod pace;
 mod partition;
+pub(crate) mod producer_ids;
 pub(crate) mod rules;

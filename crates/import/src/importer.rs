@@ -9,6 +9,7 @@ use strandline_metadata::ImportRecord;
 use strandline_node::call::{Refusal, unavailable};
 use strandline_node::import_messages::{Command, Report};
 use strandline_telemetry::MetricsRegistry;
+use strandline_types::TopicId;
 
 use crate::backend::{Node, Progress};
 use crate::copy::copier::Copier;
@@ -57,6 +58,16 @@ impl Importer {
             true => Ok(self.copier.progress(share)),
             false => Err(unavailable("the controller does not respond")),
         }
+    }
+
+    /// Compares this broker's copies of these topics with the source. Returns why a promotion must wait.
+    pub async fn check(&self, topics: &[TopicId]) -> Vec<String> {
+        self.copier.check(topics).await
+    }
+
+    /// Returns the longest time since one of this broker's copies last had all records of the source.
+    pub fn lag_seconds(&self) -> i64 {
+        self.copier.lag_seconds.get()
     }
 
     async fn run(&self) {

@@ -2,11 +2,14 @@
 //!
 //! **Crash safety**: each round starts from the metadata and the source, so any broker can take over.
 
+mod acls;
 mod follow;
+mod forecast;
 mod groups;
 pub(crate) mod manager;
 mod progress;
 mod promote;
+mod restart;
 mod round;
 mod selection;
 mod settings;

@@ -11,6 +11,7 @@
 
 mod connection;
 mod error;
+mod login;
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -20,7 +21,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use strandline_env::Clock;
-use strandline_security::{ClientTls, NodeLogin, TlsContext};
+use strandline_security::{ClientTls, NodeLogin, TlsContext, explain_refusal};
 use strandline_wire::{Request, decode_response, encode_node_check, encode_request, is_other_node};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
@@ -29,6 +30,7 @@ use tokio::sync::Mutex;
 use crate::{sasl, socket_options, tls};
 use connection::Connection;
 pub use error::CallError;
+pub use login::{ClientLogin, Proof, TokenLogin};
 
 /// Timeout of one connection attempt, including the TLS handshake and the login.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -42,6 +44,11 @@ enum Tls {
     Command(ClientTls),
 }
 
+enum Login {
+    Node(Box<NodeLogin>),
+    Command(Arc<ClientLogin>),
+}
+
 /// Calls the broker at one address.
 pub struct BrokerClient {
     host: String,
@@ -50,7 +57,7 @@ pub struct BrokerClient {
     /// `None` for a plain listener.
     tls: Option<Tls>,
     /// `None` for a listener without SASL.
-    login: Option<Arc<NodeLogin>>,
+    login: Option<Login>,
     /// The cluster id and node id of the broker that must respond at the address.
     node: Option<(String, i32)>,
     clock: Clock,
@@ -74,7 +81,7 @@ impl BrokerClient {
             port,
             client_id,
             tls: tls.map(Tls::Node),
-            login: login.map(Arc::new),
+            login: login.map(|it| Login::Node(Box::new(it))),
             node: None,
             clock,
             last_id: AtomicI32::new(0),
@@ -87,9 +94,9 @@ impl BrokerClient {
     pub fn with_client_security(
         mut self,
         tls: Option<ClientTls>,
-        login: Option<Arc<NodeLogin>>,
+        login: Option<Arc<ClientLogin>>,
     ) -> Self {
-        (self.tls, self.login) = (tls.map(Tls::Command), login);
+        (self.tls, self.login) = (tls.map(Tls::Command), login.map(Login::Command));
         self
     }
 
@@ -111,7 +118,7 @@ impl BrokerClient {
     /// Returns `true` if this client uses the same login, or if both have none.
     pub fn logs_in_as(&self, login: Option<&NodeLogin>) -> bool {
         match (&self.login, login) {
-            (Some(own), Some(other)) => own.is_same(other),
+            (Some(Login::Node(own)), Some(other)) => own.is_same(other),
             (own, other) => own.is_none() && other.is_none(),
         }
     }
@@ -185,12 +192,18 @@ impl BrokerClient {
         let opened = self.clock.timeout(CONNECT_TIMEOUT, self.open()).await;
         let opened = opened.unwrap_or_else(|_| Err(std::io::ErrorKind::TimedOut.into()));
         let connection = opened.map_err(|error| {
+            let advice =
+                explain_refusal(&error).filter(|_| matches!(self.tls, Some(Tls::Command(_))));
+            let error = advice.unwrap_or_else(|| error.to_string());
             CallError::NotSent(format!("connect to {}:{}: {error}", self.host, self.port))
         })?;
         Ok(Arc::clone(&current.insert(connection).0))
     }
 
     async fn open(&self) -> std::io::Result<Opened> {
+        if let Some(Login::Command(login)) = &self.login {
+            login.check_address(&self.host, self.port)?;
+        }
         let mut socket = TcpStream::connect((self.host.as_str(), self.port)).await?;
         let peer = socket.peer_addr()?;
         // When connecting to a local port without a listener, the system may pick that same port as
@@ -248,10 +261,11 @@ impl BrokerClient {
         &self,
         stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
     ) -> std::io::Result<Option<Instant>> {
-        let Some(login) = &self.login else {
-            return Ok(None);
+        let lifetime = match &self.login {
+            None => None,
+            Some(Login::Node(login)) => Box::pin(sasl::log_in(stream, login)).await?,
+            Some(Login::Command(login)) => Box::pin(login.log_in(stream, &self.host)).await?,
         };
-        let lifetime = Box::pin(sasl::log_in(stream, login)).await?;
         Ok(lifetime.map(|lifetime| self.clock.after(lifetime / 2)))
     }
 }

@@ -38,7 +38,7 @@ mod writer;
 mod writer_pace;
 
 pub use bind::bind;
-pub use client::{BrokerClient, CallError};
+pub use client::{BrokerClient, CallError, ClientLogin, Proof, TokenLogin};
 pub use metrics::NetworkMetrics;
 pub use network::{Network, Security};
 pub use open_listeners::{BoundListener, OpenListeners};

@@ -9,7 +9,9 @@ use bytes::Bytes;
 use strandline_env::{Clock, random};
 use strandline_security::{AuditLog, NodeLogin, SaslContext};
 use strandline_types::Principal;
-use strandline_wire::messages::{SaslAuthenticateRequest, SaslHandshakeRequest};
+use strandline_wire::messages::{
+    SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest,
+};
 use strandline_wire::{
     FrameLimit, Request, StrBytes, decode_response, encode_request, frame_length, parse_header,
 };
@@ -19,7 +21,7 @@ use crate::sasl_requests::Login;
 
 const MAX_FRAME: FrameLimit = FrameLimit(8 << 10);
 /// The version of both SaslHandshake and SaslAuthenticate.
-const VERSION: i16 = 1;
+pub(crate) const VERSION: i16 = 1;
 
 /// Logs in to another node. Returns the session's lifetime if it has one.
 ///
@@ -29,26 +31,47 @@ pub async fn log_in(
     stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
     login: &NodeLogin,
 ) -> io::Result<Option<Duration>> {
-    let mechanism = login.mechanism();
+    log_in_with(stream, login, VERSION).await
+}
+
+/// Sends the handshake.
+pub(crate) async fn choose(
+    stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
+    mechanism: &'static str,
+) -> io::Result<()> {
     let request =
         SaslHandshakeRequest::default().with_mechanism(StrBytes::from_static_str(mechanism));
-    if call(stream, &request).await?.error_code != 0 {
-        return Err(rejected(format!(
+    match call(stream, VERSION, &request).await?.error_code {
+        0 => Ok(()),
+        _ => Err(rejected(format!(
             "the other node does not offer {mechanism}"
-        )));
+        ))),
     }
+}
+
+pub(crate) fn lifetime(response: &SaslAuthenticateResponse) -> Option<Duration> {
+    let lifetime_ms = u64::try_from(response.session_lifetime_ms).ok();
+    lifetime_ms.filter(|ms| *ms > 0).map(Duration::from_millis)
+}
+
+/// Like [`log_in`], with this version of SaslAuthenticate.
+pub(crate) async fn log_in_with(
+    stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
+    login: &NodeLogin,
+    version: i16,
+) -> io::Result<Option<Duration>> {
+    choose(stream, login.mechanism()).await?;
     let (mut exchange, mut message) = login.start(random());
     loop {
         let request = SaslAuthenticateRequest::default().with_auth_bytes(message.into());
-        let response = call(stream, &request).await?;
+        let response = call(stream, version, &request).await?;
         if response.error_code != 0 {
             return Err(rejected(
                 "the other node does not accept the name and password in sasl.jaas.config",
             ));
         }
         let Some(next) = exchange.step(&response.auth_bytes).map_err(rejected)? else {
-            let lifetime_ms = u64::try_from(response.session_lifetime_ms).ok();
-            return Ok(lifetime_ms.filter(|ms| *ms > 0).map(Duration::from_millis));
+            return Ok(lifetime(&response));
         };
         message = next;
     }
@@ -83,14 +106,15 @@ pub async fn accept(
     }
 }
 
-async fn call<R: Request>(
+pub(crate) async fn call<R: Request>(
     stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
+    version: i16,
     request: &R,
 ) -> io::Result<R::Response> {
-    let frame = encode_request(VERSION, 0, "strandline", request).map_err(rejected)?;
+    let frame = encode_request(version, 0, "strandline", request).map_err(rejected)?;
     stream.write_all(&frame).await?;
     stream.flush().await?;
-    decode_response::<R>(VERSION, read_frame(stream).await?).map_err(rejected)
+    decode_response::<R>(version, read_frame(stream).await?).map_err(rejected)
 }
 
 async fn read_frame(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<Bytes> {
@@ -103,7 +127,7 @@ async fn read_frame(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<Bytes> 
     Ok(frame.into())
 }
 
-fn rejected(why: impl std::fmt::Display) -> io::Error {
+pub(crate) fn rejected(why: impl std::fmt::Display) -> io::Error {
     io::Error::new(
         io::ErrorKind::InvalidData,
         format!("the SASL login failed: {why}"),

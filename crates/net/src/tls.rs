@@ -43,7 +43,13 @@ pub(crate) async fn connect_as_client(
     socket: TcpStream,
 ) -> io::Result<impl AsyncRead + AsyncWrite + Send + Unpin + use<>> {
     let name = ServerName::try_from(host.to_owned()).map_err(rejected)?;
-    TlsConnector::from(tls.config()).connect(name, socket).await
+    let stream = TlsConnector::from(tls.config()).connect(name, socket).await;
+    stream.map_err(|error| match error.kind() {
+        io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset => io::Error::other(format!(
+            "the server has closed the connection during the TLS handshake: check that this port uses TLS, and look into the server's log ({error})"
+        )),
+        _ => error,
+    })
 }
 
 /// Runs the server side of a handshake with another node, and returns the stream and that node's

@@ -3,9 +3,7 @@
 use std::collections::BTreeSet;
 use std::ops::{ControlFlow, RangeInclusive};
 
-use strandline_records::{
-    BATCH_HEAD_BYTES, Batch, BatchError, BatchHeader, EndTransactionMarker, Record, records,
-};
+use strandline_records::{BatchError, EndTransactionMarker, Record, records, take_fetched};
 use strandline_types::Offset;
 use strandline_wire::messages::fetch_response::PartitionData;
 
@@ -38,14 +36,10 @@ impl Cursor {
         let aborted = data.aborted_transactions.iter().flatten();
         let mut aborted =
             BTreeSet::from_iter(aborted.map(|it| (it.producer_id.0, it.first_offset)));
-        while self.remaining() > 0 && bytes.len() >= BATCH_HEAD_BYTES {
-            let header = BatchHeader::parse(&bytes)?;
-            // The size limit of a fetch may cut the last batch.
-            if header.size_in_bytes() > bytes.len() {
-                break;
-            }
-            let batch = Batch::from_bytes(bytes.split_to(header.size_in_bytes()))?;
-            batch.verify_crc()?;
+        while self.remaining() > 0
+            && let Some(batch) = take_fetched(&mut bytes, max_decompressed_bytes)?
+        {
+            let header = batch.header();
             let begun =
                 (header.producer_id, Offset::MIN)..=(header.producer_id, header.last_offset());
             if header.attributes.is_control() {
@@ -79,7 +73,7 @@ impl Cursor {
 
 #[cfg(test)]
 mod tests {
-    use strandline_records::{BatchBuilder, Compression};
+    use strandline_records::{Batch, BatchBuilder, BatchHeader, Compression};
     use strandline_types::TimestampType;
 
     use super::*;

@@ -20,6 +20,17 @@ pub enum Command {
     Promote(Promote),
     /// Stops copying the topics that match, or ends the import.
     Cancel(Option<String>),
+    /// Lets stopped partitions start again.
+    Restart(Restart),
+}
+
+/// Stopped partitions of one topic.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Restart {
+    /// The topic's name.
+    pub topic: String,
+    /// Their indexes.
+    pub partitions: Vec<i32>,
 }
 
 /// What to copy. An option that is `None` or `false` keeps the value of a running import.
@@ -79,8 +90,11 @@ pub struct Report {
     pub remaining: Option<i64>,
     /// The recent speed.
     pub bytes_per_second: u64,
-    /// `None` unless the remainder shrinks.
+    /// `None` unless the remainder shrinks, or a plan can predict it.
     pub seconds_left: Option<u64>,
+    /// A plan's estimate of the bytes of its new topics.
+    #[serde(default)]
+    pub bytes: Option<u64>,
 }
 
 impl Report {
@@ -113,6 +127,9 @@ pub struct TopicReport {
     pub source_end: Option<Offset>,
     /// The source's settings that the import copies.
     pub settings: BTreeMap<String, String>,
+    /// A plan's estimate of its bytes.
+    #[serde(default)]
+    pub bytes: Option<u64>,
 }
 
 /// The state of a topic or a partition.

@@ -3,6 +3,7 @@
 //! Both must reach the same bucket, support the same features, and read the metadata and the records in the same way.
 
 pub mod call;
+pub mod comparison;
 pub mod cursor;
 mod dynamic;
 pub mod exported_image;

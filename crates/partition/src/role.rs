@@ -107,6 +107,10 @@ pub struct Replica<W, C> {
     pub is_refusing: bool,
     /// Until this monotonic time, producers must wait for the open transaction that fills a replica's disk.
     pub held_until_ms: i64,
+    /// Until this time, the hold has no exceptions.
+    pub stopped_until_ms: i64,
+    /// From this time on, a held partition takes the next batch of another transaction.
+    pub trickle_ms: i64,
 }
 
 impl<W, C: ChainHandle> Replica<W, C> {
@@ -130,6 +134,8 @@ impl<W, C: ChainHandle> Replica<W, C> {
             dropped_end: 0,
             is_refusing: false,
             held_until_ms: i64::MIN,
+            stopped_until_ms: i64::MIN,
+            trickle_ms: i64::MIN,
         };
         this.begin_role(assignment, log, now_ms);
         this.assert_invariants();

@@ -21,6 +21,8 @@ pub struct BatchBuilder {
     header: BatchHeader,
     compression: Compression,
     records: Vec<u8>,
+    /// The offsets without a record so far.
+    skipped: i32,
 }
 
 impl BatchBuilder {
@@ -49,6 +51,7 @@ impl BatchBuilder {
             header,
             compression,
             records: Vec::new(),
+            skipped: 0,
         }
     }
 
@@ -101,6 +104,7 @@ impl BatchBuilder {
         headers: &[(&[u8], Option<&[u8]>)],
     ) -> Result<(), BatchError> {
         let index = self.header.record_count;
+        let offset_delta = index.saturating_add(self.skipped);
         let base = if index == 0 {
             timestamp
         } else {
@@ -114,7 +118,7 @@ impl BatchBuilder {
             .map(|(key, value)| field_len(Some(*key)) + field_len(*value));
         let length = 1
             + varlong_len(delta)
-            + varint_len(index)
+            + varint_len(offset_delta)
             + field_len(key)
             + field_len(value)
             + varint_len(headers.len() as i32)
@@ -129,7 +133,7 @@ impl BatchBuilder {
         put_varint(out, length as i32);
         out.push(0);
         put_varlong(out, delta);
-        put_varint(out, index);
+        put_varint(out, offset_delta);
         put_field(out, key);
         put_field(out, value);
         put_varint(out, headers.len() as i32);
@@ -139,9 +143,20 @@ impl BatchBuilder {
         }
         self.header.base_timestamp = base;
         self.header.max_timestamp = self.header.max_timestamp.max(timestamp);
-        self.header.last_offset_delta = index;
+        self.header.last_offset_delta = offset_delta;
         self.header.record_count = index + 1;
         Ok(())
+    }
+
+    /// Gives the next record this offset. Returns `false` if that does not follow the last record's.
+    pub(crate) fn skip_to(&mut self, offset: Offset) -> bool {
+        let delta = offset
+            .checked_sub(self.header.base_offset)
+            .and_then(|it| i32::try_from(it).ok());
+        let delta = delta.filter(|it| *it > self.header.last_offset_delta && offset < Offset::MAX);
+        delta
+            .map(|it| self.skipped = it - self.header.record_count)
+            .is_some()
     }
 
     /// Returns the number of records added.

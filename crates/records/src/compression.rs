@@ -16,6 +16,7 @@ use crate::codec::Compression;
 use crate::compression::decoding::CodecError;
 use crate::error::BatchError;
 pub(crate) use buffer::Buffer;
+pub(crate) use lz4::with_right_checksum as with_right_lz4_checksum;
 
 /// Decompresses `data`. Fails if the output would exceed `max` bytes, or if the input is corrupt or
 /// has trailing bytes.

@@ -19,6 +19,9 @@ pub enum BatchError {
     /// The format version is not 2.
     #[error("record format version {0} is not supported, only 2 is")]
     Magic(i8),
+    /// A message from before Kafka 0.11 cannot be converted.
+    #[error("a message in an old format is malformed: {0}")]
+    OldFormat(&'static str),
     /// The stored checksum does not match the computed checksum.
     #[error("the batch's CRC-32C is {stored:#010x}, but the computed value is {computed:#010x}")]
     Crc {

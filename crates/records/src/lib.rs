@@ -1,6 +1,6 @@
 //! Parses, validates, compresses and builds Kafka record batches, without I/O.
 //!
-//! Only format version 2 ("magic 2") is supported. All input is untrusted. No input makes this
+//! Only format version 2 ("magic 2") is stored; a client can convert the older ones. All input is untrusted. No input makes this
 //! crate panic or allocate memory out of proportion to its actual content.
 #![forbid(unsafe_code)]
 
@@ -12,6 +12,7 @@ mod compact;
 pub mod compression;
 mod control;
 mod error;
+mod fetched;
 mod recompress;
 mod record;
 #[cfg(test)]
@@ -27,6 +28,7 @@ pub use codec::Compression;
 pub use compact::{Compacted, DecompressedBatch, DeleteHorizon, KeyedRecord};
 pub use control::{ControlRecordType, EndTransactionMarker};
 pub use error::{BatchError, RecordFault};
+pub use fetched::take_fetched;
 pub use recompress::{Recompression, Recompressor};
 pub use record::{Record, Records, records};
 pub use validate::options::{CheckDepth, TargetCompression, ValidateOptions};

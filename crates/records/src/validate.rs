@@ -118,6 +118,7 @@ impl From<BatchError> for RejectedBatch {
             | BatchError::RecordCount(_)
             | BatchError::Compress { .. }
             | BatchError::Empty
+            | BatchError::OldFormat(_)
             | BatchError::Control(_) => RejectKind::InvalidRecord,
         };
         Self::new(kind, error.to_string())

@@ -8,7 +8,7 @@ use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Serialize};
 use strandline_config::{ClientConfig, Secret, Sources};
 
-use crate::sasl::client::NodeLogin;
+use crate::sasl::credential::{Addresses, Credential, NamedLogin};
 use crate::tls::configs::ClientTls;
 use crate::tls::stores::{self, Store};
 
@@ -20,6 +20,7 @@ pub struct PortableClient {
     /// `None` for plain connections.
     pub tls: Option<ClientTls>,
     login: Option<ClientConfig>,
+    name: Option<String>,
 }
 
 #[derive(Default, Serialize, Deserialize)]
@@ -27,6 +28,9 @@ struct Packed {
     tls: Option<PackedTls>,
     /// The mechanism and the JAAS entry.
     sasl: Option<(String, Option<String>)>,
+    /// An entry of the brokers' `strandline.import.logins`, which replaces these.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    login: Option<String>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -47,6 +51,14 @@ impl PortableClient {
     /// Fails if the settings or the stores are unusable.
     pub fn pack(config: &ClientConfig) -> Result<String, String> {
         let (ssl, protocol) = (&config.ssl, config.security_protocol);
+        let login = config.named_login.clone();
+        match (&login, protocol.has_sasl()) {
+            (Some(_), false) => {
+                return Err("strandline.import.login needs security.protocol=SASL_SSL".to_owned());
+            }
+            (None, true) => drop(own_credential(config)?),
+            _ => {}
+        }
         if !protocol.has_tls() && !protocol.has_sasl() {
             return Ok(String::new());
         }
@@ -68,12 +80,16 @@ impl PortableClient {
                 cipher_suites: ssl.cipher_suites.clone(),
                 endpoint_identification: ssl.endpoint_identification_algorithm.clone(),
             }),
-            sasl: protocol
-                .has_sasl()
-                .then(|| (config.sasl_mechanism.clone(), exposed(&config.jaas_config))),
+            sasl: protocol.has_sasl().then(|| {
+                (
+                    config.sasl_mechanism.clone(),
+                    exposed(&config.jaas_config).filter(|_| login.is_none()),
+                )
+            }),
+            login,
         };
         let text = serde_json::to_string(&packed).map_err(|it| it.to_string())?;
-        Self::unpack(&text)?.login().map(|_| text)
+        Self::unpack(&text).map(|_| text)
     }
 
     /// Reverses [`PortableClient::pack`]. May read the system's certificate authorities.
@@ -115,18 +131,42 @@ impl PortableClient {
                 jaas_config: jaas.map(Secret::from),
                 ..config
             }),
+            name: packed.login,
         })
     }
 
-    /// Returns the login for one connection.
+    /// Returns the credential, and the only addresses that it may go to. `named` is the broker's
+    /// `strandline.import.logins`.
     ///
     /// # Errors
-    /// Fails like [`NodeLogin::of_client`].
-    pub fn login(&self) -> Result<Option<NodeLogin>, String> {
-        self.login
-            .as_ref()
-            .map(NodeLogin::of_client)
-            .transpose()
-            .map_err(|it| it.to_string())
+    /// Fails if the login is incomplete, or if the broker's settings do not allow it.
+    pub fn login(
+        &self,
+        named: Option<&Secret>,
+    ) -> Result<Option<(Credential, Option<Addresses>)>, String> {
+        let Some(name) = &self.name else {
+            return self
+                .login
+                .as_ref()
+                .map(|it| Ok((own_credential(it)?, None)))
+                .transpose();
+        };
+        let login = NamedLogin::parse_all(named)?.remove(name);
+        let login = login
+            .ok_or_else(|| format!("a broker's strandline.import.logins has no entry {name}"))?;
+        if self.tls.is_none() && !login.allows_plaintext {
+            return Err(format!(
+                "the login {name} needs security.protocol=SASL_SSL, unless its entry has tls=\"false\""
+            ));
+        }
+        Ok(Some((login.credential, Some(login.sources))))
     }
+}
+
+/// A request must not make a broker read a file, call a server or use its own identity.
+fn own_credential(config: &ClientConfig) -> Result<Credential, String> {
+    const NEEDS_ENTRY: &str = "a token endpoint, a token file and the brokers' AWS identity need an entry in the brokers' strandline.import.logins: name it with strandline.import.login";
+    Some(Credential::of_client(config)?)
+        .filter(|it| !it.uses_the_host())
+        .ok_or_else(|| NEEDS_ENTRY.to_owned())
 }

@@ -2,6 +2,7 @@
 
 pub(crate) mod client;
 pub(crate) mod context;
+pub(crate) mod credential;
 pub(crate) mod error;
 pub(crate) mod grant;
 mod jaas;

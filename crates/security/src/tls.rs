@@ -10,6 +10,7 @@ mod metrics;
 mod pem;
 mod pkcs12;
 mod principal_rules;
+pub(crate) mod refusals;
 mod rehearsal;
 pub(crate) mod stores;
 #[cfg(test)]

@@ -8,7 +8,7 @@ use strandline_types::{
 };
 
 use crate::authorizer::hosts;
-use crate::controller::{Decision, MAX_RECORDS_PER_USER_OP};
+use crate::controller::{Decision, MAX_RECORDS_PER_USER_OP, copied_acls};
 use crate::error::RequestError;
 use crate::image::{AclsImage, Image, WILDCARD, acl_of};
 use crate::record::Record;
@@ -82,10 +82,11 @@ pub(crate) fn create(image: &Image, acls: &[Acl]) -> Decision<Vec<Result<(), Req
     check_count(acls.len())?;
     let results: Vec<_> = acls.iter().map(check).collect();
     let valid = acls.iter().zip(&results).filter(|it| it.1.is_ok());
+    let taken = copied_acls::take_over(image, valid.clone().map(|it| it.0));
     let new = valid.map(|it| it.0).filter(|it| !image.acls().contains(it));
     let new: BTreeSet<_> = new.collect();
     let records = new.into_iter().cloned().map(Record::AccessControlEntry);
-    Ok((records.collect(), results))
+    Ok((records.chain(taken).collect(), results))
 }
 
 /// Deletes the selected ACLs, and returns them per filter.
@@ -100,8 +101,9 @@ pub(crate) fn delete(image: &Image, filters: &[AclFilter]) -> Decision<Vec<Vec<A
         selected.push(acls);
     }
     let deleted: BTreeSet<_> = selected.iter().flatten().cloned().collect();
+    let taken = copied_acls::take_over(image, deleted.iter());
     let records = deleted.into_iter().map(Record::RemoveAccessControlEntry);
-    Ok((records.collect(), selected))
+    Ok((records.chain(taken).collect(), selected))
 }
 
 fn check_count(count: usize) -> Result<(), RequestError> {
@@ -112,7 +114,7 @@ fn check_count(count: usize) -> Result<(), RequestError> {
     Err(RequestError::InvalidRequest(text))
 }
 
-fn check(Acl { pattern, entry }: &Acl) -> Result<(), RequestError> {
+pub(super) fn check(Acl { pattern, entry }: &Acl) -> Result<(), RequestError> {
     let texts = [&pattern.name, &entry.principal, &entry.host];
     let problem = if texts.iter().any(|it| !(1..=MAX_BYTES).contains(&it.len())) {
         format!("the resource name, the principal and the host must have 1 to {MAX_BYTES} bytes")

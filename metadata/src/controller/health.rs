@@ -69,7 +69,20 @@ pub(crate) fn relieve<T>(
     if records.iter().any(is_relevant) {
         let draft = cluster::draft(image, &records)?;
         records.extend(change_all(&draft, validator, |key, state, rules| {
-            state.relieved(rules.min_in_sync, |id| draft.cluster().fitness(id, key))
+            // Commits and the ends of transactions still fit on a full disk.
+            let has_reserve = |id| {
+                draft
+                    .topics()
+                    .by_id(key.0)
+                    .is_some_and(|it| it.name().is_internal())
+                    && draft
+                        .cluster()
+                        .broker(id)
+                        .is_some_and(|it| !it.health.is_disk_hanging)
+            };
+            state.relieved(rules.min_in_sync, has_reserve, |id| {
+                draft.cluster().fitness(id, key)
+            })
         }));
     }
     Ok((records, reply))

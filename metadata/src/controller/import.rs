@@ -4,17 +4,21 @@
 //! therefore turn a writable topic into one.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
-use strandline_types::TopicId;
+use strandline_types::{Offset, TopicId};
 
+use crate::controller::copied_acls::{self, AclChanges};
 use crate::controller::topics::{
     CreateTopics, NewPartitions, NewTopic, added_partitions, create_topics,
 };
-use crate::controller::{ConfigValidator, Decision, MAX_RECORDS_PER_USER_OP};
+use crate::controller::{ConfigValidator, Decision, MAX_RECORDS_PER_USER_OP, acls};
 use crate::error::RequestError;
 use crate::image::Image;
-use crate::record::{ImportRecord, Record, RemoveTopicRecord, TopicImport};
+use crate::record::{
+    ImportRecord, METADATA_VERSION, REWIND_LEVEL, Record, RemoveTopicRecord, TopicImport,
+};
 
 /// A request about the import. It ignores the topics that are not copies.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -27,6 +31,11 @@ pub enum ChangeImport {
     Follow(TopicId, i32, BTreeMap<String, String>),
     /// Stops partitions with these reasons.
     Stop(TopicId, BTreeMap<i32, String>),
+    /// Lets partitions continue at a later offset of the source, and ends their stops. Each has the
+    /// first offset that it lacks, and the new start.
+    Skip(TopicId, BTreeMap<i32, Range<Offset>>),
+    /// Follows the source's ACLs.
+    Acls(AclChanges),
     /// Deletes a topic, so that it is copied again.
     Discard(TopicId),
     /// Stops copying some topics.
@@ -37,6 +46,9 @@ pub enum ChangeImport {
         promotes: bool,
         /// Whether the import ends too. That cancels its other topics.
         is_last: bool,
+        /// The time of a promotion. It needs level 3.
+        #[serde(default)]
+        at_ms: Option<i64>,
     },
 }
 
@@ -55,6 +67,10 @@ pub(crate) fn decide(
                 return Err(RequestError::InvalidRequest(
                     "an import from another cluster is running".to_owned(),
                 ));
+            }
+            let are_first = import.copies_acls && !image.import().is_some_and(|it| it.copies_acls);
+            if are_first && image.features().level(METADATA_VERSION) >= REWIND_LEVEL {
+                records.extend(copied_acls::begin(image, &import.cluster_id));
             }
             records.push(Record::Import(Some(import.clone())));
             records.extend(resumed.iter().filter_map(|id| {
@@ -81,6 +97,19 @@ pub(crate) fn decide(
         ChangeImport::Stop(id, reasons) => {
             records.extend(changed(image, *id, |it| it.stops.extend(reasons.clone())))
         }
+        ChangeImport::Skip(id, gaps) => {
+            let count = image
+                .topics()
+                .by_id(*id)
+                .map_or(0, |it| it.partitions().len());
+            records.extend(changed(image, *id, |it| skip(it, gaps, count)));
+        }
+        ChangeImport::Acls(changes) => {
+            let mut valid = changes.clone();
+            let invalid = valid.granted.extract_if(.., |it| acls::check(it).is_err());
+            valid.ignored.extend(invalid);
+            records = copied_acls::follow(image, &valid);
+        }
         ChangeImport::Discard(id) => {
             let copy = image
                 .topics()
@@ -93,27 +122,51 @@ pub(crate) fn decide(
             topics,
             promotes,
             is_last,
-        } => {
-            let cancel = |id| changed(image, id, |it| it.is_cancelled = true);
-            let mut import = image
-                .import()
-                .filter(|_| !is_last)
-                .map(|it| Box::new((**it).clone()));
-            for topic in image.topics().iter().filter(|it| it.import().is_some()) {
-                let is_named = topics.contains(&topic.id());
-                if is_named && *promotes {
-                    records.push(Record::TopicImport(topic.id(), None));
-                } else if is_named || *is_last {
-                    records.extend(cancel(topic.id()));
-                }
-                if let Some(import) = import.as_mut().filter(|_| is_named) {
-                    import.ended.insert(topic.name().to_string());
-                }
-            }
-            records.push(Record::Import(import));
-        }
+            at_ms,
+        } => records = end(image, topics, *promotes, *is_last, *at_ms),
     }
     Ok((records, Vec::new()))
+}
+
+fn skip(copy: &mut TopicImport, gaps: &BTreeMap<i32, Range<Offset>>, partitions: usize) {
+    copy.starts.resize(partitions.max(copy.starts.len()), 0);
+    for (index, gap) in gaps {
+        if let Some(start) = copy
+            .starts
+            .get_mut(*index as usize)
+            .filter(|it| **it < gap.end)
+        {
+            let count = gap.end - gap.start.clamp(*start, gap.end);
+            let total = copy.skipped.entry(*index).or_default();
+            (*total, *start) = (total.saturating_add(count), gap.end);
+            copy.stops.remove(index);
+        }
+    }
+}
+
+fn end(
+    image: &Image,
+    topics: &[TopicId],
+    promotes: bool,
+    is_last: bool,
+    at_ms: Option<i64>,
+) -> Vec<Record> {
+    let (mut records, import) = (Vec::new(), image.import().filter(|_| !is_last));
+    let mut import = import.map(|it| Box::new((**it).clone()));
+    for topic in image.topics().iter().filter(|it| it.import().is_some()) {
+        let is_named = topics.contains(&topic.id());
+        if is_named && promotes {
+            records.push(Record::TopicImport(topic.id(), None));
+            records.extend(at_ms.map(|it| Record::TopicPromoted(topic.id(), it)));
+        } else if is_named || is_last {
+            records.extend(changed(image, topic.id(), |it| it.is_cancelled = true));
+        }
+        if let Some(import) = import.as_mut().filter(|_| is_named) {
+            import.ended.insert(topic.name().to_string());
+        }
+    }
+    records.push(Record::Import(import));
+    records
 }
 
 fn add(
@@ -192,6 +245,7 @@ mod tests {
                 topics: vec![id],
                 promotes: true,
                 is_last: true,
+                at_ms: Some(5),
             },
         );
         assert!(promoted.import().is_none());
@@ -200,6 +254,7 @@ mod tests {
             .chain([
                 &ChangeImport::Follow(id, 5, BTreeMap::new()),
                 &ChangeImport::Discard(id),
+                &ChangeImport::Skip(id, [(0, 3..9)].into()),
             ])
             .fold(promoted, after);
         let topic = last.topics().by_id(id).unwrap();

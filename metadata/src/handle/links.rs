@@ -9,9 +9,13 @@ use strandline_peer::PeerError;
 use strandline_types::{BrokerId, VoterAddress};
 
 use crate::handle::Metadata;
+use crate::link_reports::{HOLD, LinkReport};
 use crate::links::{BrokenLink, LinkTest};
-use crate::peers::{self, LINKS};
-use crate::quorum::messages::decode_json;
+use crate::peers::{self, LINK_REPORT, LINKS};
+use crate::quorum::messages::{decode_json, encode_response};
+
+/// The pause after a voter has not responded.
+const RETRY: Duration = Duration::from_secs(1);
 
 impl Metadata {
     /// Lets `test` answer the nodes that ask this voter.
@@ -52,6 +56,52 @@ impl Metadata {
             Some((voter.node_id, decode_json(&response).unwrap_or_default()))
         });
         join_all(questions).await.into_iter().flatten().collect()
+    }
+
+    /// Asks the brokers that do not vote for their broken links. Only a voter gets answers.
+    pub async fn broken_links_of_observers(
+        &self,
+        timeout: Duration,
+    ) -> Vec<(BrokerId, Vec<BrokenLink>)> {
+        let peers = self.member.peers();
+        peers.link_reports.survey(timeout, &peers.clock).await
+    }
+
+    /// Answers those questions of the voters, until the future is dropped. Returns at once on a voter.
+    pub async fn report_links(&self, test: &dyn LinkTest) {
+        let (peers, from) = (self.member.peers(), self.directory.node_id());
+        let is_observer = peers.voters.iter().all(|it| it.node_id != from);
+        let each = self
+            .other_voters()
+            .filter(|_| is_observer)
+            .map(async |voter| {
+                let mut report = LinkReport {
+                    from,
+                    survey: 0,
+                    broken: Vec::new(),
+                };
+                loop {
+                    let request = [&[LINK_REPORT][..], &encode_response(&report)].concat();
+                    match peers
+                        .client(&voter.address)
+                        .call(request.into(), 2 * HOLD)
+                        .await
+                        .map(|it| decode_json(&it))
+                    {
+                        Ok(Ok(survey)) if survey == report.survey => {}
+                        Ok(Ok(survey)) => {
+                            (report.survey, report.broken) = (survey, test.own_broken_links().await)
+                        }
+                        // An earlier version has responded.
+                        Ok(Err(_)) => peers.clock.sleep(HOLD).await,
+                        Err(_) => {
+                            report.survey = 0;
+                            peers.clock.sleep(RETRY).await;
+                        }
+                    }
+                }
+            });
+        join_all(each).await;
     }
 
     fn other_voters(&self) -> impl Iterator<Item = &VoterAddress> {

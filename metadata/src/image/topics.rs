@@ -20,6 +20,7 @@ pub struct TopicImage {
     id: TopicId,
     partitions: Vec<PartitionImage>,
     import: Option<Arc<TopicImport>>,
+    promoted_ms: Option<i64>,
 }
 
 impl TopicImage {
@@ -36,6 +37,11 @@ impl TopicImage {
     /// Returns the state of its import, until the topic is promoted.
     pub fn import(&self) -> Option<&Arc<TopicImport>> {
         self.import.as_ref()
+    }
+
+    /// Returns when its import ended with a promotion, if that was at level 3.
+    pub fn promoted_ms(&self) -> Option<i64> {
+        self.promoted_ms
     }
 
     /// Returns the partitions in index order.
@@ -155,6 +161,7 @@ impl TopicsImage {
             id: topic_id,
             partitions: Vec::new(),
             import: None,
+            promoted_ms: None,
         };
         self.by_name.insert(name, Arc::new(topic));
         Ok(())
@@ -214,6 +221,11 @@ impl TopicsImage {
         import: Option<&TopicImport>,
     ) -> Result<(), ReplayError> {
         self.topic_mut(id, "TopicImportRecord")?.import = import.cloned().map(Arc::new);
+        Ok(())
+    }
+
+    pub(crate) fn set_promoted(&mut self, id: TopicId, at_ms: i64) -> Result<(), ReplayError> {
+        self.topic_mut(id, "TopicPromotedRecord")?.promoted_ms = Some(at_ms);
         Ok(())
     }
 
@@ -284,6 +296,9 @@ impl TopicsImage {
                     topic_id,
                     Some(Box::new((**import).clone())),
                 ));
+            }
+            if let Some(at_ms) = topic.promoted_ms {
+                each(Record::TopicPromoted(topic_id, at_ms));
             }
             for (index, partition) in (0..).zip(&topic.partitions) {
                 each(Record::Partition(partition.record(topic_id, index)));

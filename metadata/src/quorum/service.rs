@@ -12,7 +12,7 @@ use tokio::sync::watch;
 
 use crate::directory::Directory;
 use crate::error::RequestError;
-use crate::peers::{CONTROL, LINKS, PULL, Peers, RAFT};
+use crate::peers::{CONTROL, LINK_REPORT, LINKS, PULL, Peers, RAFT};
 use crate::quorum::Quorum;
 use crate::quorum::calls::fetch_status;
 use crate::quorum::messages::{Call, Joined, Status, decode_json, encode_response};
@@ -133,6 +133,17 @@ impl ControllerService {
             LINKS => match self.0.peers.link_test.get().and_then(Weak::upgrade) {
                 Some(test) => encode_response(&test.own_broken_links().await),
                 None => Vec::new(),
+            },
+            LINK_REPORT => match decode_json(body) {
+                Ok(report) => encode_response(
+                    &self
+                        .0
+                        .peers
+                        .link_reports
+                        .exchange(report, &self.0.peers.clock)
+                        .await,
+                ),
+                Err(_) => Vec::new(),
             },
             // Pings and unknown message types from newer versions get an empty response.
             _ => Vec::new(),

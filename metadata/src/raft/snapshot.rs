@@ -263,7 +263,7 @@ fn decode_body(frames: &mut Frames<'_>, mut delta: Delta) -> Result<Delta, OpenE
 }
 
 fn corrupt<E: std::fmt::Display>(path: &Path, at: u64) -> impl FnOnce(E) -> OpenError {
-    move |error| OpenError::corrupt(path, at, error.to_string())
+    move |error| OpenError::unreadable(path, at, error)
 }
 
 struct Head {

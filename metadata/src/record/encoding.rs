@@ -19,10 +19,11 @@ use strandline_types::{BrokerId, SecurityProtocol, TopicId, TopicName};
 use crate::codec::{DecodeError, Reader, Writer};
 use crate::record::kinds::{
     ABANDON_REPLICAS, ACL, BALANCE, BROKER_CHANGE, BROKER_DEFAULTS, BROKER_DRAIN, BROKER_HEALTH,
-    BROKER_LEADERSHIPS, BROKER_RETENTION, BUCKET, CLIENT_QUOTA, CONFIG, END_UNDO, FEATURE_LEVEL,
-    GENERATION, HIDE_RECORDS, IMPORT, KEPT_OUTCOME, KEPT_TOPIC, KINDS, Kind, PARTITION,
-    PARTITION_CHANGE, PRODUCER_IDS, REGISTER_BROKER, REMOVE_ACL, REMOVE_TOPIC, RESTORED_TOPIC,
-    RETENTION_HOLD, REWIND, TOPIC, TOPIC_IMPORT, UNREGISTER_BROKER, USER_SCRAM_CREDENTIAL, kind_of,
+    BROKER_LEADERSHIPS, BROKER_RETENTION, BUCKET, CLIENT_QUOTA, CONFIG, COPIED_ACLS, END_UNDO,
+    FEATURE_LEVEL, GENERATION, HIDE_RECORDS, IMPORT, KEPT_OUTCOME, KEPT_TOPIC, KINDS, Kind,
+    PARTITION, PARTITION_CHANGE, PRODUCER_IDS, REGISTER_BROKER, REMOVE_ACL, REMOVE_TOPIC,
+    RESTORED_TOPIC, RETENTION_HOLD, REWIND, TOPIC, TOPIC_IMPORT, TOPIC_PROMOTED, UNREGISTER_BROKER,
+    USER_SCRAM_CREDENTIAL, kind_of,
 };
 use crate::record::{
     BalanceRecord, BrokerDrainRecord, BrokerLeadershipsRecord, BrokerRegistrationChangeRecord,
@@ -39,6 +40,7 @@ fn version_of(record: &Record) -> u64 {
         Record::PartitionChange(it) => partition::change_version(it),
         Record::KeptTopic(it) => it.has_new_fields().into(),
         Record::RetentionHold(it) => it.delays_compaction.into(),
+        Record::TopicImport(_, Some(it)) => it.has_new_fields().into(),
         _ => 0,
     }
 }
@@ -135,7 +137,9 @@ fn encode_fields(record: &Record, out: &mut Writer) {
         Record::RetentionHold(it) => history::encode_hold(it, out),
         Record::HideRecords(it) => history::encode_hide(it, out),
         Record::Import(it) => import::encode(it.as_deref(), out),
+        Record::CopiedAcls(it) => import::encode_acls(it, out),
         Record::TopicImport(id, it) => import::encode_topic(*id, it.as_deref(), out),
+        Record::TopicPromoted(id, at_ms) => import::encode_promotion(*id, *at_ms, out),
         Record::EndUndo(key) => history::encode_key(*key, out),
         Record::BrokerDefaults(it) => history::encode_defaults(it, out),
         Record::Rewind(it) => rewind::encode(it, out),
@@ -204,7 +208,11 @@ fn decode_fields(kind: &Kind, version: u64, from: &mut Reader<'_>) -> Result<Rec
         }),
         BROKER_HEALTH => Record::BrokerHealth(Box::new(health::decode(from)?)),
         IMPORT => Record::Import(import::decode(from)?),
-        TOPIC_IMPORT => Record::TopicImport(TopicId(from.uuid()?), import::decode_topic(from)?),
+        COPIED_ACLS => Record::CopiedAcls(Box::new(import::decode_acls(from)?)),
+        TOPIC_IMPORT => {
+            Record::TopicImport(TopicId(from.uuid()?), import::decode_topic(version, from)?)
+        }
+        TOPIC_PROMOTED => Record::TopicPromoted(TopicId(from.uuid()?), from.varint()?),
         USER_SCRAM_CREDENTIAL => Record::UserScramCredential(scram::decode(from)?),
         BROKER_DRAIN => Record::BrokerDrain(BrokerDrainRecord {
             broker_id: BrokerId(from.i32()?),

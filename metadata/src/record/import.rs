@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
-use strandline_types::{Offset, TopicId};
+use strandline_types::{Acl, Offset, TopicId};
 
 /// What the cluster copies, and from where.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -27,6 +27,24 @@ pub struct ImportRecord {
     pub access: Option<SourceAccess>,
 }
 
+/// The ACLs that imports have seen. It outlives them, so that a later one undoes no change made here.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CopiedAcls {
+    /// The last source.
+    pub cluster_id: String,
+    /// It has created these, and removes them when the source does.
+    pub copied: BTreeSet<Acl>,
+    /// It neither creates nor removes these.
+    pub left_alone: BTreeSet<Acl>,
+}
+
+impl CopiedAcls {
+    /// Returns `true` if the import has seen this ACL.
+    pub fn has(&self, acl: &Acl) -> bool {
+        self.copied.contains(acl) || self.left_alone.contains(acl)
+    }
+}
+
 /// The encoded TLS settings and login for the source, or an empty text. `Debug` hides it.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SourceAccess(pub String);
@@ -46,7 +64,7 @@ pub struct TopicImport {
     pub source_id: TopicId,
     /// When the copy was created.
     pub since_ms: i64,
-    /// The source's log start offsets at that time. A later partition starts at 0.
+    /// The source's log start offsets at that time, or at the last skip. A later partition starts at 0.
     pub starts: Vec<Offset>,
     /// The source's settings when they were last compared.
     pub settings: BTreeMap<String, String>,
@@ -54,9 +72,20 @@ pub struct TopicImport {
     pub stops: BTreeMap<i32, String>,
     /// Whether copying was cancelled.
     pub is_cancelled: bool,
+    /// Whether the copy began at level 3. Each of its gaps then has evidence, and it keeps the
+    /// producers of earlier imports apart (I-2).
+    #[serde(default)]
+    pub is_exact: bool,
+    /// How many offsets of each partition the source has deleted before they were copied.
+    #[serde(default)]
+    pub skipped: BTreeMap<i32, i64>,
 }
 
 impl TopicImport {
+    pub(crate) fn has_new_fields(&self) -> bool {
+        self.is_exact || !self.skipped.is_empty()
+    }
+
     /// Returns the first offset that the copy of a partition must have.
     pub fn start(&self, index: i32) -> Offset {
         self.starts.get(index as usize).copied().unwrap_or(0)

@@ -63,7 +63,9 @@ pub(super) const HIDE_RECORDS: Kind = Kind::new(1008, "HideRecordsRecord").level
 pub(super) const END_UNDO: Kind = Kind::new(1009, "EndUndoRecord").level(HISTORY_LEVEL);
 pub(super) const BROKER_HEALTH: Kind = Kind::new(1010, "BrokerHealthRecord").level(HISTORY_LEVEL);
 pub(super) const IMPORT: Kind = Kind::new(1011, "ImportRecord").level(HISTORY_LEVEL);
-pub(super) const TOPIC_IMPORT: Kind = Kind::new(1012, "TopicImportRecord").level(HISTORY_LEVEL);
+pub(super) const TOPIC_IMPORT: Kind = Kind::new(1012, "TopicImportRecord")
+    .newest(1)
+    .level(HISTORY_LEVEL);
 pub(super) const BROKER_DEFAULTS: Kind =
     Kind::new(1013, "BrokerDefaultsRecord").level(REWIND_LEVEL);
 pub(super) const REWIND: Kind = Kind::new(1014, "RewindRecord").level(REWIND_LEVEL);
@@ -71,8 +73,10 @@ pub(super) const KEPT_OUTCOME: Kind = Kind::new(1015, "KeptOutcomeRecord").level
 pub(super) const RESTORED_TOPIC: Kind = Kind::new(1016, "RestoredTopicRecord").level(REWIND_LEVEL);
 pub(super) const ABANDON_REPLICAS: Kind =
     Kind::new(1017, "AbandonReplicasRecord").level(REWIND_LEVEL);
+pub(super) const TOPIC_PROMOTED: Kind = Kind::new(1018, "TopicPromotedRecord").level(REWIND_LEVEL);
+pub(super) const COPIED_ACLS: Kind = Kind::new(1019, "CopiedAclsRecord").level(REWIND_LEVEL);
 
-pub(super) const KINDS: [Kind; 32] = [
+pub(super) const KINDS: [Kind; 34] = [
     REGISTER_BROKER,
     UNREGISTER_BROKER,
     TOPIC,
@@ -105,6 +109,8 @@ pub(super) const KINDS: [Kind; 32] = [
     KEPT_OUTCOME,
     RESTORED_TOPIC,
     ABANDON_REPLICAS,
+    TOPIC_PROMOTED,
+    COPIED_ACLS,
 ];
 
 pub(super) fn kind_of(record: &Record) -> Kind {
@@ -135,7 +141,9 @@ pub(super) fn kind_of(record: &Record) -> Kind {
         Record::EndUndo(_) => END_UNDO,
         Record::BrokerHealth(_) => BROKER_HEALTH,
         Record::Import(_) => IMPORT,
+        Record::CopiedAcls(_) => COPIED_ACLS,
         Record::TopicImport(..) => TOPIC_IMPORT,
+        Record::TopicPromoted(..) => TOPIC_PROMOTED,
         Record::BrokerDefaults(_) => BROKER_DEFAULTS,
         Record::Rewind(_) => REWIND,
         Record::KeptOutcome(_) => KEPT_OUTCOME,

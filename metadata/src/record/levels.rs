@@ -53,6 +53,7 @@ impl Record {
             }
             Self::KeptTopic(it) if it.has_new_fields() => REWIND_LEVEL,
             Self::RetentionHold(it) if it.delays_compaction => REWIND_LEVEL,
+            Self::TopicImport(_, Some(it)) if it.has_new_fields() => REWIND_LEVEL,
             _ => kind_of(self).level,
         }
     }

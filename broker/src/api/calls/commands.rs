@@ -301,6 +301,7 @@ pub(super) fn import_name(command: &Command) -> &'static str {
         Command::Status => "import_status",
         Command::Promote(_) => "import_promote",
         Command::Cancel(_) => "import_cancel",
+        Command::Restart(_) => "import_restart",
     }
 }
 
@@ -314,6 +315,7 @@ pub(super) fn import_change(command: &Command) -> Option<Value> {
             json!({"topics": it.topics, "force": it.is_forced})
         }
         Command::Cancel(topics) => json!({"topics": topics}),
+        Command::Restart(it) => json!({"topic": it.topic, "partitions": it.partitions}),
         Command::Plan(_) | Command::Status | Command::Promote(_) => return None,
     };
     Some(json!({import_name(command): change}))

@@ -30,7 +30,7 @@ use crate::cluster::siblings::AskHealth;
 use crate::export::messages::ExportStep;
 use crate::history::rewinds::{self, Settle};
 use crate::history::{calls as history, erasure, listing, repair_table, upload, waiting};
-use crate::import::{self, CommitImported, ExecuteImport, ImportProgress};
+use crate::import::{self, CheckImport, CommitImported, ExecuteImport, ImportProgress};
 use crate::share::dead_letters::topic::{self as letters, AppendLetters};
 use crate::share::states::ShareRequests;
 
@@ -103,6 +103,7 @@ table! {
     Settle as Local: "settle_rewinds", Broker, rewinds::answer(broker, call.0).await;
     ExecuteImport as Local: "exporter_import", Broker, import::importer(broker)?.execute(*call.0).await;
     ImportProgress as Local: "import_progress", Broker, import::importer(broker)?.progress(call.0).await;
+    CheckImport as Local: "import_check", Broker, Ok(import::importer(broker)?.check(&call.0).await);
     CommitImported as Local: "import_commit", Broker, Ok(import::commit_all(broker, &call.0).await);
 
     cli::ListUndo: "undelete_list", Filtered, Ok(commands::list_undoable(context, call.0.as_deref()).await);

@@ -94,6 +94,11 @@ impl Cluster for ClusterView {
         self.image.past().lowest_end_after(id, index, stamp)
     }
 
+    fn imported_until_ms(&self, topic: &str) -> Option<i64> {
+        let topic = self.image.topics().by_name(topic)?;
+        topic.import().map(|_| i64::MAX).or(topic.promoted_ms())
+    }
+
     fn offsets_retention_ms(&self) -> i64 {
         self.config.get().offsets_retention_ms()
     }

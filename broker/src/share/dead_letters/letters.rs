@@ -8,6 +8,7 @@ use strandline_types::{Offset, TimestampType, TopicPartition};
 const OVERHEAD_BYTES: usize = 48;
 /// The same for each header of the original.
 const HEADER_OVERHEAD_BYTES: usize = 10;
+const CODEC_OVERHEAD_BYTES: usize = 64;
 const IS_GONE: &str = "The record is no longer in the log, or cannot be decoded.";
 const IS_TOO_LARGE: &str = "The record exceeds the size limit of the dead-letter topic.";
 
@@ -18,6 +19,20 @@ pub(super) struct Room {
     pub(super) max_decompressed_bytes: usize,
     /// The codecs that it stores unchanged, in the order of preference.
     pub(super) codecs: &'static [Compression],
+    /// Whether it refuses a record without a key.
+    pub(super) needs_key: bool,
+}
+
+impl Room {
+    /// Returns the size of an uncompressed batch that fits whatever the topic's codec makes of it.
+    fn sure_bytes(self) -> usize {
+        let bytes = match self.codecs.first() {
+            Some(Compression::None) => self.max_bytes,
+            // Snappy has the worst case, with a sixth more.
+            _ => (self.max_bytes / 7 * 6).saturating_sub(CODEC_OVERHEAD_BYTES),
+        };
+        bytes.min(self.max_decompressed_bytes)
+    }
 }
 
 /// What all letters of a batch have in common.
@@ -44,7 +59,8 @@ pub(super) struct Letters {
 enum Content<'a> {
     Nothing,
     Copy(&'a Record),
-    Omitted(&'static str),
+    /// The reason, and the key if that fits.
+    Omitted(&'static str, Option<&'a [u8]>),
 }
 
 impl Envelope {
@@ -66,10 +82,10 @@ impl Envelope {
             }
             let mut content = match found.next_if(|it| it.offset == offset) {
                 Some(record) => Content::Copy(record),
-                None if originals.is_some() => Content::Omitted(IS_GONE),
+                None if originals.is_some() => Content::Omitted(IS_GONE, None),
                 None => Content::Nothing,
             };
-            if !self.append(&mut batch, (offset, cause), content, self.room.max_bytes)? {
+            if !self.append(&mut batch, (offset, cause), content, self.room.sure_bytes())? {
                 if !batch.is_empty() {
                     end = offset;
                     break;
@@ -81,12 +97,16 @@ impl Envelope {
                         omitted,
                     });
                 }
-                if let Content::Copy(_) = content {
-                    content = Content::Omitted(IS_TOO_LARGE);
+                if let Content::Copy(record) = content {
+                    let key = record
+                        .key
+                        .as_deref()
+                        .filter(|it| it.len() < self.room.sure_bytes() / 4);
+                    content = Content::Omitted(IS_TOO_LARGE, key);
                 }
                 self.append(&mut batch, (offset, cause), content, usize::MAX)?;
             }
-            if let Content::Omitted(why) = content {
+            if let Content::Omitted(why, _) = content {
                 omitted.push((offset, why));
             }
         }
@@ -147,7 +167,10 @@ impl Envelope {
         let (mut key, mut value, mut headers) = (None, None, Vec::new());
         match content {
             Content::Nothing => {}
-            Content::Omitted(why) => own.push(("__dlq.errors.record.omitted", why)),
+            Content::Omitted(why, own_key) => {
+                own.push(("__dlq.errors.record.omitted", why));
+                key = own_key;
+            }
             Content::Copy(record) => {
                 (key, value) = (record.key.as_deref(), record.value.as_deref());
                 headers.extend(
@@ -158,6 +181,9 @@ impl Envelope {
                 );
             }
         }
+        let place =
+            (self.room.needs_key && key.is_none()).then(|| format!("{}-{offset}", self.source));
+        let key = key.or(place.as_deref().map(str::as_bytes));
         let overhead = OVERHEAD_BYTES + headers.len() * HEADER_OVERHEAD_BYTES;
         // Clients read the last header of a name, and the record may be a dead letter itself.
         headers.extend(

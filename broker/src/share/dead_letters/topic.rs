@@ -128,6 +128,7 @@ fn room(settings: &TopicConfig) -> Room {
     Room {
         max_bytes: size_or_zero(settings.max_message_bytes),
         max_decompressed_bytes: size_or_zero(settings.max_decompressed_message_bytes),
+        needs_key: settings.cleanup_policy.compact,
         codecs: match settings.compression_type {
             // Every client reads gzip.
             CompressionType::Producer => &[Compression::None, Compression::Gzip, Compression::Zstd],
@@ -158,7 +159,7 @@ pub(crate) async fn append(broker: &Broker, mut field: Bytes) -> Result<(), Stri
         .map_err(|error| error.to_string())?
         .map_err(|rejected| rejected.message)?;
     let deadline = broker.clock.after(COMMIT_TIMEOUT);
-    if appender.is_refusing()
+    if appender.refusal(&batch).is_some()
         || appender.may_be_throttled()
             && appender
                 .wait_for_uploads(batch.size_in_bytes(), false, deadline)

@@ -36,6 +36,19 @@ pub enum CloudService {
 #[error("cannot sign the request: {0}")]
 pub struct SigningError(String);
 
+/// Credentials for AWS.
+#[allow(missing_debug_implementations, reason = "they are secret")]
+pub struct AwsKeys {
+    /// The access key's id.
+    pub id: String,
+    /// The secret key.
+    pub secret: String,
+    /// The session token.
+    pub token: Option<String>,
+    /// The configured region.
+    pub region: String,
+}
+
 /// Authorizes requests, and renews the credentials before they expire.
 #[derive(Debug)]
 pub struct CloudSigner {
@@ -79,16 +92,34 @@ impl CloudSigner {
             .map_err(|error| SigningError(full_message(&error)))
     }
 
+    /// Returns the current credentials for AWS, for a signature that is not in the headers.
+    pub async fn aws_keys(&self) -> Result<AwsKeys, SigningError> {
+        let keys = async {
+            let (provider, region) = self.aws()?;
+            let it = provider.get_credential().await?;
+            Ok(AwsKeys {
+                id: it.key_id.clone(),
+                secret: it.secret_key.clone(),
+                token: it.token.clone(),
+                region,
+            })
+        };
+        keys.await
+            .map_err(|error: object_store::Error| SigningError(full_message(&error)))
+    }
+
+    fn aws(&self) -> object_store::Result<(AwsCredentialProvider, String)> {
+        once(&self.aws, || {
+            let provider = s3::open(NO_BUCKET, &self.options)?.0.credentials().clone();
+            Ok((provider, s3::region(NO_BUCKET, &self.options)?))
+        })
+    }
+
     async fn sign(&self, request: &mut HttpRequest) -> object_store::Result<()> {
         let options = &self.options;
         match &self.service {
             CloudService::Aws { name, region } => {
-                let (provider, of_store) = once(&self.aws, || {
-                    Ok((
-                        s3::open(NO_BUCKET, options)?.0.credentials().clone(),
-                        s3::region(NO_BUCKET, options)?,
-                    ))
-                })?;
+                let (provider, of_store) = self.aws()?;
                 let credential = provider.get_credential().await?;
                 AwsAuthorizer::new(&credential, name, region.as_ref().unwrap_or(&of_store))
                     .try_authorize(request, None)

@@ -1,14 +1,14 @@
 //! Creates a command's client from its options.
 
 use std::path::Path;
-use std::sync::Arc;
 
 use futures::future::LocalBoxFuture;
-use strandline_client::{Client, Error, Router, Settings, Sockets};
-use strandline_config::{ClientConfig, Sources, decode_properties};
+use strandline_bucket::BucketOptions;
+use strandline_client::{Client, Error, Router, Settings, Sockets, login_of};
+use strandline_config::{ClientConfig, HostPort, Sources, decode_properties};
 use strandline_env::Clock;
 use strandline_node::text::printable;
-use strandline_security::{ClientTls, NodeLogin};
+use strandline_security::{ClientTls, Credential};
 
 use crate::admin::error::AdminError;
 use crate::admin::options::ConnectOptions;
@@ -55,27 +55,40 @@ fn block_on(command: LocalBoxFuture<'_, Result<Output, AdminError>>) -> Result<O
 }
 
 fn router(options: &ConnectOptions) -> Result<Router, AdminError> {
-    let config = client_config(options.command_config.as_deref())?;
+    router_to(
+        options.bootstrap_server.clone(),
+        options.command_config.as_deref(),
+    )
+}
+
+/// Returns the client of any cluster, with the settings in a Kafka client's file.
+pub(super) fn router_to(
+    bootstrap: Vec<HostPort>,
+    config: Option<&Path>,
+) -> Result<Router, AdminError> {
+    let config = client_config(config)?;
+    if config.named_login.is_some() {
+        return Err(AdminError::usage(
+            "only the brokers have the secret that strandline.import.login names: give this command its own login".to_owned(),
+        ));
+    }
     let protocol = config.security_protocol;
     let tls = protocol.has_tls().then(|| ClientTls::load(&config.ssl));
-    let login = protocol
-        .has_sasl()
-        .then(|| NodeLogin::of_client(&config).map(Arc::new));
+    let login = protocol.has_sasl().then(|| {
+        Credential::of_client(&config).map(|it| login_of(it, None, BucketOptions::default()))
+    });
     let sockets = Sockets {
         client_id: "strandline-admin",
         tls: tls
             .transpose()
             .map_err(|it| AdminError::usage(it.to_string()))?,
-        login: login
-            .transpose()
-            .map_err(|it| AdminError::usage(it.to_string()))?,
+        login: login.transpose().map_err(AdminError::usage)?,
     };
     let settings = Settings {
         cluster_id: None,
         oldest: |_| Some(0),
         on_retry: explain_retry,
     };
-    let bootstrap = options.bootstrap_server.clone();
     Ok(Router::new(bootstrap, sockets, settings, Clock::system()))
 }
 

@@ -1,6 +1,7 @@
 //! The `strandline import` command.
 
 mod text;
+mod verify;
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -11,13 +12,14 @@ use strandline_config::HostPort;
 use strandline_env::Clock;
 use strandline_metadata::SourceAccess;
 use strandline_node::call::commands::Import;
-use strandline_node::import_messages::{Command, Promote, Report, Start, State};
+use strandline_node::import_messages::{Command, Promote, Report, Restart, Start, State};
 use strandline_node::text::setting;
 use strandline_security::PortableClient;
 
 use crate::admin::connect::client_config;
 use crate::admin::connect::with_router;
 use crate::admin::error::AdminError;
+use crate::admin::import::verify::VerifyOptions;
 use crate::admin::options::{ConnectOptions, address};
 use crate::admin::requests;
 use crate::admin::session::{output, show};
@@ -34,7 +36,8 @@ const MIN_RATE: u64 = 1000;
   strandline import plan --from kafka:9092 --topics 'orders.*' --bootstrap-server ours:9092
   strandline import start --from kafka:9093 --topics '.*' --source-config kafka.properties --rate 50MB
   strandline import status --wait
-  strandline import promote")]
+  strandline import promote
+  strandline import verify --from kafka:9092 --topics 'orders.*'")]
 pub struct ImportOptions {
     #[command(subcommand)]
     action: Action,
@@ -44,7 +47,7 @@ pub struct ImportOptions {
 
 #[derive(Debug, Subcommand)]
 enum Action {
-    /// Shows what start would copy, and what prevents it. Changes nothing.
+    /// Shows what start would copy, how long that takes, and what prevents it. Changes nothing.
     Plan(StartOptions),
     /// Starts to copy. Run it again to add topics, to resume cancelled ones, or to change the rate or the credentials.
     Start(StartOptions),
@@ -59,6 +62,16 @@ enum Action {
     },
     /// Makes the topics writable once they equal the source's. First stop the clients, and deny writes at the source.
     Promote(PromoteOptions),
+    /// Compares the committed records of both clusters, also after a promotion. The exit code is 1 if they differ.
+    Verify(VerifyOptions),
+    /// Lets partitions that the source's deletions have stopped start again at its first offset. They lose their older records here.
+    Restart {
+        /// The topic.
+        topic: String,
+        /// Its stopped partitions, separated by commas.
+        #[arg(long, value_name = "INDEX", required = true, value_delimiter = ',')]
+        partition: Vec<i32>,
+    },
     /// Stops copying. The topics stay read-only, so that you can resume, promote or delete them.
     Cancel {
         /// Cancels only the topics that match. Without it, the import ends.
@@ -81,7 +94,7 @@ struct StartOptions {
     /// Properties file of a client of the source. The command sends its login and its stores to this cluster.
     #[arg(long, value_name = "FILE")]
     source_config: Option<PathBuf>,
-    /// Copies the ACLs of these topics, and those of all groups and transactional ids.
+    /// Copies and follows the ACLs of these topics, and those of all groups and transactional ids.
     #[arg(long)]
     acls: bool,
     /// Copies no group offsets.
@@ -122,6 +135,11 @@ pub(crate) fn import(options: &ImportOptions) -> Result<Output, AdminError> {
             Action::Status { wait: false, .. } => ask(router, Command::Status).await?,
             Action::Status { timeout, .. } => wait(router, timeout.unwrap_or(u64::MAX)).await?,
             Action::Promote(it) => promote(router, it).await?,
+            Action::Verify(it) => return verify::run(router, it, &options.connect).await,
+            Action::Restart { topic, partition } => {
+                let (topic, partitions) = (topic.clone(), partition.clone());
+                ask(router, Command::Restart(Restart { topic, partitions })).await?
+            }
             Action::Cancel { topics } => ask(router, Command::Cancel(topics.clone())).await?,
         };
         let outcome = match (&options.action, report.is_applied) {
@@ -134,7 +152,7 @@ pub(crate) fn import(options: &ImportOptions) -> Result<Output, AdminError> {
                 "the promoted topics accept producers: start the clients with this cluster's address"
             }
             (Action::Promote(_), false) => "nothing was promoted, and the import continues",
-            (Action::Status { .. } | Action::Cancel { .. }, _) => "",
+            _ => "",
         };
         let has_problems =
             !report.problems.is_empty() || !report.is_applied && !report.partitions.is_empty();
@@ -174,7 +192,9 @@ async fn ask(router: &Router, command: Command) -> Result<Report, AdminError> {
     let call = Import(Box::new(command));
     let step = async || Box::pin(requests::send(router, To::Any, &call, CALL_TIMEOUT)).await;
     Ok(match *call.0 {
-        Command::Promote(_) | Command::Cancel(_) => router.change(step).await?,
+        Command::Promote(_) | Command::Cancel(_) | Command::Restart(_) => {
+            router.change(step).await?
+        }
         _ => router.retry(step).await?,
     })
 }

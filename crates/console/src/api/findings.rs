@@ -9,6 +9,7 @@ use crate::reports::messages::Status;
 
 const MIN_FREE_PERCENT: u64 = 15;
 const STALE_RECOVERY_MS: i64 = 300_000;
+const LAGGING_IMPORT_MS: i64 = 300_000;
 const DOCTOR: &str = "strandline doctor --config server.properties";
 
 #[derive(Default)]
@@ -34,7 +35,7 @@ type Fault = (
     &'static str,
 );
 
-const FAULTS: [Fault; 12] = [
+const FAULTS: [Fault; 13] = [
     (
         |it| it.partitions_to_restore > 0,
         Critical,
@@ -118,6 +119,13 @@ const FAULTS: [Fault; 12] = [
         "Logs are set aside",
         "Read the records that you need from the directories that end in -stray, and then delete those.",
         "",
+    ),
+    (
+        |it| it.import_lag_ms > LAGGING_IMPORT_MS,
+        Warning,
+        "The import has not caught up with its source for five minutes",
+        "That is normal during the first copy. Otherwise a failover now would lose the records since then.",
+        "strandline import status",
     ),
 ];
 

@@ -11,7 +11,7 @@ use crate::api::call::Call;
 use crate::api::findings::{self, Affected, Partitions};
 use crate::api::topic_rows;
 use crate::error::{Result, json};
-use crate::model::health::{Broker, BrokerState, Health, Severity};
+use crate::model::health::{Broker, BrokerState, Health, Import, Severity};
 use crate::reports::messages::Status;
 use crate::reports::reporter::Answers;
 
@@ -73,6 +73,7 @@ pub(super) async fn get_health(call: Call) -> Result<Response> {
             .map(|it| it.1.scrubbed_ms)
             .min()
             .flatten(),
+        import: import(&call, reports),
         as_of_ms: reports.freshness.as_of_ms,
     };
     health.findings = findings::of(&health, &partitions, &reports.each, &broken_links);
@@ -81,6 +82,20 @@ pub(super) async fn get_health(call: Call) -> Result<Response> {
         .first()
         .map_or(Severity::Ok, |it| it.severity);
     Ok(json(&health))
+}
+
+fn import(call: &Call, reports: &Answers<Status>) -> Option<Import> {
+    let copies = call.image.topics().iter().filter_map(|it| it.import());
+    Some(Import {
+        source: call.image.import()?.servers.clone(),
+        topics: copies.filter(|it| !it.is_cancelled).count(),
+        lag_ms: reports
+            .each
+            .iter()
+            .map(|it| it.1.import_lag_ms)
+            .max()
+            .unwrap_or(0),
+    })
 }
 
 fn count(call: &Call) -> (Partitions, Load) {

@@ -25,7 +25,20 @@ pub(crate) struct Health {
     pub(crate) damage_findings: usize,
     /// Every broker has finished a pass of the scrub that began at or after this time. Null until then.
     pub(crate) scrubbed_ms: Option<i64>,
+    /// Null unless the cluster imports from another one, or is its standby.
+    pub(crate) import: Option<Import>,
     pub(crate) as_of_ms: i64,
+}
+
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub(crate) struct Import {
+    /// The source's bootstrap servers.
+    pub(crate) source: String,
+    /// The number of topics that are being copied.
+    pub(crate) topics: usize,
+    /// The longest time since a partition last had all records of the source.
+    pub(crate) lag_ms: i64,
 }
 
 #[derive(Serialize, Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

@@ -64,6 +64,8 @@ pub(crate) struct Status {
     /// The start of the scrub's last full pass.
     #[serde(default)]
     pub(crate) scrubbed_ms: Option<i64>,
+    #[serde(default)]
+    pub(crate) import_lag_ms: i64,
 }
 
 #[derive(Default, Serialize, Deserialize)]

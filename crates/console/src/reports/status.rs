@@ -48,6 +48,7 @@ pub(crate) fn measure(node: &Node, started_ms: i64) -> Status {
         damaged_on_disk: damage.on_disk,
         damaged_in_bucket: damage.in_bucket,
         scrubbed_ms: damage.scrubbed_ms,
+        import_lag_ms: node.backend.import_lag_ms(),
         version: env!("CARGO_PKG_VERSION").to_owned(),
         started_ms,
         disks: disks.collect(),

@@ -4,14 +4,20 @@
 
 use std::sync::Arc;
 
+use crate::cluster::Cluster;
 use crate::group::{Group, Protocol};
 use crate::offsets::Places;
-use crate::query::GroupState;
+use crate::query::{FetchedOffset, GroupState};
 use crate::records::CommittedOffset;
 
 /// Returns the partitions whose offsets have expired. No offset expires while a classic group
 /// rebalances, or while a commit for its partition is in flight or pending in a transaction.
-pub(crate) fn expired(group: &Group, retention_ms: i64, now_ms: i64) -> Vec<(Arc<str>, i32)> {
+pub(crate) fn expired(
+    group: &Group,
+    cluster: &dyn Cluster,
+    retention_ms: i64,
+    now_ms: i64,
+) -> Vec<(Arc<str>, i32)> {
     // For an Empty group of consumers, retention starts when the group became empty.
     let (since_ms, has_known_topics) = match &group.protocol {
         Protocol::Classic(group) => {
@@ -48,7 +54,15 @@ pub(crate) fn expired(group: &Group, retention_ms: i64, now_ms: i64) -> Vec<(Arc
     let keys = offsets.committed().filter(|(topic, partition, offset)| {
         let is_in_use =
             Places::is_parked(topic) || has_known_topics && group.is_subscribed_to(topic);
-        is_expired(offset) && !is_in_use && !offsets.has_pending_commit(topic, *partition)
+        let is_recent_copy = || {
+            let until_ms = cluster.imported_until_ms(topic);
+            offset.leader_epoch == FetchedOffset::COPIED_EPOCH
+                && until_ms.is_some_and(|it| now_ms.saturating_sub(it) < retention_ms)
+        };
+        is_expired(offset)
+            && !is_in_use
+            && !is_recent_copy()
+            && !offsets.has_pending_commit(topic, *partition)
     });
     keys.map(|(topic, partition, _)| (Arc::clone(topic), partition))
         .collect()

@@ -211,7 +211,7 @@ impl GroupShard {
                 }
             }
             history::move_offsets(group, &mut context);
-            let keys = offsets::expired(group, retention_ms, now_ms);
+            let keys = offsets::expired(group, context.cluster, retention_ms, now_ms);
             let is_last = keys.len() == group.offsets.keys().count();
             let is_unused = group.state() == GroupState::Empty
                 && group.writer.is_idle()

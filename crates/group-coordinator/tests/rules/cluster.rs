@@ -28,6 +28,7 @@ pub(crate) struct TestCluster {
     pub(crate) assignment_interval_ms: i32,
     /// The stamp and the end of a rewind of all partitions of `T`.
     pub(crate) rewind: Option<(i64, i64)>,
+    pub(crate) imported_until_ms: Option<i64>,
 }
 
 impl Cluster for TestCluster {
@@ -68,6 +69,10 @@ impl Cluster for TestCluster {
         self.rewind
             .filter(|it| id == T && it.0 > stamp)
             .map(|it| it.1)
+    }
+
+    fn imported_until_ms(&self, _: &str) -> Option<i64> {
+        self.imported_until_ms
     }
 
     fn share_timing(&self, _: &str) -> ShareTiming {

@@ -2,7 +2,8 @@
 
 use strandline_coordinator::AppendError;
 use strandline_group_coordinator::{
-    GroupError, GroupState, JoinRequest, OffsetCommitRequest, OffsetFetchQuery, Request,
+    FetchedOffset, GroupError, GroupState, JoinRequest, OffsetCommitRequest, OffsetFetchQuery,
+    Request,
 };
 
 use crate::harness::{
@@ -212,6 +213,25 @@ fn simple_offsets_expire_by_their_age() {
         "the group is deleted with its last offset"
     );
     assert!(harness.loaded().describe_group(GROUP).is_err());
+}
+
+// I-5
+#[test]
+fn a_copied_offset_lasts_a_whole_retention_from_the_promotion() {
+    let mut harness = Harness::new();
+    harness.cluster.imported_until_ms = Some(i64::MAX);
+    harness.set_topic("t", 2);
+    let mut request = commit_all_of(&[("t", &[(0, 1), (1, 2)])]);
+    request.topics[0].partitions[0].leader_epoch = FetchedOffset::COPIED_EPOCH;
+    harness.commit(request);
+    harness.run_for(2 * WEEK_MS);
+    assert_eq!([0, 1].map(|it| harness.fetch("t", it).offset), [1, -1]);
+    harness.cluster.imported_until_ms = Some(harness.now.wall_ms);
+    harness.set_topic("t", 2);
+    harness.run_for(WEEK_MS - 1);
+    assert_eq!(harness.fetch("t", 0).offset, 1);
+    harness.run_for(600_000);
+    assert!(!harness.group_exists());
 }
 
 // G-60: retention starts when a consumer group becomes empty. The age of its offsets does not

@@ -67,6 +67,9 @@ pub struct Relief {
     /// The partitions whose producers must wait, because uploads cannot free them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub holds: Vec<(TopicId, i32)>,
+    /// Those of them whose open transactions must wait too.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub stops: Vec<(TopicId, i32)>,
 }
 
 /// The answer to a [`Question`].

@@ -18,6 +18,12 @@ pub(super) fn hold_back(partition: &Partition) {
     }
 }
 
+/// Like [`hold_back`], but also for the open transaction, which can then only be aborted.
+pub(super) fn stop(partition: &Partition) {
+    hold_back(partition);
+    partition.replica().stopped_until_ms = partition.clock.monotonic_ms() + HOLD_MS;
+}
+
 /// Demands the upload of the records below `end`. Does nothing on a follower.
 pub(crate) fn upload_below(partition: &Partition, end: Offset) {
     let end = end.min(partition.log.log_end_offset());

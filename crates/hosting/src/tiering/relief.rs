@@ -176,7 +176,9 @@ impl Round {
             .filter_map(|at| logs.get(at))
         {
             match it.leader {
-                Some(id) => self.requests.hold(id, it.partition.identity()),
+                Some(id) => self
+                    .requests
+                    .hold(id, it.partition.identity(), disk.must_stop()),
                 None => demand::hold_back(&it.partition),
             }
         }

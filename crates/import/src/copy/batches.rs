@@ -3,30 +3,31 @@
 use std::ops::Range;
 
 use bytes::Bytes;
-use strandline_log::Log;
-use strandline_records::{Attributes, BATCH_HEAD_BYTES, Batch, BatchError, BatchHeader};
-use strandline_types::Offset;
+use strandline_log::ProducerEntry;
+use strandline_records::{Attributes, Batch, BatchHeader, EndTransactionMarker, take_fetched};
+use strandline_types::{Offset, ProducerId};
 
-use crate::copy::rules::Fault;
+use crate::copy::producer_ids::ProducerIds;
+use crate::copy::rules::{Fault, MAX_DECOMPRESSED_BYTES};
 
-/// All formats have their version at this position.
-const MAGIC_AT: usize = 16;
 /// Two empty batches of this span fit into the index of one segment.
 const MAX_SPAN: i64 = (1 << 30) - 1;
 /// Covering this many offsets takes 8,192 empty segments.
-const MAX_OFFSET: Offset = 1 << 44;
+pub(crate) const MAX_OFFSET: Offset = 1 << 44;
 
 /// Returns the whole batches, with our producer ids. A bad one is an error only if it is the first.
-pub(super) fn parse(mut bytes: Bytes) -> Result<Vec<Batch>, Fault> {
+pub(crate) fn parse(mut bytes: Bytes, ids: ProducerIds) -> Result<Vec<Batch>, Fault> {
     let mut batches = Vec::new();
     loop {
-        match next(&mut bytes) {
-            Ok(Some(batch)) => batches.push(batch),
-            Err(BatchError::Magic(version @ (0 | 1))) if batches.is_empty() => {
-                return Err(Fault::Stop(format!(
-                    "the source has records in the old format {version}, from before Kafka 0.11"
-                )));
+        match take_fetched(&mut bytes, MAX_DECOMPRESSED_BYTES) {
+            Ok(Some(batch)) if batch.header().has_producer_id() => {
+                let header = BatchHeader {
+                    producer_id: ids.own(batch.header().producer_id),
+                    ..batch.header()
+                };
+                batches.push(Batch::build(&header, batch.body().clone()));
             }
+            Ok(Some(batch)) => batches.push(batch),
             Err(error) if batches.is_empty() => {
                 return Err(format!("the source sends a damaged batch: {error}").into());
             }
@@ -35,25 +36,41 @@ pub(super) fn parse(mut bytes: Bytes) -> Result<Vec<Batch>, Fault> {
     }
 }
 
-fn next(bytes: &mut Bytes) -> Result<Option<Batch>, BatchError> {
-    // A message of an old format can be shorter than a header.
-    if let Some(&magic) = bytes.get(MAGIC_AT).filter(|it| **it != 2) {
-        return Err(BatchError::Magic(magic as i8));
+/// Returns abort markers for the skipped offsets. An open transaction needs one unless its producer has
+/// a later batch, because its own marker may be among the skipped records.
+pub(super) fn aborts(
+    open: &[(ProducerId, ProducerEntry)],
+    skipped: Range<Offset>,
+    later: &[Batch],
+    now_ms: i64,
+) -> Result<Vec<Batch>, Fault> {
+    let room = skipped.start
+        ..later
+            .first()
+            .map_or(skipped.end, |it| it.header().base_offset);
+    let (active, silent): (Vec<&_>, Vec<&_>) = open
+        .iter()
+        .partition(|(id, _)| later.iter().any(|it| it.header().producer_id == *id));
+    if silent.len() as i64 > (room.end - room.start).max(0) {
+        return Err(Fault::Stop(format!(
+            "the source may have deleted the ends of {} transactions, and too few offsets are free to abort them",
+            silent.len()
+        )));
     }
-    let header = (bytes.len() >= BATCH_HEAD_BYTES)
-        .then(|| BatchHeader::parse(bytes))
-        .transpose()?;
-    let Some(mut header) = header.filter(|it| it.size_in_bytes() <= bytes.len()) else {
-        return Ok(None);
-    };
-    let batch = Batch::from_bytes(bytes.split_to(header.size_in_bytes()))?;
-    batch.verify_crc()?;
-    if !header.has_producer_id() {
-        return Ok(Some(batch));
-    }
-    // A producer of this cluster with the same id could lose its first batches as duplicates.
-    header.producer_id |= Log::IMPORTED_PRODUCER;
-    Ok(Some(Batch::build(&header, batch.body().clone())))
+    let each = silent
+        .into_iter()
+        .chain(active)
+        .zip(room)
+        .filter_map(|((id, entry), offset)| {
+            let marker = EndTransactionMarker {
+                committed: false,
+                coordinator_epoch: entry.coordinator_epoch.max(0),
+            };
+            let mut batch = marker.to_batch(*id, entry.epoch, now_ms).ok()?;
+            batch.set_offset_and_epoch(offset, 0);
+            Some(batch)
+        });
+    Ok(each.collect())
 }
 
 /// Returns the batches that continue a log at `end`, up to at least `reach`. Empty batches cover a
@@ -124,9 +141,16 @@ fn cover(gap: Range<Offset>, out: &mut Vec<Batch>) -> Result<(), Fault> {
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
-    use strandline_records::EndTransactionMarker;
+    use strandline_metadata::TopicImport;
 
     use super::*;
+
+    /// The checksum covers what follows the format's version.
+    const MAGIC_AT: usize = 16;
+
+    fn parse(bytes: Bytes) -> Result<Vec<Batch>, Fault> {
+        super::parse(bytes, ProducerIds::of(&TopicImport::default()))
+    }
 
     fn marker(offset: Offset) -> Vec<u8> {
         let mut batch = EndTransactionMarker {
@@ -166,7 +190,6 @@ mod tests {
         );
         assert!(all.iter().all(|it| it.verify_crc().is_ok()));
         assert!(!has_gap(5, &all[1..2]) && has_gap(5, &all[1..3]));
-        assert!(matches!(parse(vec![1; 30].into()), Err(Fault::Stop(_))));
     }
 
     proptest! {

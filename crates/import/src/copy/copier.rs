@@ -11,16 +11,17 @@ use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;
 use strandline_client::partitions::Route;
 use strandline_hosting::Partition;
-use strandline_log::Log;
 use strandline_metadata::{ChangeImport, ImportRecord, TopicImport};
 use strandline_telemetry::MetricsRegistry;
 use strandline_types::TopicId;
 
 use crate::backend::{Node, PartitionProgress, Progress};
-use crate::copy::fetch::Fetch;
+use crate::copy::check::{self, SAMPLES};
+use crate::copy::fetch::{Fetch, Line, MAX_FETCH_BYTES};
 use crate::copy::pace::Pace;
 use crate::copy::partition::{PartitionCopy, Stage};
-use crate::copy::rules::Fault;
+use crate::copy::producer_ids::ProducerIds;
+use crate::copy::rules::{Check, Fault};
 use crate::source::connections::Source;
 use crate::source::topics::{self, INCOMPLETE, SourceTopics};
 
@@ -30,9 +31,11 @@ const MAX_BACKOFF: Duration = Duration::from_secs(2);
 /// How often the routes that cause no errors are compared with the metadata.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 const MIN_FETCH_BYTES: u64 = 256 << 10;
-const MAX_FETCH_BYTES: u64 = 4 << 20;
 /// All fetches together use this fraction of the broker's memory.
 const MEMORY_DIVISOR: u64 = 64;
+const PARALLEL_CHECKS: usize = 4;
+/// A request for the comparisons waits this many ticks for them.
+const CHECK_TICKS: usize = 10;
 
 pub(crate) struct Copier {
     node: Node,
@@ -40,6 +43,7 @@ pub(crate) struct Copier {
     pace: Mutex<Pace>,
     bytes: Counter,
     lag: Gauge,
+    pub(crate) lag_seconds: Gauge,
     stopped: Gauge,
 }
 
@@ -57,6 +61,11 @@ impl Copier {
             lag: registry.register(
                 "strandline_import_lag_offsets",
                 "Offsets that this broker's partitions lacked at their last fetch from the source",
+                Gauge::default(),
+            ),
+            lag_seconds: registry.register(
+                "strandline_import_lag_seconds",
+                "Longest time since one of this broker's partitions last had all records of the source",
                 Gauge::default(),
             ),
             stopped: registry.register(
@@ -77,33 +86,96 @@ impl Copier {
             import.bytes_per_second.div_ceil(brokers.max(1) as u64),
             clock.monotonic(),
         );
-        let source = Source::new(import, clock).await;
+        // Fetches, slow fetches and comparisons must not wait for each other's connections.
+        let sources = tokio::try_join!(
+            Source::new(import, &self.node),
+            Source::new(import, &self.node),
+            Source::new(import, &self.node)
+        );
         let upkeep = async {
             loop {
                 self.follow_leadership();
+                if let Err(why) = &sources {
+                    self.copies
+                        .lock()
+                        .values()
+                        .for_each(|it| it.note(Err(why.clone().into())));
+                }
                 self.store_stops().await;
                 clock.sleep(TICK).await;
             }
         };
-        match &source {
-            Ok(source) => drop(tokio::join!(
+        match &sources {
+            Ok((source, for_slow, for_checks)) => drop(tokio::join!(
                 upkeep,
                 self.find_routes(source),
-                self.fetch(source)
+                self.fetch([source, for_slow]),
+                self.compare(for_checks)
             )),
-            // The status reports the same error.
             Err(_) => upkeep.await,
+        }
+    }
+
+    /// Starts the comparisons for a promotion of these topics, and returns why it must wait.
+    pub(crate) async fn check(&self, topics: &[TopicId]) -> Vec<String> {
+        let mut copies = Vec::from_iter(
+            self.copies
+                .lock()
+                .iter()
+                .filter(|it| topics.contains(&it.0.0))
+                .map(|it| Arc::clone(it.1)),
+        );
+        copies.sort_by_cached_key(|it| {
+            (
+                it.state.lock().check == Check::NotAsked,
+                strandline_env::random::<u32>(),
+            )
+        });
+        let mut samples = 0..SAMPLES;
+        copies.retain(|it| it.is_compacted(&self.node) || samples.next().is_some());
+        copies.retain(|it| {
+            let (next, mut state) = (it.next(), it.state.lock());
+            let has_grown = state.compared_end < next;
+            state.check.ask(has_grown).is_some()
+        });
+        for _ in 0..CHECK_TICKS {
+            if copies
+                .iter()
+                .any(|it| matches!(it.state.lock().check, Check::Asked(_)))
+            {
+                self.node.host.clock.sleep(TICK).await;
+            }
+        }
+        let each = copies.iter().filter_map(|it| match &it.state.lock().check {
+            Check::Asked(why) | Check::Failed(why) => {
+                Some(format!("partition {}: {why}", it.partition.id))
+            }
+            Check::NotAsked | Check::Passed => None,
+        });
+        each.collect()
+    }
+
+    async fn compare(&self, source: &Source) {
+        loop {
+            let is_asked =
+                |it: &&Arc<PartitionCopy>| matches!(it.state.lock().check, Check::Asked(_));
+            let asked = Vec::from_iter(self.copies.lock().values().filter(is_asked).cloned());
+            futures::stream::iter(asked)
+                .for_each_concurrent(PARALLEL_CHECKS, |it| check::run(&self.node, source, it))
+                .await;
+            self.node.host.clock.sleep(TICK).await;
         }
     }
 
     pub(crate) fn clear(&self) {
         self.copies.lock().clear();
         self.lag.set(0);
+        self.lag_seconds.set(0);
         self.stopped.set(0);
     }
 
     pub(crate) fn progress(&self, share: Option<u64>) -> Progress {
-        let each = self.led().into_iter().map(|(partition, _)| {
+        let each = self.led().into_iter().map(|(partition, import)| {
             let (key, log) = (partition.identity(), &partition.log);
             let copy = self
                 .copies
@@ -124,13 +196,22 @@ impl Copier {
                     .filter(|it| it.stage == Stage::Verified)
                     .and_then(|it| Some(it.route?.epoch)),
                 waiting: state
-                    .and_then(|it| it.fault.clone())
-                    .map(|(Fault::Wait(why) | Fault::Stop(why))| why)
+                    .and_then(|it| {
+                        it.fault
+                            .clone()
+                            .map(|(Fault::Wait(why) | Fault::Stop(why))| why)
+                            .or(it.stall.reason.clone())
+                    })
                     .or(obstacle),
                 open: log
                     .imported_transactions()
                     .iter()
-                    .map(|(id, it)| (id - Log::IMPORTED_PRODUCER, it.current_txn_first_offset))
+                    .map(|(id, it)| {
+                        (
+                            ProducerIds::of(&import).theirs(*id),
+                            it.current_txn_first_offset,
+                        )
+                    })
                     .collect(),
             };
             (key, progress)
@@ -173,7 +254,8 @@ impl Copier {
 
     fn follow_leadership(&self) {
         let (mut copies, mut stopped, mut lag) = (self.copies.lock(), 0, 0_i64);
-        let mut old = std::mem::take(&mut *copies);
+        let (mut old, now_ms) = (std::mem::take(&mut *copies), self.node.host.clock.now_ms());
+        let mut caught_up_ms = now_ms;
         for (partition, import) in self.led().into_iter().filter(|it| !it.1.is_cancelled) {
             let key = partition.identity();
             if import.stops.contains_key(&key.1) {
@@ -182,8 +264,11 @@ impl Copier {
                 let known = old
                     .remove(&key)
                     .filter(|it| it.epoch == epoch && Arc::ptr_eq(&it.partition, &partition));
-                let copy = known
-                    .unwrap_or_else(|| Arc::new(PartitionCopy::new(partition, epoch, &import)));
+                let copy = known.unwrap_or_else(|| {
+                    Arc::new(PartitionCopy::new(partition, epoch, &import, now_ms))
+                });
+                copy.raise_start(import.start(key.1));
+                caught_up_ms = caught_up_ms.min(copy.caught_up_ms(now_ms));
                 lag = lag.saturating_add(
                     copy.state
                         .lock()
@@ -196,6 +281,7 @@ impl Copier {
         }
         self.stopped.set(stopped);
         self.lag.set(lag);
+        self.lag_seconds.set((now_ms - caught_up_ms) / 1000);
     }
 
     /// The evidence for a stop can expire, so the next leader must not decide again.
@@ -291,8 +377,10 @@ impl Copier {
             .ok_or("the source lacks this partition".to_owned())?)
     }
 
-    async fn fetch(&self, source: &Source) {
+    /// Each broker has a line for its slow partitions, and one for the others.
+    async fn fetch(&self, sources: [&Source; 2]) {
         let (mut running, mut busy) = (FuturesUnordered::new(), BTreeSet::new());
+        let mut lines = BTreeMap::<_, Line>::new();
         loop {
             let mut idle = BTreeMap::<_, Vec<_>>::new();
             for copy in self.copies.lock().values() {
@@ -301,16 +389,18 @@ impl Copier {
                     state.fail("its leader at the source has changed".to_owned().into());
                 }
                 if let Some(route) = state.route.filter(|it| {
-                    !state.is_busy && !busy.contains(&it.broker) && copy.obstacle().is_none()
+                    !state.is_busy
+                        && !busy.contains(&(it.broker, state.is_slow))
+                        && copy.obstacle().is_none()
                 }) {
                     state.is_busy = true;
-                    idle.entry(route.broker)
+                    idle.entry((route.broker, state.is_slow))
                         .or_default()
                         .push((Arc::clone(copy), route));
                 }
             }
             busy.extend(idle.keys().copied());
-            for (broker, copies) in idle {
+            for (key @ (broker, is_slow), copies) in idle {
                 let max_bytes = self.node.host.config.get().strandline.memory_bytes
                     / MEMORY_DIVISOR
                     / busy.len() as u64;
@@ -319,21 +409,26 @@ impl Copier {
                     pace: &self.pace,
                     bytes: &self.bytes,
                     max_bytes: max_bytes.clamp(MIN_FETCH_BYTES, MAX_FETCH_BYTES),
-                    source,
+                    source: sources[usize::from(is_slow)],
                     broker,
+                    is_slow,
                     copies,
                 };
+                let mut line = lines.remove(&key).unwrap_or_default();
                 running.push(async move {
-                    fetch.run().await;
+                    fetch.run(&mut line).await;
                     fetch
                         .copies
                         .iter()
                         .for_each(|it| it.0.state.lock().is_busy = false);
-                    broker
+                    (key, line)
                 });
             }
             tokio::select! {
-                Some(broker) = running.next() => { busy.remove(&broker); }
+                Some((key, line)) = running.next() => {
+                    busy.remove(&key);
+                    lines.insert(key, line);
+                }
                 () = self.node.host.clock.sleep(TICK) => {}
             }
         }

@@ -1,28 +1,47 @@
-//! One fetch from one broker of the source.
+//! One round of fetches from one broker of the source. Rules: I-9.
+//!
+//! The partitions share a fetch session. Those that repeatedly get none of their records move to a second
+//! one with longer waits. There they are also fetched alone, because a slow read of tiered storage can
+//! leave a whole response empty.
 
 use std::collections::{BTreeMap, HashMap};
-use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
 use parking_lot::Mutex;
 use prometheus_client::metrics::counter::Counter;
-use strandline_client::partitions::{EARLIEST, LATEST, Route, fetch};
+use strandline_client::partitions::{SessionKey, fetch_changes};
+use strandline_client::session::Session;
+use strandline_client::slow_reads::{Alone, FIRST_WAIT_MS, has_records, longer_wait};
 use strandline_hosting::Appender;
-use strandline_types::{LeaderEpoch, Offset, TopicId};
+use strandline_types::{LeaderEpoch, Offset, TopicId, millis_or_zero};
 use strandline_wire::messages::FetchResponse;
+use strandline_wire::messages::fetch_response::PartitionData;
 
 use crate::backend::Node;
+use crate::copy::bounds::{self, Routed, place_of};
 use crate::copy::pace::Pace;
-use crate::copy::partition::{PartitionCopy, Stage};
+use crate::copy::partition::Stage;
 use crate::copy::rules::Fault;
 use crate::source::connections::{Source, explain};
-use crate::source::topics;
 
-const IDLE_WAIT: Duration = Duration::from_millis(250);
-/// Each request lists all its partitions, so small responses must not follow each other at once.
+const IDLE_WAIT: Duration = Duration::from_millis(FIRST_WAIT_MS as u64);
+/// Small responses must not follow each other at once, because each has its overhead.
 const SMALL_PAUSE: Duration = Duration::from_millis(10);
 const SMALL_BYTES: u64 = 64 << 10;
+pub(super) const MAX_FETCH_BYTES: u64 = 4 << 20;
+/// A partition is fetched alone after this many responses without its records.
+const STALLS: u32 = 2;
+/// A round starts such fetches for this long.
+const ALONE_TIME: Duration = Duration::from_secs(2);
+
+/// What the rounds for one broker share.
+#[derive(Default)]
+pub(super) struct Line {
+    session: Session<SessionKey, (LeaderEpoch, Offset)>,
+    /// How long a fetch waits while the broker has further records.
+    wait_ms: i32,
+}
 
 pub(super) struct Fetch<'a> {
     pub(super) node: &'a Node,
@@ -30,17 +49,24 @@ pub(super) struct Fetch<'a> {
     pub(super) pace: &'a Mutex<Pace>,
     pub(super) bytes: &'a Counter,
     pub(super) broker: i32,
+    pub(super) is_slow: bool,
     pub(super) max_bytes: u64,
-    pub(super) copies: Vec<(Arc<PartitionCopy>, Route)>,
+    pub(super) copies: Vec<Routed>,
 }
 
-/// A partition in a request, with its topic's id at the source, the leader's epoch and the offset.
-type Wanted<'a> = (&'a PartitionCopy, TopicId, LeaderEpoch, Offset);
+/// A partition in a request, with its topic's id at the source and the offset.
+type Wanted<'a> = (&'a Routed, TopicId, Offset);
 
 impl Fetch<'_> {
-    pub(super) async fn run(&self) {
+    pub(super) async fn run(&self, line: &mut Line) {
         let clock = &self.node.host.clock;
-        self.check_bounds().await;
+        if let Err(why) = self.find_broker(line).await {
+            return self
+                .copies
+                .iter()
+                .for_each(|it| it.0.note(Err(why.clone().into())));
+        }
+        Box::pin(bounds::check(self.node, self.source, &self.copies)).await;
         let pause = self.pace.lock().pause(clock.monotonic());
         if !pause.is_zero() {
             return clock.sleep(pause.min(IDLE_WAIT)).await;
@@ -49,46 +75,50 @@ impl Fetch<'_> {
         if wanted.is_empty() {
             return clock.sleep(SMALL_PAUSE).await;
         }
-        match self.send(&wanted).await {
-            Ok(response) => self.take(&wanted, response).await,
-            Err(why) => wanted
-                .iter()
-                .for_each(|it| it.0.state.lock().fail(why.clone().into())),
+        line.wait_ms = line.wait_ms.max(FIRST_WAIT_MS);
+        match self.send(&wanted, line).await {
+            Ok(Some(response)) => self.take(&wanted, response).await,
+            // The next request starts a new session.
+            Ok(None) => return clock.sleep(SMALL_PAUSE).await,
+            Err(why) => {
+                return wanted
+                    .iter()
+                    .for_each(|it| it.0.0.note(Err(why.clone().into())));
+            }
+        }
+        let until = clock.after(ALONE_TIME);
+        let first = strandline_env::random::<u32>() as usize % wanted.len();
+        for it in wanted[first..].iter().chain(&wanted[..first]) {
+            let is_due =
+                it.0.0
+                    .state
+                    .lock()
+                    .stall
+                    .is_due(STALLS, clock.monotonic_ms());
+            if is_due && !self.is_slow {
+                it.0.0.state.lock().is_slow = true;
+            } else if is_due
+                && clock.instant() < until
+                && self.pace.lock().pause(clock.monotonic()).is_zero()
+            {
+                it.0.0.note(Box::pin(self.fetch_alone(it, line)).await);
+            }
         }
     }
 
-    async fn check_bounds(&self) {
-        let new = Vec::from_iter(
-            self.copies
-                .iter()
-                .filter(|it| it.0.state.lock().stage == Stage::Bounds),
-        );
-        let places = Vec::from_iter(new.iter().map(|(it, route)| {
-            (
-                it.partition.id.topic.as_str(),
-                it.partition.id.partition,
-                *route,
-            )
-        }));
-        let (starts, ends) = tokio::join!(
-            topics::offsets(self.source, &places, EARLIEST),
-            topics::offsets(self.source, &places, LATEST)
-        );
-        for ((copy, _), (start, end)) in new.into_iter().zip(starts.into_iter().zip(ends)) {
-            let bounds = start.and_then(|start| Ok(start..end?));
-            note(
-                copy,
-                bounds
-                    .map_err(Fault::from)
-                    .and_then(|it| copy.take_bounds(it)),
-            );
+    /// The client for slow fetches has its own list of the brokers.
+    async fn find_broker(&self, line: &Line) -> Result<(), String> {
+        let has_failed = |it: &Routed| it.0.state.lock().stage == Stage::Bounds;
+        if self.is_slow && (line.wait_ms == 0 || self.copies.iter().any(has_failed)) {
+            self.source.metadata(Some(&[]), false).await?;
         }
+        Ok(())
     }
 
     async fn ready(&self) -> Vec<Wanted<'_>> {
         let (clock, mut wanted) = (&self.node.host.clock, Vec::new());
         let deadline = clock.after(IDLE_WAIT);
-        for (copy, route) in &self.copies {
+        for routed @ (copy, _) in &self.copies {
             let (partition, must_commit) = (&copy.partition, copy.state.lock().must_commit);
             if partition.log.high_watermark() < must_commit {
                 let _ = clock
@@ -98,79 +128,154 @@ impl Fetch<'_> {
                     )
                     .await;
             }
-            note(copy, copy.trim(self.node).await);
+            copy.note(copy.trim(self.node).await);
             let stage = copy.state.lock().stage;
             if let Some(import) = copy
                 .import(self.node)
                 .filter(|_| stage != Stage::Bounds && partition.log.high_watermark() >= must_commit)
             {
-                let offset = copy.next() - i64::from(stage == Stage::LastBatch);
-                wanted.push((&**copy, import.source_id, route.epoch, offset));
+                wanted.push((
+                    routed,
+                    import.source_id,
+                    copy.next() - i64::from(stage == Stage::LastBatch),
+                ));
             }
         }
         wanted
     }
 
-    async fn send(&self, wanted: &[Wanted<'_>]) -> Result<FetchResponse, String> {
-        let max_bytes = self.pace.lock().fetch_bytes(self.max_bytes) as i32;
-        let limits = (IDLE_WAIT.as_millis() as i32, max_bytes, max_bytes);
-        let each = wanted.iter().map(|&(copy, source_id, epoch, offset)| {
+    fn fetch_bytes(&self) -> i32 {
+        self.pace.lock().fetch_bytes(self.max_bytes) as i32
+    }
+
+    /// Returns `None` if the broker has lost the session.
+    async fn send(
+        &self,
+        wanted: &[Wanted<'_>],
+        line: &mut Line,
+    ) -> Result<Option<FetchResponse>, String> {
+        let has_backlog = wanted
+            .iter()
+            .any(|(it, _, offset)| it.0.state.lock().source_end > *offset);
+        let wait_ms = if has_backlog {
+            line.wait_ms
+        } else {
+            FIRST_WAIT_MS
+        };
+        let positions = wanted.iter().map(|((copy, route), source_id, offset)| {
             let id = &copy.partition.id;
-            (id.topic.as_str(), source_id, id.partition, epoch, offset)
+            (
+                (id.topic.clone(), *source_id, id.partition),
+                (route.epoch, *offset),
+            )
         });
-        let router = &self.source.router;
-        let response = fetch(router, self.broker, each.collect(), limits, false).await;
-        response.map_err(|it| explain(it, "READ"))
+        let limits = (wait_ms, MAX_FETCH_BYTES as i32, self.fetch_bytes());
+        let response = fetch_changes(
+            &self.source.router,
+            self.broker,
+            &mut line.session,
+            positions.collect::<HashMap<_, _>>(),
+            limits,
+        );
+        response.await.map_err(|it| explain(it, "READ"))
     }
 
     async fn take(&self, wanted: &[Wanted<'_>], response: FetchResponse) {
-        let clock = &self.node.host.clock;
-        let (mut bytes, mut is_idle, mut jobs) = (0, response.throttle_time_ms == 0, Vec::new());
-        let (mut names, mut copies) = (BTreeMap::new(), HashMap::new());
-        for (copy, id, ..) in wanted {
-            names.insert(*id, &copy.partition.id.topic);
-            copies
-                .entry(copy.partition.id.topic.as_str())
-                .or_insert_with(HashMap::new)
-                .insert(copy.partition.id.partition, *copy);
-        }
-        for topic in response.responses {
+        let names = BTreeMap::from_iter(
+            wanted
+                .iter()
+                .map(|(it, id, _)| (*id, it.0.partition.id.topic.as_str())),
+        );
+        let (mut bytes, mut answers) = (0, HashMap::new());
+        for topic in &response.responses {
             let name = names
                 .get(&TopicId(topic.topic_id))
-                .filter(|_| topic.topic.is_empty())
-                .map_or(topic.topic.as_str(), |it| it.as_str());
-            for data in topic.partitions {
+                .filter(|_| topic.topic.is_empty());
+            for data in &topic.partitions {
                 bytes += data.records.as_ref().map_or(0, |it| it.len() as u64);
-                is_idle &= bytes == 0 && data.error_code == 0;
-                jobs.extend(
-                    copies
-                        .get_mut(name)
-                        .and_then(|it| it.remove(&data.partition_index))
-                        .map(|copy| (copy, data)),
+                answers.insert(
+                    (
+                        name.copied().unwrap_or(topic.topic.as_str()),
+                        data.partition_index,
+                    ),
+                    data,
                 );
             }
         }
-        self.pace.lock().charge(bytes, clock.monotonic());
-        self.bytes.inc_by(bytes);
+        self.charge(bytes);
+        let has_room = response.throttle_time_ms == 0 && bytes < self.fetch_bytes() as u64 / 2 + 1;
         let mut takes = Vec::new();
-        for (copy, data) in jobs {
-            takes.push(
-                async move { note(copy, Box::pin(copy.take(self.node, data, is_idle)).await) },
-            );
+        for ((copy, _), _, offset) in wanted {
+            let (id, mut state) = (&copy.partition.id, copy.state.lock());
+            // A session leaves out a partition that has not changed.
+            let unchanged = || PartitionData::default().with_high_watermark(state.source_end);
+            let data = answers
+                .get(&(id.topic.as_str(), id.partition))
+                .map_or_else(unchanged, |it| (*it).clone());
+            state
+                .stall
+                .note_response(data.high_watermark > *offset, has_room);
+            drop(state);
+            takes.push(async move { copy.note(Box::pin(copy.take(self.node, data, false)).await) });
         }
         join_all(takes).await;
         if bytes < SMALL_BYTES {
-            clock
-                .sleep(SMALL_PAUSE.max(Duration::from_millis(
-                    response.throttle_time_ms.clamp(0, 30_000) as u64,
-                )))
-                .await;
+            let throttled = millis_or_zero(response.throttle_time_ms.min(30_000));
+            self.node.host.clock.sleep(SMALL_PAUSE.max(throttled)).await;
         }
     }
-}
 
-fn note(copy: &PartitionCopy, result: Result<(), Fault>) {
-    if let Err(fault) = result {
-        copy.state.lock().fail(fault);
+    async fn fetch_alone(
+        &self,
+        (routed @ (copy, _), _, offset): &Wanted<'_>,
+        line: &mut Line,
+    ) -> Result<(), Fault> {
+        let alone = Alone {
+            client: &self.source.router,
+            place: place_of(routed),
+            is_committed: false,
+        };
+        let reading = |error| explain(error, "READ");
+        let data = alone
+            .fetch(*offset, line.wait_ms, self.fetch_bytes())
+            .await
+            .map_err(reading)?;
+        self.charge(data.records.as_ref().map_or(0, |it| it.len() as u64));
+        let (offsets, newest_ms) = (
+            *offset..data.high_watermark,
+            copy.state.lock().expiry.newest_ms,
+        );
+        if has_records(&data) || offsets.is_empty() {
+            return copy.take(self.node, data, false).await;
+        }
+        let doubt = match copy.is_compacted(self.node) {
+            true => alone
+                .doubt_gap(offsets.clone(), newest_ms, line.wait_ms)
+                .await
+                .map_err(reading)?,
+            false => Some("the topic is not compacted".to_owned()),
+        };
+        let Some(doubt) = doubt else {
+            return copy.take(self.node, data, true).await;
+        };
+        let why = format!(
+            "the source returns no records for offsets {offset} to {} within {} ms, and that proves no gap, because {doubt}: check its tiered storage",
+            offsets.end - 1,
+            line.wait_ms
+        );
+        copy.state.lock().stall.note_silence(
+            why,
+            line.wait_ms,
+            self.node.host.clock.monotonic_ms(),
+        );
+        line.wait_ms = longer_wait(line.wait_ms);
+        Ok(())
+    }
+
+    fn charge(&self, bytes: u64) {
+        self.pace
+            .lock()
+            .charge(bytes, self.node.host.clock.monotonic());
+        self.bytes.inc_by(bytes);
     }
 }

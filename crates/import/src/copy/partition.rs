@@ -2,31 +2,37 @@
 
 use std::ops::Range;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use strandline_client::partitions::Route;
-use strandline_hosting::{Appender, Leader, Partition, Reader};
+use strandline_hosting::{Appender, Leader, Partition};
 use strandline_metadata::TopicImport;
 use strandline_records::Batch;
-use strandline_tiering::Cutoff;
 use strandline_types::{LeaderEpoch, Offset};
 use strandline_wire::messages::fetch_response::PartitionData;
 
 use crate::backend::Node;
-use crate::copy::batches;
-use crate::copy::rules::{self, Fault, Horizon};
+use crate::copy::expiry::{Expiry, Limits};
+use crate::copy::producer_ids::ProducerIds;
+use crate::copy::rules::{self, Check, Fault, Horizon, SENT_TO_FOLLOWER, Stall};
+use crate::copy::{batches, own_log};
 use crate::source::connections::check;
 
 /// How long a disk or the bucket may delay the other partitions of a fetch.
 const MAX_WAIT: Duration = Duration::from_secs(10);
-/// A gap at the source's end counts after this many responses without any records.
-const EMPTY_RESPONSES: u32 = 4;
+/// How long the end of a source without KIP-207 may be too low after a leader change.
+const UNSTEADY_MS: i64 = 30_000;
+/// A new term reports no earlier lag for this long, unless it meets a fault.
+const FIRST_CONTACT_MS: i64 = 5000;
 
 pub(super) struct PartitionCopy {
     pub(super) partition: Arc<Partition>,
     pub(super) epoch: LeaderEpoch,
-    pub(super) start: Offset,
+    /// See [`TopicImport::start`].
+    start: AtomicI64,
+    began_ms: i64,
     pub(super) state: Mutex<State>,
 }
 
@@ -42,8 +48,19 @@ pub(super) struct State {
     pub(super) source_end: Offset,
     /// The followers must have this offset before the next fetch, so that they stay in sync.
     pub(super) must_commit: Offset,
+    /// For the tombstones.
     horizon: Horizon,
-    empty_responses: u32,
+    /// For the metric. A term begins with the time of the newest record.
+    caught_up: Horizon,
+    /// Whether it is fetched apart from the others, until it has caught up.
+    pub(super) is_slow: bool,
+    pub(super) stall: Stall,
+    pub(super) expiry: Expiry,
+    pub(super) check: Check,
+    /// The comparison has passed up to here.
+    pub(super) compared_end: Offset,
+    /// Since when the source's end is below the copy's, on the monotonic clock.
+    short_since_ms: Option<i64>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -55,22 +72,12 @@ pub(super) enum Stage {
 
 impl State {
     pub(super) fn fail(&mut self, fault: Fault) {
-        (self.route, self.stage, self.empty_responses) = (None, Stage::Bounds, 0);
+        (self.route, self.stage) = (None, Stage::Bounds);
+        self.stall.end();
         self.has_old_route = false;
         if !self.has_stopped() {
             self.fault = Some(fault);
         }
-    }
-
-    /// Returns `true` if the source has repeatedly had no records below this end.
-    fn note_response(&mut self, end: Offset, is_idle: bool) -> bool {
-        self.empty_responses = if is_idle && self.source_end == end {
-            self.empty_responses.saturating_add(1)
-        } else {
-            0
-        };
-        (self.source_end, self.fault) = (end, None);
-        self.empty_responses >= EMPTY_RESPONSES
     }
 
     pub(super) fn has_stopped(&self) -> bool {
@@ -79,7 +86,17 @@ impl State {
 }
 
 impl PartitionCopy {
-    pub(super) fn new(partition: Arc<Partition>, epoch: LeaderEpoch, import: &TopicImport) -> Self {
+    pub(super) fn new(
+        partition: Arc<Partition>,
+        epoch: LeaderEpoch,
+        import: &TopicImport,
+        now_ms: i64,
+    ) -> Self {
+        let segments = partition.log.segment_statuses();
+        let newest = segments
+            .iter()
+            .rfind(|it| it.bytes > 0)
+            .map(|it| it.largest_timestamp);
         let state = State {
             route: None,
             has_old_route: false,
@@ -89,10 +106,17 @@ impl PartitionCopy {
             source_end: 0,
             must_commit: 0,
             horizon: Horizon::new(import.since_ms),
-            empty_responses: 0,
+            caught_up: Horizon::new(newest.unwrap_or(0).max(import.since_ms).min(now_ms)),
+            is_slow: false,
+            compared_end: 0,
+            stall: Stall::default(),
+            expiry: Expiry::default(),
+            check: Check::default(),
+            short_since_ms: None,
         };
         Self {
-            start: import.start(partition.id.partition),
+            start: import.start(partition.id.partition).into(),
+            began_ms: now_ms,
             partition,
             epoch,
             state: Mutex::new(state),
@@ -101,7 +125,73 @@ impl PartitionCopy {
 
     /// Returns the first offset that the copy lacks.
     pub(super) fn next(&self) -> Offset {
-        self.partition.log.log_end_offset().max(self.start)
+        self.partition.log.log_end_offset().max(self.start())
+    }
+
+    fn start(&self) -> Offset {
+        self.start.load(Ordering::Acquire)
+    }
+
+    pub(super) fn raise_start(&self, start: Offset) {
+        self.start.fetch_max(start, Ordering::AcqRel);
+    }
+
+    pub(super) fn note(&self, result: Result<(), Fault>) {
+        if let Err(fault) = result {
+            self.state.lock().fail(fault);
+        }
+    }
+
+    /// Returns `true` if the source compacts the topic.
+    pub(super) fn is_compacted(&self, node: &Node) -> bool {
+        self.import(node).is_some_and(|it| {
+            it.settings
+                .get("cleanup.policy")
+                .is_some_and(|it| it.contains("compact"))
+        })
+    }
+
+    pub(super) fn limits(&self, node: &Node) -> Limits {
+        let config = self.partition.config();
+        let (own, limit) = (config.retention(), |it: i64| {
+            (it >= 0 && config.cleanup_policy.delete).then_some(it)
+        });
+        let source_bytes = self
+            .import(node)
+            .and_then(|it| it.settings.get("retention.bytes")?.parse().ok());
+        Limits {
+            ms: limit(own.ms),
+            bytes: limit(own.bytes),
+            source_bytes: source_bytes.and_then(limit),
+        }
+    }
+
+    /// Takes the copy's last batch as a sample for the expiry, unless this term has copied records.
+    pub(super) async fn load_sample(&self, node: &Node) -> Result<(), String> {
+        let (log, end) = (&self.partition.log, self.partition.log.log_end_offset());
+        if self.state.lock().expiry.has_sample() || end <= self.start().max(log.log_start_offset())
+        {
+            return Ok(());
+        }
+        let read = own_log::last_batch(node, &self.partition, end);
+        let batch = within(node, "the read of the copy's last batch", read).await??;
+        let batch = batch.ok_or("the copy's last batch is unreadable")?;
+        let (header, mut state) = (batch.header(), self.state.lock());
+        let offsets = i64::from(header.last_offset_delta) + 1;
+        state
+            .expiry
+            .note_copied(batch.size_in_bytes(), offsets, header.max_timestamp);
+        Ok(())
+    }
+
+    /// Returns when the copy last had all records of the source, or an earlier time.
+    pub(super) fn caught_up_ms(&self, now_ms: i64) -> i64 {
+        let state = self.state.lock();
+        let is_unknown = state.fault.is_none() && state.stage != Stage::Verified;
+        match is_unknown && now_ms - self.began_ms < FIRST_CONTACT_MS {
+            true => self.began_ms,
+            false => state.caught_up.since_ms,
+        }
     }
 
     /// Returns `None` once the topic is cancelled, promoted or deleted.
@@ -128,18 +218,106 @@ impl PartitionCopy {
         }
     }
 
-    pub(super) fn take_bounds(&self, source: Range<Offset>) -> Result<(), Fault> {
+    /// `is_steady` says that the source's end never goes back unless it has lost records.
+    pub(super) fn take_bounds(
+        &self,
+        source: Range<Offset>,
+        is_steady: bool,
+        now_ms: i64,
+    ) -> Result<(), Fault> {
         let (next, mut state) = (self.next(), self.state.lock());
+        state.short_since_ms = (source.end < next).then(|| state.short_since_ms.unwrap_or(now_ms));
+        if state
+            .short_since_ms
+            .is_some_and(|it| !is_steady && now_ms - it < UNSTEADY_MS)
+        {
+            return Err("the source's leader has not reached the copy's end yet"
+                .to_owned()
+                .into());
+        }
         rules::check_bounds(next, &source)?;
         let has_overlap = next
             > source
                 .start
-                .max(self.start)
+                .max(self.start())
                 .max(self.partition.log.log_start_offset());
-        (state.source_end, state.stage) = (
-            source.end,
-            if has_overlap {
-                Stage::LastBatch
+        state.stage = if has_overlap {
+            Stage::LastBatch
+        } else {
+            Stage::Verified
+        };
+        Ok(())
+    }
+
+    /// `is_gap` says that the source has proved to have no records up to its end (I-9).
+    pub(super) async fn take(
+        &self,
+        node: &Node,
+        data: PartitionData,
+        is_gap: bool,
+    ) -> Result<(), Fault> {
+        check(data.error_code, "READ")?;
+        if data.preferred_read_replica.0 >= 0 {
+            return Err(SENT_TO_FOLLOWER.to_owned().into());
+        }
+        let Some(import) = self.import(node) else {
+            return Ok(());
+        };
+        let (source_end, now_ms) = (data.high_watermark, node.host.clock.now_ms());
+        let mut fetched =
+            batches::parse(data.records.unwrap_or_default(), ProducerIds::of(&import))?;
+        let (end, next, start) = (
+            self.partition.log.log_end_offset(),
+            self.next(),
+            self.start(),
+        );
+        let (is_silent, stage) = (fetched.is_empty() && !is_gap, {
+            let mut state = self.state.lock();
+            (state.source_end, state.fault) = (source_end, None);
+            if !fetched.is_empty() || is_gap {
+                state.stall.end();
+            }
+            state.stage
+        });
+        if stage == Stage::LastBatch {
+            if is_silent {
+                return Ok(());
+            }
+            self.compare(node, fetched.first(), self.is_compacted(node))
+                .await?;
+            fetched.retain(|it| it.header().last_offset() >= next);
+        }
+        let reach = match (is_gap, is_silent && source_end > start) {
+            (true, _) => source_end,
+            // A fetch that is too small for the first batch does not say where that batch begins.
+            (_, true) => 0,
+            _ => start,
+        };
+        let bytes = fetched.iter().map(Batch::size_in_bytes).sum();
+        let newest_ms = fetched.iter().map(|it| it.header().max_timestamp).max();
+        if end < start && reach > 0 {
+            let open = self.partition.log.imported_transactions();
+            fetched.splice(0..0, batches::aborts(&open, end..start, &fetched, now_ms)?);
+        }
+        let all = batches::continuing(end, fetched, reach)?;
+        if next == start {
+            self.state.lock().horizon = Horizon::new(now_ms);
+        } else if batches::has_gap(next, &all) && self.is_compacted(node) {
+            self.check_tombstones(&import, now_ms)?;
+        }
+        self.append(node, all, end).await?;
+        let (reached, mut state) = (self.next(), self.state.lock());
+        state.horizon.advance(reached, source_end, now_ms);
+        state.caught_up.advance(reached, source_end, now_ms);
+        state.is_slow &= reached < source_end;
+        state
+            .expiry
+            .note_copied(bytes, reached - next, newest_ms.unwrap_or(0));
+        // If the source has records in the gap after all, the comparison finds them.
+        (state.must_commit, state.stage) = (
+            end,
+            if reach > next {
+                Stage::Bounds
             } else {
                 Stage::Verified
             },
@@ -147,86 +325,16 @@ impl PartitionCopy {
         Ok(())
     }
 
-    /// `is_idle` says that the whole response has no records, although no limit or quota applied.
-    pub(super) async fn take(
-        &self,
-        node: &Node,
-        data: PartitionData,
-        is_idle: bool,
-    ) -> Result<(), Fault> {
-        check(data.error_code, "READ")?;
-        if data.preferred_read_replica.0 >= 0 {
-            return Err(
-                "the source's replica selector sends consumers without a rack to a follower"
-                    .to_owned()
-                    .into(),
-            );
-        }
-        let Some(import) = self.import(node) else {
-            return Ok(());
-        };
-        let is_compacted = import
-            .settings
-            .get("cleanup.policy")
-            .is_some_and(|it| it.contains("compact"));
-        let mut fetched = batches::parse(data.records.unwrap_or_default())?;
-        let (end, next, now_ms) = (
-            self.partition.log.log_end_offset(),
-            self.next(),
-            node.host.clock.now_ms(),
-        );
-        let is_exhausted = self
-            .state
-            .lock()
-            .note_response(data.high_watermark, is_idle)
-            && is_compacted;
-        if self.state.lock().stage == Stage::LastBatch {
-            if fetched.is_empty() && !is_exhausted {
-                return Ok(());
-            }
-            self.compare(node, fetched.first(), is_compacted).await?;
-            fetched.retain(|it| it.header().last_offset() >= next);
-        }
-        let reach = if is_exhausted {
-            data.high_watermark
-        } else {
-            self.start
-        };
-        // A fetch that is too small for the first batch does not say where that batch begins.
-        let reach = if fetched.is_empty() && data.high_watermark > reach {
-            0
-        } else {
-            reach
-        };
-        let all = batches::continuing(end, fetched, reach)?;
-        if next == self.start {
-            self.state.lock().horizon = Horizon::new(now_ms);
-        } else if is_compacted && batches::has_gap(next, &all) {
-            let limit_ms = import
-                .settings
-                .get("delete.retention.ms")
-                .and_then(|it| it.parse().ok());
-            self.state
-                .lock()
-                .horizon
-                .check_gap(limit_ms.unwrap_or(0), now_ms)?;
-        }
-        self.append(node, all, end).await?;
-        let mut state = self.state.lock();
-        state
-            .horizon
-            .advance(self.next(), data.high_watermark, now_ms);
-        (state.must_commit, state.stage) = (end, Stage::Verified);
-        // If the source has records there after all, the comparison finds them.
-        if reach > next {
-            (state.stage, state.empty_responses) = (Stage::Bounds, 0);
-        }
-        Ok(())
+    /// Fails if a gap may have had tombstones that the copy needs (I-4).
+    fn check_tombstones(&self, import: &TopicImport, now_ms: i64) -> Result<(), Fault> {
+        let limit = import.settings.get("delete.retention.ms");
+        let limit_ms = limit.and_then(|it| it.parse().ok()).unwrap_or(0);
+        self.state.lock().horizon.check_gap(limit_ms, now_ms)
     }
 
     /// Removes the offsets below the source's start, once all replicas have passed it.
     pub(super) async fn trim(&self, node: &Node) -> Result<(), Fault> {
-        let (partition, start) = (Arc::clone(&self.partition), self.start);
+        let (partition, start) = (Arc::clone(&self.partition), self.start());
         if partition.log.stored_start_offset() < start && partition.log.high_watermark() >= start {
             let job = node
                 .host
@@ -249,7 +357,7 @@ impl PartitionCopy {
         let Some(ours) = within(
             node,
             "the read of the copy's last batch",
-            self.last_batch(node),
+            own_log::last_batch(node, &self.partition, self.next()),
         )
         .await??
         else {
@@ -269,38 +377,12 @@ impl PartitionCopy {
         })
         .await
         .map_err(|it| it.to_string())??;
+        let mut state = self.state.lock();
+        state.expiry.note_copied(0, 0, written_ms);
         if written_ms <= node.host.clock.now_ms() {
-            let horizon = &mut self.state.lock().horizon;
-            horizon.since_ms = horizon.since_ms.max(written_ms);
+            state.horizon.since_ms = state.horizon.since_ms.max(written_ms);
         }
         Ok(())
-    }
-
-    async fn last_batch(&self, node: &Node) -> Result<Option<Batch>, Fault> {
-        let (log, end) = (Arc::clone(&self.partition.log), self.next());
-        let failed =
-            |why: &dyn std::fmt::Display| format!("cannot read the copy's last batch: {why}");
-        if end <= log.local_log_start_offset() {
-            let read = Reader::of(&self.partition)
-                .read_remote(end - 1, 1, end, true, &Cutoff::default())
-                .await;
-            let read = read
-                .map_err(|it| failed(&it))?
-                .ok_or_else(|| failed(&"the bucket is busy"))?;
-            return Ok(batches::parse(read.take().parts.concat().into())?.pop());
-        }
-        if log.written_end_offset() < end {
-            return Err(failed(&"it is not written yet").into());
-        }
-        let read = node
-            .host
-            .io
-            .run(move || log.read(end - 1, 1, end, true)?.batches())
-            .await;
-        Ok(read
-            .map_err(|it| failed(&it))?
-            .map_err(|it| failed(&it))?
-            .pop())
     }
 
     async fn append(&self, node: &Node, all: Vec<Batch>, end: Offset) -> Result<(), String> {

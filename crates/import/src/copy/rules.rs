@@ -7,11 +7,13 @@ use strandline_types::Offset;
 
 /// The start of the reason when retention or DeleteRecords was faster than the import.
 pub(crate) const OVERTAKEN: &str = "the source has deleted offsets";
-const MAX_DECOMPRESSED_BYTES: usize = 256 << 20;
+pub(crate) const SENT_TO_FOLLOWER: &str =
+    "the source's replica selector sends consumers without a rack to a follower";
+pub(super) const MAX_DECOMPRESSED_BYTES: usize = 256 << 20;
 
 /// Why a partition makes no progress.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Fault {
+pub(crate) enum Fault {
     Wait(String),
     Stop(String),
 }
@@ -50,6 +52,15 @@ pub(super) fn check_same(
         None => is_compacted || own.record_count == 0,
         // A source that compacts in its bucket leaves an empty batch without a producer.
         Some(theirs) if is_compacted && is_rewritten(theirs, ours) => true,
+        // Compaction moves the bounds of a compressed message in an old format.
+        Some(theirs)
+            if is_compacted
+                && !own.has_producer_id()
+                && !theirs.header().has_producer_id()
+                && theirs.header().last_offset() <= own.last_offset() =>
+        {
+            shared_records_agree(ours, theirs) == Some(true)
+        }
         Some(theirs) => {
             let other = theirs.header();
             (
@@ -96,7 +107,70 @@ fn shared_records_agree(ours: &Batch, theirs: &Batch) -> Option<bool> {
     }))
 }
 
-/// Tracks a time before which the source wrote no tombstone that the copy still needs.
+/// The state of a partition's comparison with the source (I-10).
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(super) enum Check {
+    #[default]
+    NotAsked,
+    /// It is due or runs. The text says why the partition cannot be promoted so far.
+    Asked(String),
+    Failed(String),
+    Passed,
+}
+
+impl Check {
+    /// Starts it unless it has passed for all records. Returns what is in the way of a promotion.
+    pub(super) fn ask(&mut self, has_grown: bool) -> Option<String> {
+        let why = match self {
+            Self::Passed if !has_grown => return None,
+            Self::Passed | Self::NotAsked => {
+                "its comparison with the source is still running".to_owned()
+            }
+            Self::Asked(why) | Self::Failed(why) => why.clone(),
+        };
+        *self = Self::Asked(why.clone());
+        Some(why)
+    }
+}
+
+/// Tracks the responses that lack a partition's records.
+#[derive(Debug, Default)]
+pub(super) struct Stall {
+    responses: u32,
+    /// What the last fetch of this partition alone has shown.
+    pub(super) reason: Option<String>,
+    retry_ms: i64,
+}
+
+impl Stall {
+    /// Call [`Stall::end`] afterwards if the response has a batch.
+    pub(super) fn note_response(&mut self, is_lagging: bool, has_room: bool) {
+        match is_lagging {
+            true => self.responses = self.responses.saturating_add(has_room.into()),
+            false => self.end(),
+        }
+    }
+
+    /// The other partitions of the broker get most of the time.
+    pub(super) fn note_silence(&mut self, reason: String, waited_ms: i32, now_ms: i64) {
+        // A source that is only slow responds at the next, longer wait.
+        let is_lasting = waited_ms >= 1000;
+        (self.reason, self.retry_ms) = (
+            is_lasting.then_some(reason),
+            now_ms + i64::from(waited_ms) * i64::from(is_lasting) * 2,
+        );
+    }
+
+    pub(super) fn is_due(&self, responses: u32, now_ms: i64) -> bool {
+        self.responses >= responses && now_ms >= self.retry_ms
+    }
+
+    pub(super) fn end(&mut self) {
+        *self = Self::default();
+    }
+}
+
+/// Tracks a time before which the source wrote no record that the copy still needs.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Horizon {
     pub(super) since_ms: i64,

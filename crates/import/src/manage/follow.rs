@@ -1,17 +1,17 @@
-//! Gives this cluster the source's new topics, partitions and settings.
+//! Gives this cluster the source's new topics, partitions, settings and ACLs.
 
 use strandline_client::partitions::EARLIEST;
 use strandline_metadata::{
     AlterConfigs, ChangeImport, ConfigAlteration, ConfigChange, ConfigOp, ConfigResource,
     ImportRecord, NewTopic, RequestError, TopicImage, TopicImport,
 };
-use strandline_types::{Acl, ResourceType, TopicId};
+use strandline_types::TopicId;
 
 use crate::backend::Node;
 use crate::copy::rules::OVERTAKEN;
+use crate::manage::acls;
 use crate::manage::settings::{self, Settings};
 use crate::manage::survey::Survey;
-use crate::source::acls;
 use crate::source::connections::{Result, Source};
 use crate::source::topics::SourceTopic;
 
@@ -35,8 +35,12 @@ pub(super) async fn run(
             ));
         }
     }
-    if let Err(why) = create(node, source, import, survey, &mut problems).await {
-        problems.push(format!("cannot create the new topics: {why}"));
+    // The ACLs come first, because a topic without any may be open to all.
+    let names = survey.new_names(node);
+    match acls::follow(node, source, &names).await {
+        Ok(()) => create(node, source, import, (survey, &names), &mut problems).await,
+        Err(why) if names.is_empty() => problems.push(why),
+        Err(why) => problems.push(format!("cannot create the new topics: {why}")),
     }
     problems
 }
@@ -111,18 +115,11 @@ async fn create(
     node: &Node,
     source: &Source,
     import: &ImportRecord,
-    survey: &Survey,
+    (survey, names): (&Survey, &[String]),
     problems: &mut Vec<String>,
-) -> Result<()> {
-    let names = survey.new_names(node);
-    // The ACLs come first, because a topic without any may be open to all.
-    if import.copies_acls && !names.is_empty() {
-        let mut all = acls::read(source, Some(ResourceType::Topic)).await?;
-        all.retain(|it| acls::belongs(it, &names));
-        create_acls(node, &all).await?;
-    }
+) {
     let (mut requests, mut room) = (Vec::<Vec<_>>::new(), 0);
-    for (name, starts) in survey.offsets(source, &names, EARLIEST).await {
+    for (name, starts) in survey.offsets(source, names, EARLIEST).await {
         let starts = starts
             .into_iter()
             .collect::<Result<Vec<_>>>()
@@ -153,6 +150,7 @@ async fn create(
             since_ms: node.host.clock.now_ms(),
             starts,
             settings: settings.clone(),
+            is_exact: node.has_import_level(),
             ..TopicImport::default()
         };
         if let Some(last) = requests.last_mut() {
@@ -167,19 +165,4 @@ async fn create(
                 .unwrap_or_else(|it| vec![format!("cannot create some topics: {it}")]),
         );
     }
-    Ok(())
-}
-
-pub(super) async fn create_acls(node: &Node, all: &[Acl]) -> Result<()> {
-    for some in all.chunks(RECORDS_PER_REQUEST) {
-        for (acl, result) in some.iter().zip(
-            node.metadata
-                .create_acls(some.to_vec())
-                .await
-                .map_err(|it| it.to_string())?,
-        ) {
-            result.map_err(|it| format!("{}: {it}", acls::describe(acl)))?;
-        }
-    }
-    Ok(())
 }

@@ -8,10 +8,10 @@ use strandline_telemetry::Throttle;
 use tokio::sync::Mutex;
 
 use crate::backend::Node;
-use crate::manage::promote;
 use crate::manage::round::{Memory, Round};
 use crate::manage::selection::Selection;
 use crate::manage::start::Plan;
+use crate::manage::{promote, restart};
 
 const INTERVAL: Duration = Duration::from_secs(5);
 const MAX_INTERVAL: Duration = Duration::from_secs(60);
@@ -78,10 +78,16 @@ impl Manager {
 
 async fn execute(node: &Node, memory: &mut Memory, command: Command) -> Result<Report, String> {
     match command {
-        Command::Plan(request) => Ok(Plan::make(node, &request).await?.round.report),
-        Command::Start(request) => Plan::make(node, &request).await?.start(node, memory).await,
+        Command::Plan(request) => Ok(Plan::make(node, &request, true).await?.round.report),
+        Command::Start(request) => {
+            Plan::make(node, &request, false)
+                .await?
+                .start(node, memory)
+                .await
+        }
         Command::Promote(request) => promote::promote(node, memory, &request).await,
         Command::Cancel(pattern) => promote::cancel(node, memory, pattern.as_deref()).await,
+        Command::Restart(request) => restart::run(node, memory, &request).await,
         Command::Status => {
             let mut report = Round::run(node, memory, &Selection::new(None, "")?, false)
                 .await

@@ -2,15 +2,17 @@
 //!
 //! **Crash safety**: one metadata entry promotes all topics. Until then, the command can be repeated.
 
+use futures::future::join_all;
 use strandline_client::partitions::LATEST;
 use strandline_metadata::{ChangeImport, Image};
+use strandline_node::call::Refusal;
 use strandline_node::import_messages::{Aborted, Promote, Report, State};
 use strandline_types::TopicId;
 
 use crate::backend::Node;
 use crate::manage::round::{Memory, Round};
 use crate::manage::selection::Selection;
-use crate::manage::{survey, trimmed};
+use crate::manage::{acls, survey, trimmed};
 use crate::source::connections::Result;
 
 pub(super) async fn promote(node: &Node, memory: &mut Memory, request: &Promote) -> Result<Report> {
@@ -32,6 +34,9 @@ pub(super) async fn promote(node: &Node, memory: &mut Memory, request: &Promote)
                 "cancelled topics lack the source's later records and group offsets".to_owned(),
             );
         }
+        if !round.survey.topics.is_empty() {
+            add_acl_notes(node, memory, &mut round).await;
+        }
         round.report.notes.append(&mut round.report.problems);
     } else if topics.is_empty() {
         return Err("the topics' import was cancelled: resume it with 'strandline import start', or use --force".to_owned());
@@ -39,6 +44,10 @@ pub(super) async fn promote(node: &Node, memory: &mut Memory, request: &Promote)
         add_obstacles(&image, &mut round, &topics, request.allows_consumers);
         if let Some(source) = &memory.source {
             Box::pin(trimmed::check(node, source, &mut round)).await;
+        }
+        if round.report.problems.is_empty() {
+            add_acl_notes(node, memory, &mut round).await;
+            add_comparisons(node, &topics, &mut round.report).await;
         }
         if !round.report.problems.is_empty() || request.ends.as_ref() != Some(&round.report.ends())
         {
@@ -59,12 +68,8 @@ pub(super) async fn promote(node: &Node, memory: &mut Memory, request: &Promote)
     // Clients start next, and a leader with older metadata would refuse them.
     memory.tracker.collect(node).await;
     if !request.is_forced {
-        round.report.problems = moved(
-            memory,
-            &round,
-            "it is promoted, but the source has newer records that it lacks",
-        )
-        .await;
+        let why = "it is promoted, but the source has newer records that it lacks";
+        round.report.problems = moved(memory, &round, why).await;
     }
     for it in round
         .report
@@ -131,11 +136,38 @@ async fn end(node: &Node, topics: &[TopicId], promotes: bool, is_last: bool) -> 
             topics: topics.to_vec(),
             promotes,
             is_last,
+            at_ms: node.has_import_level().then(|| node.host.clock.now_ms()),
         })
         .await;
     changed
         .map(drop)
         .map_err(|it| format!("{it}; 'strandline import status' shows whether the change was made"))
+}
+
+async fn add_acl_notes(node: &Node, memory: &Memory, round: &mut Round) {
+    if let Some(source) = &memory.source {
+        match acls::differences(node, source, &round.survey.names()).await {
+            Ok(notes) => round.report.notes.extend(notes),
+            Err(why) => round.report.problems.push(why),
+        }
+    }
+}
+
+/// Lets each leader compare its gaps and a sample with the source.
+async fn add_comparisons(node: &Node, topics: &[TopicId], report: &mut Report) {
+    let ids = node.metadata.image().cluster().alive_ids();
+    let answers = join_all(ids.iter().map(|id| node.backend.check(*id, topics))).await;
+    for (id, answer) in ids.into_iter().zip(answers) {
+        match answer {
+            Ok(problems) => report.problems.extend(problems),
+            Err(Refusal::TooOld | Refusal::Invalid(_)) => report.notes.push(format!(
+                "broker {id} is too old to compare its copies: run 'strandline import verify'"
+            )),
+            Err(why) => report
+                .problems
+                .push(format!("broker {id} cannot compare its copies: {why}")),
+        }
+    }
 }
 
 fn add_obstacles(image: &Image, round: &mut Round, topics: &[TopicId], allows_consumers: bool) {

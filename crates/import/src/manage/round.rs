@@ -78,7 +78,7 @@ impl Round {
     ) -> Result<Vec<GroupOffsets>> {
         let source = match memory.source.take().filter(|it| it.serves(import)) {
             Some(known) => known,
-            None => Arc::new(Source::new(import, &node.host.clock).await?),
+            None => Arc::new(Source::new(import, node).await?),
         };
         let source = memory.source.insert(source);
         self.survey = Survey::take(node, source, import, scope, false).await?;
@@ -172,6 +172,7 @@ impl Round {
                 partitions: count,
                 remaining,
                 settings: copy.settings.clone(),
+                bytes: None,
             });
         }
         notes.extend(self.share_note.clone());
@@ -194,6 +195,10 @@ impl Round {
             let own = own(key).map_or("the default", String::as_str);
             format!("topic {name}: {key} is {own} here, and {value} at the source")
         }));
+        if !copy.skipped.is_empty() {
+            let (offsets, partitions) = (copy.skipped.values().sum::<i64>(), copy.skipped.len());
+            notes.push(format!("topic {name}: the source deleted {offsets} offsets in {partitions} of its partitions before they were copied, so the copy starts after them"));
+        }
         let mut ours = (0..topic.partitions().len() as i32)
             .filter_map(|it| self.partitions.get(&(topic.id(), it)));
         if own("cleanup.policy").is_some_and(|it| it.contains("compact"))

@@ -56,17 +56,7 @@ pub(super) fn to_copy(described: &[DescribeConfigsResourceResult]) -> Result<Set
             }
         }
     }
-    for (name, lowest) in [
-        ("segment.bytes", MIN_SEGMENT_BYTES),
-        ("retention.bytes", -1),
-    ] {
-        if let Some(value) = all
-            .get_mut(name)
-            .filter(|it| it.parse().is_ok_and(|it: i64| it < lowest))
-        {
-            *value = lowest.to_string();
-        }
-    }
+    all.retain(|name, value| translate(name, value));
     match [POLICY, "retention.ms", "retention.bytes"]
         .iter()
         .find(|it| !all.contains_key(**it))
@@ -74,6 +64,28 @@ pub(super) fn to_copy(described: &[DescribeConfigsResourceResult]) -> Result<Set
         Some(name) => Err(format!("the source does not report {name}")),
         None => Ok(all),
     }
+}
+
+/// Replaces a value that only other systems accept, such as Redpanda's -1. Returns `false` if this
+/// cluster's default must apply.
+fn translate(name: &str, value: &mut String) -> bool {
+    let Ok(number) = value.trim().parse::<i128>() else {
+        if name == "compression.type" && value == "none" {
+            "uncompressed".clone_into(value);
+        }
+        return name != "min.cleanable.dirty.ratio" || !value.starts_with('-');
+    };
+    let (long, int) = (i128::from(i64::MAX), i128::from(i32::MAX));
+    let own = match name {
+        "retention.ms" | "retention.bytes" if !(0..=long).contains(&number) => -1,
+        "delete.retention.ms" | "max.compaction.lag.ms" if number < 0 => long,
+        _ if number < 0 => return false,
+        "segment.bytes" => number.clamp(MIN_SEGMENT_BYTES.into(), int),
+        "max.message.bytes" => number.min(int),
+        _ => number.min(long),
+    };
+    *value = own.to_string();
+    true
 }
 
 /// Returns the values that the source has changed, unless they would expire records here. An
@@ -104,6 +116,35 @@ fn limit(value: &str) -> i64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    // I-6
+    #[test]
+    fn foreign_values_are_translated() {
+        let own = |name, value: &str| {
+            let mut value = value.to_owned();
+            translate(name, &mut value).then_some(value)
+        };
+        assert_eq!(own("delete.retention.ms", "-1"), Some(i64::MAX.to_string()));
+        assert_eq!(
+            own("retention.bytes", &u64::MAX.to_string()).as_deref(),
+            Some("-1")
+        );
+        assert_eq!(
+            own("segment.bytes", "4294967296"),
+            Some(i32::MAX.to_string())
+        );
+        assert_eq!(
+            own("min.cleanable.dirty.ratio", "0.2").as_deref(),
+            Some("0.2")
+        );
+        assert_eq!(
+            [
+                own("segment.ms", "-1"),
+                own("min.cleanable.dirty.ratio", "-1")
+            ],
+            [None, None]
+        );
+    }
 
     // I-6
     #[test]

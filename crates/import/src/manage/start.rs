@@ -8,10 +8,11 @@ use strandline_node::import_messages::{Report, Start, State, TopicReport};
 use strandline_types::{Acl, TopicName};
 
 use crate::backend::Node;
-use crate::manage::follow;
+use crate::copy::batches::MAX_OFFSET;
 use crate::manage::round::{self, Memory, Round};
 use crate::manage::selection::Selection;
 use crate::manage::survey::{self, Survey};
+use crate::manage::{self, forecast};
 use crate::source::acls;
 use crate::source::connections::{Result, Source};
 use crate::source::topics;
@@ -26,7 +27,8 @@ pub(super) struct Plan {
 }
 
 impl Plan {
-    pub(super) async fn make(node: &Node, request: &Start) -> Result<Self> {
+    /// With `is_forecast`, it also reads from each new topic.
+    pub(super) async fn make(node: &Node, request: &Start, is_forecast: bool) -> Result<Self> {
         let (import, scope) = merged(node, request)?;
         let mut plan = Self {
             round: Round::default(),
@@ -35,7 +37,7 @@ impl Plan {
             acls: Vec::new(),
         };
         plan.round.report.source = Some(request.servers.clone());
-        if let Err(why) = Box::pin(plan.read_source(node, request)).await {
+        if let Err(why) = Box::pin(plan.read_source(node, request, is_forecast)).await {
             plan.round.report.problems.push(why);
         }
         Ok(plan)
@@ -46,7 +48,8 @@ impl Plan {
         if !planned.problems.is_empty() {
             return Ok(planned);
         }
-        follow::create_acls(node, &self.acls).await?;
+        // Later ones follow in the rounds.
+        let are_first = self.import.copies_acls && !image.import().is_some_and(|it| it.copies_acls);
         let resumed = image
             .topics()
             .iter()
@@ -57,6 +60,9 @@ impl Plan {
             .change_import(ChangeImport::Start(Box::new(self.import), resumed))
             .await
             .map_err(|it| it.to_string())?;
+        if are_first {
+            manage::acls::begin(node, &self.acls, image.copied_acls().is_some()).await?;
+        }
         tracing::info!(
             source = planned.source,
             topics = planned.topics.len(),
@@ -75,9 +81,9 @@ impl Plan {
         })
     }
 
-    async fn read_source(&mut self, node: &Node, request: &Start) -> Result<()> {
+    async fn read_source(&mut self, node: &Node, request: &Start, is_forecast: bool) -> Result<()> {
         let earlier = std::mem::take(&mut self.import.cluster_id);
-        let source = Source::new(&self.import, &node.host.clock).await?;
+        let source = Source::new(&self.import, node).await?;
         // The list of all topics omits those that the login may not describe.
         let literal = request
             .topics
@@ -125,12 +131,15 @@ impl Plan {
             return Err("no topic matches: the pattern is a regular expression for whole names, and the source's login needs DESCRIBE on the topics".to_owned());
         }
         round.read_groups(&source, &self.import, false).await;
-        self.list_topics(node, &source).await;
+        self.list_topics(node, &source, is_forecast).await;
         if request.copies_acls {
             let (names, report) = (self.round.survey.names(), &mut self.round.report);
-            self.acls = acls::read(&source, None).await?;
+            self.acls = acls::read(&source, None).await?.unwrap_or_default();
             self.acls.retain(|it| acls::belongs(it, &names));
             report.acls = self.acls.iter().map(acls::describe).collect();
+            report
+                .notes
+                .extend(manage::acls::forecast(&image, &self.acls, &names));
             if node
                 .host
                 .config
@@ -145,7 +154,7 @@ impl Plan {
         Ok(())
     }
 
-    async fn list_topics(&mut self, node: &Node, source: &Source) {
+    async fn list_topics(&mut self, node: &Node, source: &Source, is_forecast: bool) {
         let Round { survey, report, .. } = &mut self.round;
         let (new, image) = (survey.new_names(node), node.metadata.image());
         let (starts, ends) = (
@@ -161,6 +170,11 @@ impl Plan {
             report
                 .problems
                 .extend(failure.map(|why| format!("topic {name}: {why}")));
+            let highest = starts.get(name).into_iter().flatten().flatten().max();
+            let is_too_high = highest.is_some_and(|it| *it > MAX_OFFSET);
+            report.problems.extend(is_too_high.then(|| {
+                format!("topic {name}: a partition starts above the limit of {MAX_OFFSET}")
+            }));
             let source_end = survey::sum(&ends, name);
             report.topics.push(TopicReport {
                 topic: name.clone(),
@@ -175,9 +189,22 @@ impl Plan {
                     .map(|(end, start)| end.wrapping_sub(start)),
                 settings: settings.clone(),
                 source_end,
+                bytes: None,
             });
         }
         report.remaining = round::total(&report.topics);
+        if is_forecast {
+            let (rate, clock) = (self.import.bytes_per_second, &node.host.clock);
+            Box::pin(forecast::add(
+                source,
+                survey,
+                [&starts, &ends],
+                rate,
+                clock,
+                report,
+            ))
+            .await;
+        }
         let config = node.host.config.get();
         let are_tiered =
             config.dynamic().has_new_defaults && config.strandline.remote_storage_enable;

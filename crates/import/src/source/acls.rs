@@ -12,8 +12,8 @@ use crate::source::connections::{Result, Source, check, describing};
 /// Matches every value in a filter.
 const ANY: i8 = 1;
 
-/// Returns the ACLs on one type of resource, or all.
-pub(crate) async fn read(source: &Source, only: Option<ResourceType>) -> Result<Vec<Acl>> {
+/// Returns the ACLs on one type of resource, or all. Returns `None` if the source has no authorizer.
+pub(crate) async fn read(source: &Source, only: Option<ResourceType>) -> Result<Option<Vec<Acl>>> {
     let request = DescribeAclsRequest::default()
         .with_resource_type_filter(only.map_or(ANY, ResourceType::id))
         .with_pattern_type_filter(ANY)
@@ -27,9 +27,10 @@ pub(crate) async fn read(source: &Source, only: Option<ResourceType>) -> Result<
         .send(To::Any, &request)
         .await
         .map_err(describing)?;
-    if response.error_code != ErrorCode::SecurityDisabled.code() {
-        check(response.error_code, "DESCRIBE")?;
+    if response.error_code == ErrorCode::SecurityDisabled.code() {
+        return Ok(None);
     }
+    check(response.error_code, "DESCRIBE")?;
     let each = response.resources.iter().flat_map(|on| {
         on.acls.iter().map(|it| {
             let pattern = ResourcePattern {
@@ -47,6 +48,7 @@ pub(crate) async fn read(source: &Source, only: Option<ResourceType>) -> Result<
         })
     });
     each.collect::<Option<_>>()
+        .map(Some)
         .ok_or_else(|| "the source has an ACL of an unknown kind".to_owned())
 }
 

@@ -1,14 +1,14 @@
 //! Creates the client of the source, and words its errors for the operator.
 
-use std::sync::Arc;
-
-use strandline_client::{Error, Router, Settings, Sockets, To, metadata_request};
+use strandline_client::{Error, Router, Settings, Sockets, To, login_of, metadata_request};
 use strandline_config::HostPort;
-use strandline_env::Clock;
 use strandline_metadata::ImportRecord;
+use strandline_node::bucket_options;
 use strandline_security::PortableClient;
 use strandline_wire::messages::{MetadataRequest, MetadataResponse};
 use strandline_wire::{Api, ErrorCode};
+
+use crate::backend::Node;
 
 /// Errors are for the operator to read. The caller retries all of them.
 pub(crate) type Result<T, E = String> = std::result::Result<T, E>;
@@ -20,15 +20,19 @@ pub(crate) struct Source {
 
 impl Source {
     /// Does not connect yet. An empty cluster id accepts any cluster.
-    pub(crate) async fn new(import: &ImportRecord, clock: &Clock) -> Result<Self> {
+    pub(crate) async fn new(import: &ImportRecord, node: &Node) -> Result<Self> {
+        let (config, clock) = (node.host.config.get(), &node.host.clock);
         let access = import.access.clone().ok_or("the rebuild did not restore the source's credentials: run 'strandline import start' with --source-config")?;
         let security = tokio::task::spawn_blocking(move || PortableClient::unpack(&access.0)).await;
         let security = security.map_err(|it| it.to_string())??;
         let servers: Option<_> = import.servers.split(',').map(HostPort::parse).collect();
         let servers = servers.ok_or("the source's address must be HOST:PORT")?;
+        let login = security.login(config.strandline.import_logins.as_ref())?;
         let sockets = Sockets {
             client_id: "strandline-import",
-            login: security.login()?.map(Arc::new),
+            login: login.map(|(credential, sources)| {
+                login_of(credential, sources, bucket_options(&config, clock))
+            }),
             tls: security.tls,
         };
         let settings = Settings {
@@ -69,14 +73,14 @@ impl Source {
     }
 }
 
-/// The oldest versions are those with leader epochs. No other API may reach the source.
+/// No other API may reach the source. The client's own lowest versions are enough.
 fn oldest(api: Api) -> Option<i16> {
     match api {
-        Api::Fetch => Some(9),
-        Api::Metadata => Some(7),
-        Api::ListOffsets => Some(5),
         Api::ListGroups | Api::DescribeGroups => Some(1),
-        Api::OffsetFetch
+        Api::Fetch
+        | Api::Metadata
+        | Api::ListOffsets
+        | Api::OffsetFetch
         | Api::ConsumerGroupDescribe
         | Api::DescribeConfigs
         | Api::DescribeAcls => Some(0),
@@ -109,7 +113,7 @@ pub(crate) fn explain(error: Error, operation: &str) -> String {
         (Some(code), _) => format!("the source responded with {code:?}"),
         (_, Error::NoLeader(_)) => "it has no leader at the source".to_owned(),
         (_, Error::Unsupported(api)) => format!(
-            "the source has no usable version of {api}: an import needs a broker's listener of Kafka 2.2 or later, not a controller's"
+            "the source has no usable version of {api}: an import needs a broker's listener of Kafka 2.1 or later, not a controller's"
         ),
         (_, error) => format!("the source is unreachable: {error}"),
     }

@@ -17,7 +17,7 @@ const PIPELINED_REQUESTS: usize = 32;
 
 pub(crate) struct SourceGroup {
     pub(crate) offsets: GroupOffsets,
-    /// Always false before Kafka 2.6.
+    /// Before Kafka 2.6, only a final reading finds them.
     pub(crate) has_members: bool,
 }
 
@@ -100,10 +100,11 @@ async fn of_group(
 ) -> Result<SourceGroup, Error> {
     let (name, is_wanted) = (group.group_id.as_str(), |it: &str| topics.contains(it));
     let found = group_offsets::committed(router, to, name, is_wanted, must_be_stable).await?;
-    let mut has_members = !matches!(&*group.group_state, "" | "Empty" | "Dead");
-    if has_members && found.is_empty() {
-        has_members = is_final && Box::pin(is_assigned(router, to, name, topics)).await?;
-    }
+    let has_members = match &*group.group_state {
+        "Empty" | "Dead" => false,
+        state if !state.is_empty() && !found.is_empty() => true,
+        _ => is_final && Box::pin(has_readers(router, to, name, topics, !found.is_empty())).await?,
+    };
     let found = found.into_iter().map(|(topic, all)| {
         let each = all.into_iter().filter_map(|(partition, it)| {
             Some(GroupOffset {
@@ -121,12 +122,13 @@ async fn of_group(
     })
 }
 
-/// Returns `true` if a member has a partition of these topics.
-async fn is_assigned(
+/// Returns `true` if a member has a partition of these topics, or if `has_offsets` and there is any member.
+async fn has_readers(
     router: &Router,
     to: To<'_>,
     name: &str,
     topics: &BTreeSet<String>,
+    has_offsets: bool,
 ) -> Result<bool, Error> {
     let members = match Group::describe(router, to, name).await {
         // The source hides a group that reads a topic which the login may not describe.
@@ -134,5 +136,5 @@ async fn is_assigned(
         group => group?.members,
     };
     let mut assigned = members.iter().flat_map(|it| it.assignment.keys());
-    Ok(assigned.any(|it| topics.contains(it)))
+    Ok(has_offsets && !members.is_empty() || assigned.any(|it| topics.contains(it)))
 }

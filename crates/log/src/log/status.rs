@@ -7,6 +7,7 @@ use strandline_types::{Offset, ProducerId};
 use crate::config::LogConfig;
 use crate::error::LogError;
 use crate::log::{Log, Status};
+use crate::reserve::Urgency;
 
 /// Size and age of the part of a log that starts at a given offset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -66,6 +67,12 @@ impl Log {
     /// Returns true while the disk is full. New appends fail, and queued batches wait for space.
     pub fn is_disk_full(&self) -> bool {
         self.dir().reserve.is_full()
+    }
+
+    /// Returns `true` if the rest of a full disk's reserve is kept for the ends of transactions.
+    pub fn has_room_only_for_ends(&self) -> bool {
+        let dir = self.dir();
+        dir.reserve.is_full() && !dir.reserve.has_room_for(Urgency::Progress)
     }
 
     /// Fails while the log's disk is full.

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use strandline_env::Shutdown;
+use strandline_security::explain_refusal;
 use strandline_wire::{FrameLimit, correlation_id, frame_length};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::sync::{mpsc, oneshot};
@@ -124,7 +125,11 @@ async fn serve(
         end = write => end,
         end = read(&mut from, &written) => end,
     };
-    let why = end.map_or_else(|e| e.to_string(), |()| "closed".to_owned());
+    // With TLS 1.3, a client learns only here that its certificate is refused.
+    let why = end.map_or_else(
+        |e| explain_refusal(&e).unwrap_or_else(|| e.to_string()),
+        |()| "closed".to_owned(),
+    );
     tracing::debug!(%peer, why, "a connection to a broker has ended");
     outgoing.close();
     while let Some(never_written) = outgoing.recv().await {

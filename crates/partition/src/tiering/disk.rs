@@ -135,6 +135,12 @@ impl Disk {
             .collect()
     }
 
+    /// Returns `true` if a follower's held logs must take no records at all. The request needs some time
+    /// to reach their leaders.
+    pub fn must_stop(&self) -> bool {
+        self.used > self.watermark - self.headroom() / 4
+    }
+
     /// Returns `true` if other data has taken nearly all the space below the watermark.
     fn is_crowded(&self, budget: u64) -> bool {
         budget <= self.headroom() / 2

@@ -30,6 +30,19 @@ const FLAG_CONTENT_SIZE: u8 = 1 << 3;
 const FLAG_CONTENT_CHECKSUM: u8 = 1 << 2;
 const FLAG_DICTIONARY: u8 = 1;
 
+/// Corrects the header checksum of a frame. In format 0, Kafka computed it from the wrong bytes.
+pub(crate) fn with_right_checksum(frame: &[u8]) -> Vec<u8> {
+    let has_size = frame
+        .get(MAGIC.len())
+        .is_some_and(|it| it & FLAG_CONTENT_SIZE != 0);
+    let (end, mut frame) = (MAGIC.len() + 2 + 8 * usize::from(has_size), frame.to_vec());
+    let hash = XxHash32::oneshot(SEED, frame.get(MAGIC.len()..end).unwrap_or_default());
+    if let Some(checksum) = frame.get_mut(end) {
+        *checksum = (hash >> 8) as u8;
+    }
+    frame
+}
+
 pub(super) struct Decoder<'a> {
     rest: &'a [u8],
     block_bytes: usize,

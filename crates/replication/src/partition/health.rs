@@ -20,10 +20,12 @@ pub enum Fitness {
 impl PartitionState {
     /// Gives the leadership to the fittest in-sync replica, and removes the unwritable replicas from
     /// the ISR. Changes nothing among equally unfit replicas, so the ISR never becomes empty.
-    /// `fitness` returns `None` for a broker that may not lead.
+    /// `fitness` returns `None` for a broker that may not lead. A replica for which `has_reserve`
+    /// holds stays if the ISR would fall below its minimum.
     pub fn relieved(
         &self,
         min_isr: usize,
+        has_reserve: impl Fn(BrokerId) -> bool,
         fitness: impl Fn(BrokerId) -> Option<Fitness>,
     ) -> Option<Self> {
         let in_sync = || {
@@ -38,8 +40,13 @@ impl PartitionState {
             next.leader = in_sync().find(|id| fitness(*id) == Some(best));
         }
         if best > Fitness::Unwritable {
-            for id in in_sync().filter(|id| fitness(*id) == Some(Fitness::Unwritable)) {
-                next = next.without(id, min_isr, |_| false)?;
+            let mut unwritable =
+                Vec::from_iter(in_sync().filter(|id| fitness(*id) == Some(Fitness::Unwritable)));
+            unwritable.sort_by_key(|id| has_reserve(*id));
+            for id in unwritable {
+                if !has_reserve(id) || next.isr.len() > min_isr {
+                    next = next.without(id, min_isr, |_| false)?;
+                }
             }
         }
         (next != *self).then_some(next)
@@ -70,8 +77,8 @@ mod tests {
     fn relieve(fitness: [Option<Fitness>; 3]) -> Option<(i32, Vec<i32>, Vec<i32>)> {
         let state = PartitionState::new((0..3).map(BrokerId).collect(), |_| true);
         let fitness = |id: BrokerId| fitness[id.0 as usize];
-        let next = state.relieved(2, fitness)?;
-        assert_eq!(next.relieved(2, fitness), None);
+        let next = state.relieved(2, |_| false, fitness)?;
+        assert_eq!(next.relieved(2, |_| false, fitness), None);
         let ids = |list: &[BrokerId]| list.iter().map(|id| id.0).collect();
         Some((next.leader?.0, ids(&next.isr), ids(&next.eligible)))
     }

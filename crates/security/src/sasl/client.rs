@@ -6,7 +6,7 @@ use aws_lc_rs::constant_time::verify_slices_are_equal;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use parking_lot::Mutex;
-use strandline_config::{BrokerConfig, ClientConfig};
+use strandline_config::BrokerConfig;
 use strandline_types::{ScramCredential, ScramMechanism};
 
 use crate::sasl::error::{LoginError, SaslError};
@@ -57,22 +57,7 @@ impl NodeLogin {
         Ok(Self::new(mechanism, jaas.own()?))
     }
 
-    /// Reads the login of a command.
-    ///
-    /// # Errors
-    /// Fails if commands cannot use the mechanism, or if the name or the password is missing.
-    pub fn of_client(config: &ClientConfig) -> Result<Self, SaslError> {
-        let mechanism = Mechanism::parse(&config.sasl_mechanism);
-        let mechanism = mechanism.filter(|it| *it != Mechanism::OAuthBearer);
-        let mechanism = mechanism.ok_or(SaslError::Setting(
-            "sasl.mechanism must be PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512",
-        ))?;
-        let jaas = Jaas::of("sasl.jaas.config".to_owned(), config.jaas_config.as_ref())?;
-        let missing = |_| jaas.error("needs the options username and password");
-        Ok(Self::new(mechanism, jaas.own().map_err(missing)?))
-    }
-
-    fn new(mechanism: Mechanism, (user, password): (&str, &str)) -> Self {
+    pub(super) fn new(mechanism: Mechanism, (user, password): (&str, &str)) -> Self {
         Self {
             mechanism,
             user: user.to_owned(),

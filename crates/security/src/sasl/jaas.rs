@@ -10,7 +10,7 @@ use crate::sasl::mechanism::Mechanism;
 /// The options of one entry. It has no `Debug`, because the values are passwords.
 pub(super) struct Jaas {
     setting: String,
-    options: BTreeMap<String, String>,
+    pub(super) options: BTreeMap<String, String>,
 }
 
 impl Jaas {
@@ -71,11 +71,26 @@ fn parse(text: &str) -> Option<BTreeMap<String, String>> {
     ["required", "requisite", "sufficient", "optional"]
         .contains(&flag.as_str())
         .then_some(())?;
+    options(&mut rest).filter(|_| rest.trim().is_empty())
+}
+
+/// Parses entries of the form `NAME option="value" …;`.
+pub(super) fn parse_named(mut text: &str) -> Option<Vec<(String, BTreeMap<String, String>)>> {
+    let mut all = Vec::new();
+    while !text.trim().is_empty() {
+        all.push((word(&mut text)?, options(&mut text)?));
+        text = text.trim_start().strip_prefix(';')?;
+    }
+    Some(all)
+}
+
+/// Takes the options up to the end, or up to a semicolon.
+fn options(rest: &mut &str) -> Option<BTreeMap<String, String>> {
     let mut options = BTreeMap::new();
-    while !rest.trim_start().is_empty() {
-        let name = word(&mut rest)?;
-        rest = rest.trim_start().strip_prefix('=')?;
-        options.insert(name, word(&mut rest)?);
+    while rest.trim_start().starts_with(|c| c != ';') {
+        let name = word(rest)?;
+        *rest = rest.trim_start().strip_prefix('=')?;
+        options.insert(name, word(rest)?);
     }
     Some(options)
 }

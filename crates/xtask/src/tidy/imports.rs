@@ -92,6 +92,7 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 35] = [
     (
         "client",
         &[
+            "bucket",
             "config",
             "env",
             "group-coordinator",
@@ -184,6 +185,7 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 35] = [
     (
         "broker",
         &[
+            "client",
             "types",
             "env",
             "records",

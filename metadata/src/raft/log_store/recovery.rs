@@ -41,8 +41,7 @@ pub(super) fn open(dir: &Path) -> Result<(State, Wal), OpenError> {
 
 fn replay(state: &mut State, found: &RecoveredFrame<'_>) -> Result<(), OpenError> {
     let body = found.frame.body;
-    let bad =
-        |error: DecodeError| OpenError::corrupt(found.path, found.position, error.to_string());
+    let bad = |error: DecodeError| OpenError::unreadable(found.path, found.position, error);
     match found.frame.kind {
         // Decode the whole entry now. An unreadable entry is then reported with its file position
         // instead of failing later when it is applied.
@@ -79,7 +78,7 @@ fn replay(state: &mut State, found: &RecoveredFrame<'_>) -> Result<(), OpenError
         }
         kind => {
             let reason = format!("frames of kind {kind} are unknown to this version");
-            return Err(OpenError::corrupt(found.path, found.position, reason));
+            return Err(OpenError::unreadable(found.path, found.position, reason));
         }
     }
     Ok(())

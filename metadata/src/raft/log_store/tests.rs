@@ -587,7 +587,7 @@ async fn newer_record_version_is_reported_with_its_position() {
     fs::write(&files(&dir)[0], bytes).unwrap();
     let error = LogStore::open(dir.path(), SMALL, None).unwrap_err();
     assert!(
-        matches!(&error, OpenError::Corrupt { position, .. } if *position == place),
+        matches!(&error, OpenError::Unreadable { position, .. } if *position == place),
         "{error}"
     );
     assert!(

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use strandline_types::TopicId;
 
 use crate::codec::{DecodeError, Reader, Writer};
-use crate::record::{ImportRecord, SourceAccess, TopicImport};
+use crate::record::encoding::acl;
+use crate::record::{CopiedAcls, ImportRecord, SourceAccess, TopicImport};
 
 type Decoded<T> = Result<T, DecodeError>;
 
@@ -20,6 +21,20 @@ pub(super) fn encode(record: Option<&ImportRecord>, out: &mut Writer) {
     out.bool(it.copies_groups);
     out.uvarint(it.bytes_per_second);
     out.opt_str(it.access.as_ref().map(|it| &*it.0));
+}
+
+pub(super) fn encode_acls(it: &CopiedAcls, out: &mut Writer) {
+    out.str(&it.cluster_id);
+    out.list(it.copied.iter(), acl::encode);
+    out.list(it.left_alone.iter(), acl::encode);
+}
+
+pub(super) fn decode_acls(from: &mut Reader<'_>) -> Decoded<CopiedAcls> {
+    Ok(CopiedAcls {
+        cluster_id: from.string()?,
+        copied: from.list(acl::decode)?,
+        left_alone: from.list(acl::decode)?,
+    })
 }
 
 pub(super) fn decode(from: &mut Reader<'_>) -> Decoded<Option<Box<ImportRecord>>> {
@@ -52,10 +67,20 @@ pub(super) fn encode_topic(id: TopicId, import: Option<&TopicImport>, out: &mut 
         out.str(reason);
     });
     out.bool(it.is_cancelled);
+    if it.has_new_fields() {
+        out.bool(it.is_exact);
+        out.list(it.skipped.iter(), |(index, count), out| {
+            out.varint((*index).into());
+            out.varint(*count);
+        });
+    }
 }
 
 /// Decodes the fields after the topic id.
-pub(super) fn decode_topic(from: &mut Reader<'_>) -> Decoded<Option<Box<TopicImport>>> {
+pub(super) fn decode_topic(
+    version: u64,
+    from: &mut Reader<'_>,
+) -> Decoded<Option<Box<TopicImport>>> {
     if !from.bool()? {
         return Ok(None);
     }
@@ -67,7 +92,17 @@ pub(super) fn decode_topic(from: &mut Reader<'_>) -> Decoded<Option<Box<TopicImp
         settings: decode_pairs(from)?,
         stops: from.list(|from| Ok((from.i32()?, from.string()?)))?,
         is_cancelled: from.bool()?,
+        is_exact: version > 0 && from.bool()?,
+        skipped: match version {
+            0 => BTreeMap::new(),
+            _ => from.list(|from| Ok((from.i32()?, from.varint()?)))?,
+        },
     })))
+}
+
+pub(super) fn encode_promotion(id: TopicId, at_ms: i64, out: &mut Writer) {
+    out.uuid(id.0);
+    out.varint(at_ms);
 }
 
 fn encode_pairs(pairs: &BTreeMap<String, String>, out: &mut Writer) {
@@ -118,6 +153,7 @@ mod tests {
             settings: pairs,
             stops: [(3, "r".into())].into(),
             is_cancelled: true,
+            ..TopicImport::default()
         };
         let records = [
             Record::Import(Some(import.into())),
@@ -126,5 +162,37 @@ mod tests {
         assert_eq!(encode_records(&records), sample);
         assert_eq!(decode_records(&sample).unwrap(), records);
         assert!(records.iter().all(|it| it.required_level() == 2));
+    }
+
+    #[test]
+    fn the_level_3_sample_keeps_its_bytes() {
+        let sample = [
+            &b"\xfb\x07\x00\x10\x01c\x01\x02\x03\x01t\x03U:a\x01*\x03\x03\x00"[..],
+            b"\xf4\x07\x01\x2b",
+            &[1; 16],
+            b"\x01\x00",
+            &[0; 16],
+            b"\x00\x00\x00\x00\x00\x01\x01\x04\x0a",
+            b"\xfa\x07\x00\x11",
+            &[1; 16],
+            b"\x0e",
+        ]
+        .concat();
+        let records = decode_records(&sample).unwrap();
+        let [
+            Record::CopiedAcls(known),
+            Record::TopicImport(_, Some(topic)),
+            Record::TopicPromoted(_, 7),
+        ] = &records[..]
+        else {
+            panic!("{records:?}");
+        };
+        assert_eq!(
+            Vec::from_iter(known.copied.iter().map(|it| &*it.entry.principal)),
+            ["U:a"]
+        );
+        assert_eq!((topic.is_exact, &topic.skipped), (true, &[(2, 5)].into()));
+        assert_eq!(encode_records(&records), sample);
+        assert!(records.iter().all(|it| it.required_level() == 3));
     }
 }

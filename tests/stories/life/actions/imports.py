@@ -56,7 +56,14 @@ def promote(turn: Turn) -> None:
         require(not done.returncode or json.loads(status.stdout or "{}").get("topics") == [], done.stdout + done.stderr)
         return True
 
+    def is_equal() -> bool:
+        names = "|".join(topic.name for topic in topics)
+        done = turn.operator.try_command("import", "verify", "--from", turn.site.source.bootstrap, "--topics", names)
+        require(not done.returncode, done.stdout + done.stderr)
+        return True
+
     turn.waits.until("command_fails", is_promoted)
+    turn.waits.until("command_fails", is_equal)
     for topic in topics:
         topic.is_at_source, topic.earlier_cut_at, topic.cut_at = False, 0, 0
         turn.stage.fleet.move_to_cluster(topic.name)

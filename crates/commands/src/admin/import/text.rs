@@ -46,7 +46,7 @@ pub(super) fn report(report: &Report, outcome: &str) -> String {
     let hints = [
         (
             report.has(State::Stopped),
-            "to copy a stopped topic again, delete it here; to keep it as it is, promote it with --topics and --force",
+            "after deletions at the source, 'import restart' lets a partition start again; to copy a stopped topic again, delete it here; to keep it as it is, promote it with --topics and --force",
         ),
         (
             report.has(State::Cancelled),
@@ -109,6 +109,9 @@ fn remainder(report: &Report) -> String {
             count(it.unsigned_abs(), "offset")
         })
         + " left";
+    if let Some(bytes) = report.bytes {
+        text += &format!(", about {}", size(bytes));
+    }
     if report.bytes_per_second > 0 {
         text += &format!(", {}/s", size(report.bytes_per_second));
     }

@@ -140,6 +140,7 @@ async fn delete(
         .transport
         .login
         .as_ref()
+        .and_then(|it| it.password())
         .filter(|it| it.user() == user);
     if login.is_some_and(|own| mechanisms.iter().any(|it| it.name() == own.mechanism())) {
         return Err(AdminError::Refused(format!(

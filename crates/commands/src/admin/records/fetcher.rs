@@ -2,11 +2,12 @@
 //!
 //! **Retries**: a cursor advances only past records that were printed, so a retry repeats none.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 
 use futures::future::join_all;
 use strandline_client::partitions::{EARLIEST, Lookup, fetch};
+use strandline_client::slow_reads::{FIRST_WAIT_MS, has_records, longer_wait};
 use strandline_client::{Error, Router, check, worst};
 use strandline_node::cursor::Cursor;
 use strandline_types::TopicId;
@@ -20,7 +21,6 @@ use crate::exit::print_error;
 const PARTITION_BYTES: i32 = 4 << 20;
 const RESPONSE_BYTES: i32 = 16 << 20;
 const MAX_DECOMPRESSED_BYTES: usize = 1 << 30;
-const IDLE_WAIT_MS: i32 = 250;
 
 pub(super) struct Fetcher<'a> {
     router: &'a Router,
@@ -32,6 +32,10 @@ pub(super) struct Fetcher<'a> {
     /// Whether records were deleted before they could be read.
     pub(super) has_skipped: bool,
     pub(super) decoder: Option<Decoder>,
+    /// The partitions whose leaders have unread records.
+    backlogs: BTreeSet<i32>,
+    /// How long those leaders may take. It grows while their reads from tiered storage time out.
+    read_wait_ms: i32,
 }
 
 impl<'a> Fetcher<'a> {
@@ -44,6 +48,8 @@ impl<'a> Fetcher<'a> {
             has_advanced: true,
             has_skipped: false,
             decoder: None,
+            backlogs: BTreeSet::new(),
+            read_wait_ms: FIRST_WAIT_MS,
         }
     }
 
@@ -52,20 +58,36 @@ impl<'a> Fetcher<'a> {
         let open = self.cursors.iter().filter(|it| it.1.remaining() > 0);
         let open = Vec::from_iter(open.map(|it| *it.0));
         // An idle leader must not delay a busy one.
-        let wait_ms = if self.has_advanced { 0 } else { IDLE_WAIT_MS };
-        let limits = (wait_ms, PARTITION_BYTES, RESPONSE_BYTES);
+        let idle_ms = if self.has_advanced { 0 } else { FIRST_WAIT_MS };
         let lookup = Lookup::new(self.router, self.topic, &open);
         let calls = lookup.by_leader().await?.into_iter().map(|(leader, own)| {
+            let has_backlog = own.iter().any(|it| self.backlogs.contains(it));
+            let wait_ms = if has_backlog {
+                self.read_wait_ms
+            } else {
+                idle_ms
+            };
+            let limits = (wait_ms, PARTITION_BYTES, RESPONSE_BYTES);
             let wanted = |it| (self.topic, TopicId::ZERO, it, -1, self.cursors[&it].next);
             let wanted = own.into_iter().map(wanted).collect();
             fetch(self.router, leader, wanted, limits, self.is_committed)
         });
         let (responses, mut results) = (join_all(calls).await, Vec::new());
+        let waited_for = std::mem::take(&mut self.backlogs);
         self.has_advanced = false;
         for response in responses {
             match response {
                 Ok(response) => {
-                    for data in response.responses.into_iter().flat_map(|it| it.partitions) {
+                    let all =
+                        Vec::from_iter(response.responses.into_iter().flat_map(|it| it.partitions));
+                    let mut slow = all
+                        .iter()
+                        .filter(|it| waited_for.contains(&it.partition_index))
+                        .peekable();
+                    if slow.peek().is_some() && !slow.any(has_records) {
+                        self.read_wait_ms = longer_wait(self.read_wait_ms);
+                    }
+                    for data in all {
                         results.push(self.read(data, printer).await);
                     }
                 }
@@ -81,6 +103,11 @@ impl<'a> Fetcher<'a> {
             return Ok(());
         };
         let (title, before) = (format!("partition {topic}-{index}"), cursor.next);
+        let visible = if self.is_committed {
+            data.last_stable_offset
+        } else {
+            data.high_watermark
+        };
         if data.error_code == ErrorCode::OffsetOutOfRange.code() {
             let starts = Lookup::new(self.router, topic, &[index])
                 .list(EARLIEST)
@@ -116,6 +143,9 @@ impl<'a> Fetcher<'a> {
             })?;
         }
         self.has_advanced |= cursor.next > before;
+        if cursor.next < visible {
+            self.backlogs.insert(index);
+        }
         Ok(())
     }
 }

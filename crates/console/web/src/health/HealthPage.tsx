@@ -85,6 +85,11 @@ function Figures({ health }: { health: Health }) {
       <Stat label="Known damage" value={health.damage_findings ? count(health.damage_findings) : "none"}>
         {health.scrubbed_ms == null ? "No full scrub yet" : `Last full scrub ${time(health.scrubbed_ms)}`}
       </Stat>
+      {health.import && (
+        <Stat label="Import" value={health.import.lag_ms ? `${duration(health.import.lag_ms)} of lag` : "caught up"}>
+          {count(health.import.topics)} {health.import.topics === 1 ? "topic" : "topics"} from {health.import.source}
+        </Stat>
+      )}
     </dl>
   );
 }

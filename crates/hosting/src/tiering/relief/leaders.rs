@@ -33,8 +33,10 @@ impl Requests {
             .push((partition, end));
     }
 
-    pub(super) fn hold(&mut self, leader: BrokerId, partition: Key) {
-        self.0.entry(leader).or_default().holds.push(partition);
+    pub(super) fn hold(&mut self, leader: BrokerId, partition: Key, must_stop: bool) {
+        let relief = self.0.entry(leader).or_default();
+        relief.holds.push(partition);
+        relief.stops.extend(must_stop.then_some(partition));
     }
 
     pub(super) fn limit(&mut self, leader: BrokerId, bytes_per_s: u64) {
@@ -132,7 +134,15 @@ pub(crate) fn answer(host: &Host, follower: BrokerId, relief: Relief) -> Vec<Key
         .holds
         .iter()
         .filter_map(|it| host.replicas.by_id(it.0, it.1).ok());
-    held.for_each(|it| demand::hold_back(&it));
+    for partition in held {
+        // A follower that is out of sync delays no commit if its disk fills up.
+        match relief.stops.contains(&partition.identity())
+            && partition.others_in_sync().contains(&follower)
+        {
+            true => demand::stop(&partition),
+            false => demand::hold_back(&partition),
+        }
+    }
     let blocked = relief.uploads.into_iter().filter(|((id, index), end)| {
         let led = host.replicas.by_id(*id, *index);
         !led.is_ok_and(|partition| demand::free_below(&partition, *end))

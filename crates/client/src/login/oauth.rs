@@ -1,0 +1,152 @@
+//! Gets the tokens for OAUTHBEARER (RFC 7628), with the client credentials grant (RFC 6749).
+//!
+//! An error never has the URL or the response, because both can contain secrets.
+
+use std::time::{Duration, Instant};
+
+use futures::future::BoxFuture;
+use parking_lot::Mutex;
+use reqwest::header::{ACCEPT, CONTENT_TYPE};
+use serde::Deserialize;
+use strandline_config::Secret;
+use strandline_env::{Clock, USER_AGENT};
+use strandline_net::TokenLogin;
+use strandline_security::TokenSource;
+use url::form_urlencoded::Serializer;
+
+const MAX_BYTES: usize = 256 << 10;
+/// A token is reused for half of its lifetime, and at most for this long.
+const MAX_REUSE: Duration = Duration::from_secs(300);
+
+#[derive(Debug)]
+pub(super) struct Bearer {
+    source: TokenSource,
+    extensions: Vec<(String, String)>,
+    clock: Clock,
+    /// The last token, and the end of its reuse.
+    known: Mutex<Option<(Secret, Instant)>>,
+}
+
+#[derive(Deserialize)]
+struct Granted {
+    access_token: String,
+    /// Some servers send it as a text.
+    #[serde(default)]
+    expires_in: serde_json::Value,
+}
+
+impl Bearer {
+    pub(super) fn new(
+        source: TokenSource,
+        extensions: Vec<(String, String)>,
+        clock: Clock,
+    ) -> Self {
+        Self {
+            source,
+            extensions,
+            clock,
+            known: Mutex::default(),
+        }
+    }
+
+    async fn token(&self) -> Result<String, String> {
+        if let Some((token, _)) = self
+            .known
+            .lock()
+            .as_ref()
+            .filter(|it| self.clock.instant() < it.1)
+        {
+            return Ok(token.expose().to_owned());
+        }
+        match &self.source {
+            TokenSource::Fixed(token) => Ok(token.expose().to_owned()),
+            TokenSource::File(path) => {
+                let text = tokio::fs::read_to_string(path).await;
+                text.map_err(|it| format!("cannot read the token's file: {it}"))
+            }
+            TokenSource::Endpoint {
+                url,
+                client_id,
+                client_secret,
+                scope,
+            } => {
+                let granted = ask(url, (client_id, client_secret), scope.as_deref()).await?;
+                let lifetime = granted
+                    .expires_in
+                    .to_string()
+                    .trim_matches('"')
+                    .parse()
+                    .unwrap_or(0);
+                let until = self
+                    .clock
+                    .after(Duration::from_secs(lifetime / 2).min(MAX_REUSE));
+                *self.known.lock() = Some((granted.access_token.clone().into(), until));
+                Ok(granted.access_token)
+            }
+        }
+    }
+}
+
+impl TokenLogin for Bearer {
+    fn mechanism(&self) -> &'static str {
+        "OAUTHBEARER"
+    }
+
+    fn message<'a>(&'a self, _host: &'a str) -> BoxFuture<'a, Result<Vec<u8>, String>> {
+        Box::pin(async {
+            let extensions = String::from_iter(
+                self.extensions
+                    .iter()
+                    .map(|(name, it)| format!("{name}={it}\x01")),
+            );
+            let token = self.token().await?;
+            Ok(format!("n,,\x01auth=Bearer {}\x01{extensions}\x01", token.trim()).into_bytes())
+        })
+    }
+
+    fn is_accepted(&self, response: Option<&[u8]>) -> bool {
+        // A refusal can come as a challenge.
+        let is_accepted = response.is_some_and(<[u8]>::is_empty);
+        self.known.lock().take_if(|_| !is_accepted);
+        is_accepted
+    }
+}
+
+async fn ask(
+    url: &Secret,
+    (id, secret): (&str, &Secret),
+    scope: Option<&str>,
+) -> Result<Granted, String> {
+    let failed = |error: reqwest::Error| {
+        format!(
+            "the token endpoint does not respond: {:?}",
+            error.without_url()
+        )
+    };
+    let form = Serializer::new(String::new())
+        .append_pair("grant_type", "client_credentials")
+        .extend_pairs(scope.map(|it| ("scope", it)))
+        .finish();
+    let client = reqwest::Client::builder()
+        .user_agent(USER_AGENT)
+        .redirect(reqwest::redirect::Policy::none());
+    let request = client.build().map_err(failed)?.post(url.expose());
+    let request = request
+        .basic_auth(id, Some(secret.expose()))
+        .header(CONTENT_TYPE, "application/x-www-form-urlencoded")
+        .header(ACCEPT, "application/json");
+    let (mut response, mut body) = (request.body(form).send().await.map_err(failed)?, Vec::new());
+    if !response.status().is_success() {
+        return Err(format!(
+            "the token endpoint responds with status {}: check clientId, clientSecret and scope",
+            response.status()
+        ));
+    }
+    while body.len() < MAX_BYTES
+        && let Some(chunk) = response.chunk().await.map_err(failed)?
+    {
+        body.extend_from_slice(&chunk);
+    }
+    serde_json::from_slice(&body)
+        .map_err(|_| "the token endpoint's response has no access_token".to_owned())
+}

@@ -1,0 +1,267 @@
+//! `strandline import verify`, which reads both clusters as a consumer does. Rules: I-10.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::Args;
+use futures::{StreamExt, stream};
+use regex::Regex;
+use serde::Serialize;
+use strandline_client::configs::Resource;
+use strandline_client::partitions::{EARLIEST, LATEST, Lookup, Route};
+use strandline_client::slow_reads::{Alone, FIRST_WAIT_MS};
+use strandline_client::{Client, Error, Retry, Router};
+use strandline_config::HostPort;
+use strandline_node::comparison::{Comparison, Differences, Side};
+use strandline_node::text::printable;
+use strandline_types::Offset;
+use strandline_wire::ErrorCode;
+
+use crate::admin::connect::router_to;
+use crate::admin::error::AdminError;
+use crate::admin::options::{ConnectOptions, address};
+use crate::admin::session::{output, show};
+use crate::exit::Output;
+use crate::progress::count;
+
+const READ_BYTES: i32 = 4 << 20;
+const PARALLEL: usize = 4;
+/// A running import has this long to reach the end that the source had at first.
+const CATCH_UP: Duration = Duration::from_secs(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+const LINE_INTERVAL: Duration = Duration::from_secs(3);
+
+#[derive(Debug, Args)]
+pub(super) struct VerifyOptions {
+    /// The source's brokers, separated by commas.
+    #[arg(long, value_name = "HOST:PORT", required = true, value_delimiter = ',', value_parser = address)]
+    from: Vec<HostPort>,
+    /// A regular expression for whole topic names.
+    #[arg(long, value_name = "REGEX", value_parser = whole)]
+    topics: Regex,
+    /// Leaves out the topics that match.
+    #[arg(long, value_name = "REGEX", value_parser = whole)]
+    exclude: Option<Regex>,
+    /// Properties file of a client of the source. It stays on this machine.
+    #[arg(long, value_name = "FILE")]
+    source_config: Option<PathBuf>,
+}
+
+#[derive(Default, Serialize)]
+struct Verified {
+    topic: String,
+    partition: i32,
+    #[serde(flatten)]
+    found: Differences,
+    notes: Vec<String>,
+    problems: Vec<String>,
+}
+
+fn whole(pattern: &str) -> Result<Regex, regex::Error> {
+    Regex::new(pattern).and_then(|_| Regex::new(&format!("^(?:{pattern})$")))
+}
+
+pub(super) async fn run(
+    ours: &Router,
+    options: &VerifyOptions,
+    connect: &ConnectOptions,
+) -> Result<Output, AdminError> {
+    let source = router_to(options.from.clone(), options.source_config.as_deref())?;
+    let (theirs, own) = (
+        topics(&source, options).await?,
+        topics(ours, options).await?,
+    );
+    if theirs.is_empty() {
+        return Err(AdminError::usage(
+            "no topic of the source matches: the pattern is a regular expression for whole names"
+                .to_owned(),
+        ));
+    }
+    let places = theirs
+        .iter()
+        .flat_map(|(name, count)| (0..*count).map(move |index| (name, index)));
+    let checks = places.map(async |(topic, partition)| {
+        let mut it = Verified {
+            topic: topic.clone(),
+            partition,
+            ..Verified::default()
+        };
+        if own.get(topic).is_none_or(|count| partition >= *count) {
+            it.problems.push("it does not exist here".to_owned());
+        } else if let Err(error) = Box::pin(compare([&source, ours], &mut it)).await {
+            it.problems.push(format!("cannot compare it: {error}"));
+        }
+        it
+    });
+    let (mut checks, mut all) = (stream::iter(checks).buffered(PARALLEL), Vec::new());
+    let (total, mut shown) = (theirs.values().sum::<i32>(), ours.clock().instant());
+    while let Some(it) = checks.next().await {
+        all.push(it);
+        if ours.clock().since(shown) > LINE_INTERVAL {
+            show(&format!("compared {} of {total} partitions", all.len()));
+            shown = ours.clock().instant();
+        }
+    }
+    let has_problems = all.iter().any(|it| !it.problems.is_empty());
+    output(
+        connect,
+        &BTreeMap::from([("partitions", &all)]),
+        text(&all),
+        has_problems,
+    )
+}
+
+fn text(all: &[Verified]) -> String {
+    let mut lines = Vec::new();
+    for it in all {
+        let each = it
+            .notes
+            .iter()
+            .map(|it| ("note", it))
+            .chain(it.problems.iter().map(|it| ("problem", it)));
+        lines.extend(each.map(|(kind, why)| {
+            printable::text(format!("{kind}: {}-{}: {why}", it.topic, it.partition).as_bytes())
+        }));
+    }
+    let (equal, bad) = (
+        all.iter().map(|it| it.found.equal).sum(),
+        all.iter().filter(|it| !it.problems.is_empty()).count(),
+    );
+    lines.push(format!(
+        "{} in {} are equal; problems in {}",
+        count(equal, "record"),
+        count(all.len() as u64, "partition"),
+        count(bad as u64, "partition")
+    ));
+    lines.join("\n")
+}
+
+/// Returns the number of partitions of each matching topic.
+async fn topics(router: &Router, options: &VerifyOptions) -> Result<BTreeMap<String, i32>, Error> {
+    let metadata = router.retry(async || router.metadata(None).await).await?;
+    let each = metadata
+        .topics
+        .into_iter()
+        .filter_map(|it| Some((it.name?.to_string(), it.partitions.len() as i32)));
+    let is_excluded = |name: &str| {
+        name.starts_with("__") || options.exclude.as_ref().is_some_and(|it| it.is_match(name))
+    };
+    Ok(each
+        .filter(|it| options.topics.is_match(&it.0) && !is_excluded(&it.0))
+        .collect())
+}
+
+async fn offset(router: &Router, it: &Verified, timestamp: i64) -> Result<Offset, Error> {
+    let partitions = [it.partition];
+    let lookup = Lookup {
+        is_committed: true,
+        ..Lookup::new(router, &it.topic, &partitions)
+    };
+    Ok(lookup.list(timestamp).await?.into_values().sum())
+}
+
+async fn is_compacted(router: &Router, topic: &str) -> Result<bool, Error> {
+    let all = router
+        .retry(async || Resource::Topic(topic).describe(router, false).await)
+        .await?;
+    Ok(all.iter().any(|it| {
+        &*it.name == "cleanup.policy" && it.value.as_ref().is_some_and(|it| it.contains("compact"))
+    }))
+}
+
+/// `routers` has the source's and the copy's.
+async fn compare(routers @ [source, ours]: [&Router; 2], it: &mut Verified) -> Result<(), Error> {
+    let (source_end, until) = (
+        offset(source, it, LATEST).await?,
+        ours.clock().after(CATCH_UP),
+    );
+    let mut ends = [source_end, offset(ours, it, LATEST).await?];
+    while ends[1] < source_end && ours.clock().instant() < until {
+        ours.clock().sleep(POLL_INTERVAL).await;
+        ends[1] = offset(ours, it, LATEST).await?;
+    }
+    if ends[1] < source_end {
+        it.problems.push(format!(
+            "the copy ends at offset {}, and the source at {source_end}",
+            ends[1]
+        ));
+    }
+    let starts = [
+        offset(source, it, EARLIEST).await?,
+        offset(ours, it, EARLIEST).await?,
+    ];
+    if starts[1] > starts[0] {
+        it.notes.push(format!(
+            "the copy starts at offset {}, and the source at {}",
+            starts[1], starts[0]
+        ));
+    }
+    let is_compacted =
+        is_compacted(source, &it.topic).await? || is_compacted(ours, &it.topic).await?;
+    let mut comparison =
+        Comparison::new(starts[0].max(starts[1])..ends[0].min(ends[1]), is_compacted);
+    read(routers, ends, it, &mut comparison).await?;
+    // Compaction may have removed records in favour of later ones.
+    for side in [Side::Source, Side::Copy] {
+        ends[side as usize] = offset(routers[side as usize], it, LATEST).await?;
+        comparison.extend(side, ends[side as usize]);
+    }
+    read(routers, ends, it, &mut comparison).await?;
+    it.found = comparison.differences();
+    it.problems.extend(it.found.lines());
+    Ok(())
+}
+
+async fn read(
+    routers: [&Router; 2],
+    ends: [Offset; 2],
+    it: &mut Verified,
+    comparison: &mut Comparison,
+) -> Result<(), Error> {
+    let (mut waits, mut retry) = ([FIRST_WAIT_MS; 2], Retry::default());
+    while let Some((side, offsets)) = comparison.wanted() {
+        let (client, at) = (routers[side as usize], side as usize);
+        let data = async {
+            let broker = client
+                .leaders(&it.topic)
+                .await?
+                .get(it.partition as usize)
+                .copied()
+                .unwrap_or(-1);
+            let alone = Alone {
+                client,
+                place: (&it.topic, it.partition, Route { broker, epoch: -1 }),
+                is_committed: true,
+            };
+            alone
+                .read(offsets.start..ends[at], &mut waits[at], READ_BYTES)
+                .await
+        };
+        match Box::pin(data).await {
+            Ok(data) => {
+                retry = Retry::default();
+                let unreadable = |error| {
+                    Error::Refused(format!(
+                        "a batch from offset {} on is unreadable: {error}",
+                        offsets.start
+                    ))
+                };
+                comparison.accept(side, data).map_err(unreadable)?;
+            }
+            Err(error) if error.code() == Some(ErrorCode::OffsetOutOfRange) => {
+                let start = Some(offset(client, it, EARLIEST).await?)
+                    .filter(|it| *it > offsets.start)
+                    .ok_or(error)?;
+                it.notes.push(format!(
+                    "offsets {} to {} were deleted during the comparison",
+                    offsets.start,
+                    start - 1
+                ));
+                comparison.skip_to(start);
+            }
+            Err(error) => retry.after(error, client).await?,
+        }
+    }
+    Ok(())
+}

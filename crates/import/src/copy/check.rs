@@ -1,0 +1,131 @@
+//! Compares a leader's copies with the source before their promotion. Rules: I-7, I-10.
+//!
+//! Only a compacted partition can have gaps. A copy from before level 3 may have taken a slow read for one,
+//! so all of it is compared. In a later copy, the source's own batches bound each gap but the last.
+
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use strandline_client::Error;
+use strandline_client::partitions::{EARLIEST, LATEST};
+use strandline_client::slow_reads::{Alone, FIRST_WAIT_MS};
+use strandline_node::comparison::{Comparison, Side};
+use strandline_types::Offset;
+use strandline_wire::messages::fetch_response::PartitionData;
+
+use crate::backend::Node;
+use crate::copy::bounds::place_of;
+use crate::copy::own_log;
+use crate::copy::partition::PartitionCopy;
+use crate::copy::rules::Check;
+use crate::source::connections::{Result, Source, explain};
+
+/// The last offsets of a compacted partition that are always compared.
+const TAIL_OFFSETS: Offset = 100_000;
+const SAMPLE_OFFSETS: Offset = 1000;
+/// A broker samples this many of its other partitions.
+pub(super) const SAMPLES: usize = 16;
+const READ_BYTES: usize = 1 << 20;
+const MAX_PAUSE: Duration = Duration::from_secs(30);
+const MAX_KEYS: usize = 1 << 20;
+
+pub(super) async fn run(node: &Node, source: &Source, copy: Arc<PartitionCopy>) {
+    let found = Box::pin(compare(node, source, &copy)).await;
+    let mut state = copy.state.lock();
+    state.check = match found {
+        Ok((lines, end)) if lines.is_empty() => {
+            state.compared_end = end;
+            Check::Passed
+        }
+        Ok((lines, _)) => Check::Failed(format!(
+            "{}; delete the topic here to copy it again",
+            lines.join("; ")
+        )),
+        Err(why) => Check::Failed(format!("cannot compare it with the source: {why}")),
+    };
+}
+
+/// Returns the differences, and the end of the compared offsets.
+async fn compare(
+    node: &Node,
+    source: &Source,
+    copy: &Arc<PartitionCopy>,
+) -> Result<(Vec<String>, Offset)> {
+    let route = copy
+        .state
+        .lock()
+        .route
+        .ok_or("it has no leader at the source")?;
+    // This client has its own list of the brokers.
+    source.metadata(Some(&[]), false).await?;
+    let (routed, reading) = ((Arc::clone(copy), route), |error| explain(error, "READ"));
+    let alone = Alone {
+        client: &source.router,
+        place: place_of(&routed),
+        is_committed: true,
+    };
+    let (start, end) = (
+        alone.offset_for(EARLIEST).await,
+        alone.offset_for(LATEST).await,
+    );
+    let (start, end) = start
+        .map_err(reading)?
+        .zip(end.map_err(reading)?)
+        .ok_or("its offsets are unknown")?;
+    let log = &copy.partition.log;
+    let start = start
+        .max(log.log_start_offset())
+        .max(copy.state.lock().compared_end);
+    let shared_end = end.min(log.high_watermark());
+    let has_gaps = copy.is_compacted(node);
+    let is_compacted = has_gaps || copy.partition.config().cleanup_policy.compact;
+    let is_exact = !has_gaps || copy.import(node).is_some_and(|it| it.is_exact);
+    let offsets = choose(start..shared_end, is_compacted, is_exact);
+    let mut comparison = Comparison::new(offsets, is_compacted).ignoring_extra(MAX_KEYS);
+    let mut wait_ms = FIRST_WAIT_MS;
+    while let Some((side, offsets)) = comparison.wanted() {
+        let data = match side {
+            Side::Source => match alone
+                .read(offsets.start..end, &mut wait_ms, READ_BYTES as i32)
+                .await
+            {
+                Err(Error::Throttled(pause)) => {
+                    node.host.clock.sleep(pause.min(MAX_PAUSE)).await;
+                    continue;
+                }
+                read => read.map_err(reading)?,
+            },
+            Side::Copy => {
+                Some(own_log::read(node, &copy.partition, offsets.start, READ_BYTES).await?)
+                    .filter(|it| !it.is_empty())
+                    .map(|it| PartitionData::default().with_records(Some(it)))
+            }
+        };
+        let step =
+            tokio::task::spawn_blocking(move || comparison.accept(side, data).map(|()| comparison));
+        comparison = step
+            .await
+            .map_err(|it| it.to_string())?
+            .map_err(|it| it.to_string())?;
+    }
+    let mut found = comparison.differences();
+    found.is_incomplete = false;
+    Ok((found.lines(), shared_end))
+}
+
+fn choose(
+    Range { start, end }: Range<Offset>,
+    is_compacted: bool,
+    is_exact: bool,
+) -> Range<Offset> {
+    match (is_compacted, is_exact) {
+        (true, false) => start..end,
+        (true, true) => start.max(end - TAIL_OFFSETS)..end,
+        (false, _) => {
+            let choices = (end - start - SAMPLE_OFFSETS).max(0).unsigned_abs() + 1;
+            let first = start + (strandline_env::random::<u64>() % choices).cast_signed();
+            first..end.min(first + SAMPLE_OFFSETS)
+        }
+    }
+}

@@ -1,0 +1,87 @@
+//! Reads a copy's own records, from its disk or from the bucket.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use strandline_hosting::{Partition, ReadPlan, ReadRequest, Reader};
+use strandline_records::{Batch, take_fetched};
+use strandline_tiering::Cutoff;
+use strandline_types::{IsolationLevel, Offset};
+
+use crate::backend::Node;
+
+/// Returns the batch that ends at `end`, whether or not it is committed.
+pub(super) async fn last_batch(
+    node: &Node,
+    partition: &Partition,
+    end: Offset,
+) -> Result<Option<Batch>, String> {
+    let log = Arc::clone(&partition.log);
+    let failed = |why: &dyn std::fmt::Display| format!("cannot read the copy's last batch: {why}");
+    if end <= log.local_log_start_offset() {
+        let read = from_bucket(partition, end - 1, 1, end)
+            .await
+            .map_err(|it| failed(&it))?;
+        let mut bytes = read.ok_or_else(|| failed(&"the bucket is busy"))?;
+        return take_fetched(&mut bytes, 0).map_err(|it| failed(&it));
+    }
+    if log.written_end_offset() < end {
+        return Err(failed(&"it is not written yet"));
+    }
+    let read = node
+        .host
+        .io
+        .run(move || log.read(end - 1, 1, end, true)?.batches())
+        .await;
+    Ok(read
+        .map_err(|it| failed(&it))?
+        .map_err(|it| failed(&it))?
+        .pop())
+}
+
+/// Returns the batches from `offset` on that a consumer with `read_uncommitted` would get.
+pub(super) async fn read(
+    node: &Node,
+    partition: &Arc<Partition>,
+    offset: Offset,
+    max_bytes: usize,
+) -> Result<Bytes, String> {
+    let request = ReadRequest {
+        offset,
+        current_leader_epoch: -1,
+        last_fetched_epoch: -1,
+        isolation: IsolationLevel::ReadUncommitted,
+        is_follower: false,
+        has_rack: false,
+    };
+    let (visible, plan) = Reader::of(partition)
+        .plan_read(&request)
+        .map_err(|it| it.to_string())?;
+    if plan == ReadPlan::Remote
+        && let Some(bytes) = from_bucket(partition, offset, max_bytes, visible.upper).await?
+    {
+        return Ok(bytes);
+    }
+    let partition = Arc::clone(partition);
+    let read = node.host.io.run(move || {
+        let read = Reader::of(&partition).read_local(offset, max_bytes, visible.upper, true, true);
+        read.map_err(|it| it.to_string())?
+            .join(usize::MAX, || ())
+            .map_err(|it| it.to_string())
+    });
+    read.await.map_err(|it| it.to_string())?
+}
+
+async fn from_bucket(
+    partition: &Partition,
+    offset: Offset,
+    max_bytes: usize,
+    end: Offset,
+) -> Result<Option<Bytes>, String> {
+    let read = Reader::of(partition)
+        .read_remote(offset, max_bytes, end, true, &Cutoff::default())
+        .await;
+    Ok(read
+        .map_err(|it| it.to_string())?
+        .map(|it| it.take().parts.concat().into()))
+}

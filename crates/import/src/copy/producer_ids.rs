@@ -1,0 +1,68 @@
+//! Gives the source's producers ids that no producer of this cluster gets. Rules: I-2.
+//!
+//! Otherwise a producer here could lose its first batches as duplicates. Bits 56 to 61 count the earlier
+//! imports that an id has come through, so those producers stay apart too.
+
+use strandline_log::Log;
+use strandline_metadata::TopicImport;
+use strandline_types::ProducerId;
+
+const IMPORTED: ProducerId = Log::IMPORTED_PRODUCER;
+const GENERATION: ProducerId = 1 << 56;
+
+/// The mapping of one topic, which never changes.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct ProducerIds {
+    counts_imports: bool,
+}
+
+impl ProducerIds {
+    pub(crate) fn of(import: &TopicImport) -> Self {
+        Self {
+            counts_imports: import.is_exact,
+        }
+    }
+
+    pub(super) fn own(self, theirs: ProducerId) -> ProducerId {
+        match self.counts_imports && theirs >= IMPORTED {
+            true => IMPORTED | (theirs - IMPORTED + GENERATION) & (IMPORTED - 1),
+            false => IMPORTED | theirs,
+        }
+    }
+
+    pub(super) fn theirs(self, own: ProducerId) -> ProducerId {
+        match self.counts_imports && own >= IMPORTED + GENERATION {
+            true => own - GENERATION,
+            false => own - IMPORTED,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    // I-2
+    #[test]
+    fn producers_stay_apart_through_63_imports() {
+        let (ids, mut all) = (
+            ProducerIds {
+                counts_imports: true,
+            },
+            BTreeSet::new(),
+        );
+        for imports in 1..64 {
+            all.insert(7);
+            assert!(all.iter().all(|it| ids.theirs(ids.own(*it)) == *it));
+            all = all.into_iter().map(|it| ids.own(it)).collect();
+            assert!(all.len() == imports && all.iter().all(|it| *it >= IMPORTED));
+        }
+        let earlier = ProducerIds::of(&TopicImport::default());
+        assert_eq!(
+            [7, IMPORTED | 7].map(|it| earlier.own(it)),
+            [IMPORTED | 7; 2]
+        );
+    }
+}

@@ -1,0 +1,249 @@
+//! Lets the ACLs follow the source, and lists the differences. Rules: I-8.
+
+use std::collections::BTreeSet;
+
+use strandline_metadata::{AclChanges, AclFilter, ChangeImport, CopiedAcls, Image, PatternFilter};
+use strandline_types::{Acl, AclOperation, Permission, ResourceType};
+
+use crate::backend::Node;
+use crate::source::acls::{self, belongs, describe};
+use crate::source::connections::{Result, Source};
+
+/// The most ACLs in one request to the controller.
+const ACLS_PER_REQUEST: usize = 2000;
+
+/// Returns the names of the topics that are being copied.
+fn running(image: &Image) -> Vec<String> {
+    let all = image.topics().iter();
+    let all = all.filter(|it| it.import().is_some_and(|it| !it.is_cancelled));
+    all.map(|it| it.name().to_string()).collect()
+}
+
+fn local(image: &Image) -> BTreeSet<Acl> {
+    let all = AclFilter {
+        kind: None,
+        name: None,
+        pattern: PatternFilter::Any,
+        principal: None,
+        host: None,
+        operation: None,
+        permission: None,
+    };
+    all.select(image.acls()).collect()
+}
+
+/// The cut-over denies Write on topics that are being copied.
+fn may_be_fence(acl: &Acl, running: &[String]) -> bool {
+    (acl.entry.permission, acl.entry.operation) == (Permission::Deny, AclOperation::Write)
+        && !running.is_empty()
+        && belongs(acl, running)
+}
+
+async fn list(source: &Source) -> Result<BTreeSet<Acl>> {
+    let listed = acls::read(source, None)
+        .await
+        .map_err(|why| format!("cannot list the source's ACLs: {why}"))?;
+    Ok(listed.into_iter().flatten().collect())
+}
+
+/// Returns notes about the ACLs here that will keep these topics from having the source's.
+pub(super) fn forecast(image: &Image, theirs: &[Acl], names: &[String]) -> Vec<String> {
+    let (ours, known) = (local(image), image.copied_acls());
+    let is_copied = |acl| known.is_some_and(|it| it.copied.contains(acl));
+    let fences = ours
+        .iter()
+        .filter(|it| may_be_fence(it, names) && !is_copied(it));
+    let mut notes = Vec::from_iter(
+        fences.map(|it| format!("a denial here stays after the promotion: {}", describe(it))),
+    );
+    let own = theirs
+        .iter()
+        .filter(|it| ours.contains(it) && !is_copied(it));
+    if let count @ 1.. = own.count() {
+        notes.push(format!(
+            "{count} of the source's ACLs exist here already, and will not follow its revocations"
+        ));
+    }
+    notes
+}
+
+/// Creates the first ACLs of an import. `is_repeated` says that an earlier import has copied ACLs.
+pub(super) async fn begin(node: &Node, all: &[Acl], is_repeated: bool) -> Result<()> {
+    if !node.has_import_level() {
+        return create(node, all).await;
+    }
+    let resumed = running(&node.metadata.image());
+    let (ignored, granted) = all
+        .iter()
+        .cloned()
+        .partition(|it| is_repeated && may_be_fence(it, &resumed));
+    let changes = AclChanges {
+        granted,
+        ignored,
+        ..AclChanges::default()
+    };
+    change(node, changes).await
+}
+
+/// Applies the source's changes, and adds the ACLs of the topics `new`. Changes nothing after a failed listing.
+pub(super) async fn follow(node: &Node, source: &Source, new: &[String]) -> Result<()> {
+    let image = node.metadata.image();
+    if !image.import().is_some_and(|it| it.copies_acls)
+        || !node.has_import_level() && new.is_empty()
+    {
+        return Ok(());
+    }
+    let listed = acls::read(source, None)
+        .await
+        .map_err(|why| format!("cannot list the source's ACLs: {why}"))?;
+    // A source without an authorizer has revoked nothing.
+    let Some(theirs) = listed.map(BTreeSet::from_iter) else {
+        return Ok(());
+    };
+    let running = running(&image);
+    if !node.has_import_level() {
+        let only_new = theirs.into_iter().filter(|it| {
+            it.pattern.kind == ResourceType::Topic && belongs(it, new) && !belongs(it, &running)
+        });
+        return create(node, &Vec::from_iter(only_new)).await;
+    }
+    let mut changes = changes(&theirs, image.copied_acls(), &running, new);
+    spare_moved_clients(&image, &mut changes.revoked);
+    changes.is_open_by_default = node.host.config.get().settings.allows_without_acl;
+    let is_empty =
+        changes.granted.is_empty() && changes.ignored.is_empty() && changes.revoked.is_empty();
+    if is_empty && image.copied_acls().is_some() {
+        return Ok(());
+    }
+    change(node, changes).await
+}
+
+fn changes(
+    theirs: &BTreeSet<Acl>,
+    known: Option<&CopiedAcls>,
+    running: &[String],
+    new: &[String],
+) -> AclChanges {
+    let (names, mut changes) = ([running, new].concat(), AclChanges::default());
+    for acl in theirs
+        .iter()
+        .filter(|it| known.is_none_or(|known| !known.has(it)) && belongs(it, &names))
+    {
+        // An import from before level 3 does not know which ones were deleted here.
+        let may_be_deleted = known.is_none() && belongs(acl, running);
+        match may_be_deleted || may_be_fence(acl, running) {
+            true => changes.ignored.push(acl.clone()),
+            false => changes.granted.push(acl.clone()),
+        }
+    }
+    let gone = known.iter().flat_map(|it| it.copied.difference(theirs));
+    changes
+        .revoked
+        .extend(gone.filter(|it| belongs(it, running)).cloned());
+    changes
+}
+
+/// A cleanup at the source must not take the groups and transactional ids from clients that have moved.
+fn spare_moved_clients(image: &Image, revoked: &mut Vec<Acl>) {
+    let is_grant = |acl: &Acl, on_topic| {
+        acl.entry.permission == Permission::Allow
+            && (acl.pattern.kind == ResourceType::Topic) == on_topic
+    };
+    if !revoked.iter().any(|it| is_grant(it, false)) {
+        return;
+    }
+    let promoted = image
+        .topics()
+        .iter()
+        .filter(|it| it.promoted_ms().is_some());
+    let promoted = Vec::from_iter(promoted.map(|it| it.name().to_string()));
+    let moved = local(image).into_iter().filter(|it| {
+        is_grant(it, true)
+            && !promoted.is_empty()
+            && belongs(it, &promoted)
+            && !revoked.contains(it)
+    });
+    let moved = BTreeSet::from_iter(moved.map(|it| it.entry.principal));
+    revoked.retain(|it| !is_grant(it, false) || !moved.contains(&it.entry.principal));
+}
+
+/// Sends the grants first, so that no resource is without ACLs in between.
+async fn change(node: &Node, mut rest: AclChanges) -> Result<()> {
+    loop {
+        let take = |all: &mut Vec<Acl>| all.split_off(all.len().saturating_sub(ACLS_PER_REQUEST));
+        let (granted, ignored) = (take(&mut rest.granted), std::mem::take(&mut rest.ignored));
+        let revoked = if rest.granted.is_empty() {
+            take(&mut rest.revoked)
+        } else {
+            Vec::new()
+        };
+        let some = AclChanges {
+            granted,
+            ignored,
+            revoked,
+            is_open_by_default: rest.is_open_by_default,
+        };
+        let changed = node.metadata.change_import(ChangeImport::Acls(some)).await;
+        changed.map_err(|it| format!("cannot copy the ACLs: {it}"))?;
+        if rest.granted.is_empty() && rest.revoked.is_empty() {
+            return Ok(());
+        }
+    }
+}
+
+async fn create(node: &Node, all: &[Acl]) -> Result<()> {
+    for some in all.chunks(ACLS_PER_REQUEST) {
+        let results = node
+            .metadata
+            .create_acls(some.to_vec())
+            .await
+            .map_err(|it| it.to_string())?;
+        for (acl, result) in some.iter().zip(results) {
+            result.map_err(|it| format!("{}: {it}", describe(acl)))?;
+        }
+    }
+    Ok(())
+}
+
+/// Returns a note for each ACL of these topics, of groups and of transactional ids that only one side has.
+pub(super) async fn differences(
+    node: &Node,
+    source: &Source,
+    names: &[String],
+) -> Result<Vec<String>> {
+    if !node
+        .metadata
+        .image()
+        .import()
+        .is_some_and(|it| it.copies_acls)
+    {
+        return Ok(Vec::new());
+    }
+    let (theirs, image) = (list(source).await?, node.metadata.image());
+    let ours = local(&image);
+    let copied = image.copied_acls();
+    let missing = theirs
+        .difference(&ours)
+        .filter(|it| belongs(it, names))
+        .map(|it| {
+            let why = if may_be_fence(it, names) {
+                " (a later denial of Write is not copied)"
+            } else {
+                ""
+            };
+            format!("ACL only at the source{why}: {}", describe(it))
+        });
+    let extra = ours
+        .difference(&theirs)
+        .filter(|it| belongs(it, names))
+        .map(|it| {
+            let is_kept = copied.is_some_and(|known| known.copied.contains(it));
+            let why = if is_kept {
+                " (revoked at the source, but a moved client needs it, or the resource would be open to all)"
+            } else {
+                ""
+            };
+            format!("ACL only here{why}: {}", describe(it))
+        });
+    Ok(missing.chain(extra).collect())
+}
