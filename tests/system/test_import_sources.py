@@ -297,13 +297,14 @@ def test_a_restart_ends_a_transaction_whose_marker_the_source_has_deleted(source
     for end, it in enumerate(producers[::order], 11):
         it.commit_transaction(LIMIT_S)
         eventually(lambda end=end: bounds(source, "orders")[2] == end, "the marker")
-    later = source.write("orders", numbered("later"))
+    source.write("orders", numbered("later"))
     assert source.delete_records("orders", 11) == set()
     site.start()
     moving.await_reason("orders", "stopped")
     moving.run("restart", "orders", "--partition", 0, code=None)
     moving.wait()
-    assert (bounds(site, "orders"), site.read("orders")) == ([11, 32, 32], later)
+    assert bounds(site, "orders") == [11, 32, 32]
+    assert_same(source, site, "orders")
 
 
 # Other systems

@@ -263,7 +263,11 @@ impl Copier {
             } else if let Some(epoch) = partition.term_epoch() {
                 let known = old
                     .remove(&key)
-                    .filter(|it| it.epoch == epoch && Arc::ptr_eq(&it.partition, &partition));
+                    .filter(|it| it.epoch == epoch && Arc::ptr_eq(&it.partition, &partition))
+                    // A restart can follow the stop before this loop has seen it.
+                    .filter(|it| {
+                        !it.state.lock().has_stopped() || import.start(key.1) <= it.next()
+                    });
                 let copy = known.unwrap_or_else(|| {
                     Arc::new(PartitionCopy::new(partition, epoch, &import, now_ms))
                 });
