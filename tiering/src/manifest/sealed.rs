@@ -70,6 +70,12 @@ pub(crate) fn decode_sealed(
     pointer: &SealedPointer,
     bytes: &[u8],
 ) -> Result<Vec<SegmentEntry>, DecodeError> {
+    let mismatch =
+        || DecodeError::Invalid("the sealed list does not match its manifest entry".into());
+    // A damaged version must not pass for a newer format.
+    if crc32c::crc32c(bytes) != pointer.crc {
+        return Err(mismatch());
+    }
     let (mut r, version) = Reader::open(bytes, MAGIC, "a list of segments")?;
     r.take(2 + 16 + 4, "the head")?;
     let entries = r.list(SegmentEntry::MIN_BYTES, "the segments", |r| {
@@ -86,11 +92,8 @@ pub(crate) fn decode_sealed(
     if entries.len() as u64 != u64::from(pointer.count)
         || last != Some(pointer.last_offset)
         || first_live.map(|entry| entry.base_offset) != Some(pointer.base_offset)
-        || crc32c::crc32c(bytes) != pointer.crc
     {
-        return Err(DecodeError::Invalid(
-            "the sealed list does not match its manifest entry".into(),
-        ));
+        return Err(mismatch());
     }
     Ok(entries)
 }
