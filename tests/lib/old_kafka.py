@@ -5,14 +5,15 @@ import socket
 import subprocess
 from collections.abc import Iterator, Sequence
 
-from confluent_kafka.admin import AdminClient, NewTopic
+from confluent_kafka.admin import AdminClient
+from confluent_kafka.cimpl import NewTopic
 
 import load
 from broker import ROOT, TOOLS, Broker
 from checks import require
-from import_source import Record, Source
+from import_source import Source
 from import_steps import write_properties
-from operated import LIMIT_S, Settings
+from operated import LIMIT_S, Record, Settings
 
 # ZooKeeper's admin server would listen on all interfaces.
 JAVA = ["java", "-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dzookeeper.admin.enableServer=false"]
