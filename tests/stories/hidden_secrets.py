@@ -61,6 +61,7 @@ def secret_settings(folder, closed):
         "sasl.jaas.config": f'Plain required user_alice="${{file:{file}:alice}}";',
         "sasl.oauthbearer.jwks.endpoint.url": f"http://MARK-user:MARK-jwks@{closed}/keys?sig=MARK-query",
         "strandline.recovery.secret": "MARK-recovery",
+        "strandline.import.logins": f'old mechanism=PLAIN username=importer password="MARK-import" sources="{closed}";',
         "strandline.cluster.secret": "MARK-cluster", "strandline.store.proxy.url": f"http://MARK-user:MARK-proxy@{closed}",
         "strandline.http.token": f"${{file:{file}:token}}", "strandline.http.password": "MARK-http",
         "strandline.table.catalog.token": "MARK-catalog", "strandline.table.catalog.oauth.client.secret": "MARK-oauth",

@@ -154,6 +154,7 @@ def test_a_voter_copies_damaged_metadata_from_the_quorum(operate):
         site.stop(3)
         flip(min(site.disk(3, "metadata").glob("log/*.log")), place)
         site.start(3).await_whole()
+        site.cluster.await_voters()
         assert len(list(site.disk(3, "metadata").glob("replaced-*"))) == count, name
     # It votes again.
     site.kill(1)
