@@ -46,9 +46,13 @@ def options(words):
     return args
 
 
-def sizes_of(args):
+def is_of_headline(scenarios):
+    return all(each.name.startswith(tuple(headline.SCENARIOS)) for each in scenarios)
+
+
+def sizes_of(args, scenarios):
     sizes = SMOKE if args.smoke else FULL
-    if args.headline and not args.smoke:
+    if is_of_headline(scenarios) and not args.smoke:
         sizes = replace(sizes, latency_s=headline.LATENCY_S)
     given = {"warm": args.warm_mb, "hot": args.hot_mb, "cold": args.cold_mb}
     return replace(sizes, **{name: mb * 1_000_000 for name, mb in given.items() if mb})
@@ -87,13 +91,14 @@ def document_of(args, bench, words, folder):
 
 def main(words=None):
     args = options(words)
-    scenarios, sizes = chosen(args.scenarios, args.all or args.smoke), sizes_of(args)
+    scenarios = chosen(args.scenarios, args.all or args.smoke)
+    sizes = sizes_of(args, scenarios)
     accounting.limit_run(args.limit or (480 if args.smoke else 14400))
     kinds = ("strandline", "kafka") if args.against else ("strandline",)
     rounds = args.rounds or (3 if args.against and not args.smoke else 1)
     if any(each.name.startswith("https-") for each in scenarios):
         subprocess.run([ROOT / "tests/install.sh", "--minio"], check=True)
-    if args.against and not args.headline:
+    if args.against and not is_of_headline(scenarios):
         subprocess.run([ROOT / "tests/install.sh", "--tiered"], check=True)
     subjects.StrandlineSubject.overrides = dict(each.split("=", 1) for each in args.set)
     with runner.working_folder(args.dir) as folder:

@@ -10,10 +10,11 @@ class Goal:
     sign: str               # "≤" or "≥"
     limit: float
     against: str = "value"  # "value" is absolute; "kafka[:NAME]", "floor:MODE" and "scenario:NAME" are ratios within the same run
+    their_metric: str = ""  # the divisor's metric, if it is not `metric`
 
     def text(self):
         of = {"value": "", "kafka": " × Kafka"}.get(self.against, f" × {self.against.replace(':', ' ')}")
-        return f"{self.sign} {self.limit:.3g}{of}"
+        return f"{self.sign} {self.limit:.3g}{of} {self.their_metric}".rstrip()
 
     def met(self, value):
         return value <= self.limit if self.sign == "≤" else value >= self.limit
@@ -30,10 +31,16 @@ def _hot(scenario, cpu, speed=None, floor=None):
 
 HTTPS_PRODUCE = Goal("https-produce", "cpu_s_per_gb", "≤", 1.0, "kafka:untiered-single")
 HTTPS_REPLAY = Goal("https-replay", "cpu_of_gets", "≤", 1.3)
+HTTPS_COMPRESSED = {codec: Goal("https-compressed", f"{codec}_cpu_s_per_gb", "≤", 0.4, "kafka") for codec in ("lz4", "zstd")}
+HTTPS_LATENCY = Goal("https-mixed", "p99_ms", "≤", 1.0, "kafka")
+HTTPS_LATENCY_NO_STORE = Goal("https-mixed", "p99_ms", "≤", 1.0, "kafka", "no_store_p99_ms")
 
 GOALS = (
     HTTPS_PRODUCE,
     HTTPS_REPLAY,
+    *HTTPS_COMPRESSED.values(),
+    HTTPS_LATENCY,
+    HTTPS_LATENCY_NO_STORE,
     *_hot("produce-6p", 0.35, 1.5, ("receive", 1.8)),
     Goal("produce-6p", "written_per_byte", "≤", 1.02),
     Goal("produce-6p", "peak_without_tail_mib", "≤", 0.125, "kafka"),

@@ -24,6 +24,8 @@ class Bench:
         self.late_ms = late_ms
         self.results, self.failures = [], []
         self.topics = 0
+        # The uploads of Strandline's last https-mixed, until Kafka's run repeats them.
+        self.upload_schedule = []
 
     # Helpers for scenarios
 
@@ -129,7 +131,8 @@ def check_no_panic(target):
 
 def short(metrics):
     shown = {"mb_per_s": "{:.0f} MB/s", "cpu_s_per_gb": "{:.3f} CPU s/GB", "of_loop": "{:.2f} of the plain loop", "ready_s": "ready {:.3f} s",
-             "first_ack_s": "first record {:.3f} s", "idle_mib": "{:.1f} MiB", "p99_ms": "p99 {:.2f} ms", "kib_per_partition": "{:.2f} KiB per partition", "peak_mib": "peak {:.0f} MiB"}
+             "first_ack_s": "first record {:.3f} s", "idle_mib": "{:.1f} MiB", "p99_ms": "p99 {:.2f} ms", "kib_per_partition": "{:.2f} KiB per partition", "peak_mib": "peak {:.0f} MiB",
+             "no_store_p99_ms": "p99 without the store {:.2f} ms", "lz4_cpu_s_per_gb": "lz4 {:.3f} CPU s/GB", "zstd_cpu_s_per_gb": "zstd {:.3f} CPU s/GB"}
     return ", ".join(form.format(metrics[name]) for name, form in shown.items() if name in metrics)
 
 

@@ -24,7 +24,7 @@ def judge(goal, results, ours):
         other, _, mode = goal.against.partition(":")
         if other == "scenario":
             other = "strandline"
-        theirs = spread(results, other, mode or goal.scenario, goal.metric)
+        theirs = spread(results, other, mode or goal.scenario, goal.their_metric or goal.metric)
         if theirs is None or theirs["median"] == 0:
             return None, f"no {mode or other} in this run"
         value = ours["median"] / theirs["median"]

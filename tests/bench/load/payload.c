@@ -7,10 +7,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { POOL = 32 << 20 };
+enum { POOL = 32 << 20, SHORTEST_LINE = 128, LONGEST_LINE = 512 };
 
 static uint8_t *pool;
 static size_t size, windows;
+/* The offset of each line, and the end of the last. NULL if all values have the same size. */
+static uint32_t *line_starts;
 static uint64_t state = 0x9E3779B97F4A7C15u;
 
 static uint64_t next_random(void) {
@@ -47,6 +49,32 @@ static void fill_json(void) {
   }
 }
 
+/* Returns a number below `count`. Small ones are more frequent, like popular users and pages. */
+static unsigned skewed(unsigned count) { return (unsigned)(next_random() % (next_random() % count + 1)); }
+
+/* Writes a shop's events. They mix constant keys, a few repeated words, a rising time and random identifiers. */
+static void fill_lines(void) {
+  static const char *const events[] = {"page_view", "click", "search", "add_to_cart", "checkout_started", "purchase"};
+  static const char *const sections[] = {"books", "electronics", "garden", "toys", "kitchen", "sports", "fashion", "office-supplies"};
+  static const char *const countries[] = {"US", "DE", "GB", "IN", "BR", "FR", "JP", "CA", "ES", "AU"};
+  static const char *const devices[] = {"android", "ios", "desktop", "tablet"};
+  line_starts = calloc(POOL / SHORTEST_LINE + 1, sizeof *line_starts);
+  if (!line_starts) die("no memory for the payload");
+  uint64_t time_ms = 1767225600000;
+  size_t at = 0;
+  for (windows = 0; at + LONGEST_LINE <= POOL; line_starts[++windows] = (uint32_t)at) {
+    unsigned user = skewed(200000), product = skewed(20000);
+    time_ms += skewed(20);
+    at += (size_t)snprintf((char *)pool + at, LONGEST_LINE,
+                           "{\"id\":\"%016lx\",\"timestamp\":%lu,\"event\":\"%s\",\"user_id\":%u,\"country\":\"%s\",\"device\":\"%s\","
+                           "\"url\":\"https://shop.example.com/%s/products/%u\",\"price\":%u.99,\"currency\":\"USD\",\"status\":%d,"
+                           "\"duration_ms\":%u,\"bytes\":%u}",
+                           (unsigned long)next_random(), (unsigned long)time_ms, events[skewed(6)], user, countries[user % 10],
+                           devices[user / 10 % 4], sections[product % 8], product, product % 199, next_random() % 50 ? 200 : 404,
+                           skewed(2000), 1000 + skewed(90000));
+  }
+}
+
 void payload_init(const char *kind, size_t record_size) {
   if (record_size == 0 || record_size > POOL / 2) die("--size %zu: expected 1 to %d", record_size, POOL / 2);
   pool = malloc(POOL);
@@ -57,8 +85,14 @@ void payload_init(const char *kind, size_t record_size) {
     fill_random();
   else if (strcmp(kind, "json") == 0)
     fill_json();
+  else if (strcmp(kind, "lines") == 0)
+    fill_lines();
   else
-    die("--payload %s: expected random or json", kind);
+    die("--payload %s: expected random, json or lines", kind);
 }
 
-void *payload_of(uint64_t number) { return pool + number % windows * size; }
+void *payload_of(uint64_t number, size_t *length) {
+  size_t index = number % windows;
+  *length = line_starts ? line_starts[index + 1] - line_starts[index] : size;
+  return pool + (line_starts ? line_starts[index] : index * size);
+}

@@ -5,9 +5,10 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Fills the pool. `kind` is `random` (incompressible) or `json` (compresses to about a quarter of its size). */
+/* Fills the pool. `kind` is `random` (incompressible), `json` (compresses to about a quarter of its size) or `lines`.
+ * With `lines`, each value is one whole JSON document of about 250 bytes, and `record_size` is ignored. */
 void payload_init(const char *kind, size_t record_size);
 /* The value of record `number`; valid for the life of the program. */
-void *payload_of(uint64_t number);
+void *payload_of(uint64_t number, size_t *length);
 
 #endif

@@ -1,5 +1,5 @@
 /* load produce: sends `--messages` records (or as many as fit in `--seconds`) and waits for every acknowledgement.
- *   --partitions N --size BYTES --payload random|json --codec none|lz4|… --acks -1|0|1 --linger MS --rate BYTES_PER_S --producers N
+ *   --partitions N --size BYTES --payload random|json|lines --codec none|lz4|… --acks -1|0|1 --linger MS --rate BYTES_PER_S --producers N
  *   --keys N: number of distinct keys (default: no keys) */
 #include "client.h"
 
@@ -18,9 +18,8 @@ enum { CHUNK = 64 };
 static pthread_barrier_t all_connected;
 
 struct run {
-  int64_t messages, sent, failed, seconds, keys;
+  int64_t messages, sent, bytes, failed, seconds, keys;
   double started, ended;
-  size_t size;
   int32_t partitions, first_partition;
   double bytes_per_s;
   char failure[256];
@@ -55,8 +54,8 @@ static void send_chunk(rd_kafka_topic_t *topic, struct run *run, int32_t partiti
   char keys[CHUNK][24];
   memset(chunk, 0, sizeof chunk);
   for (int i = 0; i < count; i++) {
-    chunk[i].payload = payload_of((uint64_t)(run->sent + i));
-    chunk[i].len = run->size;
+    chunk[i].payload = payload_of((uint64_t)(run->sent + i), &chunk[i].len);
+    run->bytes += (int64_t)chunk[i].len;
     if (run->keys > 0) {
       /* Use each key once per cycle, in scrambled order. */
       uint64_t key = (uint64_t)(run->sent + i) % (uint64_t)run->keys * 0x9E3779B97F4A7C15u;
@@ -86,7 +85,7 @@ static void *produce_one(void *argument) {
     send_chunk(topic, run, partition, left < CHUNK ? (int)left : CHUNK);
     partition = (partition + 1) % run->partitions;
     rd_kafka_poll(client, 0);
-    if (run->bytes_per_s > 0) sleep_until(run->started + (double)run->sent * (double)run->size / run->bytes_per_s);
+    if (run->bytes_per_s > 0) sleep_until(run->started + (double)run->bytes / run->bytes_per_s);
   }
   error = rd_kafka_flush(client, 60000);
   if (error) die("flush: %s, %d not acknowledged", rd_kafka_err2str(error), rd_kafka_outq_len(client));
@@ -110,19 +109,20 @@ void produce(void) {
   double cpu = cpu_s();
   for (int i = 0; i < producers; i++) {
     runs[i] = (struct run){.messages = messages / producers + (i < messages % producers),
-                           .seconds = seconds, .size = size,
+                           .seconds = seconds,
                            .partitions = (int32_t)option_number("partitions", 1), .first_partition = i,
                            .keys = option_number("keys", 0), .bytes_per_s = (double)option_number("rate", 0) / (double)producers};
     if (pthread_create(&threads[i], NULL, produce_one, &runs[i])) die("cannot create a thread");
   }
-  int64_t sent = 0;
+  int64_t sent = 0, bytes = 0;
   double started = 0, ended = 0;
   for (int i = 0; i < producers; i++) {
     pthread_join(threads[i], NULL);
     if (i == 0 || runs[i].started < started) started = runs[i].started;
     if (runs[i].ended > ended) ended = runs[i].ended;
     sent += runs[i].sent;
+    bytes += runs[i].bytes;
   }
   printf("{\"messages\":%ld,\"bytes\":%ld,\"seconds\":%.6f,\"ended_at\":%.6f,\"client_cpu_s\":%.6f}\n", (long)sent,
-         (long)sent * (long)size, ended - started, ended, cpu_s() - cpu);
+         (long)bytes, ended - started, ended, cpu_s() - cpu);
 }

@@ -1,9 +1,13 @@
-"""The headline workloads on the default product: tiering and the export are on, and the bucket is MinIO over HTTPS."""
+"""The headline workloads on the default product: tiering and the export are on, and the bucket is MinIO over HTTPS.
+
+Where Kafka takes part, it is untiered.
+"""
 
 import json
 import resource
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import nullcontext
 from threading import Event
 
 from broker import log_bytes
@@ -11,14 +15,16 @@ from checks import require, wait_until
 from minio import MinIO
 from s3_server import REGION
 
-from .. import clients
+from .. import clients, uploads
 from ..deployment import LIMIT_S, PARTITIONS, Deployment, deployed, https_store
+from ..goals import HTTPS_COMPRESSED
 from ..raw_store import evict_pages
 from ..runner import Bench, prime
 from .base import Scenario, hot_metrics
-from .workloads import Figures, catch_up, first_start, latency, produce, warm
+from .workloads import Figures, catch_up, first_start, latency, produce, produce_compressed, warm
 
 RETENTION_CHECK = "log.retention.check.interval.ms"
+LOW_PRIORITY = ("nice", "-n", str(uploads.STORE_NICENESS))
 
 
 def single(bench: Bench, kind: str) -> Figures:
@@ -35,26 +41,55 @@ def replicated(bench: Bench, kind: str) -> Figures:
         return produce(site, site.create("produce"), "https-replicated")
 
 
+def compressed(bench: Bench, kind: str) -> Figures:
+    """The codecs share a broker, because Kafka is slow to start."""
+    with https_store(bench) if kind == "strandline" else nullcontext() as store, deployed(bench, kind, store) as site:
+        site.first.start()
+        runs = [produce_compressed(site, codec, "https-compressed") for codec in HTTPS_COMPRESSED]
+    figures = {name: value for run in runs for name, value in run.items()}
+    return figures | {"foreign_share": max(run["foreign_share"] for run in runs)}
+
+
 def mixed(bench: Bench, kind: str) -> Figures:
+    return mixed_with_uploads(bench, kind) if kind == "strandline" else mixed_beside_uploads(bench, kind)
+
+
+def mixed_with_uploads(bench: Bench, kind: str) -> Figures:
     """The measurement is shorter than the interval of the cuts, so it requests cuts. Otherwise it would meet no upload."""
-    done = Event()
+    done, window = Event(), uploads.Window()
 
     def keep_cutting(site: Deployment) -> None:
         while not done.wait(bench.sizes.latency_s / 3):
             site.cut()
 
-    # A real store takes no processor from the broker and the clients.
-    with https_store(bench, ("nice", "-n", "19")) as store, deployed(bench, kind, store) as site, ThreadPoolExecutor(1) as pool:
+    with https_store(bench, LOW_PRIORITY) as store, deployed(bench, kind, store) as site, ThreadPoolExecutor(1) as pool:
         site.first.start()
         warm(site)
-        before, cutting = site.uploaded_bytes(), pool.submit(keep_cutting, site)
-        try:
-            figures = latency(site, "https-mixed")
-            figures["uploaded_mb"] = (site.uploaded_bytes() - before) / 1e6
-        finally:
-            done.set()
-        cutting.result()
-        return figures
+        with uploads.recorded(store) as puts:
+            cutting = pool.submit(keep_cutting, site)
+            try:
+                figures = latency(site, "https-mixed", window.timed())
+            finally:
+                done.set()
+            cutting.result()
+    bench.upload_schedule = window.schedule(puts)
+    return figures | window.figures(puts)
+
+
+def mixed_beside_uploads(bench: Bench, kind: str) -> Figures:
+    """Measures an untiered broker alone, and then while the store receives the uploads of this round's Strandline."""
+    schedule, bench.upload_schedule, window = bench.upload_schedule, [], uploads.Window()
+    require(schedule, "Strandline's run of this round recorded no uploads")
+    with deployed(bench, kind) as site:
+        site.first.start()
+        # Twice, so that the first measurement does not meet a much colder JVM than the second.
+        warm(site)
+        warm(site)
+        figures = {f"no_store_{name}": value for name, value in latency(site, "https-mixed").items()}
+        with https_store(bench, LOW_PRIORITY) as store, uploads.recorded(store) as puts:
+            uploader = uploads.Uploader(store, schedule)
+            figures |= latency(site, "https-mixed", uploader.running(), window.timed())
+    return figures | window.figures(puts) | {"uploader_cpu_share": uploader.cpu_s / (window.ended - window.started)}
 
 
 def replay(bench: Bench, kind: str) -> Figures:
@@ -113,12 +148,24 @@ def plain_gets(bench: Bench, store: MinIO) -> Figures:
     }
 
 
+OURS, BOTH = ("strandline",), ("strandline", "kafka")
 SCENARIOS = tuple(
-    Scenario(name, f"defaults, MinIO over HTTPS: {what}", run, shares_broker=False, subjects=("strandline",), by_default=False)
-    for name, what, run in (
-        ("https-produce", "a first start, produce-6p with its whole upload and a cut, then catch-up-x1", single),
-        ("https-replicated", "produce-6p with its whole upload and a cut, on three brokers with three replicas", replicated),
-        ("https-mixed", "like mixed, while the broker uploads", mixed),
-        ("https-replay", "1 consumer replays 6 partitions with cold caches, then bench-gets downloads the same objects", replay),
+    Scenario(name, f"defaults, MinIO over HTTPS: {what}", run, shares_broker=False, subjects=subjects, by_default=False)
+    for name, what, run, subjects in (
+        ("https-produce", "a first start, produce-6p with its whole upload and a cut, then catch-up-x1", single, OURS),
+        (
+            "https-replicated",
+            "produce-6p with its whole upload and a cut, on three brokers with three replicas",
+            replicated,
+            OURS,
+        ),
+        ("https-compressed", "JSON lines of 250 B in lz4, then in zstd, before the upload; Kafka is untiered", compressed, BOTH),
+        ("https-mixed", "like mixed, while the broker uploads; untiered Kafka runs beside the same uploads", mixed, BOTH),
+        (
+            "https-replay",
+            "1 consumer replays 6 partitions with cold caches, then bench-gets downloads the same objects",
+            replay,
+            OURS,
+        ),
     )
 )

@@ -13,6 +13,9 @@ def single(bench: Bench, kind: str) -> Figures:
         warm(site)
         topic = site.create("produce")
         figures |= produce(site, topic, "untiered-single") | catch_up(site, topic, "untiered-single")
+        if kind == "kafka":
+            # https-mixed measures Kafka's latency, with and without a load on the store.
+            return figures
         clients.delete(site.first, topic)
         return figures | latency(site, "untiered-single-mixed")
 
@@ -26,7 +29,7 @@ def replicated(bench: Bench, kind: str) -> Figures:
 SCENARIOS = tuple(
     Scenario(name, what, run, shares_broker=False, by_default=False)
     for name, what, run in (
-        ("untiered-single", "the workloads of https-produce and https-mixed, without tiering", single),
+        ("untiered-single", "the workloads of https-produce and, for Strandline, https-mixed, without tiering", single),
         ("untiered-replicated", "the workload of https-replicated, without tiering", replicated),
     )
 )

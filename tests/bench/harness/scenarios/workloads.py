@@ -1,16 +1,22 @@
 """The workloads of the headline figures. Each runs in the same way on every kind of deployment."""
 
 import time
+from collections.abc import Iterator
+from contextlib import AbstractContextManager, ExitStack, contextmanager
 
+from broker import log_bytes
 from checks import require, wait_until
 
 from .. import accounting, clients
 from ..deployment import LIMIT_S, PARTITIONS, Deployment
 from .base import hot_metrics
+from .hot import mean_batch_bytes
 from .latency import beside_load
 from .start import is_ready, seconds_until
 
 Figures = dict[str, float]
+
+LINE_BYTES = 250
 
 
 def first_start(site: Deployment) -> Figures:
@@ -27,12 +33,21 @@ def first_start(site: Deployment) -> Figures:
     return {"first_ready_s": ready_s, "idle_mib": accounting.memory_bytes(broker.process.pid, "VmRSS") / 2**20}
 
 
-def warm(site: Deployment) -> None:
+def warm_bytes(site: Deployment) -> int:
     """Strandline compiles no code at run time, so it gets a quarter of Kafka's warm-up."""
-    topic, payload_bytes = site.create("warm"), site.bench.sizes.warm // (1 if site.first.kind == "kafka" else 4)
+    return int(site.bench.sizes.warm) // (1 if site.first.kind == "kafka" else 4)
+
+
+def warm(site: Deployment) -> None:
+    topic, payload_bytes = site.create("warm"), warm_bytes(site)
     clients.produce(site, topic, payload_bytes, partitions=PARTITIONS)
     if len(site.brokers) == 1:
         clients.consume(site, topic, payload_bytes, partitions=PARTITIONS)
+    put_away(site, topic)
+
+
+def put_away(site: Deployment, topic: str) -> None:
+    """Keeps a topic from causing work during the next measurement."""
     if site.store:
         # The topic stays, because its deletion would cause requests to the store during the measurement.
         site.upload(topic)
@@ -57,13 +72,57 @@ def produce(site: Deployment, topic: str, name: str) -> Figures:
     return figures
 
 
+def produce_compressed(site: Deployment, codec: str, name: str) -> Figures:
+    """Warms the broker up with the codec, and then measures between two cuts."""
+
+    def send(topic: str, payload_bytes: int) -> Figures:
+        found: Figures = clients.produce(
+            site, topic, payload_bytes, LINE_BYTES, partitions=PARTITIONS, codec=codec, payload="lines"
+        )
+        return found
+
+    topic = site.create("warm")
+    send(topic, warm_bytes(site))
+    put_away(site, topic)
+    topic, before = site.create(codec), site.uploaded_bytes() if site.store else 0
+    with site.measured(f"{name}-{codec}") as span:
+        # Compressing makes the client slow, and the measurement must end well before the next cut.
+        found = send(topic, site.bench.sizes.hot // 2)
+    stored = log_bytes(site.first, topic)
+    if site.store:
+        uploaded = site.uploaded_bytes() - before
+        require(uploaded < stored / 100, f"the broker uploaded {uploaded:.0f} bytes during the measurement")
+    hot = hot_metrics(span, found)
+    figures = {
+        f"{codec}_mb_per_s": hot["mb_per_s"],
+        f"{codec}_cpu_s_per_gb": hot["cpu_s_per_gb"],
+        f"{codec}_batch_kib": mean_batch_bytes(site.first, topic) / 1024,
+        f"{codec}_compression": found["bytes"] / stored,
+        "foreign_share": hot["foreign_share"],
+    }
+    put_away(site, topic)
+    return figures
+
+
 def catch_up(site: Deployment, topic: str, name: str) -> Figures:
     with site.measured(f"{name}-catch-up") as span:
         found = clients.consume(site, topic, site.bench.sizes.hot, size=1024, partitions=PARTITIONS)
     return {f"catch_up_{metric}": hot_metrics(span, found)[metric] for metric in ("mb_per_s", "cpu_s_per_gb")}
 
 
-def latency(site: Deployment, name: str) -> Figures:
+def latency(site: Deployment, name: str, *beside: AbstractContextManager[None]) -> Figures:
+    """The contexts in `beside` begin with the load, and end after it."""
+
+    @contextmanager
+    def measured() -> Iterator[accounting.Span]:
+        with site.measured(name) as span, ExitStack() as stack:
+            for each in beside:
+                stack.enter_context(each)
+            yield span
+
     bulk, small = site.create("bulk"), site.create("small")
-    found = beside_load(site.bench, site.first, bulk, small, site.measured(name))
+    found = beside_load(site.bench, site.first, bulk, small, measured())
+    if not site.store:
+        for topic in (bulk, small):
+            clients.delete(site.first, topic)
     return {"load_mb_per_s": found["mb_per_s"], **{metric: found[metric] for metric in ("p50_ms", "p99_ms", "p999_ms")}}

@@ -1,0 +1,153 @@
+"""Records the uploads that MinIO receives, and repeats them without a broker."""
+
+import base64
+import http.client
+import json
+import os
+import socket
+import threading
+import time
+from collections.abc import Iterator
+from concurrent.futures import Future, ThreadPoolExecutor
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass
+from datetime import datetime
+
+from crc32c import crc32c
+
+from checks import require, wait_until
+from minio import MinIO
+
+# A real store takes no processor from the broker and the clients.
+STORE_NICENESS = 19
+TRACE = "/minio/admin/v3/trace?s3=true"
+TIMEOUT_S = 120
+MAX_CONNECTIONS = 64
+
+
+@dataclass(frozen=True)
+class Put:
+    """The upload of an object or of a part. Its times are seconds since the epoch."""
+
+    started: float
+    ended: float
+    size: int
+
+
+@dataclass
+class Window:
+    """The time of a measurement, in seconds since the epoch."""
+
+    started: float = 0
+    ended: float = 0
+
+    @contextmanager
+    def timed(self) -> Iterator[None]:
+        self.started = time.time()
+        yield
+        self.ended = time.time()
+
+    def schedule(self, puts: list[Put]) -> list[tuple[float, int]]:
+        """Returns the delay and the size of each PUT that began in the window."""
+        return sorted((put.started - self.started, put.size) for put in puts if self.started <= put.started < self.ended)
+
+    def figures(self, puts: list[Put]) -> dict[str, float]:
+        return {
+            "upload_begun_mb": sum(size for _, size in self.schedule(puts)) / 1e6,
+            "uploaded_mb": sum(put.size for put in puts if self.started <= put.ended < self.ended) / 1e6,
+        }
+
+
+def connect(store: MinIO) -> http.client.HTTPSConnection:
+    assert store.transport.certificate
+    return http.client.HTTPSConnection("127.0.0.1", store.port, timeout=TIMEOUT_S, context=store.transport.certificate.client)
+
+
+@contextmanager
+def recorded(store: MinIO) -> Iterator[list[Put]]:
+    """Collects the successful PUTs from MinIO's trace. The list is complete after the block."""
+    puts: list[Put] = []
+    marker, has_marker = "/strandline/trace-marker", threading.Event()
+    connection = connect(store)
+    connection.request("GET", TRACE, headers=store.signed_headers("GET", TRACE))
+    stream = connection.sock
+
+    def read() -> None:
+        response = connection.getresponse()
+        require(response.status == 200, f"MinIO's trace: status {response.status}")
+        for entry in (json.loads(line) for line in response if line.strip()):
+            request, reply = entry["http"]["request"], entry["http"]["response"]
+            if request["path"] == marker:
+                has_marker.set()
+            elif request["method"] == "PUT" and reply["statuscode"] == 200:
+                started, ended = (datetime.fromisoformat(each["time"]).timestamp() for each in (request, reply))
+                puts.append(Put(started, ended, int(request["headers"]["Content-Length"][0])))
+
+    def catch_up(reading: Future[None]) -> None:
+        """Returns when the trace has reported all earlier requests."""
+
+        def is_traced() -> bool:
+            store.request("HEAD", marker)
+            return has_marker.wait(0.2) or reading.done()
+
+        has_marker.clear()
+        wait_until(is_traced, "MinIO's trace", TIMEOUT_S)
+        require(not reading.done(), f"MinIO's trace ended: {reading.done() and reading.exception()!r}")
+
+    with ThreadPoolExecutor(1) as pool:
+        try:
+            reading = pool.submit(read)
+            catch_up(reading)
+            yield puts
+            catch_up(reading)
+        finally:
+            with suppress(OSError):
+                stream.shutdown(socket.SHUT_RDWR)
+    connection.close()
+
+
+class Uploader:
+    """Sends PUTs on a schedule. Like the broker's, their bodies are unsigned and have a CRC32C, so they cost MinIO the same.
+
+    The bodies and their checksums are prepared in advance, and the threads have the store's low priority.
+    """
+
+    def __init__(self, store: MinIO, schedule: list[tuple[float, int]]) -> None:
+        self.store, self.schedule = store, schedule
+        self.bytes = memoryview(os.urandom(max((size for _, size in schedule), default=0)))
+        self.checksums = {size: base64.b64encode(crc32c(self.bytes[:size]).to_bytes(4)).decode() for _, size in schedule}
+        self.local = threading.local()
+        self.cpu_s = 0.0
+        # The requests are anonymous, because a signature of `signed_headers` would make MinIO hash each body.
+        allow = {"Effect": "Allow", "Principal": "*", "Action": "s3:PutObject", "Resource": "arn:aws:s3:::strandline/repeated/*"}
+        store.configure("policy", json.dumps({"Version": "2012-10-17", "Statement": [allow]}))
+
+    @contextmanager
+    def running(self) -> Iterator[None]:
+        """Starts the schedule. After the block, waits for the remaining PUTs."""
+        started, cpu_s = time.monotonic(), time.process_time()
+        with ThreadPoolExecutor(MAX_CONNECTIONS, initializer=self._prepare_thread) as pool, ThreadPoolExecutor(1) as timer:
+
+            def submit_all() -> list[Future[None]]:
+                puts = []
+                for number, (delay_s, size) in enumerate(self.schedule):
+                    time.sleep(max(0, started + delay_s - time.monotonic()))
+                    puts.append(pool.submit(self._put, number, size))
+                return puts
+
+            submitted = timer.submit(submit_all)
+            yield
+            for put in submitted.result():
+                put.result()
+        self.cpu_s = time.process_time() - cpu_s
+
+    def _prepare_thread(self) -> None:
+        os.setpriority(os.PRIO_PROCESS, threading.get_native_id(), STORE_NICENESS)
+        self.local.connection = connect(self.store)
+
+    def _put(self, number: int, size: int) -> None:
+        path = f"/strandline/repeated/{number}"
+        self.local.connection.request("PUT", path, self.bytes[:size], {"x-amz-checksum-crc32c": self.checksums[size]})
+        response = self.local.connection.getresponse()
+        text = response.read()
+        require(response.status == 200, f"PUT {path}: {response.status} {text[:300]}")
