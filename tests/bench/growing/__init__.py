@@ -1,0 +1,1 @@
+"""The growth benchmark: the cost of each job at a usual size, and at ten times the age, the partitions and the producers."""

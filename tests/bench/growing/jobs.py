@@ -1,0 +1,181 @@
+"""The jobs that the benchmark measures. Each one prepares what it needs, so it also runs without the earlier ones."""
+
+import time
+
+import logfile
+import wire
+from checks import equal, require
+from console_api import Api
+from growing.history import RECORDS_PER_UPLOAD, UPLOAD_INTERVAL_MS
+from growing.meter import Counts
+from growing.site import TOPIC, Site
+from growing.store import PREFIX, URL
+from operated import succeeded
+
+IDLE_S = 3
+# A read has no periodic work, only read-ahead.
+QUIET_AFTER_READ_S = 0.2
+REPLAYED_UPLOADS = EXPIRED_UPLOADS = 10
+QUICK_EXPIRY = {"log.retention.check.interval.ms": 1000, "strandline.tier.delete.delay.ms": 500}
+SWEEP_INTERVAL = "strandline.tier.sweep.interval.ms"
+# Some retries happen only while a request to the store is in progress.
+CLOUD_LATENCY_S = 0.04
+
+
+def rebuild(site: Site) -> Counts:
+    site.cut()
+    site.shut_down()
+    return site.rebuild_first_node()
+
+
+def restore(site: Site) -> Counts:
+    if site.cluster.live():
+        rebuild(site)
+    meter = site.meter()
+    site.launch()
+    site.await_quiet()
+    return meter.read()
+
+
+def start(site: Site) -> Counts:
+    site.stop(1)
+    meter = site.meter()
+    site.launch()
+    site.await_quiet()
+    return meter.read()
+
+
+def idle(site: Site) -> Counts:
+    meter = site.meter()
+    time.sleep(IDLE_S)
+    return meter.read()
+
+
+def look_up(site: Site, timestamp: int) -> Counts:
+    meter = site.meter()
+    offset = wire.list_offset(site.bootstrap, TOPIC, 0, timestamp)
+    require(offset >= 0, f"no offset for the timestamp {timestamp}")
+    site.await_quiet(QUIET_AFTER_READ_S)
+    return meter.read()
+
+
+def look_up_old_time(site: Site) -> Counts:
+    return look_up(site, site.past.timestamp(site.size.uploads // 3))
+
+
+def replay(site: Site) -> Counts:
+    meter, offset = site.meter(), 0
+    with wire.Connection(site.bootstrap) as connection:
+        while offset < REPLAYED_UPLOADS * RECORDS_PER_UPLOAD:
+            # One batch per response. A usual fetch would take the whole history, because its objects are tiny.
+            error, _, data = wire.fetch(connection, TOPIC, offset, site.size.partitions - 1, max_bytes=1)
+            equal(error, 0, "the error of a fetch")
+            offset = max((last + 1 for _, last, *_ in logfile.batches_in(data)), default=offset)
+    site.await_quiet(QUIET_AFTER_READ_S)
+    return meter.read()
+
+
+def scrape(site: Site) -> Counts:
+    meter = site.meter()
+    equal(site.nodes[1].get("/metrics")[0], 200, "the status of a scrape")
+    site.await_quiet(QUIET_AFTER_READ_S)
+    return meter.read()
+
+
+def open_console(site: Site) -> Counts:
+    meter, api = site.meter(), Api(site.nodes[1].http)
+    for route in ("session", "health"):
+        api(route)
+    site.await_quiet(QUIET_AFTER_READ_S)
+    return meter.read()
+
+
+def upload(site: Site) -> Counts:
+    meter = site.meter()
+    site.upload_one_record_each()
+    site.await_quiet()
+    return meter.read()
+
+
+def verify(site: Site) -> Counts:
+    return site.offline_command("verify", URL)
+
+
+def sweep(site: Site) -> Counts:
+    """A short interval starts the sweeps, and also repeats some. So equal requests count once."""
+    meter = site.meter()
+    prefixes = {PREFIX, *map(site.past.prefix, site.partition_numbers)}
+
+    def has_listed_all() -> bool:
+        return prefixes <= {each.subject for each in site.store.exchanges[meter.first_exchange :] if each.operation == "list"}
+
+    site.alter(None, {SWEEP_INTERVAL: max(2000, site.size.partitions * site.size.uploads // 10)})
+    site.wait(has_listed_all, "a sweep of each partition and of the bucket")
+    site.alter(None, {SWEEP_INTERVAL: None})
+    site.await_quiet()
+    return meter.read(without_repeats=True)
+
+
+def delete_records(site: Site) -> Counts:
+    meter = site.meter()
+    partitions = [{"PartitionIndex": each, "Offset": 1} for each in site.partition_numbers]
+    site.ask("DeleteRecords", 2, {"Topics": [{"Name": TOPIC, "Partitions": partitions}], "TimeoutMs": 600_000})
+    site.await_quiet()
+    return meter.read()
+
+
+def lower_retention(site: Site) -> Counts:
+    site.restart_with(QUICK_EXPIRY)
+    meter = site.meter()
+    oldest_kept_ms = site.past.timestamp(EXPIRED_UPLOADS) - UPLOAD_INTERVAL_MS // 2
+    site.alter(TOPIC, {"retention.ms": site.past.now_ms - oldest_kept_ms})
+    site.wait(lambda: is_retention_lowered(site), "the new log start offsets")
+    site.await_quiet()
+    return meter.read()
+
+
+def is_retention_lowered(site: Site) -> bool:
+    return site.log_starts() == {EXPIRED_UPLOADS * RECORDS_PER_UPLOAD}
+
+
+def idle_in_undo_window(site: Site) -> Counts:
+    if not is_retention_lowered(site):
+        lower_retention(site)
+    return idle(site)
+
+
+def expire(site: Site) -> Counts:
+    """The end of an undo window starts the same steps as ordinary expiry."""
+    if not is_retention_lowered(site):
+        lower_retention(site)
+    keys = [site.past.key(partition, number) for partition in site.partition_numbers for number in range(EXPIRED_UPLOADS)]
+    meter = site.meter()
+    succeeded(site.command("undelete", TOPIC, "--purge"))
+    site.wait(lambda: not any(key in site.store.bucket for key in keys), "the deletion of the expired objects")
+    site.await_quiet()
+    return meter.read()
+
+
+def change_leaders(site: Site) -> Counts:
+    meter = site.meter()
+    site.stop(3)
+    site.await_serving()
+    site.await_quiet()
+    return meter.read()
+
+
+def upload_after_leader_change(site: Site) -> Counts:
+    if site.nodes[3].running:
+        change_leaders(site)
+    return upload(site)
+
+
+def replace_broker(site: Site) -> Counts:
+    if site.nodes[3].running:
+        change_leaders(site)
+    site.empty(3)
+    site.store.latency_s = CLOUD_LATENCY_S
+    meter = site.meter()
+    site.launch(3)
+    site.await_quiet()
+    return meter.read()
