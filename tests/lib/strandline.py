@@ -2,7 +2,9 @@
 
 import os
 import re
+import shutil
 import subprocess
+import tempfile
 import urllib.error
 import urllib.request
 from collections import Counter
@@ -34,6 +36,8 @@ DEFAULTS = {
     "log.retention.check.interval.ms": "500",
     "remote.log.manager.task.interval.ms": "500",
 }
+# The disk can fill further while a broker runs, so this is well below the default watermark.
+CROWDED_SHARE = 0.75
 # Exports the recovery catalogue often, so that it meets the faults of a suite.
 EXPORTING = {"strandline.recovery.interval.ms": "1000"}
 
@@ -55,11 +59,20 @@ class Strandline(Broker):
             "listeners": f"PLAINTEXT://127.0.0.1:{self.port}",
             "strandline.http.listener": self.http,
             "strandline.data.dir": str(self.dir / "data"),
-            **DEFAULTS, **self.settings,
+            **DEFAULTS, **self.room_on_shared_disk(), **self.settings,
         }
         # The value None removes a default.
         return [self.program or binary(), "server",
                 *(part for name, value in settings.items() if value is not None for part in ("--set", f"{name}={value}"))]
+
+    def room_on_shared_disk(self):
+        """Raises the watermark if other data crowds the machine's disk. A test with its own small disk keeps the default."""
+        shared, paths = tempfile.gettempdir(), [self.dir, *str(self.settings.get("log.dirs", self.dir)).split(",")]
+        existing = (next(each for each in (Path(path), *Path(path).parents) if os.path.exists(each)) for path in paths)
+        is_shared = all(os.stat(each).st_dev == os.stat(shared).st_dev for each in existing)
+        usage = shutil.disk_usage(shared)
+        is_crowded = usage.used > CROWDED_SHARE * (usage.used + usage.free)
+        return {"strandline.disk.watermark.percent": "99"} if is_shared and is_crowded else {}
 
     @property
     def http(self):

@@ -23,7 +23,7 @@ from strandline import Strandline, binary
 
 # `broker.free_ports` has this many separate port ranges.
 MAX_WORKERS = 5
-WATERMARK_PERCENT = 90
+WATERMARK_PERCENT = 97
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -55,7 +55,7 @@ def check_machine(workers: int) -> None:
     disk = shutil.disk_usage(tempfile.gettempdir())
     if 100 * disk.used > WATERMARK_PERCENT * (disk.used + disk.free):
         raise pytest.UsageError(
-            f"the disk of {tempfile.gettempdir()} is above the brokers' watermark of {WATERMARK_PERCENT} %: "
+            f"the disk of {tempfile.gettempdir()} is more than {WATERMARK_PERCENT} % full: "
             "free some space, or set TMPDIR to another disk"
         )
 
