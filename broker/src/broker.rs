@@ -30,6 +30,7 @@ use crate::fetch_session::FetchSessions;
 use crate::observability::metrics::BrokerMetrics;
 use crate::replication::followed::Followed;
 use crate::security::authorization::Authorization;
+use crate::security::new_producers::NewProducers;
 use crate::security::quotas::{ConsoleQuotas, Quotas};
 use crate::share::queues::Queues;
 use crate::share::states::ShareStates;
@@ -67,6 +68,7 @@ pub(crate) struct Broker {
     pub(crate) dead_letter_peers: OnceLock<Peers>,
     pub(crate) markers: Arc<MarkerWriter>,
     pub(crate) producer_ids: Arc<ProducerIds>,
+    pub(crate) new_producers: NewProducers,
     pub(crate) balancer: Arc<Balancer>,
     pub(crate) export: Arc<Participant>,
     pub(crate) followed: Followed,

@@ -2,4 +2,5 @@
 
 pub(crate) mod authorization;
 pub(crate) mod group_tracking;
+pub(crate) mod new_producers;
 pub(crate) mod quotas;

@@ -14,5 +14,6 @@ pub(crate) mod newest;
 pub(crate) mod options;
 pub(crate) mod piece;
 pub(crate) mod plan;
+pub(crate) mod prefetch;
 pub(crate) mod scan;
 mod scratch;

@@ -2,8 +2,9 @@
 //! both tiers. Rules: S-21, S-22.
 
 use strandline_types::Offset;
+use uuid::Uuid;
 
-use crate::manifest::SegmentEntry;
+use crate::manifest::{Manifest, SealedPointer, SegmentEntry, Summary};
 
 /// The parameters of a retention run.
 #[derive(Debug, Clone, Copy)]
@@ -85,12 +86,13 @@ impl ExpirePlan {
 
     /// Returns `true` and updates the plan if the segment expires. The caller must stop at the
     /// first `false`.
-    pub(crate) fn removes(&mut self, entry: &SegmentEntry) -> bool {
+    pub(crate) fn removes(&mut self, entry: impl Into<Summary>) -> bool {
+        let entry = entry.into();
         let below_start = entry.last_offset < self.log_start_offset;
         let too_old = self
             .cutoff_ms
-            .is_some_and(|cutoff| entry.retention_timestamp() <= cutoff);
-        let over_size_limit = if entry.is_gap() {
+            .is_some_and(|cutoff| entry.retention_timestamp <= cutoff);
+        let over_size_limit = if entry.is_gap {
             // A gap (an offset range without an object) has no size. It expires if the preceding
             // segment expired or the log is still too large.
             self.segments > 0 || self.excess_bytes > 0
@@ -105,10 +107,76 @@ impl ExpirePlan {
             return false;
         }
         self.excess_bytes = self.excess_bytes.saturating_sub(entry.log_bytes);
-        self.log_start_offset = self.log_start_offset.max(entry.next_offset());
+        self.log_start_offset = self.log_start_offset.max(entry.last_offset + 1);
         self.segments += 1;
         self.bytes += entry.log_bytes;
         true
+    }
+
+    /// Removes a list without a look at its segments, if it ends below the log start.
+    pub(crate) fn skips(&mut self, list: &SealedPointer) -> bool {
+        let is_below = list.last_offset < self.log_start_offset;
+        if is_below {
+            self.skip(list.live().into(), list.log_bytes);
+        }
+        is_below
+    }
+
+    fn skip(&mut self, segments: u64, bytes: u64) {
+        self.excess_bytes = self.excess_bytes.saturating_sub(bytes);
+        self.segments += segments;
+        self.bytes += bytes;
+    }
+
+    /// Completes the plan if that needs no sealed list.
+    pub(crate) fn without_lists(
+        mut self,
+        manifest: &Manifest,
+        marks: &[Option<Bookmark>],
+    ) -> Option<Self> {
+        let Some(list) = manifest.sealed.iter().find(|it| !self.skips(it)) else {
+            manifest.inline.iter().all(|it| self.removes(it));
+            return Some(self);
+        };
+        let applies = |it: &&Bookmark| {
+            it.list == (list.uuid, list.removed) && it.base_offset <= self.log_start_offset
+        };
+        let next = match marks
+            .iter()
+            .flatten()
+            .filter(applies)
+            .max_by_key(|it| it.base_offset)
+        {
+            Some(mark) => {
+                self.skip(mark.segments, mark.bytes);
+                mark.next
+            }
+            None => list.first()?,
+        };
+        (!self.removes(next)).then_some(self)
+    }
+}
+
+/// The segment of a sealed list at which a search has ended.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Bookmark {
+    list: (Uuid, u32),
+    /// The live segments before it, and their size.
+    segments: u64,
+    bytes: u64,
+    base_offset: Offset,
+    next: Summary,
+}
+
+impl Bookmark {
+    pub(crate) fn new(list: &SealedPointer, passed: &[SegmentEntry], next: &SegmentEntry) -> Self {
+        Self {
+            list: (list.uuid, list.removed),
+            segments: passed.len() as u64,
+            bytes: passed.iter().map(|it| it.log_bytes).sum(),
+            base_offset: next.base_offset,
+            next: next.into(),
+        }
     }
 }
 
@@ -121,7 +189,7 @@ mod tests {
         // Ten segments of ten offsets and 1000 bytes; the greatest timestamp is the last offset.
         let entries: Vec<_> = (0..10).map(|i| entry(i * 10, i * 10 + 9)).collect();
         let mut plan = ExpirePlan::new(&request, 0, 10_000, u64::MAX, now_ms);
-        let removed = entries.iter().take_while(|e| plan.removes(e)).count() as u64;
+        let removed = entries.iter().take_while(|e| plan.removes(*e)).count() as u64;
         assert_eq!(removed, plan.segments);
         (removed, plan.log_start_offset)
     }

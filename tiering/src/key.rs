@@ -6,6 +6,7 @@
 //! - segment objects: `<base offset>-<leader epoch>-<uuid>`
 //! - manifests: `manifest/<number>`
 //! - sealed lists: `sealed/<base>-<last>-<min time>-<max time>-<uuid>`
+//! - layers of the producers' state: `producers/<uuid>`
 //! - table files before their publication: `staged/<leader epoch>-<id>`
 //! - `contested`, an empty object, if two clusters have written to the chain
 //!

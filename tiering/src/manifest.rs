@@ -7,8 +7,10 @@ pub(crate) mod chain;
 pub(crate) mod cleaning;
 mod codec;
 mod entry;
+pub(crate) mod parts;
 pub(crate) mod removal;
 mod sealed;
+mod summary;
 mod view;
 
 #[cfg(test)]
@@ -18,6 +20,7 @@ use uuid::Uuid;
 
 pub use entry::{Encoding, SealedPointer, SegmentEntry};
 pub(crate) use sealed::{SealedLists, decode_sealed, encode_sealed};
+pub(crate) use summary::Summary;
 pub use view::ManifestView;
 
 use crate::segment_object::EpochStart;

@@ -9,6 +9,7 @@ pub(crate) mod id;
 mod lookups;
 mod mending;
 mod merge;
+mod producers;
 pub(crate) mod reading;
 mod replacing;
 mod storage_class;
@@ -28,12 +29,14 @@ use tokio::sync::RwLock;
 
 use crate::cost::Account;
 use crate::error::TieringError;
+use crate::expire::Bookmark;
 use crate::key::PartitionKeys;
 use crate::leadership::Leadership;
 use crate::manifest::chain::{Chain, Verdict};
 use crate::manifest::{Manifest, ManifestView};
 use crate::metrics::{TieringMetrics, TopicLabel};
 use crate::partition::id::RemotePartitionId;
+use crate::producers::plan::StoredProducers;
 use crate::read::read_ahead::PartitionReaders;
 use crate::shared::Shared;
 use crate::upload::Written;
@@ -61,6 +64,9 @@ pub struct RemotePartition {
     written: Mutex<Vec<Written>>,
     /// The offsets of the objects that compaction has uploaded and not committed yet.
     replacing: Mutex<Range<Offset>>,
+    bookmarks: Mutex<[Option<Bookmark>; 2]>,
+    /// What the producer objects of the last upload hold.
+    producers: Mutex<StoredProducers>,
     /// Whether the last attempt to write a segment object failed.
     has_failed_write: AtomicBool,
     /// This partition's contribution to the topic's gauge of tiered bytes.
@@ -77,7 +83,10 @@ impl RemotePartition {
         let keys = Arc::new(shared.keys(&id)?);
         let account = shared.costs.open(id.topic_id, &id.topic);
         let chain = Chain::open(
-            Arc::clone(&shared.fetcher.bucket),
+            (
+                Arc::clone(&shared.fetcher.bucket),
+                Arc::clone(&shared.lists),
+            ),
             Arc::clone(&keys),
             shared.identity(&id),
             shared.chain_options,
@@ -97,6 +106,8 @@ impl RemotePartition {
             table_commits: RwLock::default(),
             written: Mutex::default(),
             replacing: Mutex::default(),
+            bookmarks: Mutex::default(),
+            producers: Mutex::default(),
             counted_bytes,
             has_failed_write: AtomicBool::new(false),
             uploaded_bytes: AtomicU64::new(0),

@@ -38,6 +38,8 @@ pub(crate) struct Shared {
     pub(crate) node_id: BrokerId,
     pub(crate) writer_id: Uuid,
     pub(crate) is_locked: AtomicBool,
+    /// Whether all brokers can read a state of the producers that has parts.
+    pub(crate) has_producer_parts: AtomicBool,
 }
 
 impl Shared {

@@ -31,6 +31,7 @@ use crate::read::read_ahead::ReadAhead;
 use crate::segment_object::{BLOCK_BYTES, WriterOptions};
 use crate::shared::Shared;
 use crate::upload::Transfers;
+use crate::upload::sizes::MIN_CONNECTIONS;
 
 /// Settings of the cold tier. [`RemoteTierOptions::new`] fills in the defaults.
 #[derive(Debug, Clone)]
@@ -43,6 +44,8 @@ pub struct RemoteTierOptions {
     pub uploads: Background,
     /// Memory for the requests of all uploads, in bytes. A remote store needs at least 32 MiB.
     pub upload_memory_bytes: u64,
+    /// The number of requests among which a backlog divides that memory.
+    pub upload_connections: usize,
     /// Maximum size of the batches in one PUT, in bytes.
     pub max_put_bytes: u64,
     /// The price list for the cost metrics.
@@ -88,8 +91,10 @@ pub struct RemoteTierOptions {
     pub manifest_grace: Duration,
     /// Minimum number of old manifests to keep.
     pub keep_manifests: u64,
-    /// When a manifest lists this many segments directly, their entries move to a separate object
-    /// (a sealed list).
+    /// The most segments that a manifest lists directly. Older entries move to a separate object
+    /// (a sealed list), which can be evicted from memory.
+    pub inline_segments: usize,
+    /// The most segments that a sealed list collects.
     pub seal_segments: usize,
     /// Size of a checksum block in segment objects, in bytes.
     pub block_bytes: u32,
@@ -116,6 +121,7 @@ impl RemoteTierOptions {
             prices: Prices::default(),
             uploads: Background::default(),
             upload_memory_bytes: 512 << 20,
+            upload_connections: MIN_CONNECTIONS,
             max_put_bytes: SINGLE_PUT_BYTES,
             downloads: Background::default(),
             cluster_id: cluster_id.to_owned(),
@@ -136,6 +142,7 @@ impl RemoteTierOptions {
             max_pending_deletes: 20_000,
             manifest_grace: Duration::from_secs(900),
             keep_manifests: 10,
+            inline_segments: 64,
             seal_segments: 1000,
             block_bytes: BLOCK_BYTES,
             index_interval_bytes: 32 << 10,
@@ -229,12 +236,15 @@ impl RemoteTier {
             transfers: Transfers::new(
                 options.upload_memory_bytes,
                 options.max_put_bytes,
+                options.upload_connections,
                 options.uploads.clone(),
             ),
             uploads: options.uploads,
             lists: Arc::new(SealedLists::new(options.bucket, list_bytes)),
             chain_options: ChainOptions {
                 seal_segments: options.seal_segments,
+                inline_segments: options.inline_segments,
+                delete_grace_ms: options.delete_grace_ms,
                 keep_manifests: options.keep_manifests,
                 manifest_grace: options.manifest_grace,
             },
@@ -245,6 +255,7 @@ impl RemoteTier {
             node_id: options.node_id,
             writer_id: random_uuid(),
             is_locked: AtomicBool::new(false),
+            has_producer_parts: AtomicBool::new(false),
         };
         Ok(Self {
             shared: Arc::new(shared),
@@ -294,6 +305,13 @@ impl RemoteTier {
     /// verifying that the bucket belongs to the cluster.
     pub fn set_locked(&self, is_locked: bool) {
         self.shared.is_locked.store(is_locked, Ordering::Release);
+    }
+
+    /// Lets uploads store a large state of the producers in objects of its own. Release 0.4.0 cannot read that.
+    pub fn allow_producer_objects(&self, is_allowed: bool) {
+        self.shared
+            .has_producer_parts
+            .store(is_allowed, Ordering::Release);
     }
 
     /// Returns `true` if the tier is locked. See [`RemoteTier::set_locked`].

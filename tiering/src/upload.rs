@@ -18,6 +18,7 @@ use strandline_types::TopicId;
 use crate::error::TieringError;
 use crate::key::PartitionKeys;
 use crate::key::names::SegmentName;
+use crate::manifest::parts::ProducerPart;
 use crate::manifest::{Encoding, SegmentEntry};
 use crate::segment_object::seek_hints::SEEK_HINTS_TAG;
 use crate::segment_object::{SegmentObjectWriter, SegmentSummary, WriterOptions};
@@ -64,10 +65,7 @@ impl Uploader<'_> {
                 Ok((entry, _)) if failure.is_some() => {
                     useless.push(self.keys.segment(&entry.name()))
                 }
-                Ok((entry, summary)) => written.push(Written {
-                    entry,
-                    summary: Arc::new(summary),
-                }),
+                Ok((entry, summary)) => written.push(Written::new(entry, summary)),
                 Err(error) => failure = failure.or(Some(error)),
             }
         }
@@ -178,4 +176,16 @@ pub(crate) struct Written {
     pub(crate) entry: SegmentEntry,
     /// The expected size and footer.
     pub(crate) summary: Arc<SegmentSummary>,
+    /// The producer objects that the commit lists, if it appends the segment.
+    pub(crate) producers: Vec<ProducerPart>,
+}
+
+impl Written {
+    pub(crate) fn new(entry: SegmentEntry, summary: SegmentSummary) -> Self {
+        Self {
+            entry,
+            summary: Arc::new(summary),
+            producers: Vec::new(),
+        }
+    }
 }

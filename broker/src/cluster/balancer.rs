@@ -9,6 +9,7 @@
 mod planning;
 mod rounds;
 mod snapshot;
+mod traffic;
 mod usage;
 
 pub(crate) use planning::{AskUsage, Balancer};

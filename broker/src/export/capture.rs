@@ -8,12 +8,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
+use parking_lot::Mutex;
 use strandline_metadata::{Image, Metadata};
 use strandline_types::BrokerId;
 
 use crate::cluster::peers::Peers;
 use crate::export::messages::{self, ExportStep, Reply, Request, Response, Step};
-use crate::export::participant::{MAX_ATTEMPT, Participant};
+use crate::export::participant::{MAX_ATTEMPT, MAX_HOLD, Participant, USUAL_HOLD};
 
 const STEP_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -24,6 +25,8 @@ pub(super) struct Brokers {
     pub(super) own: Arc<Participant>,
     pub(super) peers: Peers,
     pub(super) metadata: Metadata,
+    /// How long the last capture has needed its hold, or would have.
+    last_hold: Mutex<Duration>,
 }
 
 /// One attempt to take a cut.
@@ -32,6 +35,7 @@ pub(super) struct Attempt<'a> {
     brokers: &'a Brokers,
     id: u64,
     pub(super) members: Vec<BrokerId>,
+    hold: Duration,
 }
 
 /// The result of a capture. The brokers keep the offsets.
@@ -55,6 +59,7 @@ impl Brokers {
             own: Arc::clone(own),
             peers,
             metadata: metadata.clone(),
+            last_hold: Mutex::default(),
         }
     }
 
@@ -66,20 +71,38 @@ impl Brokers {
             brokers: self,
             id: strandline_env::random(),
             members: members.map(|it| it.id).collect(),
+            hold: USUAL_HOLD,
         }
     }
 }
 
 impl Attempt<'_> {
-    pub(super) async fn capture(&self) -> Result<Capture, String> {
+    /// With `may_lack_brokers`, the attempt continues without the brokers that do not respond at all.
+    pub(super) async fn capture(&mut self, may_lack_brokers: bool) -> Result<Capture, String> {
         let host = &self.brokers.own.host;
         // This step finds an unreachable broker before transactions have to wait for it.
-        self.on_all(|_| Step::Begin).await?;
-        let taken_ms = host.clock.now_ms();
+        let began = host.clock.instant();
+        let responses = self.on_each(|_| Step::Begin).await;
+        if let Some(Err(why)) = responses.iter().find(|it| it.is_err() && !may_lack_brokers) {
+            return Err(why.clone());
+        }
+        let has_all = responses.iter().all(Result::is_ok);
+        let members = self.members.iter().zip(responses).filter(|it| it.1.is_ok());
+        self.members = members.map(|it| *it.0).collect();
+        // A hold lasts for four round trips to the slowest broker.
+        let expected = if has_all {
+            4 * host.clock.since(began)
+        } else {
+            Duration::ZERO
+        };
+        self.hold = (2 * expected.max(*self.brokers.last_hold.lock())).clamp(USUAL_HOLD, MAX_HOLD);
+        let (taken_ms, began) = (host.clock.now_ms(), host.clock.instant());
         for step in [Step::Hold, Step::Offsets, Step::Records] {
             self.on_all(|_| step.clone()).await?;
         }
-        let replies = self.on_all(|_| Step::Release).await?;
+        let replies = self.on_all(|_| Step::Release).await;
+        *self.brokers.last_hold.lock() = host.clock.since(began);
+        let replies = replies?;
         if !host.controller.has_newest_metadata().await {
             return Err("the controller does not respond".to_owned());
         }
@@ -130,6 +153,7 @@ impl Attempt<'_> {
         let is_long = matches!(step, Step::Write { .. } | Step::Tails { .. });
         let request = Request {
             attempt: self.id,
+            hold_ms: (self.hold > USUAL_HOLD).then_some(self.hold.as_millis() as u64),
             step,
         };
         if broker == self.brokers.node_id {

@@ -127,8 +127,8 @@ impl Exporter<'_> {
             Some(known) => known,
             None => newest.insert(self.load().await?),
         };
-        let attempt = self.brokers.attempt();
-        let result = self.take(&attempt, known, may_be_incomplete).await;
+        let mut attempt = self.brokers.attempt();
+        let result = self.take(&mut attempt, known, may_be_incomplete).await;
         let point_ms = known.cut.stale_since_ms().unwrap_or(known.confirmed_ms);
         let recovery_point_ms = result.is_ok().then_some(point_ms);
         // A broker that misses this step gets the next cut's.
@@ -171,11 +171,15 @@ impl Exporter<'_> {
 
     async fn take(
         &self,
-        attempt: &Attempt<'_>,
+        attempt: &mut Attempt<'_>,
         newest: &mut Newest,
         may_be_incomplete: bool,
     ) -> Result<(), ExportFailure> {
-        let capture = attempt.capture().await.map_err(ExportFailure::Brokers)?;
+        let may_lack_brokers = may_be_incomplete || newest.cut.stale_since_ms().is_some();
+        let capture = attempt
+            .capture(may_lack_brokers)
+            .await
+            .map_err(ExportFailure::Brokers)?;
         self.write(attempt, &capture, newest, may_be_incomplete)
             .await?;
         let covered = |id: &BrokerId| (*id, tails::covered(&capture.image, &newest.cut));

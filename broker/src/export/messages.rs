@@ -16,6 +16,9 @@ pub(crate) struct Request {
     /// Identifies the attempt.
     pub(crate) attempt: u64,
     pub(crate) step: Step,
+    /// How long the step `Hold` may last, if a broker is known to be slow.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) hold_ms: Option<u64>,
 }
 
 /// The steps, in their order. A step begins when all brokers have finished the previous one.

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use strandline_console::Recovery;
-use strandline_env::{Background, Task};
+use strandline_env::{Background, Task, Widths};
 use strandline_hosting::{Captured, CommitHold, Host, LedPartition, health};
 use strandline_node::call::Refusal;
 use strandline_node::history_messages::TakenCut;
@@ -25,8 +25,9 @@ use crate::export::messages::{self, Reply, Request, Response, Step};
 use crate::export::metrics::ExportMetrics;
 use crate::export::{holder, write};
 
-/// The longest time that a cut may delay transactions.
-const MAX_HOLD: Duration = Duration::from_secs(1);
+/// How long a cut may delay transactions: usually, and if a broker is known to be slow.
+pub(super) const USUAL_HOLD: Duration = Duration::from_secs(1);
+pub(super) const MAX_HOLD: Duration = Duration::from_secs(16);
 /// The longest time that an unhealthy broker may take for its uploads.
 const UNHEALTHY_WRITE: Duration = Duration::from_secs(3);
 /// The longest time that a cut may take, and delay compaction.
@@ -126,11 +127,20 @@ impl Participant {
     /// Executes a step.
     pub(crate) async fn handle(
         self: &Arc<Self>,
-        Request { attempt: id, step }: Request,
+        Request {
+            attempt: id,
+            step,
+            hold_ms,
+        }: Request,
     ) -> Response {
         match step {
             Step::Begin => self.begin(id),
-            Step::Hold => self.hold(id)?,
+            Step::Hold => self.hold(
+                id,
+                hold_ms
+                    .map_or(USUAL_HOLD, Duration::from_millis)
+                    .min(MAX_HOLD),
+            )?,
             Step::Offsets => self.capture(id, |topic| {
                 matches!(topic, CONSUMER_OFFSETS_TOPIC | SHARE_GROUP_STATE_TOPIC)
             })?,
@@ -192,12 +202,13 @@ impl Participant {
         drop(replaced);
     }
 
-    fn hold(self: &Arc<Self>, id: u64) -> Result<(), String> {
+    fn hold(self: &Arc<Self>, id: u64, limit: Duration) -> Result<(), String> {
         let led = self.led(|topic| topic == TRANSACTION_STATE_TOPIC);
         self.with(id, |attempt| {
             attempt.holds = Some(led.iter().map(|it| it.hold_commits()).collect());
-            let expire = move |this: &Self| drop(this.with(id, |it| it.holds.take()));
-            attempt.timers.push(self.after(MAX_HOLD, expire));
+            let expire =
+                move |this: &Self| drop(this.with(id, |it| it.holds.take_if(|it| !it.is_empty())));
+            attempt.timers.push(self.after(limit, expire));
             let captured = led
                 .into_iter()
                 .filter_map(|it| Captured::take(it, &self.host));
@@ -255,11 +266,16 @@ impl Participant {
         let catalogue = self.catalogue.as_ref().filter(|_| !is_locked);
         let catalogue = catalogue.ok_or("the broker cannot use the bucket")?;
         let captured = self.with(id, |attempt| Arc::clone(&attempt.captured))?;
-        let packer = Packer::new(catalogue, cut, &self.background);
+        let lanes = Widths::get().export_lanes;
+        let memory_bytes = self.host.config.get().strandline.upload_memory_bytes / lanes as u64;
+        let catalogue = catalogue.clone().with_memory(memory_bytes);
+        let packers = (0..lanes)
+            .map(|_| Packer::new(&catalogue, cut, &self.background))
+            .collect();
         let logs = logs
             .into_iter()
             .filter_map(|(id, index, resume)| Some((captured.get(&(id, index))?, resume)));
-        let written = write::export_all(&self.host, (logs.collect(), tails), packer).await;
+        let written = write::export_all(&self.host, (logs.collect(), tails), packers).await;
         let reply = written.map_err(|error| error.to_string())?;
         self.metrics
             .bytes

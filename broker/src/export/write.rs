@@ -1,8 +1,12 @@
 //! Exports the partitions that a broker has captured, in the order that needs the fewest uploads.
 
+use futures::StreamExt;
+use futures::future::try_join_all;
+use futures::stream::FuturesUnordered;
 use strandline_hosting::{BusyUploads, Captured, ExportError, Host, export_tail};
-use strandline_recovery::{Packer, Resume};
+use strandline_recovery::{Packer, Resume, Update};
 use strandline_types::TopicId;
+use tokio::sync::Mutex;
 
 use crate::export::messages::Reply;
 
@@ -20,13 +24,75 @@ enum Phase {
 /// The deleted partitions to export.
 type Tails = Vec<(TopicId, i32, Resume)>;
 
-/// Uploads the new records. Fails only if the cut must do without all of them.
+/// A further lane starts after each such amount, so that a small cut has few objects.
+const LANE_BYTES: u64 = 64 << 20;
+
+/// A packer, and the phase of its open object. It exports one partition at a time.
+struct Lane {
+    packer: Packer,
+    phase: Phase,
+}
+
+/// Uploads the new records, with up to one partition per packer at once. Fails only if the cut must do
+/// without all of them.
 pub(super) async fn export_all(
     host: &Host,
     (logs, tails): (Vec<(&Captured, Resume)>, Tails),
-    mut packer: Packer,
+    packers: Vec<Packer>,
 ) -> Result<Reply, ExportError> {
-    let (mut busy, mut ordered) = (BusyUploads::new(host), Vec::new());
+    let busy = BusyUploads::new(host);
+    let mut ordered = order(logs, &busy).await.into_iter();
+    let busy = &Mutex::new(busy);
+    let mut spare = packers.into_iter().map(|packer| Lane {
+        packer,
+        phase: Phase::Quiet(0),
+    });
+    let (mut idle, mut running) = (Vec::from_iter(spare.next()), FuturesUnordered::new());
+    let (mut reply, mut bytes) = (Reply::default(), 0);
+    loop {
+        while let Some(mut lane) = idle.pop_if(|_| ordered.len() > 0)
+            && let Some((phase, it, resume)) = ordered.next()
+        {
+            running.push(async move {
+                let exported = lane.export(phase, (it, &resume), busy, host).await;
+                (lane, it, exported)
+            });
+        }
+        let Some((mut lane, it, exported)) = running.next().await else {
+            break;
+        };
+        let (topic_id, index) = it.partition.identity();
+        match exported {
+            Ok(update) => reply.updates.push((topic_id, index, update)),
+            Err(error @ ExportError::Upload(_)) => return Err(error),
+            Err(ExportError::Chain(error)) if error.is_retriable() => return Err(error.into()),
+            Err(error) => {
+                tracing::debug!(partition = %it.partition.id(), %error, "the cut keeps an older state of this partition");
+            }
+        }
+        bytes += lane.packer.take_added_bytes();
+        idle.push(lane);
+        if bytes >= LANE_BYTES {
+            bytes = 0;
+            idle.extend(spare.next());
+        }
+        tokio::task::coop::consume_budget().await;
+    }
+    if let Some(lane) = idle.first_mut() {
+        export_tails(host, tails, &mut lane.packer, &mut reply).await?;
+    }
+    reply.objects = try_join_all(idle.into_iter().map(|it| it.packer.finish()))
+        .await?
+        .concat();
+    Ok(reply)
+}
+
+/// Starts the uploads of the busy partitions.
+async fn order<'c>(
+    logs: Vec<(&'c Captured, Resume)>,
+    busy: &BusyUploads<'_>,
+) -> Vec<(Phase, &'c Captured, Resume)> {
+    let mut ordered = Vec::new();
     for (it, resume) in logs {
         let phase = if busy.start(it, &resume).await {
             Phase::Busy
@@ -39,28 +105,36 @@ pub(super) async fn export_all(
         tokio::task::coop::consume_budget().await;
     }
     ordered.sort_by_key(|it| it.0);
-    let (mut reply, mut previous) = (Reply::default(), Phase::Quiet(0));
-    for (phase, it, resume) in ordered {
-        if phase > previous {
-            previous = phase;
-            packer.seal().await?;
+    ordered
+}
+
+impl Lane {
+    async fn export(
+        &mut self,
+        phase: Phase,
+        (captured, resume): (&Captured, &Resume),
+        busy: &Mutex<BusyUploads<'_>>,
+        host: &Host,
+    ) -> Result<Update, ExportError> {
+        if phase > self.phase {
+            self.phase = phase;
+            self.packer.seal().await?;
         }
         if phase == Phase::Busy {
-            busy.wait(it).await;
+            busy.lock().await.wait(captured).await;
         }
-        let (topic_id, index) = it.partition.identity();
-        match it.export(&resume, &mut packer, host).await {
-            Ok(update) => reply.updates.push((topic_id, index, update)),
-            Err(error @ ExportError::Upload(_)) => return Err(error),
-            Err(ExportError::Chain(error)) if error.is_retriable() => return Err(error.into()),
-            Err(error) => {
-                tracing::debug!(partition = %it.partition.id(), %error, "the cut keeps an older state of this partition");
-            }
-        }
-        tokio::task::coop::consume_budget().await;
+        captured.export(resume, &mut self.packer, host).await
     }
+}
+
+async fn export_tails(
+    host: &Host,
+    tails: Tails,
+    packer: &mut Packer,
+    reply: &mut Reply,
+) -> Result<(), ExportError> {
     for (topic_id, index, resume) in tails {
-        match export_tail(host, (topic_id, index), &resume, &mut packer).await {
+        match export_tail(host, (topic_id, index), &resume, packer).await {
             Ok(update) => reply.updates.push((topic_id, index, update)),
             Err(error @ ExportError::Upload(_)) => return Err(error),
             Err(error) => {
@@ -68,6 +142,5 @@ pub(super) async fn export_all(
             }
         }
     }
-    reply.objects = packer.finish().await?;
-    Ok(reply)
+    Ok(())
 }

@@ -24,12 +24,17 @@ pub(crate) fn refresh(broker: &Broker) {
     let sizes = &broker.metrics.sizes;
     let now_ms = broker.clock.now_ms();
     let mut log_bytes: HashMap<String, u64> = HashMap::new();
+    let mut producers: HashMap<String, u64> = HashMap::new();
     let partitions = broker.replicas.led();
     for partition in partitions.iter().chain(&broker.replicas.followed()) {
         let topic = partition.id.topic.to_string();
+        if let count @ 1.. = partition.log.producer_count() {
+            *producers.entry(topic.clone()).or_default() += count as u64;
+        }
         *log_bytes.entry(topic).or_default() += partition.log.size_in_bytes();
     }
     set_by_topic(&sizes.log_bytes, log_bytes);
+    set_by_topic(&broker.metrics.transactions.producers, producers);
     broker.cleaner.refresh();
     let (dirs, strays) = (&broker.log_dirs, broker.log_dirs.strays());
     sizes.offline_log_dirs.set(signed(dirs.offline_count()));

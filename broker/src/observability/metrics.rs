@@ -106,6 +106,10 @@ metric_set! {
         pub(crate) longest_seconds: Gauge = "strandline_transaction_longest_seconds",
         /// Transactions that are open on a topic's partitions.
         pub(crate) open: Family<TopicLabel, Gauge> = "strandline_open_transactions",
+        /// Idempotent and transactional producers that a topic's replicas on this broker remember.
+        pub(crate) producers: Family<TopicLabel, Gauge> = "strandline_producer_ids",
+        /// Requests for a new producer that strandline.new.producers.per.second has refused.
+        pub(crate) throttled_producers: Counter = "strandline_throttled_producers_total",
         /// Partitions with an open transaction that has been idle for longer than transaction.max.timeout.ms plus five minutes.
         pub(crate) late_partitions: Gauge = "strandline_partitions_with_late_transactions",
         /// Partitions to which the marker of an ended transaction could not be written yet.

@@ -1,48 +1,79 @@
-//! Groups this broker's follower partitions by leader, for the tasks that fetch them.
+//! Divides this broker's follower partitions among the tasks that fetch them: by leader, and on a
+//! large machine into several lanes for each.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
+use strandline_env::Widths;
 use strandline_hosting::{Follower, Partition, ReplicaManager};
 use strandline_types::{BrokerId, LeaderEpoch};
 use tokio::sync::Notify;
+use uuid::Uuid;
 
-type Partitions = Vec<(Arc<Partition>, LeaderEpoch)>;
+/// Topic id and index of a partition.
+pub(crate) type Key = (Uuid, i32);
+/// A leader, and the number of one of its fetchers.
+pub(crate) type Lane = (BrokerId, usize);
+type Partitions = HashMap<Key, (Arc<Partition>, LeaderEpoch)>;
 
-/// The partitions that other brokers lead, by leader.
+pub(crate) fn key(partition: &Partition) -> Key {
+    (partition.log.topic_id().0, partition.id.partition)
+}
+
+/// Returns the partition's lane and its leader's epoch.
+fn lane_of(partition: &Arc<Partition>) -> Option<(Lane, LeaderEpoch)> {
+    let ((leader, epoch), (topic_id, index)) =
+        (Follower::of(partition).leader_to_follow()?, key(partition));
+    // One leader often has every third or fourth partition, so the index is scattered first.
+    let scattered =
+        (topic_id.as_fields().0 ^ index.cast_unsigned()).wrapping_mul(0x9e37_79b9) >> 16;
+    Some(((leader, scattered as usize % Widths::get().fetchers), epoch))
+}
+
+/// The partitions that other brokers lead.
 #[derive(Debug, Default)]
 pub(crate) struct Followed {
-    leaders: Mutex<HashMap<BrokerId, Arc<LeaderPartitions>>>,
+    lanes: Mutex<HashMap<Lane, Arc<LanePartitions>>>,
     has_new: Notify,
 }
 
-/// The local partitions that one other broker leads.
+/// The partitions of one fetcher.
 #[derive(Debug, Default)]
-pub(crate) struct LeaderPartitions {
-    partitions: Mutex<Partitions>,
+pub(crate) struct LanePartitions {
+    /// The partitions, and those whose changes the fetcher has not taken yet.
+    state: Mutex<(Partitions, HashSet<Key>)>,
     changed: Notify,
 }
 
-impl LeaderPartitions {
+impl LanePartitions {
     fn set(&self, next: Partitions) {
-        let mut partitions = self.partitions.lock();
-        let is_same = partitions.len() == next.len()
-            && partitions
-                .iter()
-                .zip(&next)
-                .all(|(old, new)| Arc::ptr_eq(&old.0, &new.0) && old.1 == new.1);
-        if !is_same {
+        let (partitions, changes) = &mut *self.state.lock();
+        let is_same = |key: &Key| match (partitions.get(key), next.get(key)) {
+            (Some(old), Some(new)) => Arc::ptr_eq(&old.0, &new.0) && old.1 == new.1,
+            _ => false,
+        };
+        let changed: Vec<_> = partitions
+            .keys()
+            .chain(next.keys())
+            .filter(|it| !is_same(it))
+            .copied()
+            .collect();
+        if !changed.is_empty() {
+            changes.extend(changed);
             *partitions = next;
             self.changed.notify_one();
         }
     }
 
-    pub(crate) fn partitions(&self) -> MutexGuard<'_, Partitions> {
-        self.partitions.lock()
+    /// Returns the partitions that are new or have another log or epoch. `None` stands for one that has left.
+    pub(crate) fn take_changes(&self) -> Vec<(Key, Option<Arc<Partition>>)> {
+        let (partitions, changes) = &mut *self.state.lock();
+        let current = |key| (key, partitions.get(&key).map(|it| Arc::clone(&it.0)));
+        std::mem::take(changes).into_iter().map(current).collect()
     }
 
-    /// Waits until the partitions or their leader epochs change.
+    /// Waits until there may be changes.
     pub(crate) async fn changed(&self) {
         self.changed.notified().await;
     }
@@ -52,37 +83,57 @@ impl Followed {
     /// Regroups the partitions by their current leaders.
     pub(crate) fn update(&self, replicas: &ReplicaManager) {
         // Take the lock first, so that an older list never replaces a newer one.
-        let mut leaders = self.leaders.lock();
-        let mut led: HashMap<BrokerId, Partitions> = HashMap::new();
-        let mut followed = replicas.followed();
-        // A different order would count as a change and reset the fetch session.
-        followed.sort_unstable_by_key(Arc::as_ptr);
-        for partition in followed {
-            if let Some((leader, epoch)) = Follower::of(&partition).leader_to_follow() {
-                led.entry(leader).or_default().push((partition, epoch));
+        let mut lanes = self.lanes.lock();
+        let mut led: HashMap<Lane, Partitions> = HashMap::new();
+        for partition in replicas.followed() {
+            if let Some((lane, epoch)) = lane_of(&partition) {
+                led.entry(lane)
+                    .or_default()
+                    .insert(key(&partition), (partition, epoch));
             }
         }
-        for (id, known) in &*leaders {
-            known.set(led.remove(id).unwrap_or_default());
+        for (lane, known) in &*lanes {
+            known.set(led.remove(lane).unwrap_or_default());
         }
-        for (id, partitions) in led {
-            let new = Arc::new(LeaderPartitions::default());
-            new.set(partitions);
-            leaders.insert(id, new);
+        for (lane, partitions) in led {
+            lanes.entry(lane).or_default().set(partitions);
             self.has_new.notify_one();
         }
     }
 
-    pub(crate) fn leaders(&self) -> Vec<(BrokerId, Arc<LeaderPartitions>)> {
-        let leaders = self.leaders.lock();
-        leaders
+    /// Like [`Followed::update`] after the restart of one log, but visits no other partition if it can.
+    pub(crate) fn replace(
+        &self,
+        old: &Arc<Partition>,
+        new: &Arc<Partition>,
+        replicas: &ReplicaManager,
+    ) {
+        let lanes = self.lanes.lock();
+        if let Some((lane, epoch)) = lane_of(new)
+            && let Some(lane) = lanes.get(&lane)
+            && let (partitions, changes) = &mut *lane.state.lock()
+            && let Some(entry) = partitions
+                .get_mut(&key(new))
+                .filter(|it| Arc::ptr_eq(&it.0, old))
+        {
+            *entry = (Arc::clone(new), epoch);
+            changes.insert(key(new));
+            return lane.changed.notify_one();
+        }
+        drop(lanes);
+        self.update(replicas);
+    }
+
+    pub(crate) fn lanes(&self) -> Vec<(Lane, Arc<LanePartitions>)> {
+        let lanes = self.lanes.lock();
+        lanes
             .iter()
-            .map(|(id, led)| (*id, Arc::clone(led)))
+            .map(|(lane, it)| (*lane, Arc::clone(it)))
             .collect()
     }
 
-    /// Waits until there is a leader that this broker has not followed before.
-    pub(crate) async fn new_leader(&self) {
+    /// Waits until there is a lane that this broker has not followed before.
+    pub(crate) async fn new_lane(&self) {
         self.has_new.notified().await;
     }
 }

@@ -1,4 +1,4 @@
-//! Replica fetchers: one task per leader fetches new records and appends them to the local logs.
+//! Replica fetchers: each task fetches new records from one leader and appends them to the local logs.
 //! Rules, S-30 to S-33.
 //!
 //! The leader treats all records below the fetch offset as replicated. The follower therefore
@@ -20,12 +20,14 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
+use strandline_config::BrokerSettings;
 use strandline_env::Shutdown;
 use strandline_hosting::replication::{damage, isr};
 use strandline_hosting::{
     Followed, Follower, FollowerPosition, Host, LeaderOffsets, Partition, Side, Throttles, work,
 };
 use strandline_log::{EpochEnd, LogError};
+use strandline_net::CallError;
 use strandline_telemetry::Throttle;
 use strandline_types::{BrokerId, millis_or_zero};
 use strandline_wire::messages::fetch_response::{FetchResponse, PartitionData};
@@ -33,11 +35,11 @@ use strandline_wire::{ErrorCode, REMOVED_END_TAG, SEGMENT_START_TAG, TIERED_END_
 
 use crate::broker::Broker;
 use crate::cluster::peers::{Peers, SENDER_TAG};
-use crate::replication::followed::LeaderPartitions;
+use crate::replication::followed::{LanePartitions, key};
 use crate::replication::followers::candidates::Candidates;
 use crate::replication::followers::disk_steps::{DiskSteps, STEP_WAIT};
 use crate::replication::followers::pauses::Pauses;
-use crate::replication::followers::session::{FetchSession, key};
+use crate::replication::followers::session::FetchSession;
 use crate::replication::followers::slow_writes::SlowWrites;
 
 /// The Fetch version that followers use. It has topic ids and a separate field for the replica
@@ -57,10 +59,14 @@ const FIRST_BACKOFF: Duration = Duration::from_millis(20);
 /// The longest pause while no partition can be fetched.
 const IDLE_WAIT: Duration = Duration::from_secs(1);
 
+/// After a change of its partitions, a fetcher expects further ones for this long. Its fetches then
+/// wait only briefly, so that it need not abandon them and their connections.
+const CHANGING: Duration = Duration::from_secs(2);
+const BRIEF_WAIT: Duration = Duration::from_millis(25);
 /// Minimum interval between log lines about the same leader.
 const REPEATED_LINE_INTERVAL_MS: i64 = 10_000;
 
-/// Runs a fetcher for each leader of a local partition, until shutdown.
+/// Runs the fetchers for each leader of a local partition, until shutdown.
 pub(crate) fn start(broker: &Arc<Broker>, shutdown: &Shutdown) {
     let restarts = restart::Restarts {
         broker: Arc::clone(broker),
@@ -72,13 +78,13 @@ pub(crate) fn start(broker: &Arc<Broker>, shutdown: &Shutdown) {
         let mut known = HashSet::new();
         let follow = async {
             loop {
-                for (leader, led) in of.followed.leaders() {
-                    if known.insert(leader) {
-                        let work = Fetcher::new(&of, leader, led).run();
+                for (lane, led) in of.followed.lanes() {
+                    if known.insert(lane) {
+                        let work = Fetcher::new(&of, lane.0, led).run();
                         of.tasks.spawn_until("follow a leader", &shutdown, work);
                     }
                 }
-                of.followed.new_leader().await;
+                of.followed.new_lane().await;
             }
         };
         let work = futures::future::join(follow, full_disks::free(&of));
@@ -91,7 +97,7 @@ struct Fetcher {
     broker: Arc<Broker>,
     host: Host,
     leader: BrokerId,
-    led: Arc<LeaderPartitions>,
+    led: Arc<LanePartitions>,
     /// A dedicated connection, because a waiting fetch would block other requests.
     peers: Peers,
     failures: Throttle,
@@ -100,6 +106,8 @@ struct Fetcher {
     pauses: Pauses,
     slow_writes: SlowWrites,
     disk_steps: DiskSteps,
+    /// When the partitions last changed.
+    changed_at: Option<Instant>,
 }
 
 /// The result of applying the response for one partition.
@@ -112,7 +120,7 @@ enum Outcome {
 }
 
 impl Fetcher {
-    fn new(broker: &Arc<Broker>, leader: BrokerId, led: Arc<LeaderPartitions>) -> Self {
+    fn new(broker: &Arc<Broker>, leader: BrokerId, led: Arc<LanePartitions>) -> Self {
         Self {
             broker: Arc::clone(broker),
             host: broker.host(),
@@ -125,6 +133,7 @@ impl Fetcher {
             pauses: Pauses::default(),
             slow_writes: SlowWrites::default(),
             disk_steps: DiskSteps::default(),
+            changed_at: None,
         }
     }
 
@@ -140,19 +149,10 @@ impl Fetcher {
                 continue;
             }
             let settings = Arc::clone(&self.broker.config.get());
-            let me = (self.broker.node_id, self.broker.broker_epoch);
-            let request = session::request(&mut self.session, &settings.settings, me, next);
-            let request = request.with_unknown_tagged_field(SENDER_TAG, self.peers.stamp());
-            let limit = settings.settings.replica_socket_timeout_ms;
-            let limit = millis_or_zero(limit);
-            let result = tokio::select! {
-                result = self.peers.call(self.leader, FETCH_VERSION, &request, limit) => result,
-                () = self.led.changed() => {
-                    // Abandon the pending fetch, so that new partitions need not wait for it.
-                    self.peers.disconnect(self.leader);
-                    self.session.reset();
-                    continue;
-                }
+            let Some(result) = self.fetch(&settings.settings, next).await else {
+                self.peers.disconnect(self.leader);
+                self.session.reset();
+                continue;
             };
             match result {
                 Ok(response) if self.session.handle_response(&response) => {
@@ -187,16 +187,52 @@ impl Fetcher {
         }
     }
 
+    /// Returns `None` if it has abandoned the fetch, so that new partitions need not wait for it.
+    async fn fetch(
+        &mut self,
+        settings: &BrokerSettings,
+        max_wait: Option<Duration>,
+    ) -> Option<Result<FetchResponse, CallError>> {
+        let (clock, me) = (
+            &self.broker.clock,
+            (self.broker.node_id, self.broker.broker_epoch),
+        );
+        // Under a test's clock, even a brief wait may never end.
+        let is_changing =
+            !clock.is_manual() && self.changed_at.is_some_and(|at| clock.since(at) < CHANGING);
+        let max_wait = max_wait
+            .into_iter()
+            .chain(is_changing.then_some(BRIEF_WAIT))
+            .min();
+        let request = session::request(&mut self.session, settings, me, max_wait);
+        let request = request.with_unknown_tagged_field(SENDER_TAG, self.peers.stamp());
+        let limit = millis_or_zero(settings.replica_socket_timeout_ms);
+        let abandon = async {
+            self.led.changed().await;
+            if is_changing {
+                clock.sleep(CHANGING).await;
+            }
+        };
+        tokio::select! {
+            result = self.peers.call(self.leader, FETCH_VERSION, &request, limit) => Some(result),
+            () = abandon => None,
+        }
+    }
+
     /// Updates the session for the next fetch. Returns the time until a partition may return to it.
     fn update_positions(&mut self) -> Option<Duration> {
         let now = self.broker.clock.instant();
         let next_check = self.slow_writes.next_check(now);
-        if self.session.begin_request() {
-            let led = self.led.partitions();
-            self.candidates.replace(led.iter().map(|(it, _)| it));
-        } else if isr::may_have_failed(&self.host) {
-            // A failed replica must leave the session at once, or the leader could keep it in sync.
+        // A failed replica must leave the session at once, or the leader could keep it in sync.
+        if self.session.begin_request() || isr::may_have_failed(&self.host) {
             self.candidates.mark_all();
+        }
+        for (key, partition) in self.led.take_changes() {
+            self.changed_at = Some(now);
+            if partition.is_none() {
+                self.session.set(key, None);
+            }
+            self.candidates.set(key, partition);
         }
         for key in self.pauses.expire(now) {
             self.candidates.mark(key);

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strandline_config::{BrokerConfig, LiveConfig};
-use strandline_env::{Clock, Pool, PoolOptions, Shutdown, Tasks, open_file_limit};
+use strandline_env::{Clock, Pool, PoolOptions, Shutdown, Tasks, Widths, open_file_limit};
 use strandline_hosting::{CleanerThreads, Controller, Host, ProducerIds, ReplicaManager};
 use strandline_log::TailBudget;
 use strandline_metadata::Metadata;
@@ -34,6 +34,7 @@ use crate::fetch_session::FetchSessions;
 use crate::observability::health::{Health, Phase};
 use crate::observability::metrics::BrokerMetrics;
 use crate::replication::followed::Followed;
+use crate::security::new_producers::NewProducers;
 use crate::security::quotas::Quotas;
 use crate::server::bucket_check;
 use crate::server::damaged_logs::Unloaded;
@@ -150,6 +151,7 @@ pub(crate) async fn open(
         transactions,
         markers,
         producer_ids: ids,
+        new_producers: NewProducers::default(),
         followed: Followed::default(),
         departures: Departures::default(),
         sessions: fetch_sessions(&config),
@@ -158,7 +160,7 @@ pub(crate) async fn open(
         metrics,
         io: host.io,
         tasks: host.tasks,
-        cpu: pool("cpu", 2, 2)?,
+        cpu: pool("cpu", Widths::get().cpu_threads, 0)?,
         slow_bucket: Throttle::new(REPEATED_LINE_INTERVAL_MS),
     });
     // Open the partitions before the first client is served.
@@ -208,7 +210,7 @@ impl<'a> Storage<'a> {
             gate,
             expects_store,
         } = self;
-        let (config, io) = (live.get(), pool("io", 4, 64)?);
+        let (config, io) = (live.get(), pool("io", Widths::get().io_threads, 64)?);
         let node_id = BrokerId(config.settings.node_id);
         health.set(Phase::Starting(RECOVERING));
         let (bucket, (log_dirs, tail, failed)) = tokio::try_join!(

@@ -80,6 +80,24 @@ pub struct Size {
     pub tiered_bytes: Option<u64>,
     /// Bytes that the new replicas of a reassignment in progress already have.
     pub copied_bytes: u64,
+    /// The partition's traffic. It is zero if the balancer does not weigh traffic.
+    pub traffic: Traffic,
+}
+
+/// What clients send to a partition and receive from it, in bytes per second.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Traffic {
+    /// From producers. Every replica stores this.
+    pub written: u64,
+    /// To consumers.
+    pub read: u64,
+}
+
+impl Traffic {
+    /// Returns what the leader exchanges with clients.
+    pub(crate) fn led(self) -> u64 {
+        self.written.saturating_add(self.read)
+    }
 }
 
 /// What to plan.

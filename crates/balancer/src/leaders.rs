@@ -3,13 +3,14 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-use strandline_types::{BrokerId, BrokerList};
+use strandline_types::BrokerId;
 
-use crate::model::Model;
+use crate::model::{Model, with_leader};
 use crate::plan::{Goal, Obstacle};
+use crate::traffic::{Means, Shift};
 
 pub(crate) fn plan(model: &mut Model<'_>) {
-    let mut exhausted = BTreeSet::new();
+    let (mut exhausted, traffic) = (BTreeSet::new(), Means::of(model));
     while !model.is_full() {
         let pairs = uneven_pairs(model);
         let found = pairs.iter().find_map(|pair @ (from, to)| {
@@ -17,7 +18,8 @@ pub(crate) fn plan(model: &mut Model<'_>) {
                 return None;
             }
             let has_replica = |at: &usize| model.partition(*at).target().contains(to);
-            let found = led_by(model, *from).find(has_replica);
+            let mut possible = led_by(model, *from).filter(has_replica);
+            let found = possible.find(|at| traffic.ignores(model, *at, Shift::Leader, *from));
             exhausted.extend(found.is_none().then_some(*pair));
             Some((found?, *to))
         });
@@ -25,9 +27,7 @@ pub(crate) fn plan(model: &mut Model<'_>) {
             explain(model, &pairs);
             break;
         };
-        let others = model.partition(at).target().iter().copied();
-        let others = others.filter(|id| *id != leader);
-        let to: BrokerList = [leader].into_iter().chain(others).collect();
+        let to = with_leader(model.partition(at).target(), leader);
         model.push(at, &to, Goal::Leaders);
     }
     let brokers: Vec<_> = model.balanced().map(|node| node.broker.id).collect();
@@ -44,12 +44,8 @@ pub(crate) fn plan(model: &mut Model<'_>) {
 /// Returns the partitions that prefer this leader and have no move.
 fn led_by(model: &Model<'_>, id: BrokerId) -> impl Iterator<Item = usize> {
     let partitions = model.node(id).partitions.iter().copied();
-    partitions.filter(move |at| {
-        let replicas = model.partition(*at).target();
-        replicas.first() == Some(&id)
-            && !model.is_moving(*at)
-            && !replicas.iter().any(|id| model.is_leaving(*id))
-    })
+    partitions
+        .filter(move |at| model.partition(*at).target().first() == Some(&id) && model.is_free(*at))
 }
 
 /// Returns the pairs of brokers that differ by more than the tolerance, largest difference first.

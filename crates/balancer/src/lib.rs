@@ -19,7 +19,9 @@ mod progress;
 mod racks;
 #[cfg(test)]
 mod tests;
+mod traffic;
 
-pub use cluster::{Broker, Cluster, Options, Partition, Placement, Size};
+pub use cluster::{Broker, Cluster, Options, Partition, Placement, Size, Traffic};
 pub use plan::{BrokerSummary, Cost, Goal, Move, Obstacle, Plan, Running, Share, Skipped};
 pub use planner::plan;
+pub use traffic::MIN_TRAFFIC;

@@ -10,6 +10,7 @@ use strandline_types::BrokerId;
 
 use crate::model::{Model, Node, replaced};
 use crate::plan::{Goal, Obstacle};
+use crate::traffic::{Means, Shift};
 
 /// The average never counts as less than this, so that small amounts of data cause no moves.
 const MIN_AVERAGE_BYTES: f64 = (10_u64 << 30) as f64;
@@ -23,6 +24,7 @@ struct Scale {
     replicas: f64,
     bytes: f64,
     tolerance: f64,
+    traffic: Means,
 }
 
 /// Two brokers that differ by more than the tolerance.
@@ -86,10 +88,7 @@ fn best_among(
 }
 
 fn is_candidate(model: &Model<'_>, at: usize, pair: Pair) -> bool {
-    let replicas = model.partition(at).target();
-    !model.is_moving(at)
-        && !replicas.contains(&pair.to)
-        && !replicas.iter().any(|id| model.is_leaving(*id))
+    model.is_free(at) && !model.partition(at).target().contains(&pair.to)
 }
 
 /// Returns by how much a move lowers the sum of the loads, or why it must not be made.
@@ -108,11 +107,16 @@ fn gain(model: &Model<'_>, scale: &Scale, at: usize, pair: Pair) -> Result<f64, 
     if gain < MIN_GAIN || (pair.goal == Goal::Bytes && loses_bytes) {
         return Err(Obstacle::NoGain);
     }
-    let others = || replicas.iter().filter(|id| **id != pair.from);
-    if model.shares_rack(pair.to, others()) && !model.shares_rack(pair.from, others()) {
-        return Err(Obstacle::Racks);
+    let spares_traffic = match pair.goal {
+        Goal::Bytes => scale.traffic.allows(model, at, (pair.from, pair.to)),
+        _ => scale.traffic.ignores(model, at, Shift::Replica, pair.from),
+    };
+    if !spares_traffic {
+        return Err(Obstacle::NoGain);
     }
-    to.obstacle(size.copy_bytes).map_or(Ok(gain), Err)
+    model
+        .obstacle_of_move(at, pair.from, pair.to)
+        .map_or(Ok(gain), Err)
 }
 
 /// Records why each broker with too large a share keeps it.
@@ -153,6 +157,7 @@ impl Scale {
             replicas: (replicas as f64 / count).max(1.0),
             bytes: (bytes as f64 / count).max(MIN_AVERAGE_BYTES),
             tolerance: model.options.tolerance_percent as f64 / 100.0,
+            traffic: Means::of(model),
         }
     }
 

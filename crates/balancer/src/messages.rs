@@ -21,6 +21,21 @@ pub struct Usage {
     pub room_bytes: u64,
     /// The replicas on the broker.
     pub replicas: Vec<ReplicaUsage>,
+    /// The recent traffic of partitions, including those that the broker no longer has.
+    #[serde(default)]
+    pub traffic: Vec<(TopicId, i32, Observed)>,
+}
+
+/// The clients' bytes that a broker has seen in a partition. Older ones count less. The sum over all
+/// brokers gives the partition's rates, whichever of them has led it.
+#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
+pub struct Observed {
+    /// From producers.
+    pub written: f64,
+    /// To consumers.
+    pub read: f64,
+    /// The time for which the broker has led the partition, with the same weights.
+    pub seconds: f64,
 }
 
 /// The sizes of one replica, with the meanings of [`crate::Size`].

@@ -153,6 +153,31 @@ impl<'c> Model<'c> {
         replicas.any(|other| *other != id && self.rack(*other) == self.rack(id))
     }
 
+    /// Returns why the partition's replica on `from` cannot move to `to`.
+    pub(crate) fn obstacle_of_move(
+        &self,
+        at: usize,
+        from: BrokerId,
+        to: BrokerId,
+    ) -> Option<Obstacle> {
+        let partition = self.partition(at);
+        let others = || partition.target().iter().filter(|id| **id != from);
+        if self.shares_rack(to, others()) && !self.shares_rack(from, others()) {
+            return Some(Obstacle::Racks);
+        }
+        self.node(to).obstacle(partition.size_or_zero().copy_bytes)
+    }
+
+    /// Returns `true` if the partition has no move, and no replica that must leave.
+    pub(crate) fn is_free(&self, at: usize) -> bool {
+        !self.is_moving(at)
+            && !self
+                .partition(at)
+                .target()
+                .iter()
+                .any(|id| self.is_leaving(*id))
+    }
+
     /// Chooses the broker for a new replica: one that has room, and the smallest share.
     pub(crate) fn least_loaded<'n>(
         &self,
@@ -185,6 +210,7 @@ impl<'c> Model<'c> {
             from: from.to_vec(),
             to: to.to_vec(),
             goal,
+            is_for_traffic: false,
             is_redirect: partition.state.reassignment.is_some(),
             cost: self.cost(partition, to),
         });
@@ -239,6 +265,14 @@ impl<'c> Model<'c> {
                 add(&mut node.share.replicas, 1);
                 add(&mut node.share.leaders, u64::from(position == 0));
                 add(&mut node.share.local_bytes, size.local_bytes);
+                add(
+                    &mut node.share.led_bytes_per_second,
+                    if position == 0 { size.traffic.led() } else { 0 },
+                );
+                add(
+                    &mut node.share.stored_bytes_per_second,
+                    size.traffic.written,
+                );
                 node.by_topic[topic] = node.by_topic[topic].saturating_add_signed(sign);
             });
         }
@@ -255,6 +289,12 @@ impl<'c> Model<'c> {
             change(node);
         }
     }
+}
+
+/// Returns the replicas with `leader` in front.
+pub(crate) fn with_leader(replicas: &[BrokerId], leader: BrokerId) -> BrokerList {
+    let others = replicas.iter().copied().filter(|id| *id != leader);
+    [leader].into_iter().chain(others).collect()
 }
 
 /// Returns the replicas with `new` in the position of `old`.

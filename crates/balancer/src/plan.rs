@@ -30,10 +30,14 @@ impl Plan {
 
     /// Returns the moves to start now, so that at most `max_running` reassignments copy records.
     ///
-    /// Leaders move last, because moves of replicas also change them.
+    /// Leaders move first if that evens out the traffic, because it copies nothing. Otherwise they
+    /// move last, because moves of replicas also change them.
     pub fn next_moves(&self, max_running: usize) -> Vec<&Move> {
         let (leaders, mut replicas): (Vec<_>, Vec<_>) =
             self.moves.iter().partition(|it| !it.changes_replicas());
+        if leaders.iter().any(|it| it.is_for_traffic) {
+            return leaders.into_iter().filter(|it| it.is_for_traffic).collect();
+        }
         if replicas.is_empty() && self.running.is_empty() {
             return leaders;
         }
@@ -77,6 +81,12 @@ pub struct Share {
     pub leaders: u64,
     /// The sum of [`Size::local_bytes`](crate::Size::local_bytes).
     pub local_bytes: u64,
+    /// What clients write to and read from the partitions that the broker leads.
+    #[serde(default)]
+    pub led_bytes_per_second: u64,
+    /// What clients write to the partitions of which the broker has a replica.
+    #[serde(default)]
+    pub stored_bytes_per_second: u64,
 }
 
 /// What a move achieves. Earlier goals take precedence.
@@ -108,6 +118,10 @@ pub struct Move {
     pub to: Vec<BrokerId>,
     /// Why the planner makes the move.
     pub goal: Goal,
+    /// Whether the move evens out the traffic instead of the number of leaders or replicas. This is
+    /// no goal of its own, because the commands of release 0.4.0 could not decode one.
+    #[serde(default)]
+    pub is_for_traffic: bool,
     /// Whether the move gives a reassignment in progress another target.
     pub is_redirect: bool,
     /// What the move costs.

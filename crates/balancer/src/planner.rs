@@ -7,7 +7,7 @@ use strandline_types::BrokerId;
 use crate::cluster::{Cluster, Options};
 use crate::model::Model;
 use crate::plan::{BrokerSummary, Plan, Share};
-use crate::{drain, leaders, load, progress, racks};
+use crate::{drain, leaders, load, progress, racks, traffic};
 
 /// Plans the next moves. The same input always gives the same plan.
 pub fn plan(cluster: &Cluster, options: Options) -> Plan {
@@ -19,6 +19,7 @@ pub fn plan(cluster: &Cluster, options: Options) -> Plan {
     let pause = options.must_balance.then(|| progress::pause(&model));
     if pause == Some(None) {
         racks::plan(&mut model);
+        traffic::plan(&mut model);
         load::plan(&mut model);
         leaders::plan(&mut model);
     }
@@ -46,6 +47,15 @@ fn summaries(model: &Model<'_>) -> Vec<BrokerSummary> {
             share.replicas += 1;
             share.leaders += u64::from(partition.state.leader == Some(*id));
             share.local_bytes = share.local_bytes.saturating_add(size.local_bytes);
+            let led = if partition.state.leader == Some(*id) {
+                size.traffic.led()
+            } else {
+                0
+            };
+            share.led_bytes_per_second = share.led_bytes_per_second.saturating_add(led);
+            share.stored_bytes_per_second = share
+                .stored_bytes_per_second
+                .saturating_add(size.traffic.written);
             *copy_bytes = copy_bytes.saturating_add(size.copy_bytes);
         }
     }

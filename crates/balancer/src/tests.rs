@@ -9,6 +9,8 @@ use strandline_types::{BrokerId, BrokerList, TopicName};
 
 use super::*;
 
+mod traffic;
+
 const GIB: u64 = 1 << 30;
 const BALANCE: Options = Options {
     must_balance: true,

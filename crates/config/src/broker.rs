@@ -50,6 +50,8 @@ const MIN_MEMORY_BYTES: u64 = 64 << 20;
 pub struct Machine<'a> {
     /// Memory that this process may use, in bytes.
     pub memory_bytes: u64,
+    /// Processors that this process may use.
+    pub processors: usize,
     /// Returns the size in bytes of the file system that holds a path. The path need not exist yet.
     pub disk_total_bytes: &'a dyn Fn(&Path) -> u64,
     /// Host name for advertised listeners that have no host.
@@ -260,6 +262,11 @@ impl BrokerConfig {
         PoolSizes::of(ours.memory_bytes, ours.read_ahead_memory_bytes)
     }
 
+    /// Returns `true` if `log.cleaner.threads` is set.
+    pub fn has_cleaner_threads(&self) -> bool {
+        self.layers.value("log.cleaner.threads").is_some()
+    }
+
     /// Returns `false` for a standalone node.
     pub fn is_in_cluster(&self) -> bool {
         let votes = |voter: &VoterAddress| voter.node_id.0 == self.settings.node_id;
@@ -431,7 +438,7 @@ fn derive_from_cluster(layers: &mut Layers) {
         .value(cheap)
         .map_or(is_new, |it| it.text.trim().eq_ignore_ascii_case("true"));
     let sweep_ms = if is_cheap { "604800000" } else { "86400000" };
-    let scrub_ms = if layers.dynamic.scrubs_by_default {
+    let scrub_ms = if layers.dynamic.has_second_defaults {
         "604800000"
     } else {
         "0"
@@ -440,6 +447,10 @@ fn derive_from_cluster(layers: &mut Layers) {
         (cheap, is_new.to_string()),
         ("strandline.tier.sweep.interval.ms", sweep_ms.to_owned()),
         ("strandline.tier.scrub.interval.ms", scrub_ms.to_owned()),
+        (
+            "strandline.balancer.traffic.enable",
+            layers.dynamic.has_second_defaults.to_string(),
+        ),
         ("default.replication.factor", if_large("3")),
         ("min.insync.replicas", if_large("2")),
         ("strandline.undo.window.ms", undo_window_ms.to_owned()),
@@ -484,6 +495,7 @@ fn derive(layers: &mut Layers, machine: &Machine<'_>) {
     let defaults = memory::defaults(
         number("strandline.memory.bytes").unwrap_or(limit),
         number("socket.request.max.bytes").unwrap_or(0),
+        machine.processors as u64,
     );
     let sizes = [
         ("strandline.memory.bytes", limit),

@@ -177,7 +177,7 @@ mod tests {
             longest_retention: None,
             broker_defaults: BTreeMap::new(),
             has_new_defaults: false,
-            scrubs_by_default: false,
+            has_second_defaults: false,
             cluster: BTreeMap::new(),
             broker: BTreeMap::from([
                 ("max.connections".to_owned(), "9".to_owned()),

@@ -22,6 +22,8 @@ pub struct PoolSizes {
     pub fetch_session_bytes: u64,
     /// The next batches of share partitions.
     pub share_buffer_bytes: u64,
+    /// The downloads and the new objects of compaction in the bucket.
+    pub compaction_bytes: u64,
 }
 
 impl PoolSizes {
@@ -35,13 +37,18 @@ impl PoolSizes {
             cache_write_bytes: part(64, 4, 384),
             idle_buffer_bytes: part(64, 4, 64),
             share_buffer_bytes: part(32, 8, 256),
+            compaction_bytes: part(16, 32, 1024),
             fetch_session_bytes: part(16, 16, 256),
         }
     }
 }
 
-/// Returns the defaults of the settings that depend on the memory.
-pub(crate) fn defaults(memory_bytes: u64, largest_request: u64) -> [(&'static str, u64); 7] {
+/// Returns the defaults of the settings that depend on the memory and the processors.
+pub(crate) fn defaults(
+    memory_bytes: u64,
+    largest_request: u64,
+    processors: u64,
+) -> [(&'static str, u64); 8] {
     let part = |divisor, min_mib, max_mib| part(memory_bytes, divisor, min_mib, max_mib);
     let requests = largest_request
         .saturating_mul(2)
@@ -53,9 +60,16 @@ pub(crate) fn defaults(memory_bytes: u64, largest_request: u64) -> [(&'static st
         ("strandline.cache.memory.bytes", part(32, 4, 512)),
         (
             "strandline.read.ahead.memory.bytes",
-            part(16, 128, 1024).min(memory_bytes / 8),
+            part(16, 128, 64 * processors.max(16)).min(memory_bytes / 8),
         ),
-        ("strandline.upload.memory.bytes", part(16, 32, 512)),
+        (
+            "strandline.upload.memory.bytes",
+            part(16, 32, 128 * processors.max(4)),
+        ),
+        (
+            "remote.log.manager.copier.thread.pool.size",
+            2 * processors.max(5),
+        ),
         ("strandline.tail.memory.bytes", part(128, 16, 64)),
         ("strandline.table.workers", table_workers),
     ]

@@ -160,6 +160,10 @@ settings! {
     balancer_interval_ms: u64 = long("strandline.balancer.interval.ms", "60000").at_least(100).dynamic();
     "Two brokers count as balanced if they differ by at most this share of the average broker's replicas, local bytes and leaders."
     balancer_tolerance_percent: u64 = long("strandline.balancer.tolerance.percent", "10").between(0, 100).dynamic();
+    "Whether the balancer also evens out the brokers' traffic. That goal then comes before their replicas, local bytes and leaders."
+    balancer_traffic_enable: bool = derived("strandline.balancer.traffic.enable", Boolean, "true, or false in a cluster that release 0.4.0 or an earlier one has created").dynamic();
+    "How many idempotent or transactional producers each user may start per second on this broker, after a burst of ten times as many. Further ones wait and retry. 0 is no limit."
+    new_producers_per_second: u64 = long("strandline.new.producers.per.second", "0").at_least(0).dynamic();
     "Drains and the balancer start no move while this many reassignments are in progress."
     balancer_max_moves: usize = long("strandline.balancer.max.moves", "32").between(1, 1000).dynamic();
     "The memory from which the broker derives the sizes of its caches and pools, in bytes. It is not a hard limit. See `docs/operations/memory.md`."
@@ -169,9 +173,9 @@ settings! {
     "Size of the disk cache for data from the bucket, in bytes. The broker stores data there only after reading it more than once. Less than 4 MiB disables the disk cache."
     cache_disk_bytes: u64 = derived("strandline.cache.disk.bytes", Long, "10 % of the disk's size, at most 64 GiB; 0 for a bucket in a local directory").at_least(0);
     "Memory for all uploads to the bucket, in bytes. Below 512 MiB, uploads need more requests. Eight connections need 64 MiB."
-    upload_memory_bytes: u64 = derived("strandline.upload.memory.bytes", Long, "1/16 of the memory, at least 32 MiB and at most 512 MiB").at_least(33_554_432);
+    upload_memory_bytes: u64 = derived("strandline.upload.memory.bytes", Long, "1/16 of the memory, at least 32 MiB and at most 512 MiB, or 128 MiB per processor").at_least(33_554_432);
     "Memory for data that the broker prefetches from the bucket, in bytes. Readers get equal shares, and one reader gets at most half. To download each byte once, a replay needs 256 KiB per partition."
-    read_ahead_memory_bytes: u64 = derived("strandline.read.ahead.memory.bytes", Long, "1/16 of the memory, at least 128 MiB and at most 1 GiB; 1/8 of less than 1 GiB").at_least(0);
+    read_ahead_memory_bytes: u64 = derived("strandline.read.ahead.memory.bytes", Long, "1/16 of the memory, at least 128 MiB and at most 1 GiB, or 64 MiB per processor; 1/8 of less than 1 GiB").at_least(0);
     "File with the store's price list, for the cost metrics. If not set, the prices of S3 Standard apply. See `docs/operations/cost.md`."
     store_prices_file: Option<String> = optional("strandline.store.prices.file", Text).check("STRING, not empty", is_not_empty);
     "Total memory for caching the newest batches of all partitions, in bytes."

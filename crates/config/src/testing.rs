@@ -14,6 +14,7 @@ pub fn broker_config(
     };
     let machine = Machine {
         memory_bytes: 1 << 30,
+        processors: 2,
         disk_total_bytes: &|_| 1 << 30,
         host_name: "localhost".to_owned(),
         current_dir: "/".into(),

@@ -18,10 +18,10 @@ use crate::batch_policy;
 use crate::clock::system_instant;
 use crate::pools::lower_priority;
 use crate::tasks::{Task, spawn};
+use crate::widths::Widths;
 
 /// With this nice value, a thread still gets a quarter of a processor next to a busy thread.
 const NICENESS: i32 = 5;
-const MAX_THREADS: usize = 8;
 /// If a yield takes this long, the processor is saturated, and further yields would starve the thread.
 const SLOW_YIELD: Duration = Duration::from_millis(2);
 /// A slow yield adds this multiple of the lost time to the thread's debt, which time pays off.
@@ -136,11 +136,10 @@ impl Background {
 
 impl Threads {
     fn start(&self) -> Option<Runtime> {
-        let processors = std::thread::available_parallelism().map_or(1, usize::from);
         let priority = self.priority;
         Builder::new_multi_thread()
             .enable_all()
-            .worker_threads((processors / 2).clamp(1, MAX_THREADS))
+            .worker_threads(Widths::get().background_threads)
             .thread_name(self.name)
             .on_thread_start(move || priority.apply())
             .build()

@@ -22,6 +22,7 @@ mod retry;
 mod shutdown;
 mod tasks;
 mod user_agent;
+mod widths;
 
 pub use background::{Background, yield_on_any_thread, yield_processor};
 pub use clock::{Clock, ManualClock, TimedOut};
@@ -32,3 +33,4 @@ pub use retry::{Backoff, BackoffOptions};
 pub use shutdown::Shutdown;
 pub use tasks::{Task, TaskPanic, Tasks, spawn};
 pub use user_agent::USER_AGENT;
+pub use widths::Widths;

@@ -190,6 +190,7 @@ impl<'p> Appender<'p> {
                 .neighbours
                 .client_load
                 .record_append(batch.size_in_bytes());
+            self.partition.traffic.record_append(batch.size_in_bytes());
             self.partition
                 .log
                 .append_imported(batch, before, epoch, now_ms)
@@ -211,6 +212,7 @@ impl<'p> Appender<'p> {
             .log
             .append_checked(batch, epoch, checks, now_ms)?;
         self.partition.neighbours.client_load.record_append(bytes);
+        self.partition.traffic.record_append(bytes);
         if self.partition.is_replicated() {
             // Followers fetch the batch while the leader is still writing it.
             self.partition.watchers.wake();

@@ -54,6 +54,8 @@ pub struct Partition {
     pub id: TopicPartition,
     /// The local log.
     pub log: Arc<Log>,
+    /// What clients write and read.
+    pub traffic: client_load::Traffic,
     config: ArcSwap<TopicConfig>,
     settings: ArcSwap<TopicSettings>,
     setting_changes: Mutex<()>,
@@ -96,6 +98,7 @@ impl Partition {
             replica: Mutex::new(replica),
             role_changes: Mutex::default(),
             watchers: Watchers::default(),
+            traffic: client_load::Traffic::default(),
             room: AppendRoom::default(),
             neighbours: Arc::clone(neighbours),
             clock: clock.clone(),

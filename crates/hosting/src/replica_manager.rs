@@ -210,6 +210,9 @@ impl ReplicaManager {
         let _changing = self.changing.lock();
         self.neighbours.set_cluster(image.cluster());
         let has_rewinds = image.features().level(METADATA_VERSION) >= REWIND_LEVEL;
+        self.tier
+            .iter()
+            .for_each(|it| it.allow_producer_objects(has_rewinds));
         *self.neighbours.past.lock() = has_rewinds.then(|| image.past().clone());
         let old = self.index.load_full();
         let mut applied = Applied::default();

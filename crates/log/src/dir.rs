@@ -71,6 +71,8 @@ pub(crate) struct DirShared {
     /// Held while a log switches to or from this directory, and while the directory closes.
     pub(crate) moving: Mutex<()>,
     checkpoints: Mutex<LastWritten>,
+    /// When a checkpoint was last written that could have waited for the periodic one.
+    early_checkpoint: Mutex<Option<std::time::Instant>>,
     /// The checkpoint files may be out of date.
     is_changed: AtomicBool,
     /// The checkpoints must be written before the next log is created.
@@ -105,6 +107,7 @@ impl DirShared {
             unloaded: Mutex::default(),
             moving: Mutex::default(),
             checkpoints: Mutex::default(),
+            early_checkpoint: Mutex::default(),
             is_changed: AtomicBool::new(true),
             is_checkpoint_stale: AtomicBool::new(false),
             refreshing: Mutex::default(),

@@ -69,6 +69,7 @@ pub use error::{AppendError, LogError, StorageFault};
 pub use fetch::{FetchPart, FileSlice, LogRead};
 pub use flaw::{Damage, Fit, Flaw, Patch};
 pub use leader_epochs::{EpochEnd, EpochStart, LeaderEpochs};
+pub use log::succession::Succession;
 pub use log::{
     Appended, Log, LogSuffix, OnWritten, RetentionOutcome, SegmentStatus, TimestampedOffset,
 };
@@ -78,7 +79,7 @@ pub use log_dir::{
 };
 pub use log_range::{LogPosition, LogRange};
 pub use offsets::LogOffsets;
-pub use producer_snapshot::first_open_offset;
+pub use producer_snapshot::{SnapshotProducer, first_open_offset};
 pub use producer_state::{BatchMetadata, OpenTransactions, ProducerEntry};
 pub use reserve::DiskReserve;
 pub use tail::TailBudget;

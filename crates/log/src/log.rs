@@ -17,6 +17,7 @@ mod relocate;
 mod replace;
 mod state;
 mod status;
+pub(crate) mod succession;
 mod time_lookup;
 mod transactions;
 mod upkeep;
@@ -98,6 +99,7 @@ pub struct Log {
     is_log_start_known: AtomicBool,
     /// The recovery point checkpoint does not list this log yet.
     is_unlisted: AtomicBool,
+    has_successor: AtomicBool,
     /// The last write took long, so other logs do not wait for the next one.
     is_slow: AtomicBool,
     hidden_start: HiddenStart,
@@ -157,6 +159,7 @@ impl Log {
             on_written: RwLock::new(None),
             is_log_start_known: AtomicBool::new(parts.is_log_start_known),
             is_unlisted: AtomicBool::new(true),
+            has_successor: AtomicBool::new(false),
             is_slow: AtomicBool::new(false),
             hidden_start: HiddenStart::new(parts.hidden_start),
             tombstones,

@@ -55,6 +55,10 @@ pub(crate) fn encode(state: &ProducerState) -> Bytes {
             out.put_i64(e.current_txn_first_offset);
         }
     }
+    finish(out)
+}
+
+fn finish(mut out: BytesMut) -> Bytes {
     let crc = crc32c::crc32c(out.get(CRC_END..).unwrap_or(&[]));
     if let Some(field) = out.get_mut(2..CRC_END) {
         field.copy_from_slice(&crc.to_be_bytes());
@@ -63,17 +67,9 @@ pub(crate) fn encode(state: &ProducerState) -> Bytes {
 }
 
 /// Decodes a snapshot. Returns `None` if it is malformed or corrupt.
-pub(crate) fn decode(mut bytes: &[u8]) -> Option<ProducerState> {
-    let computed = crc32c::crc32c(bytes.get(CRC_END..)?);
-    if bytes.try_get_i16().ok()? != VERSION || bytes.try_get_u32().ok()? != computed {
-        return None;
-    }
-    let count = usize::try_from(bytes.try_get_i32().ok()?).ok()?;
-    if bytes.remaining() != count.checked_mul(ENTRY_BYTES)? {
-        return None;
-    }
-    let mut state = ProducerState::default();
-    for _ in 0..count {
+pub(crate) fn decode(snapshot: &[u8]) -> Option<ProducerState> {
+    let (mut bytes, mut state) = (checked_entries(snapshot)?, ProducerState::default());
+    while bytes.has_remaining() {
         let id = bytes.get_i64();
         let epoch = bytes.get_i16();
         let last_sequence = bytes.get_i32();
@@ -93,6 +89,73 @@ pub(crate) fn decode(mut bytes: &[u8]) -> Option<ProducerState> {
         state.insert(id, entry);
     }
     Some(state)
+}
+
+fn checked_entries(mut bytes: &[u8]) -> Option<&[u8]> {
+    let computed = crc32c::crc32c(bytes.get(CRC_END..)?);
+    if bytes.try_get_i16().ok()? != VERSION || bytes.try_get_u32().ok()? != computed {
+        return None;
+    }
+    let count = usize::try_from(bytes.try_get_i32().ok()?).ok()?;
+    (bytes.remaining() == count.checked_mul(ENTRY_BYTES)?).then_some(bytes)
+}
+
+/// The entries of one producer in a snapshot.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub struct SnapshotProducer<'a>(&'a [[u8; ENTRY_BYTES]]);
+
+impl<'a> SnapshotProducer<'a> {
+    /// Divides a snapshot by producer. Returns `None` if it is corrupt.
+    pub fn split(snapshot: &'a [u8]) -> Option<Vec<Self>> {
+        let (entries, _) = checked_entries(snapshot)?.as_chunks();
+        Some(
+            entries
+                .chunk_by(|a, b| a[..8] == b[..8])
+                .map(Self)
+                .collect(),
+        )
+    }
+
+    /// Returns a snapshot of these producers.
+    pub fn join(producers: &[Self]) -> Bytes {
+        let count: usize = producers.iter().map(|it| it.0.len()).sum();
+        let mut out = BytesMut::with_capacity(CRC_END + 4 + count * ENTRY_BYTES);
+        out.put_i16(VERSION);
+        out.put_u32(0);
+        out.put_i32(count as i32);
+        producers
+            .iter()
+            .for_each(|it| out.put_slice(it.0.as_flattened()));
+        finish(out)
+    }
+
+    /// Returns the producer's id.
+    pub fn id(self) -> ProducerId {
+        self.number_at(0)
+    }
+
+    /// Returns the last offset of its newest data batch, or -1.
+    pub fn last_offset(self) -> Offset {
+        self.number_at(14)
+    }
+
+    /// Returns `true` if it has an open transaction.
+    pub fn is_open(self) -> bool {
+        self.number_at(38) >= 0
+    }
+
+    /// Returns the size of its entries.
+    pub fn size_in_bytes(self) -> usize {
+        self.0.len() * ENTRY_BYTES
+    }
+
+    fn number_at(self, position: usize) -> i64 {
+        let field = self
+            .0
+            .last()
+            .and_then(|it| it.get(position..)?.first_chunk());
+        field.copied().map_or(-1, i64::from_be_bytes)
+    }
 }
 
 /// Returns the first offset of the transactions that are open in a snapshot, if it is valid and has any.

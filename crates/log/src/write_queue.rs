@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::{Condvar, Mutex};
-use strandline_env::Clock;
+use strandline_env::{Clock, Widths};
 use strandline_types::CONSUMER_OFFSETS_TOPIC;
 
 use crate::log::Log;
@@ -115,9 +115,11 @@ fn stores_commits(log: &Log) -> bool {
 
 impl WriteQueue {
     pub(crate) fn new(clock: Clock) -> Self {
+        let mut queued = Queued::default();
+        queued.crew.max_extra = Widths::get().log_writers - 1;
         Self {
             clock,
-            inner: Mutex::default(),
+            inner: Mutex::new(queued),
             ready: Condvar::new(),
             standby: Condvar::new(),
         }
@@ -135,6 +137,7 @@ impl WriteQueue {
     }
 
     fn call(&self, inner: &mut Queued<Arc<Log>>) -> Wake {
+        inner.crew.observe(inner.new.len() + inner.requeued.len());
         match inner.is_empty() {
             true => Wake::Nothing,
             false => inner.crew.call(|| self.clock.instant()),
@@ -221,6 +224,7 @@ impl WriteQueue {
         if inner.retry_at.take_if(|at| *at <= now).is_some() {
             inner.requeued.extend(inner.delayed.drain(..));
         }
+        inner.crew.observe(inner.new.len() + inner.requeued.len());
         if !inner.crew.may_start(|| self.clock.instant()) {
             return None;
         }

@@ -18,7 +18,7 @@ pub fn dynamic_configs(image: &Image, id: BrokerId) -> DynamicConfigs {
         longest_retention: image.default_retention(),
         broker_defaults: image.broker_defaults(),
         has_new_defaults: image.features().level(DEFAULTS_VERSION) >= 1,
-        scrubs_by_default: image.features().level(DEFAULTS_VERSION) >= 2,
+        has_second_defaults: image.features().level(DEFAULTS_VERSION) >= 2,
         may_compact_in_bucket: image.features().level(METADATA_VERSION) >= HISTORY_LEVEL,
     }
 }

@@ -155,7 +155,7 @@ impl From<BatchError> for WalkError {
 
 /// Reads a record on the fast path. If the record needs the slow path, returns `None` without
 /// consuming input.
-#[inline]
+#[inline(always)]
 fn quick_record(header: &BatchHeader, source: &mut impl Source, index: i32) -> Option<RecordHead> {
     let quick = quick::read(source.buffered())?;
     let timestamp = record_timestamp(header, quick.raw.timestamp_delta).ok()?;

@@ -15,7 +15,7 @@ use crate::error::RecoveryError;
 
 /// An object is uploaded once it has this size.
 pub(crate) const OBJECT_BYTES: u64 = 16 << 20;
-const MAX_PARALLEL_UPLOADS: u64 = strandline_tiering::BACKLOG_CONNECTIONS as u64;
+const MAX_PARALLEL_UPLOADS: u64 = 8;
 
 /// Writes the new objects of one cut.
 #[derive(Debug)]
@@ -25,6 +25,7 @@ pub struct Packer {
     open: ObjectId,
     parts: Vec<Bytes>,
     bytes: u64,
+    added_bytes: u64,
     uploads: VecDeque<Task<Result<StoredObject, RecoveryError>>>,
     written: Vec<StoredObject>,
 }
@@ -39,6 +40,7 @@ impl Packer {
             open: ObjectId { cut, random },
             parts: Vec::new(),
             bytes: 0,
+            added_bytes: 0,
             uploads: VecDeque::new(),
             written: Vec::new(),
         }
@@ -59,11 +61,17 @@ impl Packer {
             next_offset: offsets.end,
         };
         self.bytes += piece.bytes;
+        self.added_bytes += piece.bytes;
         self.parts.push(batches);
         if self.bytes >= OBJECT_BYTES {
             self.seal().await?;
         }
         Ok(piece)
+    }
+
+    /// Returns the size of the batches that were added since the last call.
+    pub fn take_added_bytes(&mut self) -> u64 {
+        std::mem::take(&mut self.added_bytes)
     }
 
     /// Lets the next piece begin a new object.

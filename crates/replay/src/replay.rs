@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
@@ -42,6 +43,8 @@ pub struct Replay {
     is_strict: bool,
     /// With the time of their last use.
     partitions: Mutex<OpenPartitions>,
+    /// Their number at the last poll.
+    open: Arc<AtomicU32>,
 }
 
 impl Replay {
@@ -94,6 +97,7 @@ impl Replay {
                 || options.rules.is_some()
                 || !settings.authorizer_class_name.is_empty(),
             partitions: Mutex::default(),
+            open: Arc::default(),
         })
     }
 
@@ -111,9 +115,12 @@ impl Replay {
                     }
                 }
             }
-            self.partitions
-                .lock()
-                .retain(|_, (_, used)| clock.since(*used) < IDLE_TIME);
+            let mut partitions = self.partitions.lock();
+            partitions.retain(|_, (_, used)| clock.since(*used) < IDLE_TIME);
+            self.open.store(
+                partitions.len().try_into().unwrap_or(u32::MAX),
+                Ordering::Relaxed,
+            );
         }
     }
 
@@ -146,7 +153,15 @@ impl Replay {
             TopicPartition::new(topic.name().clone(), index),
             self.follower.clock.instant(),
         );
-        let open = || ReplayedPartition::new(id.clone(), topic.id(), &self.follower, &self.pieces);
+        let open = || {
+            ReplayedPartition::new(
+                id.clone(),
+                topic.id(),
+                &self.follower,
+                &self.pieces,
+                &self.open,
+            )
+        };
         let mut partitions = self.partitions.lock();
         let (partition, used) = partitions
             .entry((topic.id(), index))

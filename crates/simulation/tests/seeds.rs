@@ -45,6 +45,7 @@ fn a_later_epoch_does_not_replace_the_records_of_a_cut() {
 fn the_simulated_defaults_are_those_of_a_new_cluster() {
     let machine = Machine {
         memory_bytes: 16 << 30,
+        processors: 2,
         disk_total_bytes: &|_| 1 << 40,
         host_name: "box".into(),
         current_dir: "/data".into(),

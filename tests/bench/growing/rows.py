@@ -33,9 +33,9 @@ def lookup(name: str, timestamp: int) -> Row:
 # The reads follow the rebuild, so they find no records on the disk.
 ROWS = (
     Row("rebuild", "rebuild", jobs.rebuild, PARTITIONS | PRODUCERS),
-    Row("restore", "first start after a rebuild", jobs.restore, PARTITIONS | PRODUCERS),
-    # A start reads the producer snapshots on the disk, and an upload's roll writes one.
-    Row("start", "start", jobs.start, PARTITIONS, PRODUCERS),
+    Row("restore", "first start after a rebuild", jobs.restore, PARTITIONS | PRODUCERS, sealed_lists=1),
+    # A start reads the producer snapshots on the disk, and an upload's roll writes one. It loads lists until their cache is full.
+    Row("start", "start", jobs.start, PARTITIONS, PRODUCERS, sealed_lists=1),
     Row("idle", f"idling for {jobs.IDLE_S} s", jobs.idle),
     lookup("earliest", wire.EARLIEST),
     lookup("latest", wire.LATEST),

@@ -1,11 +1,14 @@
 //! Reads a segment object from start to end, and verifies it (T-9). It bypasses the readers' caches.
 
+use std::iter::successors;
 use std::ops::Range;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use strandline_bucket::Bucket;
 use strandline_records::Batch;
 
+use crate::compaction::prefetch::Prefetch;
 use crate::error::{TieringError, retry_corrupt};
 use crate::key::PartitionKeys;
 use crate::manifest::SegmentEntry;
@@ -26,15 +29,46 @@ pub(crate) struct Download<'a> {
 }
 
 impl<'a> Download<'a> {
+    /// Returns the requests of a download in their order: the tail, and then the batches.
+    pub(crate) fn requests(
+        keys: &PartitionKeys,
+        entry: &SegmentEntry,
+    ) -> impl Iterator<Item = (SegmentRef, Range<u64>)> + use<> {
+        let segment = SegmentRef::new(keys, entry.clone(), u64::from(entry.block_bytes));
+        let (tail, of) = (
+            entry.log_bytes..entry.object_bytes,
+            Arc::clone(&segment.entry),
+        );
+        let batches = successors(Some(run_from(entry, 0)), move |it| {
+            Some(run_from(&of, it.end))
+        });
+        let ranges = [tail]
+            .into_iter()
+            .chain(batches.take_while(|it| !it.is_empty()));
+        ranges.map(move |it| (segment.clone(), it))
+    }
+
     /// Reads the tail of the object.
     pub(crate) async fn open(
         bucket: &'a Bucket,
         keys: &PartitionKeys,
         entry: &SegmentEntry,
     ) -> Result<Self, TieringError> {
+        Self::open_with(bucket, keys, entry, &mut Prefetch::default()).await
+    }
+
+    pub(crate) async fn open_with(
+        bucket: &'a Bucket,
+        keys: &PartitionKeys,
+        entry: &SegmentEntry,
+        prefetch: &mut Prefetch,
+    ) -> Result<Self, TieringError> {
         let segment = SegmentRef::new(keys, entry.clone(), u64::from(entry.block_bytes));
         let range = entry.log_bytes..entry.object_bytes;
-        let tail = read(bucket, &segment, range, |it| segment.parse_tail(&it)).await?;
+        let tail = read((bucket, prefetch), &segment, range, |it| {
+            segment.parse_tail(&it)
+        })
+        .await?;
         Ok(Self {
             bucket,
             segment,
@@ -46,15 +80,20 @@ impl<'a> Download<'a> {
 
     /// Returns the next batches, or `None` at the end.
     pub(crate) async fn next(&mut self) -> Result<Option<Vec<Batch>>, TieringError> {
-        let (entry, start) = (&self.segment.entry, self.position);
-        let end = entry
-            .log_bytes
-            .min(start + REQUEST_BLOCKS * u64::from(entry.block_bytes));
+        self.next_with(&mut Prefetch::default()).await
+    }
+
+    pub(crate) async fn next_with(
+        &mut self,
+        prefetch: &mut Prefetch,
+    ) -> Result<Option<Vec<Batch>>, TieringError> {
+        let entry = &self.segment.entry;
+        let Range { start, end } = run_from(entry, self.position);
         if start >= end {
             return Ok(None);
         }
         let verify = |bytes: Bytes| self.tail.verify(start, &bytes).map(|()| bytes);
-        let bytes = read(self.bucket, &self.segment, start..end, verify).await?;
+        let bytes = read((self.bucket, prefetch), &self.segment, start..end, verify).await?;
         self.position = end;
         let batches = self.splitter.push(&bytes, entry.log_bytes - end);
         batches
@@ -63,13 +102,25 @@ impl<'a> Download<'a> {
     }
 }
 
+fn run_from(entry: &SegmentEntry, start: u64) -> Range<u64> {
+    start
+        ..entry
+            .log_bytes
+            .min(start + REQUEST_BLOCKS * u64::from(entry.block_bytes))
+}
+
 /// Tries twice, in case the data was corrupted in transit.
 async fn read<T>(
-    bucket: &Bucket,
+    (bucket, prefetch): (&Bucket, &mut Prefetch),
     segment: &SegmentRef,
     range: Range<u64>,
     check: impl Fn(Bytes) -> Result<T, DecodeError>,
 ) -> Result<T, TieringError> {
+    let early = prefetch.take(segment, &range).await;
+    let early = early.filter(|it| range.start + it.len() as u64 == range.end);
+    if let Some(Ok(checked)) = early.map(&check) {
+        return Ok(checked);
+    }
     retry_corrupt(|| async {
         let checked = segment.read(bucket, range.clone()).await?.and_then(|read| {
             match range.start + read.bytes.len() as u64 == range.end {

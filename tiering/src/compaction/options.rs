@@ -9,8 +9,12 @@ pub struct CompactionOptions {
     pub delete_retention_ms: i64,
     /// The time that a second clock has confirmed (H-2). Tombstones and markers expire by it.
     pub confirmed_ms: i64,
-    /// Maximum size of the batches in a new object. The round has one such object in memory.
+    /// Maximum size of the batches in a new object.
     pub object_bytes: usize,
+    /// The most objects that are uploaded at once. The round has two more in memory.
+    pub parallel_uploads: usize,
+    /// Memory for the ranges that the round requests before it needs them, in bytes.
+    pub prefetch_bytes: u64,
     /// Maximum time by which joining segments may delay the expiry of a record, in ms.
     pub span_ms: i64,
     /// Memory for keys, in bytes.

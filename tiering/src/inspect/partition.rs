@@ -23,6 +23,7 @@ use crate::error::TieringError;
 use crate::invariants;
 use crate::key::PartitionKeys;
 use crate::manifest::Manifest;
+use crate::producers::layer::Layer;
 use crate::read::segment::SegmentRef;
 use crate::table::TABLE_TAG;
 use crate::violation::Violation;
@@ -174,6 +175,15 @@ impl PartitionCheck<'_> {
                 _ => self.result.findings.push(finding),
             }
         }
+        for part in snapshot.manifest.producer_parts() {
+            if let Err(error) = Layer::read(self.bucket, keys, part, -1).await {
+                let finding = Finding::from_error(&keys.absolute(&part.relative()), error)?;
+                match finding.kind {
+                    FindingKind::Missing => missing.push(finding),
+                    _ => self.result.findings.push(finding),
+                }
+            }
+        }
         Ok(missing)
     }
 
@@ -197,7 +207,7 @@ impl PartitionCheck<'_> {
         let findings = &mut self.result.findings;
         missing.retain(|lost| {
             // A borrowed object has another prefix.
-            let name = lost.key.rsplit('/').next();
+            let name = keys.relative(&lost.key).or(lost.key.rsplit('/').next());
             name.is_some_and(|name| live.contains(name))
         });
         findings.extend(missing);

@@ -71,7 +71,7 @@ impl Snapshot {
         }
     }
 
-    /// Returns the relative names of the log's segment objects and sealed lists.
+    /// Returns the relative names of the log's segment objects, sealed lists and producer objects.
     pub(super) fn live_names(&self) -> HashSet<String> {
         let stored = self.segments.iter().filter(|entry| !entry.is_gap());
         let lists = self
@@ -82,6 +82,12 @@ impl Snapshot {
         stored
             .map(|entry| entry.name().relative())
             .chain(lists)
+            .chain(
+                self.manifest
+                    .producer_parts()
+                    .iter()
+                    .map(|it| it.relative()),
+            )
             .collect()
     }
 

@@ -9,6 +9,7 @@ use super::finding::{Finding, FindingKind};
 use super::snapshot::{PARALLEL_READS, Snapshot};
 use crate::key::names::SegmentName;
 use crate::key::{self, PartitionKeys};
+use crate::manifest::parts::ProducerPart;
 use crate::table::{TableFile, TableState, staged_epoch};
 
 /// A partition's objects, and a snapshot that was read after they were listed.
@@ -35,6 +36,7 @@ impl Unreferenced<'_> {
                 findings.push(Finding::new(FindingKind::Contested, &object.key, detail));
             } else if base_offset.is_none()
                 && !key::is_sealed_list(self.name(object))
+                && !ProducerPart::is_name(self.name(object))
                 && staged_epoch(self.name(object)).is_none()
             {
                 let detail = "Strandline does not write objects with such a name";

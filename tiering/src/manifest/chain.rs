@@ -27,7 +27,7 @@ use tokio::sync::Mutex;
 use uuid::Uuid;
 
 use super::removal::{self, Removal};
-use super::{Manifest, Superseded};
+use super::{Manifest, SealedLists, Superseded};
 use crate::error::TieringError;
 use crate::invariants;
 use crate::key::PartitionKeys;
@@ -49,8 +49,12 @@ pub(crate) struct ChainIdentity {
 /// Retention settings of the manifest chain.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct ChainOptions {
-    /// Inline segments move to a sealed list when there are this many.
+    /// The most segments that a sealed list collects.
     pub(crate) seal_segments: usize,
+    /// The most segments that a manifest lists directly.
+    pub(crate) inline_segments: usize,
+    /// How long a replaced list stays in the bucket, in ms.
+    pub(crate) delete_grace_ms: i64,
     /// Minimum number of old manifests to keep.
     pub(crate) keep_manifests: u64,
     /// Minimum time to keep an old manifest.
@@ -77,6 +81,7 @@ struct Head {
 
 pub(crate) struct Chain {
     bucket: Arc<Bucket>,
+    lists: Arc<SealedLists>,
     keys: Arc<PartitionKeys>,
     identity: ChainIdentity,
     options: ChainOptions,
@@ -98,7 +103,7 @@ impl std::fmt::Debug for Chain {
 impl Chain {
     /// Reads the newest manifest.
     pub(crate) async fn open(
-        bucket: Arc<Bucket>,
+        (bucket, lists): (Arc<Bucket>, Arc<SealedLists>),
         keys: Arc<PartitionKeys>,
         identity: ChainIdentity,
         options: ChainOptions,
@@ -107,6 +112,7 @@ impl Chain {
         let empty = Arc::new(identity.empty());
         let chain = Self {
             bucket,
+            lists,
             keys,
             identity,
             options,
@@ -213,7 +219,7 @@ impl Chain {
                 (Verdict::Write, None) => None,
                 (Verdict::Remove(reason), offsets) => Some(reason).zip(offsets),
             };
-            self.seal_old_segments(&mut next).await?;
+            self.seal_old_segments(&mut next, now_ms).await?;
             self.prune(&mut next, now_ms).await;
             next.number = head.manifest.number + 1;
             next.writer_id = self.identity.writer_id;

@@ -104,6 +104,7 @@ impl Manifest {
         }
         r.end()?;
         manifest.parse_cleaning()?;
+        manifest.parse_producer_parts()?;
         Ok(manifest)
     }
 }
@@ -175,6 +176,7 @@ pub(crate) mod tests {
                 uuid: Uuid::from_u128(13),
                 relative: "sealed/x".into(),
                 tagged: TaggedFields::default(),
+                unwritten: None,
             }],
             inline: vec![entry(10, 19), entry(20, 29)],
             pending_deletes: vec![PendingDelete {

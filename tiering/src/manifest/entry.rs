@@ -257,6 +257,15 @@ pub struct SealedPointer {
     /// The object's name relative to the partition's prefix.
     pub relative: String,
     pub(crate) tagged: TaggedFields,
+    /// Set if the list has no object yet. No stored pointer has this.
+    pub(crate) unwritten: Option<Unwritten>,
+}
+
+/// The manifest whose oldest inline segments stand in for a list. The next commit writes that list.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Unwritten {
+    pub(crate) manifest: u64,
+    pub(crate) manifest_bytes: u64,
 }
 
 impl SealedPointer {
@@ -303,6 +312,7 @@ impl SealedPointer {
             } else {
                 TaggedFields::default()
             },
+            unwritten: None,
         })
     }
 }

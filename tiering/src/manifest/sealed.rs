@@ -1,4 +1,4 @@
-//! Encodes, fetches and caches sealed lists: immutable objects that list about a thousand segments
+//! Encodes, fetches and caches sealed lists: immutable objects that list up to a thousand segments
 //! each.
 
 use std::collections::HashMap;
@@ -10,22 +10,26 @@ use strandline_bucket::Bucket;
 use tokio::sync::OnceCell;
 use uuid::Uuid;
 
+use super::entry::Unwritten;
 use super::{Manifest, SealedPointer, SegmentEntry};
-use crate::error::TieringError;
+use crate::error::{TieringError, retry_corrupt};
 use crate::invariants;
 use crate::key::PartitionKeys;
 use crate::wire::{DecodeError, Reader, TaggedFields, VERSION, append_checksum};
 
 const MAGIC: &[u8; 8] = b"SLSEALED";
 /// Estimated memory per segment entry, in bytes.
-const SEGMENT_BYTES: usize = 200;
+const SEGMENT_BYTES: usize = 320;
 /// Minimum capacity of the cache, in segments.
 const MIN_CACHED_SEGMENTS: usize = 32_000;
 
-/// Encodes a manifest's inline segments as a sealed list, and returns its pointer and bytes. `uuid`
-/// must be new. Returns `None` if there are no inline segments.
-pub(crate) fn encode_sealed(manifest: &Manifest, uuid: Uuid) -> Option<(SealedPointer, Bytes)> {
-    let entries = &manifest.inline;
+/// Encodes segments of a manifest's chain as a sealed list, and returns its pointer and bytes. `uuid`
+/// must be new. Returns `None` if there are no segments.
+pub(crate) fn encode_sealed(
+    manifest: &Manifest,
+    entries: &[SegmentEntry],
+    uuid: Uuid,
+) -> Option<(SealedPointer, Bytes)> {
     let (first, last) = (entries.first()?, entries.last()?);
     let mut out = BytesMut::with_capacity(64 + entries.len() * 120);
     out.put_slice(MAGIC);
@@ -61,8 +65,9 @@ pub(crate) fn encode_sealed(manifest: &Manifest, uuid: Uuid) -> Option<(SealedPo
         uuid,
         relative,
         tagged: TaggedFields::default(),
+        unwritten: None,
     };
-    Some((pointer, bytes))
+    Some((pointer.with_first(first), bytes))
 }
 
 /// Decodes a sealed list, and checks that it is the list that `pointer` describes.
@@ -220,6 +225,17 @@ impl SealedLists {
         });
     }
 
+    /// Caches a list whose segments are at hand, unless that would evict another one.
+    pub(crate) fn offer(&self, pointer: &SealedPointer, entries: Vec<SegmentEntry>) {
+        let mut slots = self.slots.lock();
+        if entries.len() <= slots.max_segments.saturating_sub(slots.segments) {
+            // A reader may have fetched the same list.
+            let _ = slots
+                .slot(pointer.uuid, entries.len())
+                .set(Arc::new(entries));
+        }
+    }
+
     /// Returns a list without a request to the bucket.
     pub(crate) fn cached(&self, pointer: &SealedPointer) -> Option<Arc<Vec<SegmentEntry>>> {
         let slots = self.slots.lock();
@@ -239,6 +255,17 @@ impl SealedLists {
         keys: &PartitionKeys,
         pointer: &SealedPointer,
     ) -> Result<Arc<Vec<SegmentEntry>>, TieringError> {
+        if let Some(Unwritten { manifest, .. }) = pointer.unwritten {
+            let found = retry_corrupt(|| self.fetch_unwritten(keys, pointer, manifest)).await;
+            return match found {
+                // The previous manifest usually lists the same segments.
+                Err(error) if error.damaged_key().is_some() && manifest > 1 => self
+                    .fetch_unwritten(keys, pointer, manifest - 1)
+                    .await
+                    .or(Err(error)),
+                found => found,
+            };
+        }
         let key = keys.absolute(&pointer.relative);
         // Try twice, in case the data was corrupted in transit.
         let mut last = None;
@@ -261,6 +288,30 @@ impl SealedLists {
         let why = last.map(|error| error.to_string()).unwrap_or_default();
         Err(TieringError::corrupt(&key, why))
     }
+
+    async fn fetch_unwritten(
+        &self,
+        keys: &PartitionKeys,
+        pointer: &SealedPointer,
+        number: u64,
+    ) -> Result<Arc<Vec<SegmentEntry>>, TieringError> {
+        let (key, last_offset) = (keys.manifest(number), pointer.last_offset);
+        let bytes = match self.bucket.get(&key).await {
+            Err(error) if error.is_not_found() => {
+                return Err(TieringError::Missing { key, last_offset });
+            }
+            response => response?,
+        };
+        let mut manifest = Manifest::decode(&key, &bytes)?;
+        manifest.inline.truncate(pointer.count as usize);
+        // A deposed leader may have written the number again.
+        match encode_sealed(&manifest, &manifest.inline, pointer.uuid) {
+            Some((found, _)) if found.crc == pointer.crc && found.last_offset == last_offset => {
+                Ok(Arc::new(manifest.inline))
+            }
+            _ => Err(TieringError::Missing { key, last_offset }),
+        }
+    }
 }
 
 #[cfg(test)]
@@ -271,11 +322,7 @@ mod tests {
     use crate::manifest::tests_support::{entry, manifest};
 
     fn list(entries: &[SegmentEntry]) -> Option<(SealedPointer, Bytes)> {
-        let manifest = Manifest {
-            inline: entries.to_vec(),
-            ..manifest()
-        };
-        encode_sealed(&manifest, Uuid::from_u128(1))
+        encode_sealed(&manifest(), entries, Uuid::from_u128(1))
     }
 
     #[test]

@@ -1,5 +1,6 @@
 //! A read-only view of one manifest, which loads sealed lists on demand.
 
+use std::cmp::Reverse;
 use std::sync::Arc;
 
 use strandline_types::{LeaderEpoch, Offset};
@@ -65,15 +66,16 @@ impl ManifestView {
         self.manifest.segment_count()
     }
 
-    /// Returns a lower bound for the first segment's timestamp, or `None` if nothing is tiered. It is
-    /// not exact, because this does not fetch sealed lists.
+    /// Returns the first segment's timestamp, or `None` if nothing is tiered. For a sealed list of
+    /// an older release, it is a lower bound.
     pub fn oldest_timestamp(&self) -> Option<i64> {
         let (list, entry) = (self.manifest.sealed.first(), self.manifest.inline.first());
-        let sealed = list.map(|list| list.min_timestamp.min(list.max_timestamp));
-        sealed
-            .into_iter()
-            .chain(entry.map(|entry| entry.retention_timestamp()))
-            .min()
+        let bound = |list: &SealedPointer| list.min_timestamp.min(list.max_timestamp);
+        let sealed = list.map(|list| {
+            list.first()
+                .map_or(bound(list), |it| it.retention_timestamp)
+        });
+        sealed.or(entry.map(SegmentEntry::retention_timestamp))
     }
 
     /// Returns the start offsets of the leader epochs in the tiered range, oldest first (S-13).
@@ -183,28 +185,32 @@ impl ManifestView {
         &self,
         from: Offset,
     ) -> Result<Option<SegmentEntry>, TieringError> {
-        let mut best: Option<SegmentEntry> = None;
-        let has_records = |it: &SegmentEntry| it.base_offset >= from && it.records != Some(0);
-        let better = |best: &Option<SegmentEntry>, timestamp: i64| {
-            timestamp >= 0
-                && best
-                    .as_ref()
-                    .is_none_or(|entry| entry.max_timestamp < timestamp)
+        let rank = |it: &SegmentEntry| (it.max_timestamp, Reverse(it.base_offset));
+        let best_of = |entries: &[SegmentEntry], known: Option<SegmentEntry>| {
+            let fits = |it: &&SegmentEntry| {
+                it.base_offset >= from && it.records != Some(0) && it.max_timestamp >= 0
+            };
+            entries
+                .iter()
+                .filter(fits)
+                .chain(&known)
+                .max_by_key(|it| rank(it))
+                .cloned()
         };
-        for pointer in &self.manifest.sealed {
-            if better(&best, pointer.max_timestamp) {
-                let list = self.lists.get(&self.keys, pointer).await?;
-                for entry in live(pointer, &list) {
-                    if has_records(entry) && better(&best, entry.max_timestamp) {
-                        best = Some(entry.clone());
-                    }
-                }
+        let mut best = best_of(&self.manifest.inline, None);
+        // The newest timestamps come first, so that the older lists need no request.
+        let bound = |it: &SealedPointer| (it.max_timestamp, Reverse(it.base_offset));
+        let lists = self.manifest.sealed.iter();
+        let mut lists: Vec<_> = lists
+            .filter(|it| it.max_timestamp >= 0 && it.last_offset >= from)
+            .collect();
+        lists.sort_by_key(|it| Reverse(bound(it)));
+        for pointer in lists {
+            if best.as_ref().is_some_and(|it| rank(it) > bound(pointer)) {
+                break;
             }
-        }
-        for entry in &self.manifest.inline {
-            if has_records(entry) && better(&best, entry.max_timestamp) {
-                best = Some(entry.clone());
-            }
+            let list = self.lists.get(&self.keys, pointer).await?;
+            best = best_of(live(pointer, &list), best);
         }
         Ok(best)
     }

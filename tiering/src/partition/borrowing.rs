@@ -54,10 +54,18 @@ impl RemotePartition {
             .buffer_unordered(PARALLEL_COPIES)
             .try_collect::<()>()
             .await?;
+        let parts = Some(source.producer_parts())
+            .filter(|_| view.end_offset() == Some(taken_end))
+            .unwrap_or_default();
+        for (name, bytes) in parts.iter().map(|it| (it.relative(), it.bytes)) {
+            let (from, to) = (original.keys.absolute(&name), self.keys.absolute(&name));
+            self.bucket().copy_within(&from, &to, bytes).await?;
+        }
         let mut lists = entries.chunks(self.shared.chain_options.seal_segments.max(1));
         let first = lists.next().unwrap_or_default();
         self.commit(epoch, now_ms, |manifest| {
             manifest.sealed.clear();
+            manifest.set_producer_parts(&parts, now_ms);
             manifest.set_cleaning(source.cleaning());
             manifest.inline = first.to_vec();
             manifest.epochs.clone_from(&source.epochs);

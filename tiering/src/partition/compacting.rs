@@ -7,6 +7,7 @@
 mod first_pass;
 mod round;
 mod second_pass;
+mod writer;
 
 use strandline_env::Background;
 use strandline_types::{LeaderEpoch, Offset};
@@ -17,7 +18,7 @@ use crate::compaction::plan::{CompactionPlan, CompactionPolicy, plan};
 use crate::error::TieringError;
 use crate::manifest::chain::Verdict;
 use crate::manifest::cleaning::Cleaning;
-use round::Round;
+use round::{Round, Terms};
 
 impl RemotePartition {
     /// Returns the threads on which a round should run. They yield to the clients' requests.
@@ -51,7 +52,15 @@ impl RemotePartition {
     ) -> Result<CompactionReport, TieringError> {
         // A deposed leader must not replace what this round has read.
         self.take_over(epoch, now_ms).await?;
-        let mut round = Round::new(self, options, is_wanted, epoch, now_ms);
+        let terms = Terms {
+            partition: self,
+            options,
+            epoch,
+            is_wanted,
+            began: self.bucket().clock().instant(),
+            began_ms: now_ms,
+        };
+        let mut round = Round::new(terms);
         let mut segments = round.view.segments_from(0).await?;
         segments.retain(|it| it.last_offset < end);
         let round_end = segments
@@ -61,8 +70,8 @@ impl RemotePartition {
         let (scope, findings) = first_pass::run(&mut round, &segments).await?;
         let decided_end = scope.decided_end;
         let horizon_ms = second_pass::run(&mut round, &segments, scope, findings).await?;
-        self.commit(epoch, round.now_ms(), |manifest| {
-            round.check_wanted()?;
+        self.commit(epoch, terms.now_ms(), |manifest| {
+            terms.check_wanted()?;
             manifest.set_cleaning(Cleaning {
                 round_end,
                 decided_end,

@@ -16,6 +16,7 @@ use crate::error::TieringError;
 use crate::manifest::Manifest;
 use crate::manifest::chain::Verdict;
 use crate::manifest::cleaning::CLEANING_TAG;
+use crate::manifest::parts::PRODUCERS_TAG;
 use crate::manifest::removal::Removal;
 use crate::table::TABLE_TAG;
 
@@ -108,4 +109,5 @@ pub(super) fn drop_segments(manifest: &mut Manifest) {
     manifest.epochs.clear();
     manifest.tagged.remove(MOVED_TAG);
     manifest.tagged.remove(CLEANING_TAG);
+    manifest.tagged.remove(PRODUCERS_TAG);
 }

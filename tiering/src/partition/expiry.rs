@@ -9,13 +9,16 @@ use strandline_types::{LeaderEpoch, Offset};
 
 use super::RemotePartition;
 use crate::error::TieringError;
-use crate::expire::{ExpirePlan, ExpireRequest, ExpireWithUpload, Expired};
+use crate::expire::{Bookmark, ExpirePlan, ExpireRequest, ExpireWithUpload, Expired};
 use crate::manifest::chain::Verdict;
 use crate::manifest::removal::Removal;
 use crate::manifest::{Manifest, ManifestView, PendingDelete, SealedPointer};
 
 /// Number of objects per delete call. Progress is tracked per batch.
 const DELETE_BATCH_SIZE: usize = 1000;
+/// The bookmarks of retention itself, and of the search for a lowered retention's start.
+const FRONT: usize = 0;
+const LOOK_AHEAD: usize = 1;
 
 impl RemotePartition {
     /// Applies retention by committing a new log start offset. A later call deletes the expired
@@ -36,10 +39,34 @@ impl RemotePartition {
         request: &ExpireRequest,
         now_ms: i64,
     ) -> Result<Offset, TieringError> {
-        let planned = self
-            .plan_expiry(&self.view(), request, u64::MAX, now_ms)
-            .await;
-        Ok(planned?.0.log_start_offset)
+        if let Some(start) = self.known_start_after_expiry(request, now_ms) {
+            return Ok(start);
+        }
+        let view = self.view();
+        let mut plan = new_plan(view.manifest(), request, u64::MAX, now_ms);
+        for list in &view.manifest().sealed {
+            if plan.skips(list) {
+                continue;
+            }
+            let live = view.live_segments(list).await?;
+            if let Some(at) = live.iter().position(|it| !plan.removes(it)) {
+                self.bookmarks.lock()[LOOK_AHEAD] =
+                    Some(Bookmark::new(list, &live[..at], &live[at]));
+                return Ok(plan.log_start_offset);
+            }
+        }
+        view.manifest().inline.iter().all(|it| plan.removes(it));
+        Ok(plan.log_start_offset)
+    }
+
+    /// Like [`RemotePartition::start_after_expiry`], but returns `None` instead of reading a sealed list.
+    pub fn known_start_after_expiry(&self, request: &ExpireRequest, now_ms: i64) -> Option<Offset> {
+        let manifest = self.chain.manifest();
+        let plan = new_plan(&manifest, request, u64::MAX, now_ms);
+        Some(
+            plan.without_lists(&manifest, &*self.bookmarks.lock())?
+                .log_start_offset,
+        )
     }
 
     /// Like [`RemotePartition::expire`]. `start_reason` says why the request's log start has moved.
@@ -193,17 +220,16 @@ impl RemotePartition {
         now_ms: i64,
     ) -> Result<(ExpirePlan, ExpiredEntries), TieringError> {
         let manifest = view.manifest();
-        let mut plan = ExpirePlan::new(
-            request,
-            manifest.log_start_offset,
-            manifest.log_bytes(),
-            max_segments,
-            now_ms,
-        );
         let mut front = ExpiredEntries::default();
+        let known = new_plan(manifest, request, max_segments, now_ms)
+            .without_lists(manifest, &*self.bookmarks.lock());
+        if let Some(plan) = known.filter(|it| it.segments == 0) {
+            return Ok((plan, front));
+        }
+        let mut plan = new_plan(manifest, request, max_segments, now_ms);
         for pointer in &manifest.sealed {
             let live = view.live_segments(pointer).await?;
-            let removed = live.iter().take_while(|entry| plan.removes(entry)).count();
+            let removed = live.iter().take_while(|entry| plan.removes(*entry)).count();
             front.names.extend(
                 live.iter()
                     .take(removed)
@@ -213,12 +239,15 @@ impl RemotePartition {
             if let Some(first) = live.get(removed) {
                 if removed > 0 {
                     let bytes = live.iter().skip(removed).map(|entry| entry.log_bytes).sum();
-                    front.partial = Some(SealedPointer {
+                    let partial = SealedPointer {
                         base_offset: first.base_offset,
                         removed: pointer.removed + removed as u32,
                         log_bytes: bytes,
                         ..pointer.clone()
-                    });
+                    };
+                    front.partial = Some(partial.with_first(first));
+                } else {
+                    self.bookmarks.lock()[FRONT] = Some(Bookmark::new(pointer, &[], first));
                 }
                 return Ok((plan, front));
             }
@@ -228,7 +257,7 @@ impl RemotePartition {
         let removed = manifest
             .inline
             .iter()
-            .take_while(|entry| plan.removes(entry))
+            .take_while(|entry| plan.removes(*entry))
             .count();
         let names = manifest
             .inline
@@ -286,6 +315,16 @@ impl RemotePartition {
         }
         deleted
     }
+}
+
+fn new_plan(
+    manifest: &Manifest,
+    request: &ExpireRequest,
+    max_segments: u64,
+    now_ms: i64,
+) -> ExpirePlan {
+    let (start, bytes) = (manifest.log_start_offset, manifest.log_bytes());
+    ExpirePlan::new(request, start, bytes, max_segments, now_ms)
 }
 
 /// The entries that expiry removes from the front of a manifest.
@@ -365,6 +404,9 @@ fn remove_front(manifest: &mut Manifest, front: &ExpiredEntries, due_ms: i64) {
     let names = front.names.iter().cloned();
     let deletes = names.map(|relative| PendingDelete { relative, due_ms });
     manifest.pending_deletes.extend(deletes);
+    if manifest.end_offset().is_none() {
+        manifest.set_producer_parts(&[], due_ms);
+    }
 }
 
 /// Removes the epochs that end at or below the log start offset.

@@ -1,13 +1,12 @@
-//! Looks up timestamps, aborted transactions and producer state in a partition's cold tier.
+//! Looks up timestamps and aborted transactions in a partition's cold tier.
 
-use bytes::Bytes;
 use strandline_log::TimestampedOffset;
 use strandline_types::Offset;
 
 use super::RemotePartition;
 use crate::error::TieringError;
 use crate::read::lookup;
-use crate::segment_object::{AbortedTransaction, EpochStart};
+use crate::segment_object::AbortedTransaction;
 
 impl RemotePartition {
     /// Returns the first record at or after offset `from` with a timestamp at or above `timestamp`.
@@ -69,27 +68,5 @@ impl RemotePartition {
         }
         found.sort_by_key(|transaction| transaction.first_offset);
         Ok((found, complete))
-    }
-
-    /// Returns the producer snapshot and the leader epochs that a new replica needs to start at
-    /// `next_offset` (S-31). Returns `None` if no segment object ends at that offset.
-    pub async fn state_at(
-        &self,
-        next_offset: Offset,
-    ) -> Result<Option<(Bytes, Vec<EpochStart>)>, TieringError> {
-        let view = self.view();
-        let Some(entry) = view.segment_for_offset(next_offset - 1).await? else {
-            return Ok(None);
-        };
-        if entry.next_offset() != next_offset || entry.is_gap() {
-            return Ok(None);
-        }
-        let segment = self.shared.fetcher.segment(&self.keys, entry);
-        let tail = self.shared.fetcher.tail(&segment).await?;
-        let epochs = view.leader_epochs().iter().copied();
-        let epochs = epochs
-            .filter(|start| start.start_offset < next_offset)
-            .collect();
-        Ok(Some((tail.producer_snapshot.clone(), epochs)))
     }
 }

@@ -86,24 +86,28 @@ impl RemotePartition {
                 expected.push((key, bytes));
             }
         };
+        let unwritten = manifest.sealed.iter().find_map(|it| it.unwritten);
         if manifest.number > 0 {
-            expect(
-                self.keys.manifest(manifest.number),
-                manifest.encode().len() as u64,
-            );
+            let bytes =
+                unwritten.map_or_else(|| manifest.encode().len() as u64, |it| it.manifest_bytes);
+            expect(self.keys.manifest(manifest.number), bytes);
         }
         let is_own = |it: &&SegmentEntry| !it.is_gap() && it.lender().is_none();
         for list in &manifest.sealed {
-            expect(self.keys.absolute(&list.relative), list.object_bytes);
+            let key = match list.unwritten {
+                Some(it) => self.keys.manifest(it.manifest),
+                None => self.keys.absolute(&list.relative),
+            };
+            if list.unwritten.is_none() {
+                expect(key.clone(), list.object_bytes);
+            }
             match view.live_segments(list).await {
                 Ok(all) => all
                     .iter()
                     .filter(is_own)
                     .for_each(|it| expect(self.keys.object(it), it.object_bytes)),
                 // No size matches this one.
-                Err(error) if error.damaged_key().is_some() => {
-                    expect(self.keys.absolute(&list.relative), u64::MAX)
-                }
+                Err(error) if error.damaged_key().is_some() => expect(key, u64::MAX),
                 Err(error) => return Err(error),
             }
         }
@@ -174,10 +178,11 @@ impl RemotePartition {
         (is_cheap && !entry.is_gap()).then(|| head + get * (1 + requests_for(entry)) as f64)
     }
 
-    /// Returns the fees for checks of the newest manifest and its sealed lists.
+    /// Returns the fees for checks of the newest manifest, its sealed lists and its producer objects.
     pub fn price_of_lists(&self) -> f64 {
+        let manifest = self.chain.manifest();
         self.shared.costs.prices.request(Op::Get, 0)
-            * (1 + self.chain.manifest().sealed.len()) as f64
+            * (1 + manifest.sealed.len() + manifest.producer_parts().len()) as f64
     }
 
     /// Asks the store for the segment's class, which a lifecycle rule may have changed.
@@ -216,11 +221,10 @@ impl RemotePartition {
             return Ok(false);
         };
         let mut draft = Manifest::clone(&self.chain.manifest());
-        draft.inline = entries.to_vec();
         // The list has the format that the chain had at its time.
         let same = (0..=draft.oldest_reader).rev().find_map(|version| {
             draft.oldest_reader = version;
-            encode_sealed(&draft, list.uuid).filter(|it| it.0.crc == list.crc)
+            encode_sealed(&draft, &entries, list.uuid).filter(|it| it.0.crc == list.crc)
         });
         let Some((_, bytes)) = same else {
             return Ok(false);

@@ -118,8 +118,7 @@ impl RemotePartition {
         let insert = |manifest: &mut Manifest, merged: &SegmentEntry| {
             replace(manifest, parts, merged, due_ms)
         };
-        let summary = Arc::new(summary);
-        self.commit_object(Written { entry, summary }, insert, epoch, now_ms)
+        self.commit_object(Written::new(entry, summary), insert, epoch, now_ms)
             .await?;
         Ok(())
     }

@@ -32,7 +32,7 @@ pub struct Staged(pub(super) Written);
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Replaced<'a> {
     All,
-    /// Neighbours in the manifest, or in one sealed list.
+    /// Neighbours in the chain.
     These(&'a [SegmentEntry]),
     /// A damaged segment, by the same records.
     Damaged(&'a SegmentEntry),
@@ -54,10 +54,7 @@ impl RemotePartition {
             return Err(TieringError::Deleted);
         }
         let (entry, summary) = self.uploader().write(source, epoch, now_ms).await?;
-        Ok(Staged(Written {
-            entry,
-            summary: Arc::new(summary),
-        }))
+        Ok(Staged(Written::new(entry, summary)))
     }
 
     /// Deletes objects for which no commit was tried. After a failure, a sweep does that.
@@ -176,24 +173,28 @@ impl RemotePartition {
         new: &[SegmentEntry],
     ) -> Result<(Manifest, Vec<String>), TieringError> {
         let (mut next, mut unused) = (view.manifest().clone(), names(old));
-        let base = old.first().map_or(0, |it| it.base_offset);
-        let Some(at) = next.sealed.iter().position(|it| it.last_offset >= base) else {
-            splice(&mut next, old, new)?;
-            return Ok((next, unused));
-        };
-        let inline = view.live_segments(&next.sealed[at]).await?;
-        let mut list = Manifest {
-            sealed: Vec::new(),
-            inline,
-            ..next.clone()
-        };
-        splice(&mut list, old, new)?;
-        self.chain.seal(&mut list).await?;
-        unused.extend(
-            next.sealed
-                .splice(at..=at, list.sealed)
-                .map(|it| it.relative),
+        let (base, last) = (
+            old.first().map_or(0, |it| it.base_offset),
+            old.last().map_or(0, |it| it.last_offset),
         );
+        // An upload may have sealed some of them since the round began.
+        let lists = next.sealed.partition_point(|it| it.last_offset < base)
+            ..next.sealed.partition_point(|it| it.base_offset <= last);
+        let mut entries = Vec::new();
+        for list in &next.sealed[lists.clone()] {
+            entries.extend(view.live_segments(list).await?);
+        }
+        let is_inline = next.sealed.last().is_none_or(|it| it.last_offset < last);
+        if is_inline {
+            entries.append(&mut next.inline);
+        }
+        splice(&mut entries, next.log_start_offset, old, new)?;
+        let mut written = None;
+        match is_inline {
+            true => next.inline = entries,
+            false => written = self.chain.write_list(&next, &entries).await?,
+        }
+        unused.extend(next.sealed.splice(lists, written).map(|it| it.relative));
         Ok((next, unused))
     }
 }
@@ -243,7 +244,7 @@ async fn with_suffix(
             .take_while(|it| it.base_offset < end)
             .cloned(),
     );
-    splice(&mut next, &old, new)?;
+    splice(&mut next.inline, next.log_start_offset, &old, new)?;
     let cleaning = next.cleaning();
     next.set_cleaning(Cleaning {
         round_end: cleaning.round_end.min(base),
@@ -257,11 +258,11 @@ async fn with_suffix(
 }
 
 fn splice(
-    manifest: &mut Manifest,
+    all: &mut Vec<SegmentEntry>,
+    start: Offset,
     old: &[SegmentEntry],
     new: &[SegmentEntry],
 ) -> Result<(), TieringError> {
-    let (all, start) = (&mut manifest.inline, manifest.log_start_offset);
     let range =
         |it: &[SegmentEntry]| Some(it.first()?.base_offset.max(start)..it.last()?.next_offset());
     let at = all.windows(old.len().max(1)).position(|it| it == old);

@@ -20,6 +20,7 @@ use crate::error::TieringError;
 use crate::key;
 use crate::key::names::SegmentName;
 use crate::manifest::chain::Verdict;
+use crate::manifest::parts::ProducerPart;
 use crate::manifest::{ManifestView, PendingDelete, SegmentEntry};
 use crate::table::staged_epoch;
 
@@ -198,6 +199,9 @@ impl RemotePartition {
         for name in pending.chain(manifest.sealed.iter().map(|list| &list.relative)) {
             unreferenced.remove(name.as_str());
         }
+        for part in manifest.producer_parts() {
+            unreferenced.remove(part.relative().as_str());
+        }
         let is_needed = |name: &str| {
             let base = SegmentName::parse(name).map(|segment| segment.base_offset);
             which == Orphans::Redundant
@@ -251,6 +255,7 @@ impl RemotePartition {
     /// and the objects that compaction is about to commit.
     fn may_sweep(&self, name: &str, epoch: LeaderEpoch) -> bool {
         key::is_sealed_list(name)
+            || ProducerPart::is_name(name)
             || SegmentName::parse(name).is_some_and(|it| {
                 it.leader_epoch < epoch
                     || it.leader_epoch == epoch && !self.replacing.lock().contains(&it.base_offset)

@@ -9,7 +9,7 @@ use std::sync::atomic::Ordering;
 
 use strandline_types::{LeaderEpoch, Offset};
 
-use super::RemotePartition;
+use super::{RemotePartition, producers};
 use crate::error::TieringError;
 use crate::expire::ExpireWithUpload;
 use crate::manifest::chain::Verdict;
@@ -98,7 +98,7 @@ impl RemotePartition {
             return Err(TieringError::Deleted);
         }
         self.check_store_after_failure().await?;
-        let written = self.uploader().write_all(sources, epoch, now_ms).await;
+        let written = self.write_all(sources, epoch, now_ms).await;
         self.has_failed_write
             .store(written.is_err(), Ordering::Relaxed);
         *self.written.lock() = written?;
@@ -107,6 +107,33 @@ impl RemotePartition {
         let took_ms = i64::try_from(clock.since(began).as_millis()).unwrap_or(i64::MAX);
         let committed = self.commit_and_expire(expiry, epoch, now_ms.saturating_add(took_ms));
         committed.await?.ok_or(TieringError::Cancelled)
+    }
+
+    /// Writes the objects of consecutive ranges, and the producer objects that they need.
+    async fn write_all(
+        &self,
+        sources: &[Arc<dyn SegmentSource>],
+        epoch: LeaderEpoch,
+        now_ms: i64,
+    ) -> Result<Vec<Written>, TieringError> {
+        let mut new_parts = Vec::new();
+        let write = async {
+            let prepared = self.prepare_producers(sources, &mut new_parts).await?;
+            let (sources, parts): (Vec<_>, Vec<_>) = prepared.into_iter().unzip();
+            let written = self.uploader().write_all(&sources, epoch, now_ms).await?;
+            Ok(written
+                .into_iter()
+                .zip(parts)
+                .map(|(it, producers)| Written { producers, ..it })
+                .collect())
+        };
+        let written = write.await;
+        if written.is_err()
+            && let Err(error) = self.bucket().delete_many(&new_parts).await
+        {
+            tracing::debug!(%error, "objects after a failed upload remain until the next sweep");
+        }
+        written
     }
 
     /// Fails if the last write failed and the store still does not respond. Otherwise each retry
@@ -173,11 +200,18 @@ impl RemotePartition {
             Some(by) => self.plan_shared_expiry(by, now_ms).await,
             None => None,
         };
+        let (parts, due_ms) = (
+            written.producers.clone(),
+            now_ms.saturating_add(self.shared.delete_grace_ms),
+        );
         let insert = |manifest: &mut Manifest, entry: &SegmentEntry| {
-            Ok(match (append(manifest, entry)?, &expiry) {
-                (Verdict::Write, Some(expiry)) => expiry.apply(manifest),
-                (verdict, _) => verdict,
-            })
+            if append(manifest, entry)? == Verdict::Keep {
+                return Ok(Verdict::Keep);
+            }
+            producers::list(manifest, &parts, due_ms)?;
+            Ok(expiry
+                .as_ref()
+                .map_or(Verdict::Write, |it| it.apply(manifest)))
         };
         let committed = self.commit_object(written, insert, epoch, now_ms).await;
         if let (Ok(uploaded), Some(expiry)) = (&committed, &expiry) {
@@ -206,11 +240,16 @@ impl RemotePartition {
         epoch: LeaderEpoch,
         now_ms: i64,
     ) -> Result<Uploaded, TieringError> {
-        let key = self.keys.segment(&written.entry.name());
+        let mut keys = vec![self.keys.segment(&written.entry.name())];
+        keys.extend(
+            written
+                .producers
+                .iter()
+                .map(|it| self.keys.absolute(&it.relative())),
+        );
         let committed = self.verify_and_commit(written, insert, epoch, now_ms).await;
         // The deletion of the partition may have listed its objects before this one arrived.
         if self.chain.manifest().deleted {
-            let mut keys = vec![key];
             keys.extend(
                 self.written
                     .lock()
@@ -230,12 +269,17 @@ impl RemotePartition {
         epoch: LeaderEpoch,
         now_ms: i64,
     ) -> Result<Uploaded, TieringError> {
-        let Written { entry, summary } = written;
+        let Written {
+            entry,
+            summary,
+            producers,
+        } = written;
         let _table_waits = self.table_commits.read().await;
         loop {
             // T-13: if the chain advances after the verification, a sweep may have deleted the object.
             let verified_at = self.chain.manifest().number;
             self.uploader().verify(&entry, &summary).await?;
+            self.verify_producers(&producers).await?;
             let mut is_verified = true;
             let committed = self.commit(epoch, now_ms, |manifest| {
                 is_verified = manifest.number == verified_at;

@@ -1,10 +1,10 @@
 //! Chooses the size of an upload's requests. Rules: S-49.
 //!
 //! Large requests save fees, but a cloud limits the speed of each connection. So only an upload that
-//! runs alone may take one large request. The others leave room for eight requests in the memory.
+//! runs alone may take one large request. The others leave room in the memory for a request on each connection.
 
-/// The number of requests that a backlog keeps in flight.
-pub const BACKLOG_CONNECTIONS: usize = 8;
+/// The number of requests that a backlog keeps in flight on a small machine.
+pub(crate) const MIN_CONNECTIONS: usize = 8;
 /// A part's headroom is its size divided by this. The tail of a full segment then needs no further part.
 const HEADROOM_DIVISOR: u64 = 64;
 
@@ -23,6 +23,7 @@ pub(super) struct Shape {
 pub(super) struct Sizes {
     memory_bytes: u64,
     max_put_bytes: u64,
+    pub(super) connections: usize,
     running: usize,
     /// The size of the large request, if there is one.
     large_bytes: u64,
@@ -33,6 +34,7 @@ impl Sizes {
         Self {
             memory_bytes,
             max_put_bytes,
+            connections: MIN_CONNECTIONS,
             running: 0,
             large_bytes: 0,
         }
@@ -40,7 +42,7 @@ impl Sizes {
 
     /// Starts an upload with `bytes` of batches.
     pub(super) fn begin(&mut self, bytes: u64, is_backlog: bool) -> Shape {
-        let share = (self.memory_bytes - self.large_bytes) / BACKLOG_CONNECTIONS as u64;
+        let share = (self.memory_bytes - self.large_bytes) / self.connections as u64;
         // For a remote store, these are 8 and 64 MiB.
         let (least, most) = ((self.max_put_bytes / 16).max(1), self.max_put_bytes / 2);
         let share = (share - share % (least / 8).max(1)).min(most).max(least);

@@ -1,6 +1,7 @@
 //! The trait through which an upload reads the local log.
 
 use std::io;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use strandline_records::Recompression;
@@ -75,5 +76,38 @@ impl<S: SegmentSource> SegmentSource for Recompressed<S> {
 
     fn recompression(&self) -> Option<Recompression> {
         Some(self.1)
+    }
+}
+
+/// A range whose object carries another section for the producers.
+pub(crate) struct WithProducers(pub(crate) Arc<dyn SegmentSource>, pub(crate) Bytes);
+
+impl SegmentSource for WithProducers {
+    fn base_offset(&self) -> Offset {
+        self.0.base_offset()
+    }
+    fn next_offset(&self) -> Offset {
+        self.0.next_offset()
+    }
+    fn size_in_bytes(&self) -> u64 {
+        self.0.size_in_bytes()
+    }
+    fn leader_epochs(&self) -> Vec<EpochStart> {
+        self.0.leader_epochs()
+    }
+    fn aborted_transactions(&self) -> io::Result<Vec<AbortedTransaction>> {
+        self.0.aborted_transactions()
+    }
+    fn producer_snapshot(&self) -> io::Result<Bytes> {
+        Ok(self.1.clone())
+    }
+    fn read_at(&self, position: u64, into: &mut [u8]) -> io::Result<()> {
+        self.0.read_at(position, into)
+    }
+    fn is_local_log(&self) -> bool {
+        self.0.is_local_log()
+    }
+    fn recompression(&self) -> Option<Recompression> {
+        self.0.recompression()
     }
 }

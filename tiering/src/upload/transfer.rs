@@ -35,12 +35,32 @@ impl Drop for Running<'_> {
 }
 
 impl Transfers {
-    pub(crate) fn new(memory_bytes: u64, max_put_bytes: u64, background: Background) -> Self {
+    pub(crate) fn new(
+        memory_bytes: u64,
+        max_put_bytes: u64,
+        connections: usize,
+        background: Background,
+    ) -> Self {
+        let mut sizes = Sizes::new(memory_bytes, max_put_bytes);
+        sizes.connections = connections.max(1);
         Self {
             memory: ByteBudget::new(memory_bytes),
-            sizes: Arc::new(Mutex::new(Sizes::new(memory_bytes, max_put_bytes))),
+            sizes: Arc::new(Mutex::new(sizes)),
             background,
         }
+    }
+
+    /// Runs work that blocks, at the priority of the uploads.
+    pub(crate) async fn blocking<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T, TieringError> {
+        let done = self.background.run("prepare an upload", async {
+            tokio::task::spawn_blocking(work).await
+        });
+        done.await
+            .and_then(Result::ok)
+            .ok_or(TieringError::Cancelled)
     }
 
     /// Writes the batches of `source` and the tail that `writer` builds from them.

@@ -19,6 +19,8 @@ pub(crate) fn options(now_ms: i64) -> CompactionOptions {
         delete_retention_ms: RETENTION_MS,
         confirmed_ms: now_ms,
         object_bytes: 1 << 20,
+        parallel_uploads: 3,
+        prefetch_bytes: 64 << 10,
         span_ms: i64::MAX,
         memory_bytes: 1 << 20,
         scratch_dir: std::env::temp_dir(),

@@ -88,9 +88,9 @@ async fn x2_month_in_the_bucket_costs_a_fraction_of_block_storage() {
     assert_eq!(
         counted,
         [
-            [2880, 2190, 720],
+            [2916, 2208, 738],
             [1590, 870, 1470],
-            [480, 390, 120],
+            [486, 393, 123],
             [1890, 1110, 1530]
         ]
     );

@@ -45,8 +45,8 @@ async fn p1_replay_fills_the_link() {
             let readers = open(scaled(&bucket), partitions).await;
             let took = timed(consume(&readers, 0, log.next)).await;
             let mib = bucket.metrics().bytes(Op::Get) / MIB;
-            // The window needs a few round trips to open.
-            let speed = mib as f64 / (took - latency * 4).as_secs_f64();
+            // The window needs a few round trips to open, and one for a sealed list.
+            let speed = mib as f64 / (took - latency * 5).as_secs_f64();
             let case =
                 format!("{partitions} × {segment_mib} MiB, {latency:?}: {mib} MiB in {took:?}");
             assert!(speed > 0.9 * f64::from(LINK_SPEED) && mib < 4300, "{case}");

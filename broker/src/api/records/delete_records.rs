@@ -24,24 +24,24 @@ pub(crate) async fn handle(
     request: DeleteRecordsRequest,
 ) -> DeleteRecordsResponse {
     // Delete from all partitions before waiting, so that the followers see the deletions together.
-    let mut deletions = Vec::with_capacity(request.topics.len());
+    let mut found = Vec::new();
     for topic in &request.topics {
-        let mut of_topic = Vec::with_capacity(topic.partitions.len());
         let access = context.require(Delete, Resource::topic(&topic.name));
-        for p in &topic.partitions {
-            of_topic.push(match access {
-                Ok(()) => delete(context, &topic.name, p.partition_index, p.offset).await,
-                Err(code) => Err(code),
-            });
-        }
-        deletions.push(of_topic);
+        let partitions = topic.partitions.iter();
+        found.extend(partitions.map(|p| {
+            Ok((
+                access.and_then(|()| find(context, &topic.name, p.partition_index))?,
+                p.offset,
+            ))
+        }));
     }
+    let mut deletions = delete(context, found).await.into_iter();
     let timeout = millis_or_zero(request.timeout_ms);
     let deadline = context.broker.clock.after(timeout);
     let mut topics = Vec::with_capacity(request.topics.len());
-    for (topic, deletions) in request.topics.iter().zip(deletions) {
+    for topic in &request.topics {
         let mut partitions = Vec::with_capacity(topic.partitions.len());
-        for (p, deletion) in topic.partitions.iter().zip(deletions) {
+        for (p, deletion) in topic.partitions.iter().zip(&mut deletions) {
             let out = DeleteRecordsPartitionResult::default()
                 .with_partition_index(p.partition_index)
                 .with_low_watermark(-1);
@@ -73,26 +73,39 @@ async fn low_watermark(
     Ok(log_start)
 }
 
-async fn delete(context: &RequestContext, topic: &str, index: i32, offset: Offset) -> Deletion {
+fn find(context: &RequestContext, topic: &str, index: i32) -> Result<Arc<Partition>, ErrorCode> {
     if is_internal_topic(topic) {
         return Err(ErrorCode::InvalidTopicException);
     }
     let found = context.broker.replicas.by_name(topic, index);
     let partition = found.map_err(error_codes::for_partition)?;
-    if !partition.config().cleanup_policy.delete {
-        return Err(ErrorCode::PolicyViolation);
+    match partition.config().cleanup_policy.delete {
+        true => Ok(partition),
+        false => Err(ErrorCode::PolicyViolation),
     }
-    let old_start = partition.log.log_start_offset();
-    let job = move || {
-        Leader::of(&partition)
-            .delete_records(offset)
-            .map(|start| (partition, start))
+}
+
+/// Takes the requested offsets, and returns the new log starts.
+async fn delete(context: &RequestContext, found: Vec<Deletion>) -> Vec<Deletion> {
+    let wanted: Vec<_> = found.iter().flatten().cloned().collect();
+    let old_starts: Vec<_> = wanted
+        .iter()
+        .map(|it| it.0.log.log_start_offset())
+        .collect();
+    let deleted = context
+        .broker
+        .io
+        .run(move || Leader::delete_in_all(&wanted))
+        .await;
+    let mut deleted = deleted.unwrap_or_default().into_iter().zip(old_starts);
+    let finish = |found: Deletion| {
+        let (partition, _) = found?;
+        let (start, old_start) = deleted.next().ok_or(ErrorCode::NotLeaderOrFollower)?;
+        let start = start.map_err(error_codes::for_partition)?;
+        if start > old_start {
+            lines::records_deleted(&partition.id, start, &context.client.principal.to_string());
+        }
+        Ok((partition, start))
     };
-    let deleted = context.broker.io.run(job).await;
-    let deleted = deleted.map_err(|_| ErrorCode::NotLeaderOrFollower)?;
-    let (partition, start) = deleted.map_err(error_codes::for_partition)?;
-    if start > old_start {
-        lines::records_deleted(&partition.id, start, &context.client.principal.to_string());
-    }
-    Ok((partition, start))
+    found.into_iter().map(finish).collect()
 }

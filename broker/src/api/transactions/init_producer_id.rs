@@ -18,6 +18,7 @@ pub(crate) async fn handle(
     request: InitProducerIdRequest,
 ) -> InitProducerIdResponse {
     let outcome = match &request.transactional_id {
+        _ if is_throttled(context, &request) => Err(ErrorCode::CoordinatorLoadInProgress),
         Some(id) => transactional(context, id, &request).await,
         None => {
             let broker = &context.broker;
@@ -41,6 +42,31 @@ pub(crate) async fn handle(
             .with_producer_id(NO_PRODUCER_ID.into())
             .with_producer_epoch(NO_PRODUCER_EPOCH),
     }
+}
+
+/// A running producer that asks for its next epoch always passes.
+fn is_throttled(context: &RequestContext, request: &InitProducerIdRequest) -> bool {
+    static THROTTLED: Throttle = Throttle::new(60_000);
+    let (broker, principal) = (&context.broker, context.client.principal.as_str());
+    let (per_second, now_ms) = (
+        broker.config.get().strandline.new_producers_per_second,
+        broker.clock.monotonic_ms(),
+    );
+    if request.producer_id.0 != NO_PRODUCER_ID
+        || broker.new_producers.admit(principal, per_second, now_ms)
+    {
+        return false;
+    }
+    broker.metrics.transactions.throttled_producers.inc();
+    if let Some(suppressed) = THROTTLED.pass(now_ms) {
+        tracing::warn!(
+            principal,
+            per_second,
+            suppressed,
+            "a user starts more producers than strandline.new.producers.per.second allows: they wait. Reuse one producer for many records"
+        );
+    }
+    true
 }
 
 async fn transactional(

@@ -17,6 +17,7 @@ use tokio::sync::Mutex;
 use tokio::task::spawn_blocking;
 
 use crate::cluster::balancer::snapshot::{self, Snapshot};
+use crate::cluster::balancer::traffic::Meter;
 use crate::cluster::balancer::usage;
 use crate::cluster::peers::Peers;
 
@@ -45,6 +46,7 @@ pub(crate) struct Balancer {
     store: Mutex<Option<(Instant, bool)>>,
     /// Lets clients cause only one planning run at a time.
     reporting: Mutex<()>,
+    traffic: parking_lot::Mutex<Meter>,
 }
 
 impl Balancer {
@@ -56,6 +58,7 @@ impl Balancer {
             peers: Peers::new(&host.config, &host.controller, metadata, tls, &host.clock),
             store: Mutex::default(),
             reporting: Mutex::default(),
+            traffic: parking_lot::Mutex::default(),
         })
     }
 
@@ -82,7 +85,18 @@ impl Balancer {
     pub(crate) async fn own_usage(&self) -> Result<Usage, Refusal> {
         let host = self.host.clone();
         let usage = self.host.io.run(move || usage::measure(&host));
-        usage.await.map_err(unavailable)
+        let usage = usage.await.map_err(unavailable)?;
+        self.sample_traffic();
+        Ok(Usage {
+            traffic: self.traffic.lock().report(),
+            ..usage
+        })
+    }
+
+    pub(super) fn sample_traffic(&self) {
+        let partitions = self.host.replicas.led_and_followed();
+        let mut traffic = self.traffic.lock();
+        traffic.sample(&partitions, self.host.clock.instant());
     }
 
     /// Returns an error for each of an operator's moves that would fill a disk. Uses at most
@@ -135,10 +149,11 @@ impl Balancer {
         let snapshot = self
             .collect(image.cluster().alive_ids(), USAGE_TIMEOUT)
             .await;
-        let image = Arc::clone(image);
+        let (image, weighs_traffic) =
+            (Arc::clone(image), config.strandline.balancer_traffic_enable);
         // A large plan must not occupy the I/O pool, which fetches need.
         let planned = spawn_blocking(move || {
-            let cluster = snapshot.cluster(&image);
+            let cluster = snapshot.cluster(&image, weighs_traffic);
             (strandline_balancer::plan(&cluster, options), cluster)
         });
         let (plan, mut cluster) = planned.await.ok()?;

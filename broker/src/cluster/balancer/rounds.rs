@@ -18,6 +18,8 @@ const MAX_PAUSE: Duration = Duration::from_secs(5);
 const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 /// How often an idle balancer reads its settings.
 const IDLE_INTERVAL: Duration = Duration::from_secs(10);
+/// How often each broker notes the traffic of its partitions.
+const SAMPLE_INTERVAL: Duration = Duration::from_secs(10);
 /// Maximum number of leaders that move in one round, unless more replicas may move.
 const MAX_LEADER_MOVES: usize = 100;
 
@@ -40,6 +42,15 @@ impl Balancer {
         self.host
             .tasks
             .spawn_until("drain and balance", shutdown, rounds.run());
+        let balancer = Arc::clone(self);
+        self.host
+            .tasks
+            .spawn_until("measure the traffic", shutdown, async move {
+                while balancer.host.config.get().is_in_cluster() {
+                    balancer.sample_traffic();
+                    balancer.host.clock.sleep(SAMPLE_INTERVAL).await;
+                }
+            });
     }
 }
 
@@ -122,7 +133,7 @@ impl Rounds {
                 |ids: &[strandline_types::BrokerId]| Vec::from_iter(ids.iter().map(|id| id.0));
             tracing::info!(
                 topic = %it.topic, partition = it.partition, from = ?ids(&it.from), to = ?ids(&it.to),
-                goal = ?it.goal, copy_bytes = it.cost.copy_bytes, "the balancer moves a partition"
+                goal = ?it.goal, is_for_traffic = it.is_for_traffic, copy_bytes = it.cost.copy_bytes, "the balancer moves a partition"
             );
         }
         if settled_request.is_some() {

@@ -3,15 +3,18 @@
 use std::collections::{BTreeMap, HashMap};
 
 use strandline_balancer::messages::{ReplicaUsage, Usage};
-use strandline_balancer::{Broker, Cluster, Partition, Placement, Size};
+use strandline_balancer::{Broker, Cluster, Partition, Placement, Size, Traffic};
 use strandline_metadata::{Image, NewReplicas, PartitionImage, RequestError};
 use strandline_types::{BrokerId, TopicId};
+
+use crate::cluster::balancer::traffic;
 
 /// The reports of the brokers that responded.
 #[derive(Debug)]
 pub(super) struct Snapshot {
     usages: BTreeMap<BrokerId, Usage>,
     replicas: HashMap<(TopicId, i32, BrokerId), ReplicaUsage>,
+    traffic: HashMap<(TopicId, i32), Traffic>,
 }
 
 impl Snapshot {
@@ -21,7 +24,12 @@ impl Snapshot {
             replicas.map(|it| ((it.topic_id, it.partition, *id), it))
         });
         let replicas = replicas.collect();
-        Self { usages, replicas }
+        let traffic = traffic::rates(usages.values_mut().flat_map(|it| it.traffic.drain(..)));
+        Self {
+            usages,
+            replicas,
+            traffic,
+        }
     }
 
     pub(super) fn has_report(&self, id: BrokerId) -> bool {
@@ -29,7 +37,7 @@ impl Snapshot {
     }
 
     /// Returns the planner's input.
-    pub(super) fn cluster(&self, image: &Image) -> Cluster {
+    pub(super) fn cluster(&self, image: &Image, weighs_traffic: bool) -> Cluster {
         let brokers = image.cluster().brokers().map(|broker| Broker {
             id: broker.id,
             rack: broker.rack.clone(),
@@ -50,7 +58,16 @@ impl Snapshot {
                 topic: topic.name().clone(),
                 index,
                 state: partition.state(),
-                size: self.size(topic.id(), index, partition),
+                size: self.size(topic.id(), index, partition).map(|size| {
+                    let traffic = self
+                        .traffic
+                        .get(&(topic.id(), index))
+                        .filter(|_| weighs_traffic);
+                    Size {
+                        traffic: traffic.copied().unwrap_or_default(),
+                        ..size
+                    }
+                }),
             })
         });
         Cluster {
@@ -119,6 +136,7 @@ impl Snapshot {
             copy_bytes: first.copy_bytes,
             tiered_bytes: first.tiered_bytes,
             copied_bytes: adding.map(|it| it.local_bytes).sum(),
+            traffic: Traffic::default(),
         })
     }
 }

@@ -19,7 +19,9 @@ pub(super) fn measure(host: &Host) -> Usage {
     let dirs = host.log_dirs.all().iter();
     let spaces = dirs.filter(|dir| !dir.is_offline() && !dir.is_full());
     let spaces = spaces.filter_map(|dir| {
-        let (total, free) = dir.space()?;
+        // As for the watermark, blocks that the broker cannot get are no part of the disk.
+        let (used, free) = dir.usage()?;
+        let total = used.saturating_add(free);
         let inside = partitions.iter().zip(&replicas);
         let inside = inside.filter(|(partition, _)| partition.log.is_in(dir.path()));
         // Above the watermark, the broker deletes its copies of tiered records.
@@ -32,5 +34,6 @@ pub(super) fn measure(host: &Host) -> Usage {
     Usage {
         room_bytes,
         replicas,
+        traffic: Vec::new(),
     }
 }

@@ -8,13 +8,13 @@ use std::sync::Arc;
 
 use strandline_hosting::Partition;
 
-use crate::replication::followers::session::{Key, key};
+use crate::replication::followed::Key;
 use crate::replication::rotation::Rotation;
 
 /// The longest time between two checks of an idle partition.
 const MAX_IDLE_MS: i64 = 5_000;
 
-/// The partitions that one leader leads.
+/// The partitions of one fetcher.
 #[derive(Debug, Default)]
 pub(super) struct Candidates {
     partitions: HashMap<Key, Arc<Partition>>,
@@ -23,10 +23,13 @@ pub(super) struct Candidates {
 }
 
 impl Candidates {
-    /// Replaces the partitions, and marks all of them.
-    pub(super) fn replace<'a>(&mut self, partitions: impl Iterator<Item = &'a Arc<Partition>>) {
-        self.partitions = partitions.map(|it| (key(it), Arc::clone(it))).collect();
-        self.mark_all();
+    /// Adds, replaces or removes a partition, and marks it.
+    pub(super) fn set(&mut self, key: Key, partition: Option<Arc<Partition>>) {
+        match partition {
+            Some(partition) => self.partitions.insert(key, partition),
+            None => self.partitions.remove(&key),
+        };
+        self.mark(key);
     }
 
     /// Has the partition checked before the next fetch.

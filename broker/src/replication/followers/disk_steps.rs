@@ -8,7 +8,7 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use strandline_env::Clock;
 
-use super::session::Key;
+use crate::replication::followed::Key;
 
 /// The follower waits this long for a step, and then checks it at this interval.
 pub(super) const STEP_WAIT: Duration = Duration::from_millis(25);

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use strandline_hosting::Partition;
 
-use crate::replication::followers::session::{Key, key};
+use crate::replication::followed::{Key, key};
 
 /// Minimum interval between a partition's attempts to skip to the end of the tiered records.
 const SKIP_INTERVAL: Duration = Duration::from_secs(10);

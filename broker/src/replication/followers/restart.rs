@@ -98,7 +98,6 @@ impl Restarts {
             None => restart(broker, &self.peers, &partition, position).await,
         };
         let Err(error) = restarted else {
-            broker.followed.update(&broker.replicas);
             return Outcome::DONE;
         };
         // A restart also fails if the topic was deleted or the leader has changed.
@@ -116,22 +115,18 @@ impl Restarts {
 }
 
 async fn restart_with(
-    broker: &Broker,
+    broker: &Arc<Broker>,
     old: &Arc<Partition>,
     position: FollowerPosition,
     first: FirstBatch,
 ) -> Result<(), String> {
-    let (replicas, old, now_ms) = (
-        Arc::clone(&broker.replicas),
-        Arc::clone(old),
-        broker.clock.now_ms(),
-    );
+    let (own, old, now_ms) = (Arc::clone(broker), Arc::clone(old), broker.clock.now_ms());
     let begin = move || {
         let start = RemoteStart {
             log_start_offset: first.offset.min(first.offsets.log_start),
             ..empty_log_at(first.offset, first.epoch)
         };
-        let Some(new) = replicas.restart_follower(&old, &position, &start)? else {
+        let Some(new) = own.replicas.restart_follower(&old, &position, &start)? else {
             return Ok(());
         };
         let position = FollowerPosition {
@@ -140,6 +135,7 @@ async fn restart_with(
         };
         let taken =
             Follower::of(&new).append_fetched(&position, first.records, &first.offsets, now_ms);
+        own.followed.replace(&old, &new, &own.replicas);
         taken.map(drop)
     };
     let begun: Result<Result<(), AppendError>, _> = broker.io.run(begin).await;
@@ -159,7 +155,7 @@ fn empty_log_at(offset: Offset, epoch: LeaderEpoch) -> RemoteStart {
 }
 
 async fn restart(
-    broker: &Broker,
+    broker: &Arc<Broker>,
     peers: &Peers,
     partition: &Arc<Partition>,
     position: FollowerPosition,
@@ -204,10 +200,11 @@ async fn restart(
             producers_on_leader(broker, peers, partition, position.leader, start.next_offset)
                 .await?;
     }
-    let (replicas, of) = (Arc::clone(&broker.replicas), Arc::clone(partition));
-    let restarted = broker
-        .io
-        .run(move || replicas.restart_follower(&of, &position, &start));
+    let (own, old) = (Arc::clone(broker), Arc::clone(partition));
+    let restarted = broker.io.run(move || {
+        let new = own.replicas.restart_follower(&old, &position, &start);
+        new.map(|new| new.map(|new| own.followed.replace(&old, &new, &own.replicas)))
+    });
     let restarted = restarted.await.map_err(|error| error.to_string())?;
     restarted.map(drop).map_err(|error| error.to_string())
 }

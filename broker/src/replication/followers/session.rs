@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use strandline_client::session::Session;
 use strandline_config::BrokerSettings;
-use strandline_hosting::{FollowerPosition, Partition};
+use strandline_hosting::FollowerPosition;
 use strandline_types::BrokerId;
 use strandline_wire::messages::fetch_request::{
     FetchPartition, FetchRequest, FetchTopic, ForgottenTopic, ReplicaState,
@@ -13,12 +13,7 @@ use strandline_wire::messages::fetch_request::{
 use strandline_wire::messages::{self as m};
 use uuid::Uuid;
 
-/// Topic id and index of a partition.
-pub(super) type Key = (Uuid, i32);
-
-pub(super) fn key(partition: &Partition) -> Key {
-    (partition.log.topic_id().0, partition.id.partition)
-}
+use crate::replication::followed::Key;
 
 pub(super) type FetchSession = Session<Key, FollowerPosition>;
 

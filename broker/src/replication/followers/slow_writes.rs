@@ -12,7 +12,7 @@ use futures::future::join_all;
 use strandline_env::Clock;
 use strandline_hosting::{Follower, Partition};
 
-use super::session::{Key, key};
+use crate::replication::followed::{Key, key};
 
 /// A write is slow if it takes longer.
 const SLOW_WRITE: Duration = Duration::from_millis(25);

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use strandline_balancer::messages::Report;
-use strandline_balancer::{BrokerSummary, Cost, Goal, Placement, Plan, Skipped};
+use strandline_balancer::{BrokerSummary, Cost, Goal, MIN_TRAFFIC, Placement, Plan, Skipped};
 use strandline_types::BrokerId;
 
 use crate::progress::{count, size};
@@ -22,6 +22,7 @@ pub(super) fn plan(report: &Report) -> String {
         "room",
     ];
     let mut parts = vec![table(head, plan.brokers.iter().map(broker))];
+    parts.extend(traffic(plan));
     let running = plan.running.iter().map(|it| {
         let name = format!("{}-{}", it.topic, it.partition);
         let left = format!("{} left to copy", size(it.remaining_bytes));
@@ -39,7 +40,12 @@ pub(super) fn plan(report: &Report) -> String {
             name,
             ids(&it.from),
             ids(&it.to),
-            goal(it.goal).to_owned(),
+            if it.is_for_traffic {
+                "traffic"
+            } else {
+                goal(it.goal)
+            }
+            .to_owned(),
             cost(&it.cost),
         ]
     });
@@ -124,10 +130,6 @@ fn broker(it: &BrokerSummary) -> [String; 7] {
         (Placement::Draining, false) => "draining, down",
         (Placement::Unregistered, _) => "unregistered",
     };
-    let change = |before: String, after: String| match before == after {
-        true => before,
-        false => format!("{before} -> {after}"),
-    };
     let (before, after) = (it.before, it.after);
     [
         it.id.to_string(),
@@ -138,6 +140,34 @@ fn broker(it: &BrokerSummary) -> [String; 7] {
         change(size(before.local_bytes), size(after.local_bytes)),
         it.room_bytes.map_or_else(|| "-".to_owned(), size),
     ]
+}
+
+fn change(before: String, after: String) -> String {
+    match before == after {
+        true => before,
+        false => format!("{before} -> {after}"),
+    }
+}
+
+/// Returns the table of the brokers' traffic, if there is enough of it to weigh.
+fn traffic(plan: &Plan) -> Option<String> {
+    let rate = |before, after| change(format!("{}/s", size(before)), format!("{}/s", size(after)));
+    let rows = plan.brokers.iter().map(|it| {
+        let (before, after) = (it.before, it.after);
+        [
+            it.id.to_string(),
+            rate(before.led_bytes_per_second, after.led_bytes_per_second),
+            rate(
+                before.stored_bytes_per_second,
+                after.stored_bytes_per_second,
+            ),
+        ]
+    });
+    let has_traffic = plan
+        .brokers
+        .iter()
+        .any(|it| it.before.led_bytes_per_second >= MIN_TRAFFIC);
+    has_traffic.then(|| table(["broker", "led traffic", "stored traffic"], rows))
 }
 
 fn goal(goal: Goal) -> &'static str {

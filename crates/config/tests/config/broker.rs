@@ -354,7 +354,7 @@ fn a_broker_is_described_with_sources() {
         longest_retention: None,
         broker_defaults: [].into(),
         has_new_defaults: false,
-        scrubs_by_default: false,
+        has_second_defaults: false,
         cluster: map(&[("max.connections", "20"), ("message.max.bytes", "5")]),
         broker: map(&[("max.connections", "30"), ("num.partitions", "4")]),
     };

@@ -25,6 +25,7 @@ const GIB: u64 = 1 << 30;
 fn machine() -> Machine<'static> {
     Machine {
         memory_bytes: 16 * GIB,
+        processors: 2,
         disk_total_bytes: &|_| 1_000 * GIB,
         host_name: "box".into(),
         current_dir: PathBuf::from("/home/it"),

@@ -206,6 +206,7 @@ async fn check_next(
         for object in lists.chain([ChainObject::Manifest(0..at)]) {
             check(partition, remote, &object).await?;
         }
+        remote.check_producers().await?;
         change(&Pass::finish);
         return Ok(false);
     };

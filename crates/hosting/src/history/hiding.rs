@@ -3,6 +3,7 @@
 //! **Consistency**: the bucket and the logs keep their start. Only the metadata has the hidden offsets,
 //! so all replicas agree on them, and one record undoes them.
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,8 +12,8 @@ use parking_lot::Mutex;
 use strandline_metadata::{HideRecordsRecord, Image, Metadata, Undo};
 use strandline_partition::work::{Kind, Need, Outcome, Room};
 use strandline_telemetry::data_log::{self, Event};
-use strandline_tiering::{ExpireRequest, TieringError};
-use strandline_types::Retention;
+use strandline_tiering::{ExpireRequest, RemotePartition, TieringError};
+use strandline_types::{Offset, Retention};
 
 use crate::host::Host;
 use crate::partition::Partition;
@@ -82,7 +83,7 @@ impl Work for Hiding {
             self.commit().await;
             return Scan::default();
         }
-        let (image, mut due) = (self.metadata.image(), Vec::new());
+        let (image, mut due, mut checked) = (self.metadata.image(), Vec::new(), 0);
         let holds = image
             .undo()
             .holds()
@@ -90,13 +91,15 @@ impl Work for Hiding {
         for topic in holds.filter_map(|it| image.topics().by_id(it.record.topic_id)) {
             let indexes = (0..).take(topic.partitions().len());
             let led = indexes.filter_map(|index| self.host.replicas.by_id(topic.id(), index).ok());
-            due.extend(led.map(|it| (it, Need::default())));
+            for partition in led {
+                checked += 1;
+                if Search::of(&partition).is_some_and(|it| it.may_hide_more()) {
+                    due.push((partition, Need::default()));
+                }
+            }
         }
         self.must_commit = !due.is_empty() || !self.found.lock().is_empty();
-        Scan {
-            checked: due.len(),
-            due,
-        }
+        Scan { checked, due }
     }
 
     fn start(&mut self, Job { partition, .. }: Job) -> BoxFuture<'static, Outcome> {
@@ -119,30 +122,72 @@ fn lowered_retention(partition: &Partition) -> Option<Retention> {
         .filter(|it| settings.hold.is_some() && it.is_shorter_than(settings.bucket_retention()))
 }
 
-/// Returns where the partition would start by now under its new retention, if that is higher.
+/// The search for the offset at which a partition would start by now under its new retention.
+struct Search {
+    remote: Arc<RemotePartition>,
+    retention: Retention,
+    request: ExpireRequest,
+    /// The start that readers see, and the highest one that can be hidden.
+    range: Range<Offset>,
+    now_ms: i64,
+}
+
+impl Search {
+    fn of(partition: &Partition) -> Option<Self> {
+        let (retention, remote) = (lowered_retention(partition)?, partition.chain().get()?);
+        let range = partition.log.log_start_offset()..lag::highest_tiered_offset(partition)? + 1;
+        // The metadata may not have the last result yet.
+        let last = partition
+            .memory(Kind::Hiding)
+            .and_then(|it| it.downcast::<(Retention, Offset)>().ok());
+        let last = last.filter(|it| it.0 == retention).map_or(0, |it| it.1);
+        let request = ExpireRequest {
+            log_start_offset: range.start.max(last),
+            retention_ms: retention.ms,
+            retention_bytes: retention.bytes,
+            local_unuploaded_bytes: lag::untiered_bytes(partition),
+            without_grace: false,
+        };
+        let second = &partition.neighbours.second_clock;
+        let now_ms = second.confirmed_ms(snapshot::now(&partition.clock))?;
+        Some(Self {
+            remote,
+            retention,
+            request,
+            range,
+            now_ms,
+        })
+    }
+
+    fn may_hide_more(&self) -> bool {
+        let known = self
+            .remote
+            .known_start_after_expiry(&self.request, self.now_ms);
+        known.is_none_or(|it| it.min(self.range.end) > self.range.start)
+    }
+}
+
+/// Returns the partition's new start, if that is higher.
 async fn expired(partition: Arc<Partition>) -> Option<Result<Found, TieringError>> {
-    let (retention, remote) = (lowered_retention(&partition)?, partition.chain().get()?);
-    let tiered_end = lag::highest_tiered_offset(&partition)? + 1;
-    let second = &partition.neighbours.second_clock;
-    let now_ms = second.confirmed_ms(snapshot::now(&partition.clock))?;
-    let request = ExpireRequest {
-        log_start_offset: partition.log.log_start_offset(),
-        retention_ms: retention.ms,
-        retention_bytes: retention.bytes,
-        local_unuploaded_bytes: lag::untiered_bytes(&partition),
-        without_grace: false,
-    };
+    let Search {
+        remote,
+        retention,
+        request,
+        range,
+        now_ms,
+    } = Search::of(&partition)?;
     let offset = match remote.start_after_expiry(&request, now_ms).await {
-        Ok(offset) => offset.min(tiered_end),
+        Ok(offset) => offset.min(range.end),
         Err(error) => return Some(Err(error)),
     };
+    partition.remember(Kind::Hiding, Some(Arc::new((retention, offset))));
     let (topic_id, index) = partition.identity();
     let record = HideRecordsRecord {
         topic_id,
         partition: index,
         offset,
     };
-    (offset > request.log_start_offset).then_some(Ok((partition, retention, record)))
+    (offset > range.start).then_some(Ok((partition, retention, record)))
 }
 
 fn log(image: &Image, record: &HideRecordsRecord) {

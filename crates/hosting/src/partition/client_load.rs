@@ -1,4 +1,4 @@
-//! Counts how much clients write to this broker, and how long they wait for acknowledgements.
+//! Counts how much clients write to this broker and its partitions, and how long they wait for acknowledgements.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -33,5 +33,31 @@ impl ClientLoad {
             waits: self.waits.load(Ordering::Relaxed),
             waited_us: self.waited_us.load(Ordering::Relaxed),
         }
+    }
+}
+
+/// The bytes that clients have written to and read from one partition.
+#[derive(Debug, Default)]
+pub struct Traffic {
+    written: AtomicU64,
+    read: AtomicU64,
+}
+
+impl Traffic {
+    pub(crate) fn record_append(&self, bytes: usize) {
+        self.written.fetch_add(bytes as u64, Ordering::Relaxed);
+    }
+
+    /// Counts records that a consumer has received.
+    pub fn record_read(&self, bytes: usize) {
+        self.read.fetch_add(bytes as u64, Ordering::Relaxed);
+    }
+
+    /// Returns the written and the read bytes since the last call.
+    pub fn take(&self) -> (u64, u64) {
+        (
+            self.written.swap(0, Ordering::Relaxed),
+            self.read.swap(0, Ordering::Relaxed),
+        )
     }
 }

@@ -135,6 +135,7 @@ impl ReplicaManager {
             return Ok(None);
         };
         let (from, to) = (old.log.log_end_offset(), start.next_offset);
+        let succession = old.log.expect_successor(start.log_start_offset, to);
         if !Follower::of(old).delete_for_restart(position, start)? {
             return Ok(None);
         }
@@ -144,8 +145,9 @@ impl ReplicaManager {
         let dir = self.log_dirs.dir_for(id, topic_id);
         let log = dir.and_then(|dir| dir.create_log_at(id.clone(), topic_id, config, start));
         let new = log.map(|log| {
+            succession.complete(&log);
             // Without this checkpoint, the replica needs the bucket before it can lead after a crash.
-            if let Err(error) = log.persist_log_start() {
+            if let Err(error) = log.persist_log_start_soon() {
                 tracing::debug!(partition = %id, %error, "cannot checkpoint the log start offset yet");
             }
             let remote = self.chain(&topic.image, number);

@@ -1,6 +1,7 @@
 //! The leader's side of replication: tracks follower progress, the ISR and the log start.
 //! Rules, F-25.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use strandline_metadata::AlterPartition;
@@ -125,18 +126,39 @@ impl<'p> Leader<'p> {
 
     /// Moves the log start up to `offset`; returns the low watermark.
     pub fn delete_records(self, offset: Offset) -> Result<Offset, PartitionError> {
+        self.finish_deletion(self.begin_deletion(offset)?)
+    }
+
+    /// Like [`Leader::delete_records`] for many partitions, with one checkpoint per log directory.
+    pub fn delete_in_all(
+        wanted: &[(Arc<Partition>, Offset)],
+    ) -> Vec<Result<Offset, PartitionError>> {
+        let begun = wanted
+            .iter()
+            .map(|(it, offset)| (Leader::of(it), Leader::of(it).begin_deletion(*offset)));
+        let begun: Vec<_> = begun.collect();
+        begun
+            .into_iter()
+            .map(|(leader, is_new)| leader.finish_deletion(is_new?))
+            .collect()
+    }
+
+    /// Returns `true` if the log start has moved.
+    fn begin_deletion(self, offset: Offset) -> Result<bool, PartitionError> {
         let high_watermark = self.partition.log.high_watermark();
         let target = if offset == -1 { high_watermark } else { offset };
         if target < 0 || target > high_watermark {
             return Err(PartitionError::OffsetOutOfRange);
         }
         let is_new = target > self.partition.log.stored_start_offset();
-        self.partition
-            .log
-            .delete_records_to(target)
-            // The deletion must survive a crash. Persist the log start even if this call did not
-            // move it: an earlier request may have moved it without persisting it yet.
-            .and_then(|_| self.partition.log.persist_log_start())?;
+        self.partition.log.delete_records_to(target)?;
+        Ok(is_new)
+    }
+
+    fn finish_deletion(self, is_new: bool) -> Result<Offset, PartitionError> {
+        // The deletion must survive a crash. Persist the log start even if this call did not
+        // move it: an earlier request may have moved it without persisting it yet.
+        self.partition.log.persist_log_start()?;
         if is_new {
             self.partition.configure(None);
             self.partition.watchers.wake();

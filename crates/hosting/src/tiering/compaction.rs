@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use strandline_log::{CleanReport, CleanerStatus};
 use strandline_partition::work::{Kind, Need, Outcome, Room};
 use strandline_tiering::{CompactionReport, TieringError};
-use strandline_types::{millis_or_zero, size_or_zero};
+use strandline_types::millis_or_zero;
 
 use crate::disks::cleaner_metrics::CleanerMetrics;
 use crate::healing::report;
@@ -38,9 +38,7 @@ impl Work for Compaction {
     const FAILURE: &'static str = "tiering failed, will try again";
 
     fn room(&mut self) -> Room {
-        Room::of(size_or_zero(
-            self.host.config.get().settings.log_cleaner_threads,
-        ))
+        Room::of(round::parallel_rounds(&self.host.config.get()))
     }
 
     fn interval(&self) -> Option<Duration> {

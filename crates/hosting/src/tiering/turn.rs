@@ -196,13 +196,13 @@ impl<'a> TierTurn<'a> {
         Ok(())
     }
 
-    /// Persists the log start at once. Otherwise it could point to deleted records after a crash.
+    /// After a crash, an older log start applies only until the chain is open.
     async fn save_log_start(&self, start: Offset) -> Done {
         let partition = Arc::clone(self.partition);
         let save = move || {
             partition.log.set_log_start_offset(start)?;
             partition.configure(None);
-            partition.log.persist_log_start()
+            partition.log.persist_log_start_soon()
         };
         on_disk(self.io, save).await
     }

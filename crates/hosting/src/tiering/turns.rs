@@ -5,9 +5,10 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
+use strandline_env::Widths;
 use strandline_partition::tiering::{self as plan, SweepStage};
 use strandline_partition::work::{Kind, Need, Outcome, Room, Uploads};
-use strandline_tiering::{BACKLOG_CONNECTIONS, RemotePartition, TieringError};
+use strandline_tiering::{RemotePartition, TieringError};
 use strandline_types::LeaderEpoch;
 
 use crate::healing::report;
@@ -92,7 +93,11 @@ impl Work for Turns {
         }
         // Several ranges at once would overshoot a rate limit.
         let is_limited = self.bytes_per_s() < i64::MAX.cast_unsigned();
-        let most = if is_limited { 1 } else { BACKLOG_CONNECTIONS };
+        let most = if is_limited {
+            1
+        } else {
+            Widths::get().upload_connections
+        };
         let (is_demanded, pressures) = (
             demand::open_end(&partition).is_some(),
             partition.neighbours.pressures(),

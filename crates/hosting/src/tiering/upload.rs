@@ -4,7 +4,7 @@ use std::io;
 use std::ops::Range;
 use std::sync::Arc;
 
-use strandline_env::Pool;
+use strandline_env::{Pool, Widths};
 use strandline_log::{Damage, Flaw, LogError, LogRange};
 use strandline_partition::tiering::Upload;
 use strandline_records::Recompression;
@@ -19,8 +19,8 @@ use crate::tiering::{entry, gaps, snapshot};
 
 /// A smaller upload mostly waits for the store. It is never delayed, and needs no further connections.
 pub(super) const LARGE_BYTES: u64 = 4 << 20;
-/// This much data has a part for each connection.
-const BACKLOG_BYTES: usize = 512 << 20;
+/// This much data fills a connection with a part.
+const PART_BYTES: usize = 64 << 20;
 /// A larger batch hardly compresses better, and a seek must decompress all of it.
 const JOINED_BATCH_BYTES: usize = 256 << 10;
 
@@ -154,7 +154,7 @@ impl Uploader<'_> {
         // An error shows again when its range is the first.
         while are_due
             && ranges.len() < self.max_ranges
-            && bytes < BACKLOG_BYTES
+            && bytes < PART_BYTES * Widths::get().upload_connections
             && from < limit
             && let Ok(Some(next)) = self.range(from, limit).await
             && next.ends_segment

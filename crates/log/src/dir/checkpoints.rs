@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use strandline_types::{Offset, TopicPartition};
 
@@ -10,6 +11,10 @@ use crate::checkpoint::{self, LastWritten, OffsetMap, Written};
 use crate::error::LogError;
 use crate::log::Log;
 use crate::sys;
+
+/// With this many logs, a checkpoint still fits into a block or two.
+const FEW_LOGS: usize = 64;
+const EARLY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A checkpoint file and the functions that supply its offsets.
 struct Checkpoint {
@@ -109,8 +114,31 @@ impl DirShared {
         self.write_one(&RECOVERY_POINT)
     }
 
-    pub(crate) fn write_log_start_checkpoint(&self) -> Result<(), LogError> {
-        self.write_one(&LOG_START)
+    /// Writes the log starts, unless the checkpoint already has that of `log`.
+    pub(crate) fn write_log_start_checkpoint(&self, log: &Log) -> Result<(), LogError> {
+        self.with_logs(|logs, written| {
+            let (own, last) = (
+                (log.number(), (LOG_START.of_log)(log)),
+                written.get(LOG_START.name),
+            );
+            if last.is_some_and(|it| it.of_logs.contains(&own)) {
+                return Ok(());
+            }
+            logs.extend(self.all_logs());
+            self.write_checkpoint(&LOG_START, logs, written)
+        })
+    }
+
+    /// Returns `true` if a checkpoint that could wait should be written now. Each write lists all logs,
+    /// so a change in many of them would otherwise cost their number squared.
+    pub(crate) fn has_time_for_checkpoint(&self) -> bool {
+        let is_small = self.logs.read().len() <= FEW_LOGS;
+        let mut last = self.early_checkpoint.lock();
+        let has_time = is_small || last.is_none_or(|it| self.clock.since(it) >= EARLY_INTERVAL);
+        if has_time {
+            *last = Some(self.clock.instant());
+        }
+        has_time
     }
 
     /// Returns `false` if the checkpoint on disk is known to have no start offset for `log`.

@@ -329,12 +329,12 @@ impl Log {
             let dir = self.dir();
             let mut logs = dir.logs.write();
             logs.remove(&self.partition);
-            self.dir().mark_checkpoints_stale();
+            self.note_removal();
         }
         sys::rename(&self.folder(), &target)
             .map_err(|e| LogError::io("rename", self.folder().to_path_buf(), e))?;
         // Another thread may have flushed the directory before the rename.
-        self.dir().mark_checkpoints_stale();
+        self.note_removal();
         self.evict_files(|_| true);
         Ok((target, delay_ms))
     }

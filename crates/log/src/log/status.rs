@@ -159,7 +159,15 @@ impl Log {
     /// checkpoint would bring back the previous offset. Blocks.
     pub fn persist_log_start(&self) -> Result<(), LogError> {
         let _same_dir = self.hold_paths();
-        self.dir().write_log_start_checkpoint()
+        self.dir().write_log_start_checkpoint(self)
+    }
+
+    /// Like [`Log::persist_log_start`], but leaves it to the periodic checkpoint while the starts of many logs move.
+    pub fn persist_log_start_soon(&self) -> Result<(), LogError> {
+        match self.dir().has_time_for_checkpoint() {
+            true => self.persist_log_start(),
+            false => Ok(()),
+        }
     }
 
     /// Writes the recovery point to the directory's checkpoint now. Blocks.

@@ -60,6 +60,11 @@ impl Log {
         entry.is_some_and(|it| it.current_txn_first_offset == self.last_stable_offset())
     }
 
+    /// Returns the number of producers whose state the log keeps.
+    pub fn producer_count(&self) -> usize {
+        self.state.lock().producers.entries().len()
+    }
+
     /// Returns a summary of the open transactions.
     pub fn open_transactions(&self) -> OpenTransactions {
         self.state.lock().producers.open_transactions()

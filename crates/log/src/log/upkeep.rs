@@ -350,10 +350,10 @@ impl Log {
         if is_remote {
             // L-26: without this checkpoint, recovery would take the first local segment as the
             // start of the whole log.
-            self.dir().write_log_start_checkpoint()?;
+            self.dir().write_log_start_checkpoint(self)?;
         } else if self.dir().may_list_log_start(self) {
             // Recovery would take an outdated start for the start of tiered records.
-            match self.dir().write_log_start_checkpoint() {
+            match self.dir().write_log_start_checkpoint(self) {
                 Err(error) if error.is_disk_full() => {} // the deletion frees space
                 written => written?,
             }

@@ -3,6 +3,8 @@
 //! One writer is enough while its turns are short, and it costs the fewest wake-ups. So a writer
 //! may start a turn only if all other turns are *long*: they have lasted for [`LONG_TURN`], or are
 //! expected to wait for the disk. While logs wait for a short turn, the standby checks on it.
+//!
+//! On a large machine, several short turns may run while many logs wait.
 
 use std::time::{Duration, Instant};
 
@@ -28,8 +30,11 @@ pub(super) struct Crew {
     pub(super) writers: usize,
     /// Number of writers that wait for work.
     pub(super) idle: usize,
-    /// The newest turn's log and start, unless that turn has ended or is known to be long.
-    short_turn: Option<(u64, Instant)>,
+    /// The log and the start of each running turn, unless it is known to be long.
+    short_turns: Vec<(u64, Instant)>,
+    /// The most short turns beside the first, and how many of them the waiting logs justify.
+    pub(super) max_extra: usize,
+    extra: usize,
     /// Whether a writer was woken or started, and has not looked at the queue yet.
     pub(super) is_called: bool,
     /// Whether the standby checks the queue every [`LONG_TURN`].
@@ -41,18 +46,28 @@ pub(super) struct Crew {
 impl Crew {
     /// Returns `true` if a writer may start a turn.
     pub(super) fn may_start(&self, now: impl FnOnce() -> Instant) -> bool {
-        self.short_turn
-            .is_none_or(|(_, began)| now().saturating_duration_since(began) >= LONG_TURN)
+        self.short_turns.len() <= self.extra || {
+            let now = now();
+            let is_short = |it: &&(u64, Instant)| now.saturating_duration_since(it.1) < LONG_TURN;
+            self.short_turns.iter().filter(is_short).count() <= self.extra
+        }
+    }
+
+    /// Notes how many logs wait. A few are served faster than another writer wakes.
+    pub(super) fn observe(&mut self, waiting: usize) {
+        self.extra = (waiting / 2).min(self.max_extra);
     }
 
     /// Records the start of a turn that is expected to be short.
     pub(super) fn start_short(&mut self, log: u64, now: Instant) {
-        self.short_turn = Some((log, now));
+        // The log may be back in the queue before its last turn has ended.
+        self.release(log);
+        self.short_turns.push((log, now));
     }
 
     /// Records that a turn has ended, or will be long.
     pub(super) fn release(&mut self, log: u64) {
-        self.short_turn.take_if(|(of, _)| *of == log);
+        self.short_turns.retain(|(of, _)| *of != log);
     }
 
     /// Decides which thread takes care of the logs that wait.
@@ -81,7 +96,7 @@ impl Crew {
 
     /// Returns `true` if a writer without work should end, and then no longer counts it.
     pub(super) fn retire(&mut self) -> bool {
-        let is_spare = self.idle >= KEPT_IDLE;
+        let is_spare = self.idle >= KEPT_IDLE + self.max_extra;
         self.writers -= usize::from(is_spare);
         is_spare
     }
@@ -110,6 +125,23 @@ mod tests {
         assert!(!crew.has_vacancy);
         assert_eq!(crew.call(|| now + LONG_TURN), Wake::Writer);
         assert_eq!(crew.call(|| now + LONG_TURN), Wake::Nothing);
+    }
+
+    #[test]
+    fn many_waiting_logs_get_more_writers_up_to_the_limit() {
+        let now = Instant::now();
+        let mut crew = Crew {
+            max_extra: 2,
+            ..busy(3, now)
+        };
+        crew.observe(1);
+        assert!(!crew.may_start(|| now));
+        crew.observe(100);
+        for log in [2, 3] {
+            assert!(crew.may_start(|| now));
+            crew.start_short(log, now);
+        }
+        assert!(!crew.may_start(|| now));
     }
 
     #[test]

@@ -104,6 +104,7 @@ impl Source for DecoderSource<'_> {
         Ok(self.window.unread())
     }
 
+    #[inline]
     fn advance(&mut self, count: usize) {
         self.window.advance(count);
     }

@@ -6,7 +6,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use futures::{StreamExt, TryStreamExt, stream};
-use strandline_log::{LeaderEpochs, OpenTransactions};
+use strandline_log::LeaderEpochs;
 use strandline_recovery::{ChainRange, ExportedLog, Piece};
 use strandline_tiering::{
     Leadership, ManifestView, RemotePartition, RemotePartitionId, RemoteTier,
@@ -111,12 +111,7 @@ impl Loader {
         let Some(chain) = &self.chain else {
             return Ok(Vec::new());
         };
-        match chain.state_at(offset).await? {
-            Some((snapshot, _)) if !snapshot.is_empty() => {
-                OpenTransactions::in_snapshot(&snapshot).ok_or(ReadError::Transactions(offset))
-            }
-            _ => Ok(Vec::new()),
-        }
+        Ok(chain.open_transactions_at(offset).await?)
     }
 
     async fn read_outlines(&mut self, wanted: &[Piece]) -> Result<(), ReadError> {

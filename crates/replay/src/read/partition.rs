@@ -4,6 +4,7 @@
 //! the newest cut and manifest still name it. **Cancellation**: a load continues without its caller.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
@@ -30,6 +31,11 @@ const MIN_USE: Duration = Duration::from_secs(1);
 const MANIFEST_AGE: Duration = Duration::from_secs(5);
 /// The same for a reader at the end of the log, while the source takes no cuts.
 const MANIFEST_AGE_WITHOUT_CUTS: Duration = Duration::from_secs(60);
+/// With many open partitions, both ages grow, so that the broker reads one manifest in this time.
+/// A read that misses its object loads the newest manifest at once.
+const MANIFEST_PACE: Duration = Duration::from_millis(500);
+/// The limit of that age for a compacted chain, whose erased values may be in a cache.
+const MAX_COMPACTED_AGE: Duration = Duration::from_secs(600);
 /// The attempts of an operation that races with the source's deletions.
 const ATTEMPTS: usize = 3;
 
@@ -43,6 +49,8 @@ pub struct ReplayedPartition {
     background: Background,
     loader: Arc<tokio::sync::Mutex<Loader>>,
     loaded: Mutex<Option<Loaded>>,
+    /// The number of open partitions.
+    open: Arc<AtomicU32>,
 }
 
 #[derive(Debug)]
@@ -68,6 +76,7 @@ impl ReplayedPartition {
         topic_id: TopicId,
         follower: &Arc<Follower>,
         pieces: &Arc<Pieces>,
+        open: &Arc<AtomicU32>,
     ) -> Arc<Self> {
         let remote = RemotePartitionId {
             topic_id,
@@ -82,6 +91,7 @@ impl ReplayedPartition {
             background: pieces.background.clone(),
             loader: Arc::new(loader.into()),
             loaded: Mutex::default(),
+            open: Arc::clone(open),
         })
     }
 
@@ -174,7 +184,16 @@ impl ReplayedPartition {
             false if self.follower.is_late() => MANIFEST_AGE_WITHOUT_CUTS,
             false => Duration::MAX,
         };
-        let must_refresh = view.chain.is_some() && clock.since(loaded.refreshed) > max_age;
+        let mut paced = MANIFEST_PACE.saturating_mul(self.open.load(Ordering::Relaxed));
+        if view
+            .chain
+            .as_ref()
+            .is_some_and(|it| it.view().manifest().cleaned_end() > 0)
+        {
+            paced = paced.min(MAX_COMPACTED_AGE);
+        }
+        let must_refresh =
+            view.chain.is_some() && clock.since(loaded.refreshed) > max_age.max(paced);
         match is_new || !must_refresh && loaded.cut == snapshot.cut.number {
             true => Step::Use(Ok(Arc::clone(view))),
             false => Step::Load { must_refresh },

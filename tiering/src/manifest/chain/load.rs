@@ -72,7 +72,9 @@ impl Chain {
         {
             return Ok(None);
         }
-        self.decode(&listed.key, &bytes, number).map(Some)
+        let mut manifest = self.decode(&listed.key, &bytes, number)?;
+        self.fold(&mut manifest, bytes.len() as u64);
+        Ok(Some(manifest))
     }
 
     fn decode(&self, key: &str, bytes: &Bytes, number: u64) -> Result<Manifest, TieringError> {

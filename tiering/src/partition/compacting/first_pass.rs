@@ -10,6 +10,7 @@ use crate::compaction::newest::NewestRecords;
 use crate::compaction::scan::{Findings, KeyShare, Scan, Scope};
 use crate::error::TieringError;
 use crate::manifest::SegmentEntry;
+use crate::producers::layer::Layer;
 
 /// The most passes among which the keys are divided if the disk has too little space for them.
 const MAX_SHARES: u64 = 256;
@@ -42,13 +43,19 @@ async fn read_scope(
 ) -> Result<Scope, TieringError> {
     let end = segments.last().map_or(0, SegmentEntry::next_offset);
     let (mut aborts, mut decided_end) = (Aborts::default(), end);
-    for entry in segments {
-        let is_last = entry.next_offset() == end;
-        if (entry.has_aborted || is_last) && round.has_object(entry) {
+    let needed = || {
+        segments
+            .iter()
+            .filter(|it| it.has_aborted || it.next_offset() == end)
+    };
+    round.expect(needed(), 1);
+    for entry in needed() {
+        if round.has_object(entry) {
             let tail = round.open(entry).await?.tail;
             aborts.extend(&tail.aborted);
-            if is_last
-                && let Some(open) = strandline_log::first_open_offset(&tail.producer_snapshot)
+            if entry.next_offset() == end
+                && let Ok(top) = Layer::decode(&tail.producer_snapshot)
+                && let Some(open) = strandline_log::first_open_offset(&top.snapshot)
             {
                 decided_end = open.min(end);
             }
@@ -57,7 +64,7 @@ async fn read_scope(
     Ok(Scope {
         aborts: Arc::new(aborts),
         decided_end,
-        max_decompressed_bytes: round.options.max_decompressed_bytes,
+        max_decompressed_bytes: round.terms.options.max_decompressed_bytes,
     })
 }
 
@@ -73,19 +80,27 @@ async fn scan_in_shares(
         count,
     };
     let (dir, eighth) = (
-        round.options.scratch_dir.clone(),
-        round.options.memory_bytes / 8,
+        round.terms.options.scratch_dir.clone(),
+        round.terms.options.memory_bytes / 8,
     );
     let mut dead = blocking(move || DeadRecords::new(&dir, eighth)).await?;
     // All passes must give a record the same number, so retention may not change this choice.
     let has_object: Vec<_> = segments.iter().map(|it| round.has_object(it)).collect();
     loop {
         let (dir, limit) = (
-            round.options.scratch_dir.clone(),
-            round.options.scratch_bytes,
+            round.terms.options.scratch_dir.clone(),
+            round.terms.options.scratch_bytes,
         );
         let newest = blocking(move || NewestRecords::new(&dir, 7 * eighth, limit)).await?;
         let mut scan = Scan::new(scope.clone(), share.clone(), newest, dead);
+        round.expect(
+            segments
+                .iter()
+                .zip(&has_object)
+                .filter(|it| *it.1)
+                .map(|it| it.0),
+            usize::MAX,
+        );
         for (entry, has_object) in segments.iter().zip(&has_object) {
             if *has_object {
                 let mut download = round.open(entry).await?;

@@ -8,6 +8,7 @@ use strandline_types::LeaderEpoch;
 
 use crate::compaction::download::Download;
 use crate::compaction::options::{CompactionOptions, CompactionReport};
+use crate::compaction::prefetch::Prefetch;
 use crate::error::TieringError;
 use crate::manifest::{ManifestView, SegmentEntry};
 use crate::partition::RemotePartition;
@@ -15,38 +16,18 @@ use crate::partition::RemotePartition;
 /// A wait for the rate limit notices within this time that the round must stop.
 const MAX_PAUSE_SECONDS: f64 = 1.0;
 
-pub(super) struct Round<'a> {
+/// What stays the same during a round.
+#[derive(Clone, Copy)]
+pub(super) struct Terms<'a> {
     pub(super) partition: &'a RemotePartition,
-    /// The chain at the start of the round.
-    pub(super) view: ManifestView,
     pub(super) options: &'a CompactionOptions,
     pub(super) epoch: LeaderEpoch,
-    pub(super) report: CompactionReport,
-    is_wanted: &'a (dyn Fn() -> bool + Sync),
-    began: Instant,
-    began_ms: i64,
+    pub(super) is_wanted: &'a (dyn Fn() -> bool + Sync),
+    pub(super) began: Instant,
+    pub(super) began_ms: i64,
 }
 
-impl<'a> Round<'a> {
-    pub(super) fn new(
-        partition: &'a RemotePartition,
-        options: &'a CompactionOptions,
-        is_wanted: &'a (dyn Fn() -> bool + Sync),
-        epoch: LeaderEpoch,
-        now_ms: i64,
-    ) -> Self {
-        Self {
-            partition,
-            view: partition.view(),
-            options,
-            epoch,
-            report: CompactionReport::default(),
-            is_wanted,
-            began: partition.bucket().clock().instant(),
-            began_ms: now_ms,
-        }
-    }
-
+impl Terms<'_> {
     pub(super) fn now_ms(&self) -> i64 {
         let took = self.partition.bucket().clock().since(self.began);
         self.began_ms
@@ -59,10 +40,44 @@ impl<'a> Round<'a> {
             .then_some(())
             .ok_or(TieringError::SegmentsChanged)
     }
+}
+
+pub(super) struct Round<'a> {
+    pub(super) terms: Terms<'a>,
+    /// The chain at the start of the round.
+    pub(super) view: ManifestView,
+    pub(super) report: CompactionReport,
+    prefetch: Prefetch,
+}
+
+impl<'a> Round<'a> {
+    pub(super) fn new(terms: Terms<'a>) -> Self {
+        Self {
+            terms,
+            view: terms.partition.view(),
+            report: CompactionReport::default(),
+            prefetch: Prefetch::default(),
+        }
+    }
+
+    /// Announces the segments that the round opens next, and how many requests it makes for each.
+    pub(super) fn expect<'e>(
+        &mut self,
+        segments: impl Iterator<Item = &'e SegmentEntry>,
+        requests: usize,
+    ) {
+        let Terms {
+            partition, options, ..
+        } = self.terms;
+        let all = segments
+            .filter(|it| !it.is_gap())
+            .flat_map(|it| Download::requests(&partition.keys, it).take(requests));
+        self.prefetch = Prefetch::new(partition.bucket(), options.prefetch_bytes, all);
+    }
 
     /// Returns `false` for a gap, and if retention has removed the segment during the round.
     pub(super) fn has_object(&self, entry: &SegmentEntry) -> bool {
-        let base = self.partition.chain.manifest().base_offset();
+        let base = self.terms.partition.chain.manifest().base_offset();
         !entry.is_gap() && base.is_some_and(|base| base <= entry.last_offset)
     }
 
@@ -71,7 +86,14 @@ impl<'a> Round<'a> {
         entry: &SegmentEntry,
     ) -> Result<Download<'a>, TieringError> {
         self.report.read_bytes += entry.object_bytes.saturating_sub(entry.log_bytes);
-        Download::open(self.partition.bucket(), &self.partition.keys, entry).await
+        let partition = self.terms.partition;
+        Download::open_with(
+            partition.bucket(),
+            &partition.keys,
+            entry,
+            &mut self.prefetch,
+        )
+        .await
     }
 
     /// Waits for the rate limit, and returns the next batches.
@@ -80,13 +102,13 @@ impl<'a> Round<'a> {
         from: &mut Download<'_>,
     ) -> Result<Option<Vec<Batch>>, TieringError> {
         let (clock, bytes) = (
-            self.partition.bucket().clock(),
+            self.terms.partition.bucket().clock(),
             self.report.read_bytes + self.report.written_bytes,
         );
         loop {
-            self.check_wanted()?;
-            let ahead = bytes as f64 / self.options.max_bytes_per_second.max(1.0)
-                - clock.since(self.began).as_secs_f64();
+            self.terms.check_wanted()?;
+            let ahead = bytes as f64 / self.terms.options.max_bytes_per_second.max(1.0)
+                - clock.since(self.terms.began).as_secs_f64();
             if ahead < 0.01 {
                 break;
             }
@@ -94,7 +116,7 @@ impl<'a> Round<'a> {
                 .sleep(Duration::from_secs_f64(ahead.min(MAX_PAUSE_SECONDS)))
                 .await;
         }
-        let batches = from.next().await?;
+        let batches = from.next_with(&mut self.prefetch).await?;
         self.report.read_bytes += batches
             .iter()
             .flatten()

@@ -1,21 +1,22 @@
 //! Rewrites the segments that have something to remove, and joins small neighbours. Rules: K-1, K-2.
 
 use std::io;
-use std::sync::Arc;
 
 use bytes::Bytes;
+use futures::SinkExt;
+use futures::channel::mpsc;
 use strandline_records::{Batch, BatchHeader, Compacted};
 use strandline_types::Offset;
 
 use super::round::{Round, blocking};
+use super::writer::{self, Output};
 use crate::compaction::audit::{Audit, Evidence};
 use crate::compaction::filter::{Filter, Horizons};
 use crate::compaction::piece::Piece;
 use crate::compaction::scan::{Findings, Scope};
 use crate::error::TieringError;
 use crate::manifest::SegmentEntry;
-use crate::partition::merge::{MERGED_TAG, MergeLimits};
-use crate::partition::replacing::{Replaced, Staged};
+use crate::partition::merge::MergeLimits;
 use crate::upload::source::SegmentSource;
 use crate::violation::Violation;
 
@@ -29,44 +30,32 @@ pub(super) async fn run(
     scope: Scope,
     findings: Findings,
 ) -> Result<Option<i64>, TieringError> {
-    let mut pass = Pass {
-        round,
-        scope: scope.clone(),
+    let ((outputs, received), terms) = (mpsc::channel(0), round.terms);
+    let pass = Pass {
+        round: &mut *round,
+        scope,
         audit: Audit::default(),
         group: Group::default(),
+        outputs,
     };
-    let mut filter = Filter::new(scope, findings.dead);
-    for (entry, scanned) in segments.iter().zip(findings.segments) {
-        let numbers = scanned.numbers.clone();
-        filter.number = numbers.start;
-        let has_dead;
-        (has_dead, filter) =
-            blocking(move || Ok((filter.dead.contains_any(numbers)?, filter))).await?;
-        if !pass.may_join(entry, has_dead) {
-            pass.commit().await?;
-        }
-        let is_affected = has_dead || scanned.needs_filter || pass.is_small(entry.log_bytes);
-        if !is_affected || !pass.round.has_object(entry) {
-            pass.commit().await?;
-            continue;
-        }
-        filter = pass.rewrite(entry, filter).await?;
-        // With other numbers than in the first pass, the filter has removed the wrong records.
-        if filter.number != scanned.numbers.end {
-            let rule = "both passes must read the same records";
-            return Err(Violation::Compaction(entry.base_offset, rule).into());
-        }
-    }
-    pass.commit().await?;
-    pass.round.report.opaque_batches = filter.opaque_batches;
-    Ok(filter.horizon_ms)
+    // After a failure of the pass, the writer still commits the complete groups.
+    let (horizon_ms, written) =
+        futures::join!(pass.run(segments, findings), writer::run(terms, received));
+    // A violation must be reported even if the store fails too.
+    let (horizon_ms, written) = match horizon_ms {
+        Err(violation @ TieringError::Invariant(_)) => return Err(violation),
+        horizon_ms => written.and_then(|it| Ok((horizon_ms?, it)))?,
+    };
+    round.report.written_bytes = written.written_bytes;
+    round.report.replaced_bytes = written.replaced_bytes;
+    Ok(horizon_ms)
 }
 
 /// Neighbours that one commit replaces.
 #[derive(Default)]
 struct Group {
     old: Vec<SegmentEntry>,
-    staged: Vec<Staged>,
+    is_split: bool,
     piece: Piece,
     last_batch: Option<BatchHeader>,
     producer_snapshot: Bytes,
@@ -78,15 +67,64 @@ struct Pass<'r, 'a> {
     scope: Scope,
     audit: Audit,
     group: Group,
+    outputs: mpsc::Sender<Output>,
 }
 
 impl Pass<'_, '_> {
+    async fn run(
+        mut self,
+        segments: &[SegmentEntry],
+        findings: Findings,
+    ) -> Result<Option<i64>, TieringError> {
+        let mut filter = Filter::new(self.scope.clone(), findings.dead);
+        let (all, have_dead): (Vec<_>, Vec<_>);
+        all = findings
+            .segments
+            .iter()
+            .map(|it| it.numbers.clone())
+            .collect();
+        (have_dead, filter) = blocking(move || {
+            let found = all.into_iter().map(|it| filter.dead.contains_any(it));
+            Ok((found.collect::<io::Result<_>>()?, filter))
+        })
+        .await?;
+        let all = segments.iter().zip(findings.segments).zip(have_dead).map(
+            |((entry, scanned), has_dead)| {
+                let is_affected =
+                    has_dead || scanned.needs_filter || self.is_small(entry.log_bytes);
+                (entry, scanned.numbers, has_dead, is_affected)
+            },
+        );
+        let all: Vec<_> = all.collect();
+        self.round
+            .expect(all.iter().filter(|it| it.3).map(|it| it.0), usize::MAX);
+        for (entry, numbers, has_dead, is_affected) in all {
+            filter.number = numbers.start;
+            if !self.may_join(entry, has_dead) {
+                self.commit().await?;
+            }
+            if !is_affected || !self.round.has_object(entry) {
+                self.commit().await?;
+                continue;
+            }
+            filter = self.rewrite(entry, filter).await?;
+            // With other numbers than in the first pass, the filter has removed the wrong records.
+            if filter.number != numbers.end {
+                let rule = "both passes must read the same records";
+                return Err(Violation::Compaction(entry.base_offset, rule).into());
+            }
+        }
+        self.commit().await?;
+        self.round.report.opaque_batches = filter.opaque_batches;
+        Ok(filter.horizon_ms)
+    }
+
     fn is_small(&self, bytes: u64) -> bool {
-        bytes < self.round.options.object_bytes as u64 / 4
+        bytes < self.round.terms.options.object_bytes as u64 / 4
     }
 
     fn may_join(&self, next: &SegmentEntry, has_dead: bool) -> bool {
-        let (group, options) = (&self.group, self.round.options);
+        let (group, options) = (&self.group, self.round.terms.options);
         let bytes = group.piece.size_in_bytes();
         let has_room = bytes + next.log_bytes <= options.object_bytes as u64
             || has_dead && self.is_small(bytes);
@@ -97,7 +135,7 @@ impl Pass<'_, '_> {
             span_ms: options.span_ms,
         };
         has_room
-            && group.staged.is_empty()
+            && !group.is_split
             && group.old.len() < MAX_GROUP
             && lists.all(|it| it.last_offset + 1 != next.base_offset)
             && limits.allows(&[&group.old, std::slice::from_ref(next)].concat())
@@ -134,15 +172,15 @@ impl Pass<'_, '_> {
     }
 
     fn horizons(&self) -> Horizons {
-        let (round, now_ms) = (&self.round, self.round.now_ms());
-        let retention_ms = round.options.delete_retention_ms;
+        let (round, now_ms) = (&self.round, self.round.terms.now_ms());
+        let retention_ms = round.terms.options.delete_retention_ms;
         Horizons {
             trusted_end: round.view.manifest().cleaning().decided_end,
-            passed_ms: round.options.confirmed_ms,
+            passed_ms: round.terms.options.confirmed_ms,
             tombstone_ms: now_ms.saturating_add(retention_ms),
             // A reader of a replaced object must still find its aborted transactions.
             marker_ms: now_ms
-                .saturating_add(retention_ms.max(round.partition.shared.delete_grace_ms)),
+                .saturating_add(retention_ms.max(round.terms.partition.shared.delete_grace_ms)),
         }
     }
 
@@ -170,60 +208,46 @@ impl Pass<'_, '_> {
         };
         let bytes = self.group.piece.size_in_bytes();
         if bytes > 0
-            && bytes + batch.size_in_bytes() as u64 > self.round.options.object_bytes as u64
+            && bytes + batch.size_in_bytes() as u64 > self.round.terms.options.object_bytes as u64
         {
-            self.stage(header.base_offset).await?;
+            self.send(header.base_offset, false).await?;
         }
         self.group.piece.push(&batch, self.scope.aborts.of(&header));
         Ok(())
     }
 
-    async fn stage(&mut self, next_offset: Offset) -> Result<(), TieringError> {
-        let (round, group) = (&mut *self.round, &mut self.group);
-        let piece = Arc::new(group.piece.split_off(next_offset, &group.old));
-        *round.partition.replacing.lock() =
-            group.old.first().map_or(0, |it| it.base_offset)..next_offset;
-        // Retention takes this time for records without a timestamp.
-        let created_ms = group.old.iter().map(|it| it.created_ms).max().unwrap_or(0);
-        let mut staged = round
-            .partition
-            .stage(piece, round.epoch, created_ms)
-            .await?;
-        staged.0.entry.tagged.set(MERGED_TAG, Bytes::new());
-        round.report.written_bytes += staged.0.entry.object_bytes;
-        group.staged.push(staged);
-        Ok(())
+    /// Passes the piece up to `next_offset` to the writer.
+    async fn send(&mut self, next_offset: Offset, is_last: bool) -> Result<(), TieringError> {
+        let group = &mut self.group;
+        let output = Output {
+            piece: group.piece.split_off(next_offset, &group.old),
+            created_ms: group.old.iter().map(|it| it.created_ms).max().unwrap_or(0),
+            replaces: if is_last {
+                std::mem::take(&mut group.old)
+            } else {
+                Vec::new()
+            },
+        };
+        group.is_split = true;
+        self.round.report.written_bytes += output.piece.size_in_bytes();
+        // The writer has the reason for its end.
+        self.outputs
+            .send(output)
+            .await
+            .map_err(|_| TieringError::Cancelled)
     }
 
     /// Replaces the group's segments if that changes anything, and begins the next group.
     async fn commit(&mut self) -> Result<(), TieringError> {
         let group = &mut self.group;
-        let is_changed = group.is_changed || group.old.len() > 1 || !group.staged.is_empty();
+        let is_changed = group.is_changed || group.old.len() > 1 || group.is_split;
         let end = group.old.last().map(SegmentEntry::next_offset);
         if let Some((end, last)) = end.zip(group.last_batch).filter(|_| is_changed) {
             group.piece.reach(&last);
             group.piece.producer_snapshot = group.producer_snapshot.clone();
-            self.stage(end).await?;
-            let (round, group) = (&mut *self.round, &self.group);
-            round.check_wanted()?;
-            round
-                .partition
-                .replace(
-                    Replaced::These(&group.old),
-                    &group.staged,
-                    round.epoch,
-                    round.now_ms(),
-                )
-                .await?;
-            round.report.replaced_bytes += group.old.iter().map(|it| it.object_bytes).sum::<u64>();
+            self.send(end, true).await?;
         }
         self.group = Group::default();
         Ok(())
-    }
-}
-
-impl Drop for Pass<'_, '_> {
-    fn drop(&mut self) {
-        *self.round.partition.replacing.lock() = 0..0;
     }
 }

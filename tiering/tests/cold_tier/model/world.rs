@@ -47,7 +47,7 @@ fn open_tier(store: Arc<dyn ObjectStore>) -> RemoteTier {
     let mut options = small(&Bucket::over_plain_store(store, options));
     (options.manifest_grace, options.keep_manifests) = (Duration::ZERO, 0);
     (options.cache_memory_bytes, options.read_ahead_max_bytes) = (0, 0);
-    options.seal_segments = 3;
+    (options.seal_segments, options.inline_segments) = (4, 2);
     tier(options)
 }
 

@@ -50,6 +50,11 @@ pub(super) fn build(
         } else if let Some(topic) = &read.topic {
             if read.bytes > 0 {
                 context.broker.metrics.topics.consumed(topic, read.bytes);
+                entry
+                    .request
+                    .partition
+                    .iter()
+                    .for_each(|it| it.traffic.record_read(read.bytes));
             } else if read.code != ErrorCode::None {
                 context.broker.metrics.topics.fetch_failed(topic);
             }

@@ -19,6 +19,7 @@ fn choose(home: &Path, flags: &[&str]) -> Result<Choice, Vec<String>> {
     };
     let machine = Machine {
         memory_bytes: 1 << 30,
+        processors: 2,
         disk_total_bytes: &|_| 0,
         host_name: "box".into(),
         current_dir: home.into(),

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use strandline_config::TopicConfig;
+use strandline_config::{BrokerConfig, TopicConfig};
 use strandline_log::CleanerOptions;
 use strandline_tiering::{
     ChainFacts, CompactionOptions, CompactionPlan, CompactionPolicy, CompactionReport, MergeLimits,
@@ -17,6 +17,22 @@ use crate::tiering::{entry, gaps, lineage, snapshot};
 
 /// The largest object that a round writes. It is assembled in memory, so a small broker writes smaller ones.
 const OBJECT_BYTES: usize = 32 << 20;
+
+/// A round needs this much memory for its transfers to overlap fully.
+const ROUND_BYTES: u64 = 256 << 20;
+const MAX_UPLOADS: u64 = 4;
+
+/// Returns how many rounds run at once. They mostly wait for the store, so without a setting the memory decides.
+pub(super) fn parallel_rounds(broker: &BrokerConfig) -> usize {
+    match broker.has_cleaner_threads() || has_rate_limit(broker) {
+        true => size_or_zero(broker.settings.log_cleaner_threads),
+        false => (broker.pool_sizes().compaction_bytes / ROUND_BYTES).max(1) as usize,
+    }
+}
+
+fn has_rate_limit(broker: &BrokerConfig) -> bool {
+    broker.settings.log_cleaner_io_max_bytes_per_second < f64::MAX
+}
 
 /// Returns `true` if a partition with these settings is compacted in the bucket.
 pub(super) fn applies_to(config: &TopicConfig) -> bool {
@@ -129,7 +145,7 @@ impl Round {
 
     async fn options(&self, host: &Host) -> Result<CompactionOptions, TieringError> {
         let (topic, broker) = (&self.config, host.config.get());
-        let threads = size_or_zero(broker.settings.log_cleaner_threads).max(1);
+        let threads = parallel_rounds(&broker).max(1);
         let dir = self.partition.log.log_dir();
         let disk = host
             .io
@@ -140,13 +156,24 @@ impl Round {
         let memory_bytes = usize::try_from(broker.settings.log_cleaner_dedupe_buffer_size)
             .unwrap_or(usize::MAX)
             / threads;
+        let object_bytes = size_or_zero(topic.segment_bytes)
+            .min(memory_bytes.clamp(OBJECT_BYTES / 4, OBJECT_BYTES));
+        let transfer_bytes = broker.pool_sizes().compaction_bytes / threads as u64;
+        let prefetch_bytes = transfer_bytes * 3 / 8;
+        let objects = (transfer_bytes - prefetch_bytes) / object_bytes.max(1) as u64;
         Ok(CompactionOptions {
             delete_retention_ms: topic
                 .delete_retention_ms
                 .saturating_add(cleaned::slack_ms(topic)),
             confirmed_ms: self.confirmed_ms,
-            object_bytes: size_or_zero(topic.segment_bytes)
-                .min(memory_bytes.clamp(OBJECT_BYTES / 4, OBJECT_BYTES)),
+            object_bytes,
+            parallel_uploads: objects.saturating_sub(2).clamp(1, MAX_UPLOADS) as usize,
+            // Early requests would exceed a rate limit.
+            prefetch_bytes: if has_rate_limit(&broker) {
+                0
+            } else {
+                prefetch_bytes
+            },
             span_ms: match topic.retention().ms {
                 ..0 => i64::MAX,
                 ms => MergeLimits::span_ms(topic.segment_ms, ms),
