@@ -72,15 +72,14 @@ impl<'a> Decoder<'a> {
     }
 }
 
-/// Returns `true` for a single frame whose window is larger than [`WHOLE_BYTES`] and which every
-/// stream accepts. Only streams enforce the window, so the two ways then agree.
+/// Returns `true` for a single frame whose window covers an output of [`WHOLE_BYTES`], and is not
+/// too large for a stream. Only streams enforce the window, so the two ways then agree.
 fn has_usual_window(frame: &[u8]) -> bool {
     const SINGLE_SEGMENT: u8 = 1 << 5;
     let [0x28, 0xb5, 0x2f, 0xfd, flags, window, ..] = *frame else {
         return false;
     };
-    flags & SINGLE_SEGMENT == 0
-        && (21..=23).contains(&(10 + (window >> 3)))
+    (flags & SINGLE_SEGMENT != 0 || (21..=23).contains(&(10 + (window >> 3))))
         && frame.len() <= WHOLE_BYTES / 3
         && find_frame_compressed_size(frame) == Ok(frame.len())
 }
