@@ -4,9 +4,9 @@
 
 use std::cell::Cell;
 
-/// A thread keeps its buffer for reuse only up to this capacity. The limit leaves room for a whole
-/// zstd batch of 1 MiB, and the vector's spare capacity.
-const MAX_CACHED_BYTES: usize = 2 << 20;
+/// A thread keeps its buffer for reuse only up to this capacity. The limit leaves room for the 64
+/// KiB blocks that Kafka's clients write, plus a large record that spans blocks.
+const MAX_CACHED_BYTES: usize = 256 * 1024;
 
 thread_local! {
     static CACHED: Cell<Vec<u8>> = const { Cell::new(Vec::new()) };

@@ -260,19 +260,3 @@ proptest! {
         }
     }
 }
-
-#[test]
-fn zstd_frames_without_a_size_are_read_whole_or_as_a_stream() {
-    for size in [0, 1000, 1 << 20, (1 << 20) + 1, 3 << 20] {
-        let data: Vec<u8> = (0..size)
-            .map(|at: usize| ((at / 8).wrapping_mul(at / 8) >> 9) as u8)
-            .collect();
-        let mut encoder = Encoder::new(Compression::Zstd, None, None).unwrap();
-        encoder.write(&data).unwrap();
-        let frame = encoder.finish().unwrap();
-        assert!(decompress(Compression::Zstd, &frame, size).unwrap() == data);
-        assert!(decompress(Compression::Zstd, &frame[..frame.len() - 1], size).is_err());
-        assert!(decompress(Compression::Zstd, &[&frame[..], b"x"].concat(), size).is_err());
-        assert!(size == 0 || decompress(Compression::Zstd, &frame, size - 1).is_err());
-    }
-}

@@ -5,7 +5,7 @@ use std::io;
 
 use zstd::stream::raw::{InBuffer, Operation, OutBuffer, WriteBuf};
 use zstd::stream::zio::Reader;
-use zstd::zstd_safe::{DCtx, ResetDirective, find_frame_compressed_size, get_error_name};
+use zstd::zstd_safe::{DCtx, ResetDirective, get_error_name};
 
 use super::Buffer;
 use crate::compression::decoding::{CodecError, corrupt, read_piece};
@@ -16,11 +16,6 @@ const DEFAULT_LEVEL: i32 = 3;
 /// for the 2 MiB window of the default level and an input buffer.
 const MAX_CACHED_BYTES: usize = 3 * 1024 * 1024;
 
-/// A frame is decompressed in one call if its output fits. librdkafka's batches have at most 1 MB.
-const WHOLE_BYTES: usize = 1 << 20;
-/// Limits the room for a small frame.
-const MAX_RATIO: usize = 32;
-
 thread_local! {
     static CACHED: Cell<Option<DCtx<'static>>> = const { Cell::new(None) };
 }
@@ -29,12 +24,7 @@ thread_local! {
 /// decompressing a small batch.
 struct Context(Option<DCtx<'static>>);
 
-pub(super) struct Decoder<'a> {
-    reader: Reader<&'a [u8], Context>,
-    /// The input, until the first read.
-    whole: Option<&'a [u8]>,
-    is_done: bool,
-}
+pub(super) struct Decoder<'a>(Reader<&'a [u8], Context>);
 
 impl<'a> Decoder<'a> {
     pub(super) fn new(data: &'a [u8]) -> Result<Self, CodecError> {
@@ -42,46 +32,12 @@ impl<'a> Decoder<'a> {
         let context = context.ok_or_else(|| corrupt("cannot allocate a decompression context"))?;
         let mut context = Context(Some(context));
         context.reinit()?;
-        Ok(Self {
-            reader: Reader::new(data, context),
-            whole: Some(data),
-            is_done: false,
-        })
+        Ok(Self(Reader::new(data, context)))
     }
 
     pub(super) fn read_more(&mut self, out: &mut Buffer, limit: usize) -> Result<bool, CodecError> {
-        if self.is_done {
-            return Ok(false);
-        }
-        // One call saves the copy from the window. After any failure, the stream decides.
-        if let Some(frame) = self.whole.take().filter(|it| has_usual_window(it)) {
-            let room = out.room(
-                WHOLE_BYTES
-                    .min(frame.len().saturating_mul(MAX_RATIO))
-                    .min(limit),
-            );
-            let context = self.reader.operation_mut();
-            if let Ok(size) = context.get()?.decompress(room, frame) {
-                out.grow(size);
-                self.is_done = true;
-                return Ok(size > 0);
-            }
-            context.reinit()?;
-        }
-        read_piece(&mut self.reader, out, limit)
+        read_piece(&mut self.0, out, limit)
     }
-}
-
-/// Returns `true` for a single frame whose window covers an output of [`WHOLE_BYTES`], and is not
-/// too large for a stream. Only streams enforce the window, so the two ways then agree.
-fn has_usual_window(frame: &[u8]) -> bool {
-    const SINGLE_SEGMENT: u8 = 1 << 5;
-    let [0x28, 0xb5, 0x2f, 0xfd, flags, window, ..] = *frame else {
-        return false;
-    };
-    (flags & SINGLE_SEGMENT != 0 || (21..=23).contains(&(10 + (window >> 3))))
-        && frame.len() <= WHOLE_BYTES / 3
-        && find_frame_compressed_size(frame) == Ok(frame.len())
 }
 
 impl Context {
