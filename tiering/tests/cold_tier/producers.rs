@@ -1,6 +1,7 @@
 //! A large state of the producers is stored once, and a new replica gets all of it. Rules: S-31.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::sync::Arc;
 
 use bytes::{BufMut, Bytes};
@@ -8,8 +9,9 @@ use strandline_bucket::{Bucket, ObjectInfo};
 use strandline_simulation::Random;
 use strandline_types::Offset;
 
+use crate::released::copy;
 use crate::support::{
-    Leader, Log, Spec, expire_below, faulty, id, lead, merge_limits, small, tier,
+    Leader, Log, Spec, bucket, expire_below, faulty, id, lead, merge_limits, small, tier,
 };
 
 /// A leader, and the last offset and the open transaction of each producer.
@@ -140,6 +142,33 @@ async fn a_damaged_part_is_reported_and_the_next_upload_replaces_it() {
     );
     world.leader.check_producers().await.unwrap();
     world.upload().await;
+    world.assert_state().await;
+}
+
+/// The sample stands for the buckets of every release with producer objects, so it must never change.
+#[tokio::test]
+async fn a_stored_sample_has_all_its_producers() {
+    let sample = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/producers/layers-1");
+    let (folder, is_missing) = (tempfile::tempdir().unwrap(), !sample.exists());
+    let mut world = World::new(400).await;
+    world.bucket = bucket(&format!(
+        "file://{}",
+        if is_missing { &sample } else { folder.path() }.display()
+    ));
+    if is_missing {
+        world.change_leader().await;
+        world.log.next = 10;
+        world.upload().await;
+    }
+    world.producers.remove(&7);
+    world.producers.extend([(8, (20, -1)), (400, (21, 21))]);
+    if is_missing {
+        world.upload().await;
+        panic!("the sample was missing");
+    }
+    copy(&sample, folder.path());
+    world.log.next = 30;
+    assert_eq!(world.parts().await.len(), 1);
     world.assert_state().await;
 }
 

@@ -143,7 +143,7 @@ settings! {
     // Log housekeeping for all topics.
     "How often retention is applied, in ms."
     log_retention_check_interval_ms: i64 = long("log.retention.check.interval.ms", "300000").at_least(1);
-    "Number of log cleaner (compaction) threads."
+    "Number of log cleaner (compaction) threads, and of rounds of compaction in the bucket. If it is not set, the memory decides the latter."
     log_cleaner_threads: i32 = int("log.cleaner.threads", "1").at_least(0).dynamic();
     "How long a cleaner thread sleeps when no log needs compaction, in ms."
     log_cleaner_backoff_ms: i64 = long("log.cleaner.backoff.ms", "15000").at_least(0).dynamic();
