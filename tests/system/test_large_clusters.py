@@ -12,11 +12,12 @@ from itertools import cycle
 from pathlib import Path
 
 import pytest
+from confluent_kafka import Producer
 
 import messages
 import wire
 from broker import ROOT
-from operated import COLD, EXPECTED_AFTER_LOST_LOGS, LOCAL, batch_of, eventually, numbered, succeeded
+from operated import COLD, EXPECTED_AFTER_LOST_LOGS, LIMIT_S, LOCAL, batch_of, eventually, numbered, succeeded
 from s3_server import S3Server
 
 DEFAULT_WAITS = {"strandline.recovery.interval.ms": None, "strandline.tier.sweep.interval.ms": None}
@@ -183,6 +184,32 @@ def test_a_slow_broker_fails_no_cut(operate, relay):
     way.delay_s = 0
     site.rebuild()
     assert site.read("orders") == records
+
+
+@pytest.mark.long
+@pytest.mark.expected_lines(*EXPECTED_AFTER_LOST_LOGS, "recovery", "cut", "older state")
+def test_a_silent_broker_holds_back_only_transactions(operate, relay):
+    site = operate(3)
+    way = relay(site.nodes[3])
+    site.start()
+    for topic, replica in (("plain", 1), ("near", 1), ("far", 3)):
+        site.create(topic, replicas=[replica])
+    producer = Producer({"bootstrap.servers": site.bootstrap, "transactional.id": "job", "log_level": 0})
+    producer.init_transactions(LIMIT_S)
+    producer.begin_transaction()
+    for topic in ("near", "far"):
+        producer.produce(topic, b"first")
+    assert producer.flush(LIMIT_S) == 0
+    site.cut()
+    way.delay_s = 6
+    producer.produce("near", b"second")
+    assert producer.flush(LIMIT_S) == 0
+    records = site.write("plain", numbered("later"))
+    eventually(lambda: site.objects_with(b"value of later-0"), "a cut without the broker")
+    assert not site.objects_with(b"second")
+    way.delay_s = 0
+    site.rebuild()
+    assert site.read("plain") == records
 
 
 def test_an_added_broker_gets_its_share_of_skewed_traffic(operate):

@@ -12,6 +12,7 @@ pub(crate) mod removal;
 mod sealed;
 mod summary;
 mod view;
+mod windows;
 
 #[cfg(test)]
 pub(crate) use codec::tests as tests_support;

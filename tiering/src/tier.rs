@@ -102,8 +102,6 @@ pub struct RemoteTierOptions {
     pub index_interval_bytes: u64,
 }
 
-/// Maximum size of the sealed list cache, in bytes.
-const MAX_LIST_BYTES: u64 = 32 << 20;
 /// Maximum number of partitions that change storage classes at once.
 const CLASS_CHANGES: usize = 2;
 
@@ -225,7 +223,7 @@ impl RemoteTier {
         options.bucket.metrics().set_observer(costs.clone());
         // The sealed list cache uses memory in addition to the chunk cache. Derive its size from
         // the chunk cache size, which scales with the machine.
-        let list_bytes = (options.cache_memory_bytes / 2).min(MAX_LIST_BYTES);
+        let list_bytes = options.cache_memory_bytes / 2;
         let list_bytes = usize::try_from(list_bytes).unwrap_or(usize::MAX);
         let fetcher = options.fetcher(metrics);
         let shared = Shared {

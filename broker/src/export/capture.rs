@@ -9,13 +9,15 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use parking_lot::Mutex;
-use strandline_metadata::{Image, Metadata};
+use strandline_metadata::{Image, METADATA_VERSION, Metadata, REWIND_LEVEL};
+use strandline_telemetry::Throttle;
 use strandline_types::BrokerId;
 
 use crate::cluster::peers::Peers;
 use crate::export::messages::{self, ExportStep, Reply, Request, Response, Step};
 use crate::export::participant::{MAX_ATTEMPT, MAX_HOLD, Participant, USUAL_HOLD};
 
+static SLOW_HOLDS: Throttle = Throttle::new(600_000);
 const STEP_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The exporter's connections to all brokers.
@@ -36,6 +38,7 @@ pub(super) struct Attempt<'a> {
     id: u64,
     pub(super) members: Vec<BrokerId>,
     hold: Duration,
+    is_partial: bool,
 }
 
 /// The result of a capture. The brokers keep the offsets.
@@ -72,6 +75,7 @@ impl Brokers {
             id: strandline_env::random(),
             members: members.map(|it| it.id).collect(),
             hold: USUAL_HOLD,
+            is_partial: false,
         }
     }
 }
@@ -83,25 +87,29 @@ impl Attempt<'_> {
         // This step finds an unreachable broker before transactions have to wait for it.
         let began = host.clock.instant();
         let responses = self.on_each(|_| Step::Begin).await;
+        // An older broker would ignore that the attempt is partial.
+        let level = self
+            .brokers
+            .metadata
+            .image()
+            .features()
+            .level(METADATA_VERSION);
+        let may_lack_brokers = may_lack_brokers && level >= REWIND_LEVEL;
         if let Some(Err(why)) = responses.iter().find(|it| it.is_err() && !may_lack_brokers) {
             return Err(why.clone());
         }
-        let has_all = responses.iter().all(Result::is_ok);
+        self.is_partial = responses.iter().any(Result::is_err);
         let members = self.members.iter().zip(responses).filter(|it| it.1.is_ok());
         self.members = members.map(|it| *it.0).collect();
         // A hold lasts for four round trips to the slowest broker.
-        let expected = if has_all {
-            4 * host.clock.since(began)
-        } else {
-            Duration::ZERO
-        };
+        let expected = 4 * host.clock.since(began);
         self.hold = (2 * expected.max(*self.brokers.last_hold.lock())).clamp(USUAL_HOLD, MAX_HOLD);
         let (taken_ms, began) = (host.clock.now_ms(), host.clock.instant());
         for step in [Step::Hold, Step::Offsets, Step::Records] {
             self.on_all(|_| step.clone()).await?;
         }
         let replies = self.on_all(|_| Step::Release).await;
-        *self.brokers.last_hold.lock() = host.clock.since(began);
+        self.note_hold(host.clock.since(began));
         let replies = replies?;
         if !host.controller.has_newest_metadata().await {
             return Err("the controller does not respond".to_owned());
@@ -121,6 +129,20 @@ impl Attempt<'_> {
                 .collect(),
             image,
         })
+    }
+
+    fn note_hold(&self, took: Duration) {
+        let last = std::mem::replace(&mut *self.brokers.last_hold.lock(), took);
+        if took.min(last) > USUAL_HOLD
+            && !self.is_partial
+            && let Some(suppressed) = SLOW_HOLDS.pass(self.brokers.own.host.clock.monotonic_ms())
+        {
+            tracing::info!(
+                ?took,
+                suppressed,
+                "a slow broker makes transactions wait at each cut"
+            );
+        }
     }
 
     /// Executes a step on all brokers, and fails if one of them fails.
@@ -154,6 +176,7 @@ impl Attempt<'_> {
         let request = Request {
             attempt: self.id,
             hold_ms: (self.hold > USUAL_HOLD).then_some(self.hold.as_millis() as u64),
+            is_partial: self.is_partial,
             step,
         };
         if broker == self.brokers.node_id {

@@ -19,6 +19,9 @@ pub(crate) struct Request {
     /// How long the step `Hold` may last, if a broker is known to be slow.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) hold_ms: Option<u64>,
+    /// Set if a live broker takes no part. Transactions and groups then keep the state of the last cut.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_partial: bool,
 }
 
 /// The steps, in their order. A step begins when all brokers have finished the previous one.

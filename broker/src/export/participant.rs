@@ -131,10 +131,14 @@ impl Participant {
             attempt: id,
             step,
             hold_ms,
+            is_partial,
         }: Request,
     ) -> Response {
         match step {
             Step::Begin => self.begin(id),
+            Step::Hold if is_partial => self.with(id, |it| it.holds = Some(Vec::new()))?,
+            Step::Offsets if is_partial => {}
+            Step::Records if is_partial => self.capture_without_transactions(id)?,
             Step::Hold => self.hold(
                 id,
                 hold_ms
@@ -221,6 +225,14 @@ impl Participant {
         let captured = wanted
             .filter_map(|it| Captured::take(it, &self.host))
             .collect();
+        self.with(id, |attempt| attempt.add(captured))
+    }
+
+    fn capture_without_transactions(&self, id: u64) -> Result<(), String> {
+        let led = self.led(|topic| !is_internal_topic(topic)).into_iter();
+        // The check follows the capture, so that it sees each transaction below the captured offsets.
+        let captured = led.filter_map(|it| Captured::take(it, &self.host));
+        let captured = captured.filter(|it| !it.has_transactions()).collect();
         self.with(id, |attempt| attempt.add(captured))
     }
 

@@ -112,9 +112,8 @@ pub(crate) async fn open(
     let storage = Storage::new(live, &metadata, tier, gate, expects_store);
     let (host, tail, run, applied_sender) =
         storage.open(sockets.clients, health, clock, tasks).await?;
-    let node_id = BrokerId(config.settings.node_id);
     let network = network(&host, &served, network_metrics, &security);
-    let ids = Arc::new(ProducerIds::new(node_id, &host));
+    let ids = Arc::new(ProducerIds::new(BrokerId(config.settings.node_id), &host));
     let share_states = share_states(&host, &metadata, &security, shutdown);
     let (groups, markers, transactions) =
         coordinators(&host, &served, &ids, &share_states, &security, shutdown);
@@ -133,7 +132,7 @@ pub(crate) async fn open(
         balancer: Balancer::new(&host, &metadata, &security.tls),
         export: Participant::new(&host, &cluster_id, registry),
         cleaner: CleanerThreads::new(host.clone(), Arc::clone(&metrics.cleaner)),
-        node_id,
+        node_id: BrokerId(config.settings.node_id),
         broker_epoch: run.broker_epoch,
         previous_epoch: run.previous_epoch,
         vouches_without_bucket: run.doubtful_dirs.is_empty() && !run.has_checked_bucket,

@@ -4,6 +4,7 @@
 //! Rules: D-33.
 
 pub(crate) mod bootstrap_servers;
+mod derived;
 mod directories;
 pub(crate) mod kafka_variables;
 pub(crate) mod known;
@@ -18,6 +19,7 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use crate::broker::derived::{derive, derive_from_cluster};
 use crate::broker::directories::{DATA_DIR, absolute, absolute_url, derive_data_dir, metadata_dir};
 use crate::broker::settings::BrokerSettings;
 use crate::def::Setting;
@@ -28,7 +30,7 @@ use crate::group::share::ShareGroupSettings;
 use crate::layers::{DynamicConfigs, Layers};
 use crate::listeners::{HostPort, Listener, ListenerSettings};
 use crate::meaning::{Meaning, Reading};
-use crate::memory::{self, PoolSizes};
+use crate::memory::PoolSizes;
 use crate::quorum::read_quorum;
 use crate::rules::{check_broker, check_inter_broker_listener};
 use crate::sasl::SaslSettings;
@@ -41,10 +43,6 @@ use strandline_types::VoterAddress;
 
 /// The name under which the HTTP listener finds its `ssl.*` settings.
 pub const HTTP_LISTENER: &str = "HTTP";
-
-const GIB: u64 = 1 << 30;
-/// The lowest valid `strandline.memory.bytes`.
-const MIN_MEMORY_BYTES: u64 = 64 << 20;
 
 /// Properties of the machine that some defaults are computed from.
 pub struct Machine<'a> {
@@ -414,95 +412,4 @@ fn read(
         share_groups,
         reader.errors,
     )
-}
-
-/// Computes the defaults that depend on the size and the age of the cluster.
-fn derive_from_cluster(layers: &mut Layers) {
-    let mut voters = layers.static_text("controller.quorum.voters");
-    if voters.is_empty() {
-        voters = layers.static_text(bootstrap_servers::BOOTSTRAP_SERVERS);
-    }
-    let voters = voters.split(',').filter(|voter| !voter.trim().is_empty());
-    let is_large = voters.count() > 2 || layers.dynamic.has_three_brokers;
-    let if_large = |large: &str| if is_large { large } else { "1" }.to_owned();
-    let undo_window_ms = if layers.dynamic.has_new_defaults {
-        "86400000"
-    } else {
-        "0"
-    };
-    let (cheap, is_new) = (
-        "strandline.tier.cheap.defaults.enable",
-        layers.dynamic.has_new_defaults,
-    );
-    let is_cheap = layers
-        .value(cheap)
-        .map_or(is_new, |it| it.text.trim().eq_ignore_ascii_case("true"));
-    let sweep_ms = if is_cheap { "604800000" } else { "86400000" };
-    let scrub_ms = if layers.dynamic.has_second_defaults {
-        "604800000"
-    } else {
-        "0"
-    };
-    layers.derived.extend([
-        (cheap, is_new.to_string()),
-        ("strandline.tier.sweep.interval.ms", sweep_ms.to_owned()),
-        ("strandline.tier.scrub.interval.ms", scrub_ms.to_owned()),
-        (
-            "strandline.balancer.traffic.enable",
-            layers.dynamic.has_second_defaults.to_string(),
-        ),
-        ("default.replication.factor", if_large("3")),
-        ("min.insync.replicas", if_large("2")),
-        ("strandline.undo.window.ms", undo_window_ms.to_owned()),
-    ]);
-}
-
-/// Computes the defaults that depend on the machine or on other settings.
-fn derive(layers: &mut Layers, machine: &Machine<'_>) {
-    let data_dir = layers.static_text("strandline.data.dir");
-    let below = |name: &str| {
-        Path::new(&data_dir)
-            .join(name)
-            .to_string_lossy()
-            .into_owned()
-    };
-    let node_id = match layers.static_text("broker.id") {
-        id if id.starts_with('-') => "1".to_owned(),
-        id => id,
-    };
-    let bucket = absolute(&machine.current_dir, &below("bucket"));
-    let cache_dir = absolute(&machine.current_dir, &below("cache"));
-    layers.derived.extend([
-        ("node.id", node_id),
-        ("log.dir", below("log")),
-        ("metadata.log.dir", below("metadata")),
-        (
-            "strandline.store.url",
-            format!("file://{}", bucket.to_string_lossy()),
-        ),
-    ]);
-    derive_from_cluster(layers);
-    let is_local = layers
-        .static_text("strandline.store.url")
-        .starts_with("file:");
-    let disk = match is_local {
-        true => 0,
-        false => ((machine.disk_total_bytes)(&cache_dir) / 10).min(64 * GIB),
-    };
-    // An invalid value is reported when the settings are read.
-    let number = |name| layers.static_text(name).parse::<u64>().ok();
-    let limit = machine.memory_bytes.max(MIN_MEMORY_BYTES);
-    let defaults = memory::defaults(
-        number("strandline.memory.bytes").unwrap_or(limit),
-        number("socket.request.max.bytes").unwrap_or(0),
-        machine.processors as u64,
-    );
-    let sizes = [
-        ("strandline.memory.bytes", limit),
-        ("strandline.cache.disk.bytes", disk),
-    ];
-    let sizes = sizes.into_iter().chain(defaults);
-    layers
-        .derived
-        .extend(sizes.map(|(name, size)| (name, size.to_string())));
 }

@@ -43,6 +43,7 @@ use crate::partition::settings::TopicSettings;
 use crate::partition::wait::Wait;
 use crate::partition::watch::{Watch, Watchers};
 
+pub(crate) use error::compare_epochs;
 pub use error::{CommitError, PartitionError};
 
 pub(crate) type Replica = strandline_partition::Replica<Wait, Chain>;
@@ -485,17 +486,5 @@ fn assignment(image: &PartitionImage) -> Assignment {
         state: image.state(),
         leader_epoch: image.leader_epoch,
         partition_epoch: image.partition_epoch,
-    }
-}
-
-/// Checks a client's leader epoch against the current epoch (F-22).
-pub(crate) fn compare_epochs(
-    client_epoch: LeaderEpoch,
-    ours: LeaderEpoch,
-) -> Result<(), PartitionError> {
-    match client_epoch {
-        e if e < 0 || e == ours => Ok(()),
-        e if e < ours => Err(PartitionError::OldEpoch),
-        _ => Err(PartitionError::UnknownEpoch),
     }
 }

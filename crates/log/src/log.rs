@@ -23,7 +23,6 @@ mod transactions;
 mod upkeep;
 
 use std::collections::HashMap;
-use std::fmt;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
@@ -490,14 +489,5 @@ impl Log {
         if state.waiters > 0 {
             self.progress.notify_all();
         }
-    }
-}
-
-impl fmt::Debug for Log {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Log")
-            .field("partition", &self.partition)
-            .field("offsets", &self.offsets())
-            .finish_non_exhaustive()
     }
 }

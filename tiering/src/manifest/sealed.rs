@@ -7,10 +7,12 @@ use std::sync::Arc;
 use bytes::{BufMut, Bytes, BytesMut};
 use parking_lot::Mutex;
 use strandline_bucket::Bucket;
+use strandline_types::Offset;
 use tokio::sync::OnceCell;
 use uuid::Uuid;
 
 use super::entry::Unwritten;
+use super::windows::{Window, Windows};
 use super::{Manifest, SealedPointer, SegmentEntry};
 use crate::error::{TieringError, retry_corrupt};
 use crate::invariants;
@@ -22,6 +24,7 @@ const MAGIC: &[u8; 8] = b"SLSEALED";
 const SEGMENT_BYTES: usize = 320;
 /// Minimum capacity of the cache, in segments.
 const MIN_CACHED_SEGMENTS: usize = 32_000;
+const MAX_GUESSED_SEGMENTS: usize = 100_000;
 
 /// Encodes segments of a manifest's chain as a sealed list, and returns its pointer and bytes. `uuid`
 /// must be new. Returns `None` if there are no segments.
@@ -110,6 +113,7 @@ type Slot = Arc<OnceCell<Arc<Vec<SegmentEntry>>>>;
 pub(crate) struct SealedLists {
     bucket: Arc<Bucket>,
     slots: Mutex<Slots>,
+    windows: Mutex<Windows>,
 }
 
 /// The most recently used lists.
@@ -150,6 +154,13 @@ impl Slots {
         Arc::clone(&cached.slot)
     }
 
+    /// Returns how many segments may be cached that no reader has asked for.
+    fn room_for_guesses(&self) -> usize {
+        self.max_segments
+            .min(MAX_GUESSED_SEGMENTS)
+            .saturating_sub(self.segments)
+    }
+
     /// Evicts the least recently used list. Returns `false` if the cache is empty.
     fn evict_oldest(&mut self) -> bool {
         let oldest = self.by_uuid.iter().min_by_key(|(_, cached)| cached.used);
@@ -161,13 +172,28 @@ impl Slots {
 }
 
 impl SealedLists {
-    /// Creates a cache of `max_bytes`. If it can hold one list for every partition that is being
-    /// read, a sequential reader fetches each list only once.
+    /// Creates a cache with `max_bytes` for whole lists, and as much for windows.
     pub(crate) fn new(bucket: Arc<Bucket>, max_bytes: usize) -> Self {
+        let slots = Slots::new(max_bytes);
         Self {
             bucket,
-            slots: Mutex::new(Slots::new(max_bytes)),
+            windows: Mutex::new(Windows::new(slots.max_segments)),
+            slots: Mutex::new(slots),
         }
+    }
+
+    /// Returns the segments around `offset`, which must be among the list's live offsets.
+    pub(crate) async fn window(
+        self: &Arc<Self>,
+        keys: &Arc<PartitionKeys>,
+        pointer: &SealedPointer,
+        offset: Offset,
+    ) -> Result<Arc<Window>, TieringError> {
+        if let Some(window) = self.windows.lock().get(pointer.uuid, offset) {
+            return Ok(window);
+        }
+        let all = self.get(keys, pointer).await?;
+        Ok(self.windows.lock().add(pointer.uuid, &all, offset))
     }
 
     /// Returns all segments of a list, including segments that are no longer in the log.
@@ -202,7 +228,7 @@ impl SealedLists {
         let mut absent = Vec::new();
         for pointer in lists.iter().rev() {
             let segments = usize::try_from(pointer.count).unwrap_or(usize::MAX);
-            let fits = segments <= slots.max_segments.saturating_sub(slots.segments);
+            let fits = segments <= slots.room_for_guesses();
             if fits && !slots.by_uuid.contains_key(&pointer.uuid) {
                 absent.push((slots.slot(pointer.uuid, segments), pointer.clone()));
             }
@@ -228,7 +254,7 @@ impl SealedLists {
     /// Caches a list whose segments are at hand, unless that would evict another one.
     pub(crate) fn offer(&self, pointer: &SealedPointer, entries: Vec<SegmentEntry>) {
         let mut slots = self.slots.lock();
-        if entries.len() <= slots.max_segments.saturating_sub(slots.segments) {
+        if entries.len() <= slots.room_for_guesses() {
             // A reader may have fetched the same list.
             let _ = slots
                 .slot(pointer.uuid, entries.len())
@@ -303,7 +329,11 @@ impl SealedLists {
             response => response?,
         };
         let mut manifest = Manifest::decode(&key, &bytes)?;
-        manifest.inline.truncate(pointer.count as usize);
+        // An older manifest may also have segments that have expired since.
+        manifest.inline.retain(|it| it.last_offset <= last_offset);
+        manifest
+            .inline
+            .drain(..manifest.inline.len().saturating_sub(pointer.count as usize));
         // A deposed leader may have written the number again.
         match encode_sealed(&manifest, &manifest.inline, pointer.uuid) {
             Some((found, _)) if found.crc == pointer.crc && found.last_offset == last_offset => {

@@ -153,8 +153,9 @@ impl ManifestView {
         let sealed = &self.manifest.sealed;
         let at = sealed.partition_point(|list| list.last_offset < offset);
         if let Some(pointer) = sealed.get(at) {
-            let list = self.lists.get(&self.keys, pointer).await?;
-            return Ok(first_ending_at(live(pointer, &list), offset).cloned());
+            let offset = offset.max(pointer.base_offset);
+            let window = self.lists.window(&self.keys, pointer, offset).await?;
+            return Ok(first_ending_at(&window.segments, offset).cloned());
         }
         Ok(first_ending_at(&self.manifest.inline, offset).cloned())
     }
@@ -215,32 +216,31 @@ impl ManifestView {
         Ok(best)
     }
 
-    /// Returns the sealed lists that may have aborted transactions at or after `from`, oldest
-    /// first. The last item is always `None`, which stands for the segments that the manifest lists
-    /// directly.
-    pub(crate) fn sources_of_aborted(
+    /// Returns the first segment that has aborted transactions and ends at or after `from`.
+    pub(crate) async fn segment_with_aborted(
         &self,
         from: Offset,
-    ) -> impl Iterator<Item = Option<&SealedPointer>> {
-        let fits = move |list: &&SealedPointer| list.has_aborted && list.last_offset >= from;
-        let sealed = self.manifest.sealed.iter().filter(fits);
-        sealed.map(Some).chain([None])
-    }
-
-    /// Returns the segments of `source` that have aborted transactions and end at or after `from`,
-    /// oldest first.
-    pub(crate) async fn segments_with_aborted(
-        &self,
-        source: Option<&SealedPointer>,
-        from: Offset,
-    ) -> Result<Vec<SegmentEntry>, TieringError> {
-        let fits = |entry: &&SegmentEntry| entry.has_aborted && entry.last_offset >= from;
-        let Some(pointer) = source else {
-            let inline = self.manifest.inline.iter();
-            return Ok(inline.filter(fits).cloned().collect());
-        };
-        let list = self.lists.get(&self.keys, pointer).await?;
-        Ok(live(pointer, &list).iter().filter(fits).cloned().collect())
+    ) -> Result<Option<SegmentEntry>, TieringError> {
+        let fits = |entry: &&SegmentEntry, from| entry.has_aborted && entry.last_offset >= from;
+        let lists = self.manifest.sealed.iter();
+        for pointer in lists.filter(|it| it.has_aborted && it.last_offset >= from) {
+            let from = from.max(pointer.base_offset);
+            let window = self.lists.window(&self.keys, pointer, from).await?;
+            if let Some(found) = window
+                .segments
+                .iter()
+                .chain(&window.next_aborted)
+                .find(|it| fits(it, from))
+            {
+                return Ok(Some(found.clone()));
+            }
+        }
+        Ok(self
+            .manifest
+            .inline
+            .iter()
+            .find(|it| fits(it, from))
+            .cloned())
     }
 
     /// Returns the segments that end at or after `from`, oldest first.

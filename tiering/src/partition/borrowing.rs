@@ -54,13 +54,7 @@ impl RemotePartition {
             .buffer_unordered(PARALLEL_COPIES)
             .try_collect::<()>()
             .await?;
-        let parts = Some(source.producer_parts())
-            .filter(|_| view.end_offset() == Some(taken_end))
-            .unwrap_or_default();
-        for (name, bytes) in parts.iter().map(|it| (it.relative(), it.bytes)) {
-            let (from, to) = (original.keys.absolute(&name), self.keys.absolute(&name));
-            self.bucket().copy_within(&from, &to, bytes).await?;
-        }
+        let parts = self.copy_producers(original, taken_end).await?;
         let mut lists = entries.chunks(self.shared.chain_options.seal_segments.max(1));
         let first = lists.next().unwrap_or_default();
         self.commit(epoch, now_ms, |manifest| {

@@ -50,20 +50,16 @@ impl RemotePartition {
         }
         let mut found = Vec::new();
         let mut complete = false;
-        let mut sources = view.sources_of_aborted(from);
-        while let Some(source) = sources.next().filter(|_| !complete) {
-            for entry in view.segments_with_aborted(source, from).await? {
-                let segment = self.shared.fetcher.segment(&self.keys, entry);
-                let outline = self.shared.fetcher.outline(&segment).await?;
-                for transaction in &outline.aborted {
-                    if transaction.last_offset >= from && transaction.first_offset < upper {
-                        found.push(*transaction);
-                    }
-                    complete |= transaction.last_stable_offset >= upper;
+        let mut next = from;
+        while !complete && let Some(entry) = view.segment_with_aborted(next).await? {
+            next = entry.next_offset();
+            let segment = self.shared.fetcher.segment(&self.keys, entry);
+            let outline = self.shared.fetcher.outline(&segment).await?;
+            for transaction in &outline.aborted {
+                if transaction.last_offset >= from && transaction.first_offset < upper {
+                    found.push(*transaction);
                 }
-                if complete {
-                    break;
-                }
+                complete |= transaction.last_stable_offset >= upper;
             }
         }
         found.sort_by_key(|transaction| transaction.first_offset);

@@ -26,36 +26,72 @@ pub(super) type Prepared = (Arc<dyn SegmentSource>, Vec<ProducerPart>);
 impl RemotePartition {
     /// Returns the producer snapshot and the leader epochs that a new replica needs to start at
     /// `next_offset` (S-31). Returns `None` if no segment object ends at that offset.
-    ///
-    /// Only the newest segment keeps its parts. The state after an older one may lack idle producers.
     pub async fn state_at(
         &self,
         next_offset: Offset,
     ) -> Result<Option<(Bytes, Vec<EpochStart>)>, TieringError> {
         let view = self.view();
-        let Some((key, top)) = self.top_layer(&view, next_offset).await? else {
-            return Ok(None);
-        };
         let epochs = view.leader_epochs().iter().copied();
         let epochs = epochs.filter(|it| it.start_offset < next_offset).collect();
+        match self.producers_at(next_offset).await? {
+            Some((_, Some(lost))) => Err(lost),
+            found => Ok(found.map(|(snapshot, _)| (snapshot, epochs))),
+        }
+    }
+
+    /// Returns the snapshot of [`RemotePartition::state_at`], or what is left of it beside the error of a
+    /// lost part. That still has all open transactions. Only the newest segment keeps its parts.
+    pub async fn producers_at(
+        &self,
+        next_offset: Offset,
+    ) -> Result<Option<(Bytes, Option<TieringError>)>, TieringError> {
+        let Some((key, top)) = self.top_layer(&self.view(), next_offset).await? else {
+            return Ok(None);
+        };
         if top.parts.is_empty() {
-            return Ok(Some((top.snapshot, epochs)));
+            return Ok(Some((top.snapshot, None)));
         }
         let reads = top
             .parts
             .iter()
             .map(|it| Layer::read(self.bucket(), &self.keys, *it, next_offset - 1));
-        let (listed, mut layers) = (view.manifest().producer_parts(), Vec::new());
-        for (part, read) in top.parts.iter().zip(futures::future::join_all(reads).await) {
+        let (mut layers, mut lost) = (Vec::new(), None);
+        for read in futures::future::join_all(reads).await {
             match read {
                 // The layers below would bring back outdated sequences.
-                Err(error) if error.is_gone() && !listed.contains(part) => layers.clear(),
+                Err(error) if error.damaged_key().is_some() => {
+                    (layers, lost) = (Vec::new(), Some(error))
+                }
                 read => layers.push(read?),
             }
         }
         layers.push(top);
-        let snapshot = Layer::flatten(&layers).ok_or_else(|| corrupt(&key))?;
-        Ok(Some((snapshot, epochs)))
+        Ok(Some((
+            Layer::flatten(&layers).ok_or_else(|| corrupt(&key))?,
+            lost,
+        )))
+    }
+
+    /// Copies the parts of the segment of `original` that ends before `next_offset`, if they still exist.
+    pub(super) async fn copy_producers(
+        &self,
+        original: &Self,
+        next_offset: Offset,
+    ) -> Result<Vec<ProducerPart>, TieringError> {
+        let top = match original.top_layer(&original.view(), next_offset).await {
+            // The start of the copy's log reports that.
+            Err(error) if error.damaged_key().is_some() => None,
+            top => top?,
+        };
+        let mut copied = Vec::new();
+        for part in top.into_iter().flat_map(|it| it.1.parts) {
+            let [from, to] = [original, self].map(|it| it.keys.absolute(&part.relative()));
+            match self.bucket().copy_within(&from, &to, part.bytes).await {
+                Err(error) if error.is_not_found() => {}
+                done => copied.push(done.map(|_| part)?),
+            }
+        }
+        Ok(copied)
     }
 
     /// Returns the first offset of each transaction that is open after the segment that ends before
@@ -102,7 +138,7 @@ impl RemotePartition {
             manifest.producer_parts(),
             manifest.end_offset().unwrap_or(0) - 1,
         );
-        if stored.parts() == listed {
+        if stored.parts() == listed && self.has_parts(&listed).await? {
             return Ok(stored);
         }
         stored = StoredProducers::default();
@@ -162,6 +198,16 @@ impl RemotePartition {
         Ok(prepared)
     }
 
+    async fn has_parts(&self, parts: &[ProducerPart]) -> Result<bool, TieringError> {
+        for part in parts {
+            let stamp = self.stamp_of(&self.keys.absolute(&part.relative())).await?;
+            if stamp.is_none_or(|it| it.0 != part.bytes) {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
     /// Checks that the parts exist which the chain does not list yet.
     pub(super) async fn verify_producers(
         &self,
@@ -169,9 +215,8 @@ impl RemotePartition {
     ) -> Result<(), TieringError> {
         let listed = self.chain.manifest().producer_parts();
         for part in parts.iter().filter(|it| !listed.contains(it)) {
-            let key = self.keys.absolute(&part.relative());
-            if self.bucket().head(&key).await?.size != part.bytes {
-                return Err(TieringError::corrupt(&key, "it is not what was uploaded"));
+            if !self.has_parts(&[*part]).await? {
+                return Err(TieringError::Swept(part.relative()));
             }
         }
         Ok(())

@@ -145,6 +145,28 @@ async fn a_damaged_part_is_reported_and_the_next_upload_replaces_it() {
     world.assert_state().await;
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_missing_part_costs_only_its_producers_until_the_next_upload() {
+    let mut world = World::new(10_000).await;
+    world.upload().await;
+    world.producers.insert(10_000, (10, 10));
+    world.upload().await;
+    let keys = [world.parts().await.remove(0).key];
+    world.bucket.delete_many(&keys).await.unwrap();
+    let (rest, lost) = world
+        .leader
+        .producers_at(world.log.next)
+        .await
+        .unwrap()
+        .unwrap();
+    assert_eq!(
+        (rest.len(), lost.unwrap().damaged_key()),
+        (10 + 46, Some(&*keys[0]))
+    );
+    world.upload().await;
+    world.assert_state().await;
+}
+
 /// The sample stands for the buckets of every release with producer objects, so it must never change.
 #[tokio::test]
 async fn a_stored_sample_has_all_its_producers() {

@@ -38,7 +38,9 @@ impl Meter {
                 partition.traffic.take(),
                 LedPartition::of(partition).is_some(),
             );
-            if let Some(seconds) = seconds.filter(|_| leads || written + read > 0) {
+            // Consumers that read from a follower stay there when the leader moves.
+            let read = if leads { read } else { 0 };
+            if let Some(seconds) = seconds.filter(|_| leads || written > 0) {
                 let it = self.observed.entry(partition.identity()).or_default();
                 it.written += written as f64;
                 it.read += read as f64;

@@ -177,7 +177,14 @@ async fn restart(
         None => None,
     };
     let start = in_bucket
-        .map(|it| it.start)
+        .map(|it| match it.lost_idle_producers {
+            // The leader has all producers.
+            Some(_) => RemoteStart {
+                producer_snapshot: Bytes::new(),
+                ..it.start
+            },
+            None => it.start,
+        })
         .filter(|start| start.next_offset >= local);
     if start.is_none() && chain.is_some() && stored < local {
         // Unless all earlier records were deleted (S-20), the new log would hide the tiered ones.

@@ -170,6 +170,7 @@ mod tests {
                 from: vec![three],
                 to: vec![one],
                 goal: Goal::Drain,
+                is_for_traffic: false,
                 is_redirect: false,
                 cost: Cost::default(),
             }],

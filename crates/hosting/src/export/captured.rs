@@ -53,6 +53,11 @@ impl Captured {
         })
     }
 
+    /// Returns `true` if a producer has recently used a transaction in the partition.
+    pub fn has_transactions(&self) -> bool {
+        self.partition.log().has_transactions()
+    }
+
     /// Returns which records the catalogue should hold.
     pub fn content(&self, with_untiered: bool) -> Content {
         let config = self.partition.config();

@@ -74,3 +74,15 @@ pub enum CommitError {
     /// (P-81).
     NotEnoughReplicas,
 }
+
+/// Checks a client's leader epoch against the current epoch (F-22).
+pub(crate) fn compare_epochs(
+    client_epoch: strandline_types::LeaderEpoch,
+    ours: strandline_types::LeaderEpoch,
+) -> Result<(), PartitionError> {
+    match client_epoch {
+        e if e < 0 || e == ours => Ok(()),
+        e if e < ours => Err(PartitionError::OldEpoch),
+        _ => Err(PartitionError::UnknownEpoch),
+    }
+}

@@ -23,12 +23,14 @@ pub struct TieredEnd {
     pub start: RemoteStart,
     /// Set if the last object is missing or damaged. See `producers.rs` before you continue.
     pub lost_producers: Option<TieringError>,
+    /// Set if a producer object is. The start then lacks idle producers, but no open transaction.
+    pub lost_idle_producers: Option<TieringError>,
 }
 
 impl TieredEnd {
     /// Returns the start, and logs the loss of the producers.
     pub fn accept(self, id: &TopicPartition) -> RemoteStart {
-        if let Some(error) = self.lost_producers {
+        if let Some(error) = self.lost_producers.or(self.lost_idle_producers) {
             tracing::error!(
                 topic = %id.topic, partition = id.partition, %error,
                 "the state of the producers is lost: batches that idempotent producers retry now may be stored twice"
@@ -84,8 +86,8 @@ pub async fn start_after_chain(
         if next_offset == 0 {
             return Ok(None);
         }
-        let state = remote.state_at(next_offset).await;
-        if state.as_ref().is_err_and(TieringError::is_gone) {
+        let state = remote.producers_at(next_offset).await;
+        if matches!(&state, Err(error) | Ok(Some((_, Some(error)))) if error.is_gone()) {
             // The leader may have merged or deleted the object since the manifest was read.
             remote.refresh().await?;
             if remote.view().manifest().number != view.manifest().number {
@@ -94,20 +96,21 @@ pub async fn start_after_chain(
         }
         break (view, next_offset, state);
     };
-    let (snapshot, lost_producers) = match state {
-        Ok(snapshot) => (snapshot.map(|(bytes, _)| bytes), None),
-        Err(error) if error.is_gone() || error.is_corruption() => (None, Some(error)),
+    let ((snapshot, lost_idle_producers), lost_producers) = match state {
+        Ok(found) => (found.unwrap_or_default(), None),
+        Err(error) if error.is_gone() || error.is_corruption() => (Default::default(), Some(error)),
         Err(error) => return Err(error.into()),
     };
     let start = RemoteStart {
         next_offset,
         log_start_offset: view.log_start_offset(),
         leader_epochs: epochs_of(&view),
-        producer_snapshot: snapshot.unwrap_or_default(),
+        producer_snapshot: snapshot,
     };
     Ok(Some(TieredEnd {
         start,
         lost_producers,
+        lost_idle_producers,
     }))
 }
 

@@ -231,3 +231,12 @@ impl Log {
         suffix
     }
 }
+
+impl std::fmt::Debug for Log {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Log")
+            .field("partition", &self.partition)
+            .field("offsets", &self.offsets())
+            .finish_non_exhaustive()
+    }
+}

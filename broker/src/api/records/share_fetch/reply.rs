@@ -122,6 +122,7 @@ impl Reply {
             .metrics
             .topics
             .consumed(&queue.partition.id.topic, *bytes);
+        queue.partition.traffic.record_read(*bytes);
         let entry = self.0.entry(queue.partition.identity()).or_default();
         // A client ignores records that come with an error. Its next fetch meets the error again.
         (entry.data.error_code, entry.data.error_message) = (0, None);
