@@ -15,10 +15,10 @@ pub(crate) mod settings;
 pub(crate) mod topic_defaults;
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+pub use crate::broker::derived::Machine;
 use crate::broker::derived::{derive, derive_from_cluster};
 use crate::broker::directories::{DATA_DIR, absolute, absolute_url, derive_data_dir, metadata_dir};
 use crate::broker::settings::BrokerSettings;
@@ -43,28 +43,6 @@ use strandline_types::VoterAddress;
 
 /// The name under which the HTTP listener finds its `ssl.*` settings.
 pub const HTTP_LISTENER: &str = "HTTP";
-
-/// Properties of the machine that some defaults are computed from.
-pub struct Machine<'a> {
-    /// Memory that this process may use, in bytes.
-    pub memory_bytes: u64,
-    /// Processors that this process may use.
-    pub processors: usize,
-    /// Returns the size in bytes of the file system that holds a path. The path need not exist yet.
-    pub disk_total_bytes: &'a dyn Fn(&Path) -> u64,
-    /// Host name for advertised listeners that have no host.
-    pub host_name: String,
-    /// Base directory for relative paths.
-    pub current_dir: PathBuf,
-}
-
-impl fmt::Debug for Machine<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Machine")
-            .field("memory_bytes", &self.memory_bytes)
-            .finish_non_exhaustive()
-    }
-}
 
 /// The broker's immutable settings. [`BrokerConfig::with_dynamic`] creates an updated copy. Clones
 /// share the layers but copy the typed values.

@@ -1,15 +1,38 @@
 //! Computes the defaults that depend on the machine, on the cluster or on other settings.
 
-use std::path::Path;
+use std::fmt;
+use std::path::{Path, PathBuf};
 
+use crate::broker::bootstrap_servers;
 use crate::broker::directories::absolute;
-use crate::broker::{Machine, bootstrap_servers};
 use crate::layers::Layers;
 use crate::memory;
 
 const GIB: u64 = 1 << 30;
 /// The lowest valid `strandline.memory.bytes`.
 const MIN_MEMORY_BYTES: u64 = 64 << 20;
+
+/// Properties of the machine that some defaults are computed from.
+pub struct Machine<'a> {
+    /// Memory that this process may use, in bytes.
+    pub memory_bytes: u64,
+    /// Processors that this process may use.
+    pub processors: usize,
+    /// Returns the size in bytes of the file system that holds a path. The path need not exist yet.
+    pub disk_total_bytes: &'a dyn Fn(&Path) -> u64,
+    /// Host name for advertised listeners that have no host.
+    pub host_name: String,
+    /// Base directory for relative paths.
+    pub current_dir: PathBuf,
+}
+
+impl fmt::Debug for Machine<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Machine")
+            .field("memory_bytes", &self.memory_bytes)
+            .finish_non_exhaustive()
+    }
+}
 
 /// Computes the defaults that depend on the size and the age of the cluster.
 pub(super) fn derive_from_cluster(layers: &mut Layers) {
