@@ -222,7 +222,7 @@ settings! {
     "How often the broker looks for records to upload or expire, in ms. The broker caps this value at 1000, so the default means once per second. With many partitions, the broker checks less often to limit the cost to 0.1% of a CPU. It still checks at least every 30 s."
     remote_log_manager_task_interval_ms: i64 = long("remote.log.manager.task.interval.ms", "30000").at_least(1);
     "Maximum number of concurrent uploads."
-    remote_log_manager_copier_thread_pool_size: i32 = derived("remote.log.manager.copier.thread.pool.size", Int, "10, or 2 per processor").at_least(1).dynamic();
+    remote_log_manager_copier_thread_pool_size: i32 = derived("remote.log.manager.copier.thread.pool.size", Int, "10, or 2 per processor").unlike_kafka("10").at_least(1).dynamic();
     "Maximum average upload rate of this broker, in bytes per second. The broker pauses between segments."
     remote_log_manager_copy_max_bytes_per_second: u64 = long("remote.log.manager.copy.max.bytes.per.second", "9223372036854775807").at_least(1).dynamic();
     "Maximum rate at which all consumers of this broker together read from the cold tier, in bytes per second. The readers share it fairly."
