@@ -91,6 +91,12 @@ def open_console(site: Site) -> Counts:
 
 
 def upload(site: Site) -> Counts:
+    """The first upload of a leadership also reads the stored producers. It has its own row."""
+    next_upload(site)
+    return next_upload(site)
+
+
+def next_upload(site: Site) -> Counts:
     meter = site.meter()
     site.upload_one_record_each()
     site.await_quiet()
@@ -157,6 +163,14 @@ def expire(site: Site) -> Counts:
 
 
 def change_leaders(site: Site) -> Counts:
+    def third_leads() -> bool:
+        wire.elect_preferred_leaders(site.bootstrap)
+        return len(site.led_partitions()[3]) >= site.size.partitions // 3
+
+    # The node that starts first after a rebuild leads all partitions.
+    site.wait(third_leads, "the preferred leaders")
+    site.await_serving()
+    site.await_quiet()
     meter = site.meter()
     site.stop(3)
     site.await_serving()
@@ -167,7 +181,7 @@ def change_leaders(site: Site) -> Counts:
 def upload_after_leader_change(site: Site) -> Counts:
     if site.nodes[3].running:
         change_leaders(site)
-    return upload(site)
+    return next_upload(site)
 
 
 def replace_broker(site: Site) -> Counts:

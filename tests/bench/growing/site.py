@@ -32,6 +32,8 @@ SETTINGS = {
 # The history's objects are tiny. With a longer `segment.ms`, the first upload would start to merge them.
 TOPIC_SETTINGS = {"retention.ms": "-1", "segment.ms": str(DAY_MS)}
 TIMEOUT_S = 900
+# One request may write at most 10,000 records to the metadata.
+PARTITIONS_AT_ONCE = 5000
 # A broker looks for work once per second.
 QUIET_S = 1.2
 MAX_TRAILING_S = 30
@@ -68,8 +70,12 @@ class Site(Operated):
 
     def _create_topic(self) -> bytes:
         configs = [{"Name": name, "Value": value} for name, value in TOPIC_SETTINGS.items()]
-        topic = {"Name": TOPIC, "NumPartitions": self.size.partitions, "ReplicationFactor": len(self.nodes), "Configs": configs}
+        first = min(self.size.partitions, PARTITIONS_AT_ONCE)
+        topic = {"Name": TOPIC, "NumPartitions": first, "ReplicationFactor": len(self.nodes), "Configs": configs}
         [created] = self.ask("CreateTopics", 7, {"Topics": [topic], "timeoutMs": 1000 * TIMEOUT_S})["Topics"]
+        for count in range(first, self.size.partitions, PARTITIONS_AT_ONCE):
+            grown = {"Name": TOPIC, "Count": min(count + PARTITIONS_AT_ONCE, self.size.partitions), "Assignments": None}
+            self.ask("CreatePartitions", 3, {"Topics": [grown], "TimeoutMs": 1000 * TIMEOUT_S})
         self.await_serving()
         return bytes(created["TopicId"])
 

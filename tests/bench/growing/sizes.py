@@ -33,7 +33,7 @@ class Size:
 
 
 # A quiet partition has 90 uploads after five weeks, and 900 after a year.
-USUAL = Size(partitions=100, uploads=90, producers=1000)
+USUAL = Size(partitions=20, uploads=90, producers=1000)
 SMALL = replace(USUAL, partitions=4)
 LARGE = Size(partitions=10_000, uploads=900, producers=0)
 # The usual size comes first.
