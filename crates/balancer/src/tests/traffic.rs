@@ -77,7 +77,7 @@ proptest! {
         noise in prop::collection::vec(98..=102_u64, 400),
     ) {
         // The busy partitions begin on the same leader.
-        let busy = busy.iter().flat_map(|(rate, readers)| [(*rate, rate * readers), (1, 0), (20, 0)]);
+        let busy = busy.iter().flat_map(|(rate, readers)| [(*rate, rate * readers), (5, 0), (20, 0)]);
         let rates: Vec<_> = busy.chain(vec![(0, 0); quiet]).collect();
         let mut cluster = loaded(&rates, replicas, 1);
         let settled = settle(&mut cluster, BALANCE, (limit, limit));
