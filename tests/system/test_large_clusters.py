@@ -187,7 +187,7 @@ def test_a_slow_broker_fails_no_cut(operate, relay):
 
 
 @pytest.mark.long
-@pytest.mark.expected_lines(*EXPECTED_AFTER_LOST_LOGS, "recovery", "cut", "older state")
+@pytest.mark.expected_lines(*EXPECTED_AFTER_LOST_LOGS, "recovery", "cut", "older state", "this broker is unhealthy")
 def test_a_silent_broker_holds_back_only_transactions(operate, relay):
     site = operate(3)
     way = relay(site.nodes[3])
