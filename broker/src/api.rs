@@ -123,6 +123,10 @@ impl Service for Broker {
         refusals::frame(header, body, ErrorCode::IllegalSaslState, why).ok()
     }
 
+    fn take_remaining_bytes(session: &mut Session) -> Option<usize> {
+        session.produce.remaining_bytes.take()
+    }
+
     fn muted_until(&self, session: &Session) -> Option<Instant> {
         session.quotas.muted_until()
     }
@@ -214,8 +218,9 @@ async fn start(
     Ok(match context.header.api.api {
         Api::Produce => produce::start(context, session, body).await?,
         Api::Fetch => {
+            let bytes = body.len();
             let request = decode_fetch(&context.header, body)?;
-            Slot::pending(async move { fetch::handle(&context, request).await })
+            Slot::pending(async move { fetch::handle(&context, request, bytes).await })
         }
         Api::ShareFetch => {
             let request = decode_request(&context.header, body)?;

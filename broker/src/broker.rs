@@ -16,6 +16,7 @@ use strandline_net::{Network, OpenListeners};
 use strandline_replay::Replay;
 use strandline_telemetry::Throttle;
 use strandline_types::{BrokerId, TopicPartition};
+use strandline_zones::{Parcels, Zones};
 
 use crate::cluster::balancer::Balancer;
 use crate::cluster::contacts::Contacts;
@@ -72,6 +73,9 @@ pub(crate) struct Broker {
     pub(crate) balancer: Arc<Balancer>,
     pub(crate) export: Arc<Participant>,
     pub(crate) followed: Followed,
+    pub(crate) zones: Zones,
+    /// `None` without a bucket.
+    pub(crate) parcels: Option<Arc<Parcels>>,
     pub(crate) contacts: Arc<Contacts>,
     pub(crate) departures: Departures,
     pub(crate) sessions: FetchSessions,
@@ -129,6 +133,12 @@ impl Broker {
             &self.network.tls,
             &self.clock,
         )
+    }
+
+    /// Returns `None` while this broker must not use its bucket for replication.
+    pub(crate) fn usable_parcels(&self) -> Option<&Arc<Parcels>> {
+        let is_ours = self.replicas.tier().is_some_and(|it| !it.is_locked());
+        self.parcels.as_ref().filter(|it| is_ours && it.is_on())
     }
 
     /// Returns the tests of new connections between the nodes.

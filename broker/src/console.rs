@@ -7,7 +7,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
-use strandline_console::{Backend, Caller, Console, GroupLag, Node, Recovery, TopicLag};
+use strandline_console::{
+    Backend, Caller, Console, GroupLag, Node, Recovery, TopicLag, ZoneTraffic,
+};
 use strandline_env::Shutdown;
 use strandline_metadata::{Image, Requester};
 use strandline_node::call::adapter::{Raw, UserRequest};
@@ -174,6 +176,18 @@ impl Backend for BrokerBackend {
 
     fn import_lag_ms(&self) -> i64 {
         crate::import::importer(&self.broker).map_or(0, |it| it.lag_seconds() * 1000)
+    }
+
+    fn zone_traffic(&self) -> ZoneTraffic {
+        let it = self.broker.zones.totals();
+        ZoneTraffic {
+            replication: it.replication,
+            consumers: it.consumers,
+            estimated_consumers: it.estimated_consumers,
+            estimated_queues: it.estimated_queues,
+            estimated_producers: it.estimated_producers,
+            compression_saving: it.compression_saving,
+        }
     }
 
     fn recovery(&self) -> Recovery {

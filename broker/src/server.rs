@@ -267,6 +267,7 @@ fn start_tasks(
     disk_watermark::start(&broker.host(), shutdown);
     housekeeping::start(broker, shutdown);
     followers::start(broker, shutdown);
+    tier::maintain_parcels(broker, shutdown);
     group_tracking::start(broker, shutdown);
     broker.quotas.start(&broker.tasks, shutdown);
     broker.balancer.start(shutdown);

@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
+use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 use strandline_bucket::{Op, RequestObserver};
 use strandline_types::TopicId;
@@ -82,6 +83,19 @@ impl Costs {
             "strandline_topic_store_cost",
             "Fees for these requests and bytes, in the currency of the price list",
             costs.money.clone(),
+        );
+        let prices = Family::<[(&'static str, &'static str); 1], Gauge<f64, AtomicU64>>::default();
+        for (item, per_byte) in [
+            ("bucket", costs.prices.byte_month()),
+            ("disk", costs.prices.disk_byte_month()),
+            ("zone_traffic", costs.prices.zone_byte()),
+        ] {
+            prices.get_or_create(&[("item", item)]).set(per_byte);
+        }
+        registry.register(
+            "strandline_price_per_byte",
+            "Prices from the price list: of a month in the bucket or on a disk, and of traffic between zones",
+            prices,
         );
         Arc::new(costs)
     }

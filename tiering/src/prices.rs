@@ -39,6 +39,19 @@ impl Prices {
         self.get("disk.per.gib.month") / GIB
     }
 
+    /// Returns the price of one byte between two zones.
+    pub fn zone_byte(&self) -> f64 {
+        self.get("zone.traffic.per.gib") / GIB
+    }
+
+    /// Returns the monthly fees for the parcels of a leader that uploads `bytes` a month.
+    pub fn parcels_month(&self, bytes: f64) -> f64 {
+        const ROUNDS: f64 = 4.0 * 30.0 * 86_400.0;
+        let puts = ROUNDS.max(bytes / f64::from(8 << 20));
+        let size = (bytes / puts) as u64;
+        puts * (self.request(Op::Put, size) + 2.0 * self.request(Op::Get, size / 2))
+    }
+
     fn get(&self, name: &str) -> f64 {
         self.0.get(name).copied().unwrap_or(0.0)
     }

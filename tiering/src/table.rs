@@ -95,6 +95,12 @@ pub struct TableState {
 }
 
 impl TableState {
+    /// Returns the size of the current files.
+    pub fn size_in_bytes(&self) -> u64 {
+        let present = self.files.iter().filter(|it| !it.is_lost);
+        present.map(|it| it.bytes).sum()
+    }
+
     /// Returns the state in a manifest, or `None` if the partition has no table.
     pub(crate) fn of(manifest: &Manifest, key: &str) -> Result<Option<Self>, TieringError> {
         let field = manifest.tagged.get(TABLE_TAG).filter(|_| !manifest.deleted);

@@ -13,6 +13,7 @@ use strandline_types::{AclOperation, Resource};
 use strandline_wire::{
     ErrorCode, RequestHeader, ResponseErrors, StrBytes, ThrottleTime, encode_response,
 };
+use strandline_zones::Compressor;
 
 use crate::broker::Broker;
 use crate::cluster::peers::{SENDER_TAG, Sender};
@@ -40,6 +41,8 @@ pub(super) struct ConnectionState {
     /// Whether a produce request has met a stranded partition.
     pub(super) was_turned_away: AtomicBool,
     pub(super) share_sessions: OnceLock<SessionOwner>,
+    /// The stream of the responses to a follower in another zone.
+    pub(super) compressor: Mutex<Compressor>,
 }
 
 impl RequestContext {

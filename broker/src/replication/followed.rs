@@ -1,5 +1,5 @@
-//! Divides this broker's follower partitions among the tasks that fetch them: by leader, and on a
-//! large machine into several lanes for each.
+//! Divides this broker's follower partitions among the tasks that fetch them: by leader, by their
+//! path (Z-2), and on a large machine into several direct lanes.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -8,27 +8,39 @@ use parking_lot::Mutex;
 use strandline_env::Widths;
 use strandline_hosting::{Follower, Partition, ReplicaManager};
 use strandline_types::{BrokerId, LeaderEpoch};
+use strandline_zones::Zones;
 use tokio::sync::Notify;
 use uuid::Uuid;
 
 /// Topic id and index of a partition.
 pub(crate) type Key = (Uuid, i32);
-/// A leader, and the number of one of its fetchers.
-pub(crate) type Lane = (BrokerId, usize);
+/// A leader, and one of its fetchers.
+pub(crate) type Lane = (BrokerId, Path);
 type Partitions = HashMap<Key, (Arc<Partition>, LeaderEpoch)>;
+
+/// Distinguishes the fetchers of one leader.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) enum Path {
+    Direct(usize),
+    Bucket,
+}
 
 pub(crate) fn key(partition: &Partition) -> Key {
     (partition.log.topic_id().0, partition.id.partition)
 }
 
 /// Returns the partition's lane and its leader's epoch.
-fn lane_of(partition: &Arc<Partition>) -> Option<(Lane, LeaderEpoch)> {
+fn lane_of(partition: &Arc<Partition>, zones: &Zones) -> Option<(Lane, LeaderEpoch)> {
     let ((leader, epoch), (topic_id, index)) =
         (Follower::of(partition).leader_to_follow()?, key(partition));
+    if zones.is_distant(leader) && Follower::of(partition).may_use_parcels() {
+        return Some(((leader, Path::Bucket), epoch));
+    }
     // One leader often has every third or fourth partition, so the index is scattered first.
     let scattered =
         (topic_id.as_fields().0 ^ index.cast_unsigned()).wrapping_mul(0x9e37_79b9) >> 16;
-    Some(((leader, scattered as usize % Widths::get().fetchers), epoch))
+    let path = Path::Direct(scattered as usize % Widths::get().fetchers);
+    Some(((leader, path), epoch))
 }
 
 /// The partitions that other brokers lead.
@@ -81,12 +93,12 @@ impl LanePartitions {
 
 impl Followed {
     /// Regroups the partitions by their current leaders.
-    pub(crate) fn update(&self, replicas: &ReplicaManager) {
+    pub(crate) fn update(&self, replicas: &ReplicaManager, zones: &Zones) {
         // Take the lock first, so that an older list never replaces a newer one.
         let mut lanes = self.lanes.lock();
         let mut led: HashMap<Lane, Partitions> = HashMap::new();
         for partition in replicas.followed() {
-            if let Some((lane, epoch)) = lane_of(&partition) {
+            if let Some((lane, epoch)) = lane_of(&partition, zones) {
                 led.entry(lane)
                     .or_default()
                     .insert(key(&partition), (partition, epoch));
@@ -104,12 +116,12 @@ impl Followed {
     /// Like [`Followed::update`] after the restart of one log, but visits no other partition if it can.
     pub(crate) fn replace(
         &self,
-        old: &Arc<Partition>,
-        new: &Arc<Partition>,
+        (old, new): (&Arc<Partition>, &Arc<Partition>),
         replicas: &ReplicaManager,
+        zones: &Zones,
     ) {
         let lanes = self.lanes.lock();
-        if let Some((lane, epoch)) = lane_of(new)
+        if let Some((lane, epoch)) = lane_of(new, zones)
             && let Some(lane) = lanes.get(&lane)
             && let (partitions, changes) = &mut *lane.state.lock()
             && let Some(entry) = partitions
@@ -121,7 +133,7 @@ impl Followed {
             return lane.changed.notify_one();
         }
         drop(lanes);
-        self.update(replicas);
+        self.update(replicas, zones);
     }
 
     pub(crate) fn lanes(&self) -> Vec<(Lane, Arc<LanePartitions>)> {

@@ -8,8 +8,10 @@
 //! shows whether the logs diverge. Stale responses are ignored.
 
 mod candidates;
+mod claims;
 mod disk_steps;
 mod full_disks;
+mod link;
 mod pauses;
 mod restart;
 mod session;
@@ -34,17 +36,14 @@ use strandline_wire::messages::fetch_response::{FetchResponse, PartitionData};
 use strandline_wire::{ErrorCode, REMOVED_END_TAG, SEGMENT_START_TAG, TIERED_END_TAG};
 
 use crate::broker::Broker;
-use crate::cluster::peers::{Peers, SENDER_TAG};
-use crate::replication::followed::{LanePartitions, key};
+use crate::replication::followed::{Lane, LanePartitions, key};
 use crate::replication::followers::candidates::Candidates;
+use crate::replication::followers::claims::{Claims, Owners};
 use crate::replication::followers::disk_steps::{DiskSteps, STEP_WAIT};
+use crate::replication::followers::link::Link;
 use crate::replication::followers::pauses::Pauses;
 use crate::replication::followers::session::FetchSession;
 use crate::replication::followers::slow_writes::SlowWrites;
-
-/// The Fetch version that followers use. It has topic ids and a separate field for the replica
-/// state.
-const FETCH_VERSION: i16 = 16;
 
 /// Backoff for a partition that the leader rejected because one of the two brokers has stale
 /// metadata.
@@ -75,12 +74,12 @@ pub(crate) fn start(broker: &Arc<Broker>, shutdown: &Shutdown) {
     work::schedule(&broker.host(), restarts, shutdown);
     let (of, shutdown) = (Arc::clone(broker), shutdown.clone());
     broker.tasks.spawn("follow leaders", async move {
-        let mut known = HashSet::new();
+        let (mut known, owners) = (HashSet::new(), Owners::default());
         let follow = async {
             loop {
                 for (lane, led) in of.followed.lanes() {
                     if known.insert(lane) {
-                        let work = Fetcher::new(&of, lane.0, led).run();
+                        let work = Fetcher::new(&of, lane, led, &owners).run();
                         of.tasks.spawn_until("follow a leader", &shutdown, work);
                     }
                 }
@@ -98,8 +97,8 @@ struct Fetcher {
     host: Host,
     leader: BrokerId,
     led: Arc<LanePartitions>,
-    /// A dedicated connection, because a waiting fetch would block other requests.
-    peers: Peers,
+    claims: Claims<Arc<Partition>>,
+    link: Link,
     failures: Throttle,
     session: FetchSession,
     candidates: Candidates,
@@ -120,13 +119,14 @@ enum Outcome {
 }
 
 impl Fetcher {
-    fn new(broker: &Arc<Broker>, leader: BrokerId, led: Arc<LanePartitions>) -> Self {
+    fn new(broker: &Arc<Broker>, lane: Lane, led: Arc<LanePartitions>, owners: &Owners) -> Self {
         Self {
             broker: Arc::clone(broker),
             host: broker.host(),
-            leader,
+            leader: lane.0,
             led,
-            peers: broker.peers(),
+            claims: Claims::new(Arc::clone(owners), lane),
+            link: Link::new(broker, lane),
             failures: Throttle::new(REPEATED_LINE_INTERVAL_MS),
             session: FetchSession::default(),
             candidates: Candidates::default(),
@@ -150,16 +150,16 @@ impl Fetcher {
             }
             let settings = Arc::clone(&self.broker.config.get());
             let Some(result) = self.fetch(&settings.settings, next).await else {
-                self.peers.disconnect(self.leader);
+                self.link.abandon();
                 self.session.reset();
                 continue;
             };
             match result {
-                Ok(response) if self.session.handle_response(&response) => {
+                Ok(Some(response)) if self.session.handle_response(&response) => {
                     (backoff, is_unreachable) = (FIRST_BACKOFF, false);
                     self.apply(response).await;
                 }
-                Ok(_) => {}
+                Ok(_) => self.session.reset(),
                 Err(error) => {
                     self.session.reset();
                     for partition in self.candidates.all() {
@@ -192,7 +192,7 @@ impl Fetcher {
         &mut self,
         settings: &BrokerSettings,
         max_wait: Option<Duration>,
-    ) -> Option<Result<FetchResponse, CallError>> {
+    ) -> Option<Result<Option<FetchResponse>, CallError>> {
         let (clock, me) = (
             &self.broker.clock,
             (self.broker.node_id, self.broker.broker_epoch),
@@ -204,8 +204,8 @@ impl Fetcher {
             .into_iter()
             .chain(is_changing.then_some(BRIEF_WAIT))
             .min();
-        let request = session::request(&mut self.session, settings, me, max_wait);
-        let request = request.with_unknown_tagged_field(SENDER_TAG, self.peers.stamp());
+        let round_bytes = self.link.round_bytes();
+        let request = session::request(&mut self.session, settings, me, max_wait, round_bytes);
         let limit = millis_or_zero(settings.replica_socket_timeout_ms);
         let abandon = async {
             self.led.changed().await;
@@ -214,7 +214,7 @@ impl Fetcher {
             }
         };
         tokio::select! {
-            result = self.peers.call(self.leader, FETCH_VERSION, &request, limit) => Some(result),
+            result = self.link.fetch(request, limit) => Some(result),
             () = abandon => None,
         }
     }
@@ -227,7 +227,8 @@ impl Fetcher {
         if self.session.begin_request() || isr::may_have_failed(&self.host) {
             self.candidates.mark_all();
         }
-        for (key, partition) in self.led.take_changes() {
+        let is_busy = |key: &_| self.disk_steps.has(key);
+        for (key, partition) in self.claims.settle(self.led.take_changes(), is_busy) {
             self.changed_at = Some(now);
             if partition.is_none() {
                 self.session.set(key, None);
@@ -247,7 +248,10 @@ impl Fetcher {
             self.session.set(key(&partition), position);
         }
         let next_end = self.pauses.next_end().map(|end| end - now);
-        next_end.into_iter().chain(next_check).min()
+        [next_end, next_check, self.claims.next_check()]
+            .into_iter()
+            .flatten()
+            .min()
     }
 
     /// Returns the position to fetch from, or `None` if the partition must wait.

@@ -70,6 +70,10 @@ pub(crate) async fn apply_image(
         return;
     }
     broker.replicas.expect(&image);
+    let racks = image.cluster().brokers();
+    broker
+        .zones
+        .follow(racks.map(|it| (it.id, it.rack.as_deref())));
     let settings_changed = configs::follow(&broker.config, &image, broker.node_id);
     broker.quotas.follow(&image, broker.config.get());
     let (replicas, offset) = (Arc::clone(&broker.replicas), image.offset());
@@ -110,7 +114,7 @@ pub(crate) async fn apply_image(
     if broker.replay().is_none() {
         broker.groups.on_applied(followed);
     }
-    broker.followed.update(&broker.replicas);
+    broker.followed.update(&broker.replicas, &broker.zones);
     for topic in &change.deleted {
         broker.metrics.topics.forget(topic);
     }

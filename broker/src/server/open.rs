@@ -14,6 +14,7 @@ use strandline_security::TlsContexts;
 use strandline_telemetry::{MetricsRegistry, Throttle};
 use strandline_tiering::RemoteTier;
 use strandline_types::{BrokerId, size_or_zero};
+use strandline_zones::Zones;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 
@@ -46,7 +47,7 @@ use crate::server::logs::open_logs;
 use crate::server::metadata::open_metadata;
 use crate::server::registration::{Run, begin_run};
 use crate::server::security::{NodeSecurity, open_security};
-use crate::server::tier::open_tier;
+use crate::server::tier::{open_parcels, open_tier};
 use crate::share::queues::Queues;
 use crate::share::states::ShareStates;
 
@@ -110,19 +111,18 @@ pub(crate) async fn open(
     let tier = if replay.is_some() { None } else { own_tier()? };
     let served = Served::new(&metadata, replay);
     let storage = Storage::new(live, &metadata, tier, gate, expects_store);
-    let (host, tail, run, applied_sender) =
-        storage.open(sockets.clients, health, clock, tasks).await?;
+    let (host, tail, run, applied) = storage.open(sockets.clients, health, clock, tasks).await?;
     let network = network(&host, &served, network_metrics, &security);
-    let ids = Arc::new(ProducerIds::new(BrokerId(config.settings.node_id), &host));
-    let share_states = share_states(&host, &metadata, &security, shutdown);
-    let (groups, markers, transactions) =
-        coordinators(&host, &served, &ids, &share_states, &security, shutdown);
+    let (ids, share_states, groups, markers, transactions) =
+        coordinators(&host, &served, &security, shutdown);
     let broker = Arc::new(Broker {
         share_states,
         queues: Queues::new(registry, config.pool_sizes().share_buffer_bytes, shutdown),
         dead_letter_peers: Default::default(),
         tables: Default::default(),
         contacts: contacts(&host),
+        zones: Zones::new(config.settings.broker_rack.clone(), registry),
+        parcels: open_parcels(&host, registry),
         started: host.clock.instant(),
         quotas: Quotas::new(registry, &host.clock),
         console_quotas: Default::default(),
@@ -163,7 +163,7 @@ pub(crate) async fn open(
         slow_bucket: Throttle::new(REPEATED_LINE_INTERVAL_MS),
     });
     // Open the partitions before the first client is served.
-    host_partitions(&broker, applied_sender, shutdown).await;
+    host_partitions(&broker, applied, shutdown).await;
     Ok(broker)
 }
 
@@ -321,6 +321,8 @@ fn share_states(
 }
 
 type Coordinators = (
+    Arc<ProducerIds>,
+    Arc<ShareStates>,
     Arc<GroupCoordinators>,
     Arc<MarkerWriter>,
     Arc<TransactionCoordinators>,
@@ -329,21 +331,21 @@ type Coordinators = (
 fn coordinators(
     host: &Host,
     served: &Served,
-    producer_ids: &Arc<ProducerIds>,
-    share_states: &Arc<ShareStates>,
-    NodeSecurity { tls, .. }: &NodeSecurity,
+    security @ NodeSecurity { tls, .. }: &NodeSecurity,
     shutdown: &Shutdown,
 ) -> Coordinators {
     let context = runtime_context(host, shutdown);
     let (config, metadata) = (host.config.get(), &served.own);
     let node_id = BrokerId(config.settings.node_id);
+    let producer_ids = Arc::new(ProducerIds::new(node_id, host));
+    let share_states = share_states(host, metadata, security, shutdown);
     let groups = Arc::new(GroupCoordinators::new(
         node_id,
         settings::group_config(&config),
         Arc::clone(&host.config),
         context.clone(),
         served.clone(),
-        Arc::clone(share_states),
+        Arc::clone(&share_states),
     ));
     let markers = Arc::new(MarkerWriter {
         replicas: Arc::clone(&host.replicas),
@@ -362,7 +364,7 @@ fn coordinators(
             ..context
         },
         metadata.clone(),
-        Arc::clone(producer_ids),
+        Arc::clone(&producer_ids),
         Arc::clone(&markers),
         RemoteAdmission::new(
             node_id,
@@ -371,7 +373,7 @@ fn coordinators(
             peers(host, metadata, tls),
         ),
     ));
-    (groups, markers, transactions)
+    (producer_ids, share_states, groups, markers, transactions)
 }
 
 /// Creates a set of connections to the other brokers. WriteTxnMarkers and AddPartitionsToTxn use

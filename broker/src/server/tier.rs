@@ -6,12 +6,13 @@ use prometheus_client::registry::Registry;
 use strandline_bucket::{Bucket, BucketOptions, CloudService, CloudSigner, OpenBucketError};
 use strandline_config::{BrokerConfig, CatalogAuth};
 use strandline_env::{Background, Clock, Shutdown, Widths};
-use strandline_hosting::{Tables, work};
+use strandline_hosting::{Host, Tables, work};
 use strandline_lake::{Catalog, CatalogLogin, CatalogOptions, Lake, LakeMetrics};
 use strandline_node::{bucket_options, schema_registry};
 use strandline_telemetry::MetricsRegistry;
 use strandline_tiering::{RemoteTier, RemoteTierOptions};
 use strandline_types::BrokerId;
+use strandline_zones::{ParcelOptions, Parcels};
 
 use crate::broker::Broker;
 use crate::server::disk_cache;
@@ -34,6 +35,41 @@ pub(super) fn open_tier(
     let tier = store.tier(config, cluster_id, cache_disk_bytes, registry)?;
     tier.set_locked(true);
     Ok(Some(Arc::new(tier)))
+}
+
+/// Prepares the replication through the bucket, if there is one.
+pub(super) fn open_parcels(host: &Host, registry: &MetricsRegistry) -> Option<Arc<Parcels>> {
+    let (tier, config) = (host.replicas.tier()?, host.config.get());
+    let mut client = bucket_options(&config, &host.clock);
+    if !host.clock.is_manual() {
+        client.background = Background::batch_threads("parcel");
+    }
+    let options = ParcelOptions {
+        bucket: Arc::clone(tier.bucket()),
+        client,
+        cluster_id: tier.cluster_id(),
+        node_id: BrokerId(config.settings.node_id),
+        memory_bytes: usize::try_from(config.pool_sizes().parcel_bytes).unwrap_or(usize::MAX),
+    };
+    Some(Parcels::new(options, registry))
+}
+
+/// Deletes old parcels, and tests the store after their failures.
+pub(super) fn maintain_parcels(broker: &Arc<Broker>, shutdown: &Shutdown) {
+    let Some(parcels) = broker.parcels.clone() else {
+        return;
+    };
+    let of = Arc::clone(broker);
+    let must_sweep = move || {
+        let is_exporter = of.metadata.image().cluster().exporter() == Some(of.node_id);
+        is_exporter
+            && of.zones.are_several()
+            && of.replicas.tier().is_some_and(|it| !it.is_locked())
+    };
+    let work = async move { parcels.maintain(must_sweep).await };
+    broker
+        .tasks
+        .spawn_until("maintain the parcels", shutdown, work);
 }
 
 /// The bucket, and the threads that read from it.

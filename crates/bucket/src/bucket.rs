@@ -37,6 +37,9 @@ use crate::rest::Rest;
 use crate::retry::{RetryPolicies, RetryPolicy};
 use crate::slow_gets::SlowGets;
 
+/// The first part of the keys of the short-lived objects that replicate records between zones.
+pub const PARCELS_PREFIX: &str = "parcels";
+
 /// One attempt of a request. It returns the number of payload bytes.
 type Attempt<'a> = BoxFuture<'a, object_store::Result<u64>>;
 

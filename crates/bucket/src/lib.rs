@@ -40,7 +40,7 @@ mod transport;
 mod unfinished;
 
 pub use activity::Activity;
-pub use bucket::{Bucket, ObjectInfo, RangeRead};
+pub use bucket::{Bucket, ObjectInfo, PARCELS_PREFIX, RangeRead};
 pub use buffers::UPLOAD_PIECE_BYTES;
 pub use environment::Environment;
 pub use error::{BucketError, BucketErrorKind, Outcome};

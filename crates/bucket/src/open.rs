@@ -90,6 +90,25 @@ impl Bucket {
         Self::open(url, options, registry)
     }
 
+    /// Opens the same store with connections and limits of its own. Its requests count in this
+    /// client's metrics. May block on the disk.
+    pub fn another_client(&self, options: BucketOptions) -> Result<Arc<Self>, OpenBucketError> {
+        let opened = match self.kind {
+            StoreKind::Memory | StoreKind::LocalDirectory => Opened {
+                store: Arc::clone(&self.store),
+                parts: self.parts.clone(),
+                rest: None,
+                pages: None,
+                prefix: self.prefix.clone(),
+                kind: self.kind,
+            },
+            _ => open_store(&self.url, &options)?,
+        };
+        let other = Self::with_metrics(opened, &self.url, options, self.metrics.clone());
+        *other.checksum.lock() = self.checksum();
+        Ok(Arc::new(other))
+    }
+
     /// Creates a bucket backed by a fault-injecting store.
     #[cfg(any(test, feature = "testing"))]
     pub fn over_store(
@@ -122,7 +141,15 @@ impl Bucket {
         options: BucketOptions,
         registry: &mut Registry,
     ) -> Self {
-        let metrics = BucketMetrics::register(registry);
+        Self::with_metrics(opened, url, options, BucketMetrics::register(registry))
+    }
+
+    fn with_metrics(
+        opened: Opened,
+        url: &str,
+        options: BucketOptions,
+        metrics: BucketMetrics,
+    ) -> Self {
         let s3 = opened
             .rest
             .as_ref()

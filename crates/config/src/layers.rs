@@ -31,7 +31,7 @@ pub struct DynamicConfigs {
     pub broker_defaults: BTreeMap<String, BTreeSet<String>>,
     /// Whether the cluster was created with an undo window and the cheap defaults of tiering.
     pub has_new_defaults: bool,
-    /// Whether it was created with the scrub and the balancing of traffic.
+    /// Whether it was created with the scrub, the balancing of traffic, and the savings between zones.
     pub has_second_defaults: bool,
     /// Whether the feature level allows compaction in the bucket.
     pub may_compact_in_bucket: bool,

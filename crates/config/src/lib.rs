@@ -86,7 +86,7 @@ pub use topic::cheap::CheapDefaults;
 pub use topic::{Overrides, TopicConfig, TopicKind};
 pub use value::{
     CleanupPolicy, ClientAuth, CompressionType, ConfigType, LogLineFormat, OutagePolicy,
-    ProduceCheck, Secret, Value,
+    ProduceCheck, ReplicationPath, Secret, Value,
 };
 pub use variables::environment_name;
 

@@ -24,6 +24,8 @@ pub struct PoolSizes {
     pub share_buffer_bytes: u64,
     /// The downloads and the new objects of compaction in the bucket.
     pub compaction_bytes: u64,
+    /// Responses to followers on their way to the bucket. Those from leaders have as much.
+    pub parcel_bytes: u64,
 }
 
 impl PoolSizes {
@@ -38,6 +40,7 @@ impl PoolSizes {
             idle_buffer_bytes: part(64, 4, 64),
             share_buffer_bytes: part(32, 8, 256),
             compaction_bytes: part(16, 32, 1024),
+            parcel_bytes: part(16, 16, 1024),
             fetch_session_bytes: part(16, 16, 256),
         }
     }

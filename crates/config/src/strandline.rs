@@ -160,6 +160,8 @@ settings! {
     balancer_interval_ms: u64 = long("strandline.balancer.interval.ms", "60000").at_least(100).dynamic();
     "Two brokers count as balanced if they differ by at most this share of the average broker's replicas, local bytes and leaders."
     balancer_tolerance_percent: u64 = long("strandline.balancer.tolerance.percent", "10").between(0, 100).dynamic();
+    "Whether a leader compresses its responses to followers with another `broker.rack`. The logs keep their bytes."
+    replication_compression_enable: bool = derived("strandline.replication.compression.enable", Boolean, "true, or false in a cluster that release 0.4.0 or an earlier one has created").dynamic();
     "Whether the balancer also evens out the brokers' traffic. That goal then comes before their replicas, local bytes and leaders."
     balancer_traffic_enable: bool = derived("strandline.balancer.traffic.enable", Boolean, "true, or false in a cluster that release 0.4.0 or an earlier one has created").dynamic();
     "How many idempotent or transactional producers each user may start per second on this broker, after a burst of ten times as many. Further ones wait and retry. 0 is no limit."

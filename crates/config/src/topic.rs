@@ -23,7 +23,7 @@ use crate::storage_class;
 use crate::table::settings;
 use crate::throttled;
 use crate::value::ConfigType::{Boolean, Int};
-use crate::value::{CleanupPolicy, CompressionType, OutagePolicy};
+use crate::value::{CleanupPolicy, CompressionType, OutagePolicy, ReplicationPath};
 
 const MAX: &str = "9223372036854775807";
 
@@ -125,6 +125,8 @@ settings! {
     segment_ms: i64 = long("segment.ms", "604800000").at_least(1).inherits(&[same("log.roll.ms"), hours("log.roll.hours")]);
     "With `zstd`, uploads join small batches and compress them at `compression.zstd.level`. All consumers of the topic must support zstd. Objects that are already in the bucket stay as they are."
     strandline_cold_compression: String = one_of("strandline.cold.compression", "none", &["none", "zstd"]);
+    "How records reach the followers in other zones. `bucket` costs less above 0.8 MB/s per leader, adds about 400 ms to each acknowledgement, and needs tuned producers. See `docs/operations/zones.md`."
+    strandline_replication_path: ReplicationPath = one_of("strandline.replication.path", "direct", ReplicationPath::NAMES);
     "Types for some fields of the values, such as `price decimal(10,2), at timestamp, tags list<string>, user struct<id long>`. See `docs/operations/table-columns.md`."
     strandline_table_columns: String = string("strandline.table.columns", "");
     "Intended size of a table's files, in bytes. Files below half of this size are merged."

@@ -283,6 +283,17 @@ choice! {
 }
 
 choice! {
+    /// `strandline.replication.path`: how records reach the followers in other zones.
+    ReplicationPath {
+        /// Over the connections between the brokers.
+        #[default]
+        Direct = "direct",
+        /// Through the bucket.
+        Bucket = "bucket",
+    }
+}
+
+choice! {
     /// `strandline.log.format`: the format of log lines.
     LogLineFormat {
         /// Human-readable text.

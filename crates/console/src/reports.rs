@@ -2,6 +2,7 @@
 //!
 //! Reports contain everything. The handlers in `api` apply the ACLs.
 
+mod bill;
 pub(crate) mod cache;
 pub(crate) mod extents;
 pub(crate) mod lag_history;

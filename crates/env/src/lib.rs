@@ -26,7 +26,7 @@ mod widths;
 
 pub use background::{Background, yield_on_any_thread, yield_processor};
 pub use clock::{Clock, ManualClock, TimedOut};
-pub use machine::{disk_total_bytes, host_name, memory_bytes, open_file_limit};
+pub use machine::{disk_total_bytes, host_name, memory_bytes, open_file_limit, provisioned_bytes};
 pub use pools::{Pool, PoolError, PoolOptions};
 pub use random::{random, random_uuid};
 pub use retry::{Backoff, BackoffOptions};

@@ -142,6 +142,12 @@ impl Pool {
         result.await.unwrap_or(Err(PoolError::Stopped(name)))
     }
 
+    /// Returns `true` if a new job would have to wait for a thread.
+    pub fn is_busy(&self) -> bool {
+        let queue = self.0.shared.queue.lock();
+        queue.jobs.len() >= queue.idle
+    }
+
     async fn enqueue(&self, job: Job) -> Result<(), PoolError> {
         let permit = Arc::clone(&self.0.room).acquire_owned().await;
         let is_stuck = permit

@@ -303,8 +303,11 @@ impl<'p> Appender<'p> {
         self.add_waiter(goal, end_offset, appended.leader_epoch, wait);
         let began = self.partition.clock.instant();
         let result = self.partition.clock.timeout(timeout, done).await;
-        let load = &self.partition.neighbours.client_load;
-        load.record_wait(self.partition.clock.since(began));
+        // The wait for a round of replication says nothing about this broker's load.
+        if !self.partition.replicates_through_bucket() {
+            let load = &self.partition.neighbours.client_load;
+            load.record_wait(self.partition.clock.since(began));
+        }
         match result {
             Ok(Ok(result)) => result,
             Ok(Err(_)) => Err(CommitError::NotLeader),

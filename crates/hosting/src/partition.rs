@@ -350,6 +350,11 @@ impl Partition {
         self.config.load_full()
     }
 
+    /// Returns `true` if followers in other zones fetch this partition through the bucket (Z-2).
+    pub fn replicates_through_bucket(&self) -> bool {
+        self.settings.load().replicates_through_bucket
+    }
+
     pub(crate) fn settings(&self) -> Arc<TopicSettings> {
         self.settings.load_full()
     }

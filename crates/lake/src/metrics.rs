@@ -36,6 +36,8 @@ metric_set! {
         pub lag_offsets: Gauges = "strandline_table_lag_offsets",
         /// Age of the oldest append that is not in the table yet, without the history.
         pub lag_seconds: Gauges = "strandline_table_lag_seconds",
+        /// Bytes of the table's current files.
+        pub bytes: Gauges = "strandline_table_bytes",
         /// Rows of lost files whose records have left the log.
         pub lost_rows: Gauges = "strandline_table_lost_rows",
     }
@@ -54,7 +56,12 @@ impl LakeMetrics {
         for counters in self.counters() {
             counters.remove(topic);
         }
-        for gauges in [&self.lag_offsets, &self.lag_seconds, &self.lost_rows] {
+        for gauges in [
+            &self.lag_offsets,
+            &self.lag_seconds,
+            &self.lost_rows,
+            &self.bytes,
+        ] {
             gauges.remove(topic);
         }
     }

@@ -26,12 +26,9 @@ use crate::network::Network;
 use crate::service::{ClientConnection, Service};
 use crate::transport::Transport;
 use close_reason::{CloseReason, log_end};
-use reader::{Input, RequestReader};
+use reader::{Input, MAX_PRODUCES, RequestReader};
 use responses::write_responses;
 
-/// Maximum number of in-flight requests per connection. At this limit the broker stops reading the
-/// socket. Java producers send up to 5, and librdkafka with acks=0 has no limit.
-const MAX_IN_FLIGHT: usize = 128;
 /// Everything that a connection takes along when it moves to other threads.
 struct Connection<S: Service> {
     transport: Transport,
@@ -73,7 +70,7 @@ impl<S: Service> Connection<S> {
     /// Serves requests in the caller's task, until the connection ends or moves.
     async fn serve_here(&mut self, network: &Network, service: &Arc<S>) -> CloseReason {
         let (transport, in_flight) = (&self.transport, InFlight::default());
-        let (slots, responses) = mpsc::channel(MAX_IN_FLIGHT);
+        let (slots, responses) = mpsc::channel(MAX_PRODUCES);
         let idle = network.config.connections_max_idle();
         let timeouts = ClientTimeouts::new(&network.clock, idle, &network.memory, &in_flight);
         let read = RequestReader {

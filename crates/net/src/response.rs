@@ -1,6 +1,8 @@
 //! The parts of a response: encoded bytes, in-memory batches and file ranges.
 
 use std::fs::File;
+use std::io;
+use std::os::unix::fs::FileExt;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -17,6 +19,39 @@ pub enum Part {
     Batch(Arc<Batch>),
     /// A range of a segment file.
     File(FileRange),
+}
+
+impl Part {
+    /// Returns the size in bytes.
+    pub fn size_in_bytes(&self) -> usize {
+        match self {
+            Self::Bytes(bytes) => bytes.len(),
+            Self::Batch(batch) => batch.size_in_bytes(),
+            Self::File(range) => range.len,
+        }
+    }
+
+    /// Appends the bytes to `out`. Blocks if they are in a file.
+    ///
+    /// # Errors
+    /// Fails if the file cannot be read, or was truncated.
+    pub fn copy_to(&self, out: &mut Vec<u8>) -> io::Result<()> {
+        match self {
+            Self::Bytes(bytes) => out.extend_from_slice(bytes),
+            Self::Batch(batch) => {
+                out.extend_from_slice(batch.head());
+                out.extend_from_slice(batch.body());
+            }
+            Self::File(range) => {
+                let start = out.len();
+                out.resize(start + range.len, 0);
+                range
+                    .file
+                    .read_exact_at(&mut out[start..], range.position)?;
+            }
+        }
+        Ok(())
+    }
 }
 
 /// A range of a file. The handle keeps it readable even if the file is renamed or deleted.

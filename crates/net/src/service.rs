@@ -46,6 +46,12 @@ pub trait Service: Send + Sync + 'static {
         None
     }
 
+    /// Returns the memory that the request just started still needs, if it no longer has its own
+    /// bytes and may wait for long.
+    fn take_remaining_bytes(_session: &mut Self::Session) -> Option<usize> {
+        None
+    }
+
     /// Returns the end of a throttle time. The connection reads no request before it (W-9).
     /// A muted connection asks again every second.
     fn muted_until(&self, _session: &Self::Session) -> Option<Instant> {

@@ -43,14 +43,6 @@ pub(crate) struct PartQueue {
     pace: WriterPace,
 }
 
-fn part_len(part: &Part) -> usize {
-    match part {
-        Part::Bytes(bytes) => bytes.len(),
-        Part::Batch(batch) => batch.size_in_bytes(),
-        Part::File(slice) => slice.len,
-    }
-}
-
 /// Sends the next piece of a range without waiting for the socket. `reload` loads the piece first.
 async fn send_file(
     socket: &TcpStream,
@@ -86,7 +78,7 @@ impl PartQueue {
     pub(crate) fn push(&mut self, parts: Vec<Part>, shares: Vec<Share>, memory: &RequestMemory) {
         let mut own_bytes = 0;
         for part in parts {
-            let len = part_len(&part);
+            let len = part.size_in_bytes();
             if let Part::Bytes(bytes) = &part {
                 own_bytes += bytes.len();
             }
@@ -254,7 +246,7 @@ impl PartQueue {
     fn advance(&mut self, mut n: usize) {
         self.bytes -= n;
         while let Some(first) = self.parts.front() {
-            let left = part_len(first) - self.sent;
+            let left = first.size_in_bytes() - self.sent;
             if n < left {
                 self.sent += n;
                 return;

@@ -3,7 +3,7 @@
 //! The encoded frame has one gap per partition. The caller sends each partition's records in its
 //! gap, from memory or from a file.
 
-use bytes::BufMut;
+use bytes::{BufMut, Bytes};
 use uuid::Uuid;
 
 use crate::error::WireError;
@@ -114,6 +114,23 @@ pub const TIERED_END_TAG: i32 = 21_334;
 pub const REMOVED_END_TAG: i32 = 21_337;
 /// Tag of [`FetchPartitionHead::segment_start`].
 pub const SEGMENT_START_TAG: i32 = 21_338;
+/// Tag of the encodings that a follower offers in a request, and of the envelope in a response.
+pub const ENVELOPE_TAG: i32 = 21_339;
+
+/// Encodes a Fetch response that has only an envelope. The caller sends the envelope's bytes after
+/// these. The request's version must have tagged fields.
+pub fn encode_fetch_envelope(
+    header: &RequestHeader,
+    envelope_bytes: usize,
+) -> Result<Bytes, WireError> {
+    let mut w = Writer::for_frame(header, 32, 0);
+    // The throttle time, the error code and the session id.
+    w.out.put_bytes(0, 10);
+    w.array(Some(0));
+    w.varint(1);
+    w.begin_last_tag(ENVELOPE_TAG.cast_unsigned(), envelope_bytes);
+    Ok(w.finish(header)?.bytes)
+}
 
 /// Encodes a Fetch response frame without its records. Fails if the frame would exceed 2 GiB.
 pub fn encode_fetch_response(
@@ -228,7 +245,7 @@ fn write_endpoints(w: &mut Writer, endpoints: &[NodeEndpoint]) {
 mod tests {
     use super::*;
     use crate::api::served;
-    use bytes::{Bytes, BytesMut};
+    use bytes::BytesMut;
     use kafka_protocol::messages::fetch_response as kp;
     use kafka_protocol::messages::{FetchResponse, TopicName};
     use kafka_protocol::protocol::{Encodable, StrBytes};

@@ -79,6 +79,13 @@ impl Writer {
         self.out.put_slice(bytes);
     }
 
+    /// Ends the frame with a tagged field whose value the caller sends.
+    pub(crate) fn begin_last_tag(&mut self, tag: u32, bytes: usize) {
+        self.varint(tag);
+        self.varint(bytes as u32);
+        self.records_bytes += bytes;
+    }
+
     pub(crate) fn nullable_string(&mut self, text: Option<&str>) {
         match text {
             Some(text) => self.string(text),

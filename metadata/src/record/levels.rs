@@ -51,6 +51,10 @@ impl Record {
             {
                 HISTORY_LEVEL
             }
+            // An older version would refuse all other changes to the topic's settings.
+            Self::Config(it) if it.name == "strandline.replication.path" && it.value.is_some() => {
+                REWIND_LEVEL
+            }
             Self::KeptTopic(it) if it.has_new_fields() => REWIND_LEVEL,
             Self::RetentionHold(it) if it.delays_compaction => REWIND_LEVEL,
             Self::TopicImport(_, Some(it)) if it.has_new_fields() => REWIND_LEVEL,

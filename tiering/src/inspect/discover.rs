@@ -69,6 +69,8 @@ impl Discovered {
             match prefix.split('/').collect::<Vec<_>>()[..] {
                 // Brokers test the store here when they start.
                 ["probe"] => {}
+                // No parcel is needed after its round of replication.
+                [strandline_bucket::PARCELS_PREFIX] => {}
                 // Another crate checks the recovery catalogues.
                 [key::RECOVERY_PREFIX] => {}
                 [TABLES] => self.has_tables = true,

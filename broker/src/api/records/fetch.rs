@@ -3,6 +3,7 @@
 
 mod aborted;
 mod budget;
+mod crossing;
 mod entry;
 mod follower;
 mod limits;
@@ -26,6 +27,7 @@ use strandline_wire::messages::FetchRequest;
 use strandline_wire::{ErrorCode, FetchResponseHead, encode_fetch_response};
 
 use crate::api::context::RequestContext;
+use crate::api::records::fetch::crossing::Route;
 use crate::api::records::fetch::limits::Limits;
 use crate::api::records::fetch::partition_read::RequestedPartition;
 use crate::api::records::fetch::pass::Pass;
@@ -36,7 +38,11 @@ use crate::error_codes;
 use crate::fetch_session::{PartitionFetch, PartitionKey, SessionRequest};
 use crate::security::quotas::Meter;
 
-pub(crate) async fn handle(context: &RequestContext, request: FetchRequest) -> Outcome {
+pub(crate) async fn handle(
+    context: &RequestContext,
+    request: FetchRequest,
+    body_bytes: usize,
+) -> Outcome {
     let broker = &context.broker;
     let now_ms = broker.clock.monotonic_ms();
     let follower = follower(context, &request);
@@ -67,7 +73,8 @@ pub(crate) async fn handle(context: &RequestContext, request: FetchRequest) -> O
     }
     let mut limits = Limits::new(context, &request, matches!(follower, Ok(Some(_))));
     if let Ok(Some(follower)) = follower {
-        return follower::serve(context, fetch, limits, follower).await;
+        let route = Route::new(context, &request, follower.broker_id, body_bytes);
+        return follower::serve(context, fetch, limits, (follower, route)).await;
     }
     let mut wanted = resolve(context, &fetch, &limits, follower.err());
     if limits.has_rack && limits.selects_replicas {
@@ -92,6 +99,7 @@ pub(crate) async fn handle(context: &RequestContext, request: FetchRequest) -> O
         let session_id = if is_full { 0 } else { fetch.session_id() };
         return without_partitions(context, ErrorCode::None, session_id, throttle_time_ms);
     }
+    broker.zones.count_consumed(&request.rack_id, pass.bytes);
     reply::build(context, &fetch, &limits, pass)
 }
 

@@ -47,6 +47,9 @@ pub(crate) struct ProduceSession {
     next_check_at: Option<Instant>,
     /// See [`throttle::wait`].
     bytes_since_turn: usize,
+    /// The memory of the last request's results, if it waits for a round of replication. Its batches
+    /// count towards the limits of the logs by then, so they need not delay other clients' requests (Z-7).
+    pub(crate) remaining_bytes: Option<usize>,
 }
 
 pub(crate) async fn start(
@@ -96,6 +99,10 @@ pub(crate) async fn start(
             retries.record(partition, batch, result.code);
         }
         results.push((topic, index, result));
+    }
+    let mut appended = results.iter().flat_map(|it| &it.2.appended);
+    if appended.any(|it| it.0.replicates_through_bucket()) {
+        session.remaining_bytes = Some(size_of_val(&results[..]));
     }
     Ok(response::finish(context, acks, timeout_ms, topics, results))
 }
@@ -298,6 +305,7 @@ async fn append(
     match appended {
         Ok(appended) => {
             topics.produced(&partition.id.topic, size, records);
+            context.broker.zones.count_produced(size);
             let appended = Some((partition, appended));
             PartitionResult {
                 appended,

@@ -58,6 +58,12 @@ pub(super) fn write_disks(page: &mut Page, directories: &[PathBuf]) {
         "Size of the directory's file system",
         disks.iter().map(|(labels, _, size)| (labels, size)),
     );
+    let provisioned = strandline_env::provisioned_bytes(directories.iter().map(PathBuf::as_path));
+    page.gauges(
+        &["strandline_disk_provisioned_bytes"],
+        "Size of all these file systems, each counted once",
+        [(Labels::default(), provisioned)],
+    );
 }
 
 fn field(status: &str, name: &str) -> Option<u64> {

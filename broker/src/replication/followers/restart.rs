@@ -135,7 +135,8 @@ async fn restart_with(
         };
         let taken =
             Follower::of(&new).append_fetched(&position, first.records, &first.offsets, now_ms);
-        own.followed.replace(&old, &new, &own.replicas);
+        own.followed
+            .replace((&old, &new), &own.replicas, &own.zones);
         taken.map(drop)
     };
     let begun: Result<Result<(), AppendError>, _> = broker.io.run(begin).await;
@@ -210,7 +211,12 @@ async fn restart(
     let (own, old) = (Arc::clone(broker), Arc::clone(partition));
     let restarted = broker.io.run(move || {
         let new = own.replicas.restart_follower(&old, &position, &start);
-        new.map(|new| new.map(|new| own.followed.replace(&old, &new, &own.replicas)))
+        new.map(|new| {
+            new.map(|new| {
+                own.followed
+                    .replace((&old, &new), &own.replicas, &own.zones)
+            })
+        })
     });
     let restarted = restarted.await.map_err(|error| error.to_string())?;
     restarted.map(drop).map_err(|error| error.to_string())

@@ -18,12 +18,13 @@ use crate::replication::followed::Key;
 pub(super) type FetchSession = Session<Key, FollowerPosition>;
 
 /// Builds a fetch request with the changes since the last one. `max_wait` limits how long the
-/// leader may wait.
+/// leader may wait. `round_bytes` replaces the limit of each partition.
 pub(super) fn request(
     session: &mut FetchSession,
     settings: &BrokerSettings,
     (broker_id, broker_epoch): (BrokerId, i64),
     max_wait: Option<Duration>,
+    round_bytes: Option<i32>,
 ) -> FetchRequest {
     let mut topics: HashMap<Uuid, Vec<FetchPartition>> = HashMap::new();
     let mut forgotten: HashMap<Uuid, Vec<i32>> = HashMap::new();
@@ -39,7 +40,7 @@ pub(super) fn request(
             .with_fetch_offset(position.offset)
             .with_last_fetched_epoch(position.last_epoch)
             .with_log_start_offset(position.log_start)
-            .with_partition_max_bytes(settings.replica_fetch_max_bytes);
+            .with_partition_max_bytes(round_bytes.unwrap_or(settings.replica_fetch_max_bytes));
         topics.entry(key.0).or_default().push(sent);
     }
     let wait_ms = i64::from(settings.replica_fetch_wait_max_ms);

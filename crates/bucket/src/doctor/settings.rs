@@ -7,6 +7,7 @@ use http::{HeaderMap, Request, header};
 
 use super::exam::{Exam, LIST, READ, REQUEST_TIMEOUT, SET_CLOCK, is_unknown_identity};
 use super::finding::{Finding, Status};
+use crate::bucket::PARCELS_PREFIX;
 use crate::error::BucketErrorKind;
 use crate::options::StoreKind;
 use crate::protection::{OldVersions, Protection};
@@ -167,7 +168,7 @@ pub(super) async fn protection(exam: &Exam<'_>) -> Option<()> {
             "no rule deletes or archives current objects",
         ));
     }
-    report_kept_objects(exam, &found)
+    report_kept_objects(exam, &found).await
 }
 
 async fn azure_account(exam: &Exam<'_>, rest: &Rest) {
@@ -200,12 +201,27 @@ async fn azure_account(exam: &Exam<'_>, rest: &Rest) {
 /// Like [`protection`], for the settings that only an object reveals.
 pub(super) async fn object_protection(exam: &Exam<'_>, key: &str) -> Option<()> {
     match exam.bucket.object_protection(key).await {
-        Ok(found) => report_kept_objects(exam, &found),
+        Ok(found) => report_kept_objects(exam, &found).await,
         Err(error) => exam.add(exam.failure("bucket settings", READ, &error)),
     }
 }
 
-fn report_kept_objects(exam: &Exam<'_>, found: &Protection) -> Option<()> {
+/// Warns if a cluster replicates through this bucket, which keeps deleted objects.
+async fn report_kept_parcels(exam: &Exam<'_>) {
+    let parcels = exam.bucket.listing(PARCELS_PREFIX).next_page().await;
+    if parcels.is_ok_and(|page| page.is_some_and(|it| !it.is_empty())) {
+        exam.add(Finding::warning(
+            "parcels",
+            "topics replicate through this bucket, and their deleted parcels stay on the bill: a week of them adds about $26 a month per MB/s",
+            "Turn versioning and soft delete off, or expire the noncurrent versions under parcels/ after one day",
+        ));
+    }
+}
+
+async fn report_kept_objects(exam: &Exam<'_>, found: &Protection) -> Option<()> {
+    if found.old_versions.is_some() || found.soft_delete_days > 0 {
+        report_kept_parcels(exam).await;
+    }
     if let Some(old_versions) = found.old_versions {
         exam.is_versioned.store(true, Ordering::Relaxed);
         let fix =

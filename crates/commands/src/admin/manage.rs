@@ -1,6 +1,7 @@
 //! The commands that show and change topics, groups, settings, ACLs and users.
 
 pub(super) mod acls;
+mod advice;
 pub(super) mod cluster;
 pub(super) mod configs;
 pub(super) mod groups;

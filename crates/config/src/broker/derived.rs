@@ -8,6 +8,8 @@ use crate::broker::directories::absolute;
 use crate::layers::Layers;
 use crate::memory;
 
+const SELECTOR: &str = "replica.selector.class";
+const RACK_AWARE: &str = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
 const GIB: u64 = 1 << 30;
 /// The lowest valid `strandline.memory.bytes`.
 const MIN_MEMORY_BYTES: u64 = 64 << 20;
@@ -61,7 +63,16 @@ pub(super) fn derive_from_cluster(layers: &mut Layers) {
     } else {
         "0"
     };
+    // Remove it first, because the layers may come from an earlier state of the cluster.
+    layers.derived.remove(SELECTOR);
+    if layers.dynamic.has_second_defaults && !layers.static_text("broker.rack").is_empty() {
+        layers.derived.insert(SELECTOR, RACK_AWARE.to_owned());
+    }
     layers.derived.extend([
+        (
+            "strandline.replication.compression.enable",
+            layers.dynamic.has_second_defaults.to_string(),
+        ),
         (cheap, is_new.to_string()),
         ("strandline.tier.sweep.interval.ms", sweep_ms.to_owned()),
         ("strandline.tier.scrub.interval.ms", scrub_ms.to_owned()),

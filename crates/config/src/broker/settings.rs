@@ -131,8 +131,8 @@ settings! {
     follower_replication_throttled_rate: i64 = long("follower.replication.throttled.rate", "9223372036854775807").at_least(0).dynamic();
     "Maximum bytes per second that this broker copies between its log directories."
     replica_alter_log_dirs_io_max_bytes_per_second: i64 = long("replica.alter.log.dirs.io.max.bytes.per.second", "9223372036854775807").at_least(0).dynamic();
-    "If set, the leader redirects each consumer to an in-sync replica whose `broker.rack` matches the consumer's `client.rack`. Use Kafka's value, `org.apache.kafka.common.replica.RackAwareReplicaSelector`. Any other class name has the same effect."
-    replica_selector_class: Option<String> = optional("replica.selector.class", Text);
+    "If set, the leader redirects each consumer to an in-sync replica whose `broker.rack` matches the consumer's `client.rack`. Use Kafka's value, `org.apache.kafka.common.replica.RackAwareReplicaSelector`. Any other class name has the same effect. An empty value turns it off."
+    replica_selector_class: Option<String> = derived("replica.selector.class", Text, "that value if `broker.rack` is set, but none in a cluster that release 0.4.0 or an earlier one has created");
 
     // Background work.
     "Accepted for compatibility, but has no effect. The number of background threads is fixed."

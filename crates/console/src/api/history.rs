@@ -71,6 +71,7 @@ pub(super) async fn get_history(call: Call) -> Result<Response> {
         freshness: usage.freshness.clone(),
         cost: rows.prices.cost(&storage, fees),
         shared_fees: sees_all.then_some(usage.rest.shared_fees),
+        bill: usage.bill.clone().filter(|_| sees_all),
         prices: rows.prices,
         cache_hit_ratio: (sees_all && hits + misses > 0)
             .then(|| hits as f64 / (hits + misses) as f64),

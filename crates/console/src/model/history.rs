@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::model::bill::Bill;
 use crate::model::lists::{Freshness, Paging};
 use crate::model::storage::{Cost, Prices, Storage};
 use crate::model::topics::Topic;
@@ -19,6 +20,8 @@ pub(crate) struct History {
     pub(crate) incomplete_topics: usize,
     /// The monthly fees that belong to no topic, mainly of the recovery export. Null without DESCRIBE on the cluster.
     pub(crate) shared_fees: Option<f64>,
+    /// The cost of the whole cluster, whichever topics match. Null with `topic`, and without DESCRIBE on the cluster.
+    pub(crate) bill: Option<Bill>,
     pub(crate) prices: Prices,
     /// The share of cold chunks that came from the cache, from 0 to 1.
     pub(crate) cache_hit_ratio: Option<f64>,

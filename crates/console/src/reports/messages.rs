@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use strandline_types::{Offset, TopicId};
 
 use crate::backend::Recovery;
+use crate::model::bill::{Advice, Items};
 use crate::model::health::Disk;
 use crate::model::history::Replay;
 use crate::model::storage::{Span, Storage};
@@ -79,6 +80,16 @@ pub(crate) struct Usage {
     pub(crate) cache: (u64, u64),
     /// Each with all bytes of its client, including those of earlier replays.
     pub(crate) replays: Vec<(Replay, u64)>,
+    /// Only for a question about all topics.
+    #[serde(default)]
+    pub(crate) bill: BillPart,
+}
+
+/// One broker's tables, disks and traffic, and what each setting would save there.
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct BillPart {
+    pub(crate) items: Items,
+    pub(crate) advice: Vec<Advice>,
 }
 
 #[derive(Clone, Copy, Default, Serialize, Deserialize)]

@@ -9,8 +9,10 @@ use strandline_types::TopicId;
 
 use crate::backend::{GroupLag, Node};
 use crate::error::Result;
+use crate::model::bill::Bill;
 use crate::model::health::{Quorum, Voter};
 use crate::model::lists::Freshness;
+use crate::reports::bill;
 use crate::reports::cache::Cache;
 use crate::reports::lag_history::LagHistory;
 use crate::reports::messages::{Question, Status, TopicUsage, Usage};
@@ -31,6 +33,8 @@ pub(crate) struct ClusterUsage {
     pub(crate) topics: HashMap<TopicId, TopicUsage>,
     /// The sum of the other fields of the reports.
     pub(crate) rest: Usage,
+    /// `None` if the reports are about one topic.
+    pub(crate) bill: Option<Bill>,
     pub(crate) freshness: Freshness,
 }
 
@@ -62,7 +66,14 @@ impl Overview {
     /// The usage of one topic is always current.
     pub(crate) async fn usage(&self, only: Option<TopicId>) -> Result<Arc<ClusterUsage>> {
         let reporter = Arc::clone(&self.reporter);
-        let compute = Box::pin(async move { sum(reporter.ask_all(&Question::Usage(only)).await) });
+        let compute = Box::pin(async move {
+            let answers = reporter.ask_all::<Usage>(&Question::Usage(only)).await;
+            let tier = reporter.node.host.replicas.tier();
+            let prices = tier.map(|it| it.prices().clone()).unwrap_or_default();
+            let reports = answers.each.iter().map(|it| &it.1);
+            let bill = only.is_none().then(|| bill::sum(reports, &prices));
+            sum(answers, bill)
+        });
         match only {
             Some(_) => Ok(Arc::new(compute.await)),
             None => self.usage.get(compute).await,
@@ -85,7 +96,7 @@ impl Overview {
     }
 }
 
-fn sum(answers: Answers<Usage>) -> ClusterUsage {
+fn sum(answers: Answers<Usage>, bill: Option<Bill>) -> ClusterUsage {
     let (mut topics, mut rest) = (HashMap::<TopicId, TopicUsage>::new(), Usage::default());
     for (_, usage) in answers.each {
         for (id, it) in usage.topics {
@@ -103,6 +114,7 @@ fn sum(answers: Answers<Usage>) -> ClusterUsage {
     ClusterUsage {
         topics,
         rest,
+        bill,
         freshness: answers.freshness,
     }
 }

@@ -12,14 +12,12 @@ use crate::backend::Node;
 use crate::model::history::Bin;
 use crate::model::storage::{Span, Storage};
 use crate::model::topics::Offsets;
+use crate::reports::bill::{self, MIN_STEADY_PERIOD, MONTH};
 use crate::reports::extents::{self, Extents, span_of};
 use crate::reports::messages::{TopicUsage, Usage};
 
-const MONTH: Duration = Duration::from_secs(30 * 86_400);
 /// A topic's fees count as those of at least this time. One bulk load would otherwise dominate.
 const MIN_FEE_PERIOD: Duration = Duration::from_secs(86_400);
-/// The shared requests are steady.
-const MIN_SHARED_PERIOD: Duration = Duration::from_secs(600);
 
 pub(crate) fn led(node: &Node, id: TopicId) -> Vec<Arc<Partition>> {
     let count = node
@@ -37,6 +35,7 @@ pub(crate) fn led(node: &Node, id: TopicId) -> Vec<Arc<Partition>> {
 pub(crate) fn measure(node: &Node, only: Option<TopicId>, uptime: Duration) -> Usage {
     let (image, now_ms) = (node.metadata.image(), node.host.clock.now_ms());
     let (mut usage, mut topics) = (Usage::default(), HashMap::<TopicId, TopicUsage>::new());
+    let mut doubled_bytes = 0;
     for partition in only.map_or_else(|| node.host.replicas.led(), |id| led(node, id)) {
         let (id, index) = partition.identity();
         let Some(assigned) = image.topics().by_id(id).and_then(|it| it.partition(index)) else {
@@ -47,6 +46,9 @@ pub(crate) fn measure(node: &Node, only: Option<TopicId>, uptime: Duration) -> U
             let topic = topics.entry(id).or_default();
             topic.partitions += 1;
             topic.storage.add(storage);
+            let only_on_disk = storage.bytes.saturating_sub(storage.bucket_bytes);
+            let needed = only_on_disk * assigned.replicas.len() as u64;
+            doubled_bytes += storage.disk_bytes.saturating_sub(needed);
         }
         usage
             .partitions
@@ -58,7 +60,7 @@ pub(crate) fn measure(node: &Node, only: Option<TopicId>, uptime: Duration) -> U
             match owner {
                 None => {
                     usage.shared_fees =
-                        fees.total * MONTH.div_duration_f64(uptime.max(MIN_SHARED_PERIOD))
+                        fees.total * MONTH.div_duration_f64(uptime.max(MIN_STEADY_PERIOD))
                 }
                 Some(id) if only.is_none_or(|it| it == id) => {
                     let topic = topics.entry(id).or_default();
@@ -71,6 +73,9 @@ pub(crate) fn measure(node: &Node, only: Option<TopicId>, uptime: Duration) -> U
             tier.metrics().cache_hits.get(),
             tier.metrics().cache_misses.get(),
         );
+    }
+    if only.is_none() {
+        usage.bill = bill::measure(node, uptime, doubled_bytes);
     }
     usage.topics = topics.into_iter().collect();
     usage

@@ -5,7 +5,9 @@
 
 use std::sync::Arc;
 
-use strandline_config::{CheapDefaults, LiveConfig, Overrides, TopicConfig, TopicKind};
+use strandline_config::{
+    CheapDefaults, LiveConfig, Overrides, ReplicationPath, TopicConfig, TopicKind,
+};
 use strandline_log::LogConfig;
 use strandline_metadata::{RetentionHold, TopicImage};
 use strandline_types::{Offset, Retention, SHARE_GROUP_STATE_TOPIC, TopicPartition};
@@ -29,6 +31,8 @@ pub(crate) struct TopicSettings {
     pub(crate) compacts_in_bucket: bool,
     /// Set while a lowered retention can be undone, or is being made final.
     pub(crate) hold: Option<Arc<RetentionHold>>,
+    /// Whether followers in other zones fetch through the bucket (Z-2).
+    pub(crate) replicates_through_bucket: bool,
     producer_id_expiration_ms: i64,
     cheap: CheapDefaults,
     is_importing: bool,
@@ -59,6 +63,9 @@ impl TopicSettings {
         });
         Arc::new(Self {
             cheap: CheapDefaults::of(&topic, overrides, &broker),
+            replicates_through_bucket: topic.strandline_replication_path == ReplicationPath::Bucket
+                && kind == TopicKind::User
+                && image.import().is_none(),
             topic: Arc::new(topic),
             is_importing: image.import().is_some(),
             read_only,

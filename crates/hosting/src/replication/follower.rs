@@ -93,6 +93,19 @@ impl<'p> Follower<'p> {
         self.partition.replica().followed_leader()
     }
 
+    /// Returns `true` if the topic replicates through the bucket, and this replica is in the ISR (Z-2).
+    ///
+    /// A replica outside it fetches directly. It would otherwise stay a round short of the high
+    /// watermark, and its backlog would fill the rounds for which other partitions' producers wait.
+    pub fn may_use_parcels(self) -> bool {
+        let partition = self.partition;
+        partition.replicates_through_bucket()
+            && partition
+                .members()
+                .in_sync
+                .contains(&partition.neighbours.node_id)
+    }
+
     fn is_following(self, position: &FollowerPosition) -> bool {
         self.leader_to_follow() == Some((position.leader, position.leader_epoch))
     }

@@ -22,6 +22,7 @@ pub(super) struct Gauges {
     exchange: Arc<Mutex<Exchange>>,
     offsets: Share,
     lost_rows: Share,
+    bytes: Share,
     seconds: Gauge,
     /// The table's state without its files. `None` until the chain is open.
     progress: Option<TableState>,
@@ -46,9 +47,10 @@ impl Gauges {
         partition: LedPartition,
         exchange: Arc<Mutex<Exchange>>,
     ) -> Self {
-        let [offsets, lost_rows, seconds] = [
+        let [offsets, lost_rows, bytes, seconds] = [
             &metrics.lag_offsets,
             &metrics.lost_rows,
+            &metrics.bytes,
             &metrics.lag_seconds,
         ]
         .map(|it| it.get_or_create(label).clone());
@@ -57,6 +59,7 @@ impl Gauges {
             exchange,
             offsets: Share(offsets, 0),
             lost_rows: Share(lost_rows, 0),
+            bytes: Share(bytes, 0),
             seconds,
             progress: None,
             marks: VecDeque::new(),
@@ -72,6 +75,7 @@ impl Gauges {
                 .map(|it| it.rows.cast_signed())
                 .sum(),
         );
+        self.bytes.set(state.size_in_bytes().cast_signed());
         let progress = TableState {
             done: state.done.clone(),
             history_end: state.history_end,
@@ -153,6 +157,7 @@ impl Drop for Gauges {
     fn drop(&mut self) {
         self.offsets.set(0);
         self.lost_rows.set(0);
+        self.bytes.set(0);
         self.set_seconds(0);
     }
 }

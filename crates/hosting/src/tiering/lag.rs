@@ -66,6 +66,12 @@ pub fn tiered_bytes(partition: &Partition) -> Option<u64> {
     is_tiered.then(|| chain.get().map_or(0, |remote| remote.size_in_bytes()))
 }
 
+/// Returns the size of the partition's table files, if its chain is open.
+pub fn table_bytes(partition: &Partition) -> u64 {
+    let table = partition.chain().get().and_then(|it| it.table().ok()?);
+    table.map_or(0, |it| it.size_in_bytes())
+}
+
 pub(crate) fn untiered_bytes(partition: &Partition) -> u64 {
     untiered(partition).0
 }

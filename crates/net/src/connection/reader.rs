@@ -21,6 +21,13 @@ use crate::sasl_requests::{Login, Reply};
 use crate::service::{ClientConnection, Service, Slot};
 use crate::transport::Transport;
 
+/// The broker stops reading a socket while this many responses wait, and a produce request is next.
+/// librdkafka sends one per batch, and replication through the bucket delays their responses (Z-7).
+pub(super) const MAX_PRODUCES: usize = 2048;
+/// The same limit for any other request.
+const MAX_OTHERS: usize = 128;
+/// A produce request counts as at least this many bytes, for the memory of its pending response.
+const MIN_PRODUCE_BYTES: usize = FREE_BYTES / MAX_OTHERS;
 /// Maximum factor by which decoding increases the size of a request. It does not apply to produce
 /// requests, whose records stay encoded.
 const DECODE_GROWTH_FACTOR: usize = 16;
@@ -225,6 +232,9 @@ impl<S: Service> RequestReader<'_, S> {
             _ => 0,
         };
         // Reserve the queue slot first, so that responses keep the order of the requests.
+        if self.must_wait_for_room(Some(api)) {
+            Box::pin(self.wait_for_room(Some(api))).await;
+        }
         let Ok(permit) = self.slots.reserve().await else {
             return Err(CloseReason::ClosedByClient);
         };
@@ -238,7 +248,8 @@ impl<S: Service> RequestReader<'_, S> {
         let long_poll = LongPoll::of(api);
         let is_small_long_poll = long_poll.is_some() && length <= FREE_BYTES;
         if share.is_none() && self.in_flight.needs_share() && !is_small_long_poll {
-            share = Some(self.network.memory.for_request(Some(api), length).await);
+            let bytes = if api == Api::Produce { weight } else { length };
+            share = Some(self.network.memory.for_request(Some(api), bytes).await);
         }
         let Input { login, session, .. } = &mut *self.input;
         let reply = login
@@ -249,6 +260,9 @@ impl<S: Service> RequestReader<'_, S> {
             None => self.service.start(self.client, session, header, body).await,
             Some(reply) => Ok(login_slot(reply, self.network.clock.clone())),
         };
+        if let Some((remaining, share)) = S::take_remaining_bytes(session).zip(share.as_mut()) {
+            share.resize(weight.min(MIN_PRODUCE_BYTES + remaining));
+        }
         permit.send((
             slot.map_err(CloseReason::Wire)?,
             Weight {
@@ -276,9 +290,20 @@ impl<S: Service> RequestReader<'_, S> {
         };
         self.wait_for_long_polls(timeouts).await?;
         // A client that does not read its responses must not hold memory while its queue is full.
-        drop(self.slots.reserve().await);
         let api = served(key).map(|row| row.api);
+        if self.must_wait_for_room(api) {
+            self.wait_for_room(api).await;
+        }
         Ok(Some(self.network.memory.for_request(api, length).await))
+    }
+
+    fn must_wait_for_room(&self, api: Option<Api>) -> bool {
+        self.slots.capacity() < free_slots_for(api)
+    }
+
+    /// Waits until the queue of responses is short enough for a request.
+    async fn wait_for_room(&mut self, api: Option<Api>) {
+        drop(self.slots.reserve_many(free_slots_for(api)).await);
     }
 
     /// Waits for all earlier responses, unless only produce requests are in flight. A request must
@@ -304,10 +329,15 @@ fn login_slot(reply: Reply, clock: Clock) -> Slot {
 
 /// Estimates the memory of a decoded request, which counts towards its connection's limit.
 fn weight(api: Api, length: usize) -> usize {
-    let factor = if api == Api::Produce {
-        1
-    } else {
-        DECODE_GROWTH_FACTOR
-    };
-    length.saturating_mul(factor)
+    match api {
+        Api::Produce => length.max(MIN_PRODUCE_BYTES),
+        _ => length.saturating_mul(DECODE_GROWTH_FACTOR),
+    }
+}
+
+fn free_slots_for(api: Option<Api>) -> usize {
+    match api {
+        Some(Api::Produce) => 1,
+        _ => MAX_PRODUCES - MAX_OTHERS + 1,
+    }
 }

@@ -11,7 +11,7 @@ use crate::run::Failure;
 use crate::tidy::finding::Finding;
 
 /// The workspace crates, lowest layer first, each with the workspace crates that it may import.
-const ALLOWED_IMPORTS: [(&str, &[&str]); 35] = [
+const ALLOWED_IMPORTS: [(&str, &[&str]); 36] = [
     ("types", &[]),
     ("env", &[]),
     ("records", &["types"]),
@@ -23,6 +23,7 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 35] = [
     ("security", &["types", "env", "config", "telemetry"]),
     ("log", &["types", "env", "records"]),
     ("schemas", &["types", "env", "records"]),
+    ("zones", &["types", "env", "bucket", "telemetry"]),
     ("coordinator", &["types"]),
     ("group-coordinator", &["types", "coordinator"]),
     ("share", &["types", "coordinator"]),
@@ -211,6 +212,7 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 35] = [
             "console",
             "import",
             "replay",
+            "zones",
         ],
     ),
     // Measures the crates that it imports; nothing imports it.

@@ -1,16 +1,19 @@
 //! Serves a follower's fetch: records its progress, and reads its active partitions. Rules: R-1 to
-//!
+//! Z-3.
 //!
 //! **Consistency**: the leader records a follower's position only when a request arrives, and never
 //! during the wait. A partition that the request does not list keeps its last position. A missed
 //! change can delay a commit, but cannot commit a record that the follower lacks.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
-use strandline_hosting::{Leader, Side, Throttles};
+use futures::FutureExt;
+use strandline_hosting::{Leader, Side, Throttles, Watch};
 use strandline_net::Outcome;
 
 use crate::api::context::RequestContext;
+use crate::api::records::fetch::crossing::Route;
 use crate::api::records::fetch::limits::Limits;
 use crate::api::records::fetch::partition_read::RequestedPartition;
 use crate::api::records::fetch::pass::{self, Pass};
@@ -26,7 +29,7 @@ pub(super) async fn serve(
     context: &RequestContext,
     mut fetch: FetchContext,
     mut limits: Limits,
-    follower: Sender,
+    (follower, route): (Sender, Route<'_>),
 ) -> Outcome {
     let (clock, throttles) = (&context.broker.clock, context.broker.replicas.throttles());
     let mut deadline = clock.after(limits.max_wait);
@@ -35,28 +38,25 @@ pub(super) async fn serve(
     let mut wanted = resolve(context, &fetch, &limits, None);
     record_positions(&follower, &mut wanted, &limits);
     let has_nothing = wanted.is_empty() && session_watch.is_none();
-    let mut unrecorded = BTreeSet::new();
+    let (mut unrecorded, mut turn) = (BTreeSet::new(), None);
     loop {
         let (tokens, reported) = fetch.tokens_and_reported();
-        for (at, w) in wanted.iter_mut().enumerate() {
-            if let Ok(partition) = &w.partition {
-                w.is_throttled = Side::Leader.is_throttled(partition, follower.broker_id);
-                let token = tokens.get(at).copied().unwrap_or(0);
-                partition.watch(&watch, token);
-                if Leader::of(partition).position_of(follower.broker_id)
-                    != Some(w.fetch.fetch_offset)
-                {
-                    unrecorded.insert(token);
-                }
-            }
-        }
+        unrecorded.extend(subscribe(&follower, &mut wanted, &watch, &tokens));
         limits.is_over_rate =
             wanted.iter().any(|w| w.is_throttled) && !throttles.has_room(Side::Leader);
         if limits.is_over_rate {
             deadline = deadline.min(clock.after(Throttles::RETRY));
         }
+        limits.awaits_round = route.has_rounds() && turn.is_none();
         let pass = pass::read(context, &wanted, &limits).await;
-        if pass.is_enough(&limits)
+        let needs_turn = pass.has_withheld_records(&limits);
+        // A round comes first, or a follower that always gets a quick response would miss all.
+        if needs_turn && let Some(now) = route.turn().now_or_never() {
+            turn = Some(now);
+            continue;
+        }
+        if turn.is_some()
+            || pass.is_enough(&limits)
             || pass.has_offset_update(&reported, &limits)
             || has_nothing
             || clock.instant() >= deadline
@@ -64,18 +64,46 @@ pub(super) async fn serve(
             // The follower does not repeat a position, so the next request must record these.
             unrecorded.into_iter().for_each(|token| watch.wake(token));
             charge_throttled(throttles, &pass);
-            return reply::build(context, &fetch, &limits, pass);
+            let turn = turn.map(|it| (it, pass.is_full(&limits)));
+            let response = reply::build(context, &fetch, &limits, pass);
+            return route.send(response, turn).await;
         }
         let outcomes = pass.outcomes();
         // Release the memory for other requests while this fetch waits.
         drop(pass);
-        let _ = clock.timeout_at(deadline, watch.changed()).await;
+        tokio::select! {
+            biased;
+            next = route.turn(), if needs_turn => turn = Some(next),
+            _ = clock.timeout_at(deadline, watch.changed()) => {}
+        }
         if session_watch.is_none() {
             watch.take_changed();
         }
         fetch.refresh(&outcomes);
         wanted = resolve(context, &fetch, &limits, None);
     }
+}
+
+/// Lets the partitions wake this fetch, and marks the throttled ones. Returns the tokens of those
+/// that do not have the follower's position.
+fn subscribe(
+    follower: &Sender,
+    wanted: &mut [RequestedPartition],
+    watch: &Arc<Watch>,
+    tokens: &[u64],
+) -> Vec<u64> {
+    let mut unrecorded = Vec::new();
+    for (at, w) in wanted.iter_mut().enumerate() {
+        if let Ok(partition) = &w.partition {
+            w.is_throttled = Side::Leader.is_throttled(partition, follower.broker_id);
+            let token = tokens.get(at).copied().unwrap_or(0);
+            partition.watch(watch, token);
+            if Leader::of(partition).position_of(follower.broker_id) != Some(w.fetch.fetch_offset) {
+                unrecorded.push(token);
+            }
+        }
+    }
+    unrecorded
 }
 
 /// Reports the follower's fetch offset and log start offset to each partition.

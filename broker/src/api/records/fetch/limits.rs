@@ -27,6 +27,8 @@ pub(super) struct Limits {
     pub(super) may_hold_batches: bool,
     /// The replication rate limit is exceeded, so throttled partitions return no records.
     pub(super) is_over_rate: bool,
+    /// The follower waits for its round, so no partition returns records (Z-3).
+    pub(super) awaits_round: bool,
     /// A quota for the cold tier is exceeded, so partitions in the bucket return no records.
     pub(super) defers_remote: bool,
 }
@@ -47,6 +49,7 @@ impl Limits {
             selects_replicas: context.broker.config.selects_replicas(),
             may_hold_batches: true,
             is_over_rate: false,
+            awaits_round: false,
             defers_remote: false,
         }
     }

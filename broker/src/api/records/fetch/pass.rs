@@ -144,9 +144,29 @@ impl<'a> Pass<'a> {
         reported.iter().zip(self.results()).any(|(known, read)| {
             read.visible.is_some_and(|now| {
                 now.log_start_offset != known.log_start_offset
-                    || limits.selects_replicas && now.high_watermark != known.high_watermark
+                    || (limits.selects_replicas || limits.awaits_round)
+                        && now.high_watermark != known.high_watermark
             })
         })
+    }
+
+    /// Returns whether the follower would have received records, had it not been waiting for its round.
+    pub(super) fn has_withheld_records(&self, limits: &Limits) -> bool {
+        let is_unread = |Entry {
+                             request, result, ..
+                         }: &Entry<'_>| {
+            let is_throttled = request.is_throttled && limits.is_over_rate;
+            let end = result
+                .visible
+                .filter(|_| result.diverging.is_none() && !is_throttled);
+            end.is_some_and(|it| request.fetch.fetch_offset < it.upper)
+        };
+        limits.awaits_round && self.entries.iter().any(is_unread)
+    }
+
+    /// Returns whether a limit has probably left records unread.
+    pub(super) fn is_full(&self, limits: &Limits) -> bool {
+        self.bytes >= limits.max_bytes / 4 * 3 || self.entries.iter().any(Entry::is_catching_up)
     }
 
     /// Returns the results in the form that the session needs.

@@ -59,7 +59,7 @@ pub(super) fn plan<'a>(wanted: &'a RequestedPartition, limits: &Limits) -> Plan<
         Err(error) => return Plan::NoRecords(Reason::Rejected(error_codes::for_partition(error))),
     };
     let is_throttled = wanted.is_throttled && limits.is_over_rate;
-    let may_read = wanted.read_replica.is_none() && !is_throttled;
+    let may_read = wanted.read_replica.is_none() && !is_throttled && !limits.awaits_round;
     match tier {
         ReadPlan::Local if may_read => Plan::Local(partition, visible),
         ReadPlan::Remote if may_read && !limits.defers_remote => Plan::Remote(visible),

@@ -1,10 +1,11 @@
 //! Waits for the batches of a produce request to be acknowledged and builds the response. Rules:
-//! P-80 … P-84.
+//! P-80 … P-84, Z-9.
 
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
-use strandline_hosting::{Appender, CommitError};
+use strandline_hosting::{Appender, CommitError, Partition};
+use strandline_log::Appended;
 use strandline_net::{Outcome, Slot};
 use strandline_types::{RequiredAcks, millis_or_zero};
 use strandline_wire::ErrorCode;
@@ -20,6 +21,9 @@ use crate::api::records::leader_hints::LeaderHints;
 use crate::api::records::produce::job::PartitionResult;
 use crate::api::records::produce::stranded;
 use crate::error_codes;
+
+/// How long `acks=1` waits for a commit through the bucket, or half the request's timeout.
+const COMMIT_WAIT: Duration = Duration::from_secs(2);
 
 /// The topics of a request, in request order.
 pub(super) type Topics = Vec<(WireTopicName, Uuid)>;
@@ -56,7 +60,7 @@ pub(super) fn finish(
     let deadline = now + timeout;
     let first_check = match acks {
         RequiredAcks::All => now + timeout.min(stranded::FIRST_CHECK),
-        _ => deadline,
+        _ => now + COMMIT_WAIT.min(millis_or_zero(timeout_ms) / 2),
     };
     Slot::pending(async move {
         let results = acknowledge(results, acks, (first_check, deadline), &context).await;
@@ -76,10 +80,19 @@ async fn acknowledge(
         let Some((partition, appended)) = &result.appended else {
             continue;
         };
-        let left = first_check.saturating_duration_since(broker.clock.instant());
+        let until = match acks {
+            RequiredAcks::All => first_check,
+            _ => deadline,
+        };
+        let left = until.saturating_duration_since(broker.clock.instant());
         let mut outcome = Appender::of(partition)
             .acknowledged(appended, acks, left)
             .await;
+        if acks == RequiredAcks::Leader && outcome.is_ok() && partition.replicates_through_bucket()
+        {
+            let left = first_check.saturating_duration_since(broker.clock.instant());
+            outcome = Box::pin(await_round(partition, appended, left)).await;
+        }
         if outcome == Err(CommitError::TimedOut) && acks == RequiredAcks::All {
             outcome = Box::pin(stranded::wait(context, partition, appended, deadline)).await;
         }
@@ -91,6 +104,23 @@ async fn acknowledge(
         }
     }
     results
+}
+
+/// Delays `acks=1` until the commit, or each planned change of the leader would lose a round of
+/// records. Slow or missing followers cause no error.
+async fn await_round(
+    partition: &Partition,
+    appended: &Appended,
+    limit: Duration,
+) -> Result<(), CommitError> {
+    if !partition.has_enough_in_sync() {
+        return Ok(());
+    }
+    let committed = Appender::of(partition).acknowledged(appended, RequiredAcks::All, limit);
+    match committed.await {
+        Err(CommitError::TimedOut | CommitError::NotEnoughReplicas) => Ok(()),
+        other => other,
+    }
 }
 
 fn response(context: &RequestContext, topics: Topics, results: Results) -> ProduceResponse {

@@ -123,6 +123,7 @@ impl Reply {
             .topics
             .consumed(&queue.partition.id.topic, *bytes);
         queue.partition.traffic.record_read(*bytes);
+        broker.zones.count_delivered(*bytes);
         let entry = self.0.entry(queue.partition.identity()).or_default();
         // A client ignores records that come with an error. Its next fetch meets the error again.
         (entry.data.error_code, entry.data.error_message) = (0, None);

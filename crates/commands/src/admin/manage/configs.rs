@@ -10,6 +10,7 @@ use strandline_node::text::setting;
 
 use crate::admin::connect::with_router;
 use crate::admin::error::AdminError;
+use crate::admin::manage::advice;
 use crate::admin::manage::listing::{Listing, sorted};
 use crate::admin::offsets;
 use crate::admin::options::ConnectOptions;
@@ -132,7 +133,8 @@ pub(crate) fn configs(options: &ConfigsOptions) -> Result<Output, AdminError> {
                 {
                     print_error(COMPACTION_WARNING);
                 }
-                alter(router, resource, changes, *dry_run).await
+                let changed = alter(router, resource, changes, *dry_run).await;
+                changed.inspect(|_| advice::print_for(settings))
             }
             Action::Unset { names, dry_run, .. } => {
                 check_names(router, resource, names).await?;

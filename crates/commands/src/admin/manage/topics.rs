@@ -18,6 +18,7 @@ use strandline_wire::messages::BrokerId;
 
 use crate::admin::connect::with_router;
 use crate::admin::error::AdminError;
+use crate::admin::manage::advice;
 use crate::admin::manage::listing::{Listing, sorted};
 use crate::admin::manage::{configs, repair_table, upload};
 use crate::admin::options::{ConnectOptions, WaitOptions};
@@ -241,6 +242,7 @@ async fn create(router: &Router, options: &Create) -> Result<Listing, AdminError
     if !options.dry_run {
         await_spread(router, name, &|partitions| partitions > 0).await;
     }
+    advice::print_for(&options.set);
     Ok(listing.outcome(options.dry_run, &format!("created {title}")))
 }
 

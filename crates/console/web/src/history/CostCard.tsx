@@ -4,16 +4,19 @@ import { money, percent } from "../format/numbers";
 import { Badge, Card, Meter } from "../ui/panels";
 import { Swatch } from "./tiers";
 
+// With fewer bytes, a few requests decide the comparison.
+const MIN_COMPARED_BYTES = 2 ** 30;
+
 export function CostCard({ history, isCluster }: { history: History; isCluster?: boolean }) {
   const { cost, prices } = history;
-  const shared = (isCluster && history.shared_fees) || 0;
+  const isTrial = history.storage.bytes < MIN_COMPARED_BYTES;
   const most = Math.max(cost.total, cost.three_replicas);
   const price = (value: number) => money(value, prices);
   const list = prices.is_default ? "S3 Standard and gp3 list prices" : "your price list";
   return (
     <Card
       title={isCluster ? "Monthly cost of the topics" : "Monthly cost"}
-      actions={<Saving total={cost.total} other={cost.three_replicas} />}
+      actions={<Saving total={cost.total} other={cost.three_replicas} bytes={history.storage.bytes} />}
     >
       <div class="cost">
         <div class="comparison">
@@ -37,25 +40,22 @@ export function CostCard({ history, isCluster }: { history: History; isCluster?:
           <Swatch colour="disk">Disks {price(cost.disks)}</Swatch>
         </div>
         <p class="muted small">
-          {cost.total > cost.three_replicas &&
+          {isTrial && "Below 1 GiB of records, this comparison says little. "}
+          {!isTrial &&
+            cost.total > cost.three_replicas &&
             (cost.requests > cost.disks
               ? "At this size and request rate, fees outweigh the cheaper storage. "
               : "Savings begin when records leave the disks. ")}
           Estimated from {list} ({price(prices.bucket_per_gib_month)} per GiB in the bucket,{" "}
           {price(prices.disk_per_gib_month)} on disk) and the requests since the brokers started.
-          {shared > 0 && ` The cluster adds ${price(shared)} in fees, mainly for the recovery export`}
-          {shared > 0 &&
-            (cost.total < cost.three_replicas && cost.total + shared > cost.three_replicas
-              ? ", which is more than the saving at this size."
-              : ".")}
         </p>
       </div>
     </Card>
   );
 }
 
-export function Saving({ total, other }: { total: number; other: number }) {
-  if (other === 0) return null;
+export function Saving({ total, other, bytes }: { total: number; other: number; bytes: number }) {
+  if (other === 0 || bytes < MIN_COMPARED_BYTES) return null;
   const ratio = total / other;
   if (Math.abs(ratio - 1) < 0.01) return <Badge>Same cost</Badge>;
   if (ratio < 1) return <Badge tone="ok">{percent(1 - ratio)} less</Badge>;

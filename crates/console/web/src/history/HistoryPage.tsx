@@ -8,6 +8,7 @@ import { NoTopics } from "../topics/summary";
 import { Loaded, SilentBrokers } from "../ui/Loaded";
 import { Note, Page, Stat } from "../ui/panels";
 import { Search, useListQuery } from "../ui/Table";
+import { BillCard } from "./BillCard";
 import { CostCard } from "./CostCard";
 import { Reads } from "./Reads";
 import { TimeLines } from "./TimeLines";
@@ -40,6 +41,7 @@ export function HistoryPage() {
                 <CostCard history={history} isCluster={!query.search} />
                 <Figures history={history} />
               </div>
+              {history.bill && !query.search && <BillCard bill={history.bill} prices={history.prices} />}
               <TimeLines history={history} />
               <Reads history={history} />
             </>

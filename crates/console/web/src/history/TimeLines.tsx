@@ -63,10 +63,10 @@ export function TimeLines({ history }: { history: History }) {
           {
             title: "vs. 3 replicas",
             kind: "number",
-            cell: ({ cost }) =>
+            cell: ({ cost, storage }) =>
               cost ? (
                 <span title={`Three replicas: ${money(cost.three_replicas, prices)}`}>
-                  <Saving total={cost.total} other={cost.three_replicas} />
+                  <Saving total={cost.total} other={cost.three_replicas} bytes={storage?.bytes ?? 0} />
                 </span>
               ) : (
                 UNKNOWN
