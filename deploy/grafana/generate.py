@@ -212,10 +212,30 @@ def tiers():
         ]})
 
 
+def bill_items() -> dict[str, str]:
+    """Returns the query for each part of a month's bill."""
+    def priced(amount: str, item: str) -> str:
+        return f'(({amount} or vector(0)) * scalar(max(strandline_price_per_byte{{item="{item}"}})))'
+
+    def monthly(counter: str) -> str:
+        return f"sum(rate({counter}[$__range])) * {SECONDS_PER_MONTH}"
+
+    return {"Records": priced("sum(strandline_tiered_bytes)", "bucket"),
+            "Tables": priced("sum(strandline_table_bytes)", "bucket"),
+            "Requests": f"({monthly('strandline_topic_store_cost_total')} or vector(0))",
+            "Provisioned disks": priced("sum(strandline_disk_provisioned_bytes)", "disk"),
+            "Between zones": priced(monthly("strandline_zone_traffic_bytes_total"), "zone_traffic")}
+
+
 def cost():
     fees, storage = "strandline_topic_store_cost_total" + IN_TOPIC, "strandline_topic_storage_cost_per_month"
     estimate = "An estimate in the currency of the price list, which is S3 Standard in dollars by default."
+    items = bill_items()
     return dashboard("cost", {"topic": "strandline_topic_store_requests_total"}, {
+        "The whole bill": [
+            stat("Total per month", f"Of all topics, without the machines. {estimate}", " + ".join(items.values()), "currencyUSD"),
+            *(stat(name, f"Per month. {estimate}", query, "currencyUSD") for name, query in items.items()),
+        ],
         "Estimates from the price list": [
             stat("Storage per month", estimate, f"sum({storage}{IN_TOPIC})", "currencyUSD"),
             stat("Requests per month", f"At the average rate of the selected time. {estimate}", f"sum(rate({fees}[$__range])) * {SECONDS_PER_MONTH}", "currencyUSD"),
@@ -231,8 +251,9 @@ def cost():
             graph("Requests per month, by operation", "At the current rate.", "currencyUSD", {"{{op}}": f"{rate(fees, 'op')} * {SECONDS_PER_MONTH}"}),
             table("Request fees", "In the selected time.", "currencyUSD", "fees", f"topk(20, sum by (topic, op) (increase({fees}[$__range])))"),
             graph("Store requests by topic", "(none) stands for requests outside the open partitions.", "reqps", {TOPIC: top_rates("strandline_topic_store_requests_total")}),
-            graph("Traffic between brokers", "Clouds charge for it between zones. The fees above do not include it.", "Bps",
-                  {NODE: rate("strandline_replication_bytes_out_total", "instance")}),
+            graph("Traffic between zones", "Counted where both zones are known, and otherwise estimated.", "Bps",
+                  {"{{traffic}}, {{basis}}": rate("strandline_zone_traffic_bytes_total", "traffic, basis")}),
+            graph("Replication through the bucket", "These bytes cross no zone.", "Bps", {NODE: rate("strandline_parcel_bytes_total", "instance")}),
         ]})
 
 

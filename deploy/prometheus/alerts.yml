@@ -169,6 +169,15 @@ groups:
         annotations:
           summary: "The {{ $labels.work }} of {{ $value }} partitions has stopped, because it would have broken an invariant"
           runbook_url: docs/operations/alerts.md#strandlineworkhalted
+      - alert: StrandlineReplicationFallsBack
+        expr: >-
+          max by (job, namespace, instance) (max_over_time(strandline_parcels_paused{job="strandline"}[2m])) > 0
+          or sum by (job, namespace, instance) (rate(strandline_parcel_fallbacks_total{job="strandline"}[2m])) > 0.2
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} replicates directly between zones, because it cannot use the bucket for that"
+          runbook_url: docs/operations/alerts.md#strandlinereplicationfallsback
       - alert: StrandlineTableLostRows
         expr: sum by (job, namespace, topic) (strandline_table_lost_rows{job="strandline"}) > 0
         for: 5m

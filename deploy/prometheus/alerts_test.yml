@@ -424,6 +424,27 @@ tests:
             exp_annotations:
               summary: The export of 3 partitions has stopped, because it would have broken an invariant
               runbook_url: docs/operations/alerts.md#strandlineworkhalted
+  - name: "ReplicationFallsBack: a lasting pause or frequent failures, but no single ones"
+    interval: 1m
+    input_series:
+      - {series: 'strandline_parcels_paused{job="strandline",instance="a"}', values: 0 1 1 0 1x9}
+      - {series: 'strandline_parcels_paused{job="strandline",instance="b"}', values: 0x12}
+      - {series: 'strandline_parcels_paused{job="strandline",instance="c"}', values: 0 1 0x10}
+      - {series: 'strandline_parcel_fallbacks_total{job="strandline",instance="b",reason="memory"}', values: 0+60x12}
+      - {series: 'strandline_parcel_fallbacks_total{job="strandline",instance="c",reason="upload"}', values: 0+2x12}
+    alert_rule_test:
+      - {alertname: StrandlineReplicationFallsBack, eval_time: 4m}
+      - alertname: StrandlineReplicationFallsBack
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: {job: strandline, instance: a, severity: warning}
+            exp_annotations:
+              summary: a replicates directly between zones, because it cannot use the bucket for that
+              runbook_url: docs/operations/alerts.md#strandlinereplicationfallsback
+          - exp_labels: {job: strandline, instance: b, severity: warning}
+            exp_annotations:
+              summary: b replicates directly between zones, because it cannot use the bucket for that
+              runbook_url: docs/operations/alerts.md#strandlinereplicationfallsback
   - name: "TableLostRows: the leaders' counts add up"
     interval: 1m
     input_series:
