@@ -1,6 +1,6 @@
 """Injects seeded, overlapping faults into four brokers. They must lose nothing and recover without an operator.
 
-    fault_histories.py [--seed 0] [--count 3] [--lanes 3] [--java-every 10] [--keep FOLDER] [--no-shrink]
+    fault_histories.py [--seed 0] [--count 3] [--lanes 3] [--java-every 10] [--paths-every 2] [--keep FOLDER] [--no-shrink]
     fault_histories.py --history '[[0.5, 4.0, "freeze", 2, 0]]'
 
 A history is a schedule of faults. Afterwards one broker is unhealthy, and must hand over.
@@ -36,7 +36,7 @@ LIMIT_S = 400
 DEFAULT_LANES = 3
 
 
-def play(seed, history, store, keep, lanes, java_every):
+def play(seed, history, store, keep, lanes, java_every, paths_every):
     """Runs one history in this process, and prints its statistics as the last line."""
     # Linux may share the processors equally among sessions. The brokers of many lanes would starve the store and the clients. With few
     # lanes, as in CI, the brokers need their own shares beside other suites.
@@ -47,12 +47,13 @@ def play(seed, history, store, keep, lanes, java_every):
     with contextlib.ExitStack() as stack:
         world = World(stack, store, {"log.flush.interval.messages": "1"} if all_lose_power else {})
         try:
-            workload = Workload(world.cluster, with_java=seed % java_every == 0)
+            workload = Workload(world.cluster, with_java=seed % java_every == 0, paths_seed=None if seed % paths_every else seed)
             availability = Availability(world)
             world.play(history)
             recovery_s = world.await_recovery()
             availability.check(seed)
             records = workload.verify(world.all_lost_power_at)
+            world.counts.update(workload.paths.counts() if workload.paths else {})
         except BaseException:
             for number, node in world.cluster.brokers.items() if keep else ():
                 shutil.copy(node.log_path, Path(keep) / f"seed-{seed}-node-{number}.log")
@@ -66,7 +67,7 @@ def play(seed, history, store, keep, lanes, java_every):
 def attempt(seed, history, s3, keep, chosen):
     """Runs `play` in a process with its own mount namespace. Returns (statistics or None on failure, output)."""
     # Each history has its own prefix. Otherwise its sweeps would list the objects of all earlier histories, and overload the store.
-    job = seed, history, s3.settings(f"s3://strandline/{uuid.uuid4()}"), keep, chosen.lanes, chosen.java_every
+    job = seed, history, s3.settings(f"s3://strandline/{uuid.uuid4()}"), keep, chosen.lanes, chosen.java_every, chosen.paths_every
     command = ["timeout", "--signal=INT", "--kill-after=20", str(LIMIT_S), "unshare", "--mount", sys.executable, __file__, "--play", json.dumps(job)]
     done = subprocess.run(command, capture_output=True, text=True)
     return None if done.returncode else json.loads(done.stdout.splitlines()[-1]), done.stdout + done.stderr
@@ -126,6 +127,7 @@ if __name__ == "__main__":
     options.add_argument("--count", type=int, default=3)
     options.add_argument("--lanes", type=int, default=DEFAULT_LANES, help="number of histories to run in parallel")
     options.add_argument("--java-every", type=int, default=10, metavar="N", help="add Java clients to every Nth seed (default: %(default)s)")
+    options.add_argument("--paths-every", type=int, default=2, metavar="N", help="change the replication paths in every Nth seed (default: %(default)s)")
     options.add_argument("--history", type=json.loads, help="run these faults instead of generating them from the seeds")
     options.add_argument("--keep", metavar="FOLDER", default=tempfile.gettempdir(),
                          help="save the logs and the transactions' output of failed histories here (default: %(default)s)")

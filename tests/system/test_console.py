@@ -107,7 +107,8 @@ def test_history_shows_tiers_costs_and_a_replay(tab, data):
     expect(track).to_have_accessible_name(re.compile(f"^Bucket only: {utc(order_ms(0))[:16]}.*Bucket and disk: .*Disk only: "))
     # Sixty of the hundred days are only in the bucket.
     assert track.locator(".bucket").bounding_box()["width"] / track.bounding_box()["width"] == pytest.approx(0.6, abs=0.02)
-    expect(tab.card("Monthly cost")).to_contain_text("fees outweigh the cheaper storage")
+    expect(tab.card("Monthly cost")).to_contain_text("this comparison says little")
+    expect(tab.page.get_by_text(re.compile("as much|% more|Costs more"))).to_have_count(0)
     with data.consumer("unused", "backfill") as consumer:
         consumer.assign([TopicPartition("orders", 0, 0)])
         assert consumer.poll(60).offset() == 0
@@ -125,6 +126,10 @@ def test_history_shows_tiers_costs_and_a_replay(tab, data):
     plot.locator(".u-over").hover(position={"x": 200, "y": 50})
     expect(plot).to_contain_text(re.compile(r"Bucket only [1-9].*Disk only 0 B"))
     tab.audit("topic-history")
+
+    tab.go("history")
+    expect(tab.card("The whole bill")).to_contain_text(re.compile(r"a month.*Records in the bucket.*Provisioned disks\$\d"))
+    tab.audit("bill")
 
 
 def test_messages_are_found_in_both_tiers_and_exported(tab):

@@ -12,7 +12,7 @@ LIMIT_S = 120
 TOPICS = ("compaction", "erasure", "local_compaction", "recompression", "table")
 CLIENTS = ("transactions", "groups", "queues")
 SHORT = [
-    (("three_replicas", *TOPICS, *CLIENTS, "replay"), ("store_outage", "rebuild", "hours_pass")),
+    (("three_replicas", *TOPICS, *CLIENTS, "replay"), ("switch_replication_path", "store_outage", "rebuild", "hours_pass")),
     (
         ("three_replicas", "compaction", *CLIENTS, "import", "acls"),
         ("flaky_store", "emptied_disk", "change_acls", "delete_records"),

@@ -193,3 +193,12 @@ def replace_broker(site: Site) -> Counts:
     site.launch(3)
     site.await_quiet()
     return meter.read()
+
+
+def replicate_in_rounds(site: Site) -> Counts:
+    """Each partition moves to its second fetcher, and commits one record there."""
+    meter = site.meter()
+    site.alter(TOPIC, {"strandline.replication.path": "bucket"})
+    site.write_one_record_each()
+    site.await_quiet()
+    return meter.read()

@@ -56,6 +56,7 @@ ROWS = (
     Row("leader-change", "leader change: one of three brokers stops", jobs.change_leaders, PARTITIONS, sealed_lists=1, brokers=3),
     Row("takeover", "the next upload in that cluster", jobs.upload_after_leader_change, PARTITIONS | PRODUCERS, brokers=3),
     Row("replacement", "replacement of a broker with an empty disk", jobs.replace_broker, PARTITIONS | PRODUCERS, brokers=3),
+    Row("rounds", "a change of the replication path, and a round", jobs.replicate_in_rounds, NOTHING, PARTITIONS, brokers=3),
 )
 
 

@@ -133,11 +133,14 @@ class Site(Operated):
                 led[state.leader].append(partition)
         return led
 
-    def upload_one_record_each(self) -> None:
+    def write_one_record_each(self) -> None:
         batch = batch_of([(None, b"new")])
         for leader, partitions in self.led_partitions().items():
             data = [{"Name": TOPIC, "PartitionData": [{"Index": each, "Records": batch} for each in partitions]}]
             self.ask("Produce", 9, {"Acks": -1, "TimeoutMs": 1000 * TIMEOUT_S, "TopicData": data}, leader)
+
+    def upload_one_record_each(self) -> None:
+        self.write_one_record_each()
         succeeded(self.command("topics", "upload", TOPIC))
 
     def check_producers(self) -> None:

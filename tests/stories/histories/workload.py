@@ -14,6 +14,7 @@ from checks import Failed, equal, require, wait_until
 from confluent_kafka import Consumer, KafkaError, TopicPartition
 from failover import DEBUG, Committed, JavaPipeline, Mover, Source
 
+from . import paths
 from .routes import Routes
 
 TOPIC, PARTITIONS = kill_loop.TOPIC, kill_loop.PARTITIONS
@@ -135,7 +136,8 @@ def copy_of(node, topic, partition):
 
 
 class Workload:
-    def __init__(self, cluster, with_java):
+    def __init__(self, cluster, with_java, paths_seed=None):
+        """With `paths_seed`, the topics' replication paths keep changing."""
         self.cluster, self.routes = cluster, Routes(cluster)
         load.create(cluster, TOPIC, PARTITIONS, **QUICKLY_COLD)
         load.create(cluster, UNFLUSHED, flush_messages=2**62, **QUICKLY_COLD)
@@ -152,6 +154,12 @@ class Workload:
         for each in (self.writer, self.tail, self.unflushed, self.source, self.mover, self.committed):
             each.start()
         wait_until(lambda: self.committed.highest > 0 and self.tail.seen, "the clients to work", 60)
+        self.paths = None
+        if paths_seed is not None:
+            load.create(cluster, paths.BULK, paths.PARTITIONS, **QUICKLY_COLD)
+            topics = [TOPIC, UNFLUSHED, "input", "output", *(("java-input", "java-output") if with_java else ())]
+            self.paths = paths.PathSwitcher(cluster, topics, paths_seed, **self.routes.settings)
+            self.paths.start()
 
     def await_progress(self):
         before = len(self.tail.seen), self.committed.highest
@@ -172,6 +180,8 @@ class Workload:
         require(not lost, f"acknowledged records of {UNFLUSHED} are lost: {sorted(lost)[:5]}")
         if self.java:
             self.java.verify()
+        if self.paths:
+            self.paths.verify()
         for (topic, partition), state in wire.partitions(cluster.bootstrap).items():
             if topic in (TOPIC, UNFLUSHED, "output"):
                 self.verify_copies(topic, partition, state.replicas)

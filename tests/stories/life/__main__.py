@@ -11,7 +11,7 @@ from pathlib import Path
 from broker import ROOT
 from life import report, runner
 from life.actions import ACTIONS
-from life.history import EPISODES, History, draw, year
+from life.history import EPISODES, History, draw, with_action, year
 from strandline import binary
 
 
@@ -43,6 +43,7 @@ def arguments() -> argparse.Namespace:
         default=EPISODES,
         help="groups of overlapping actions in a drawn history (default: %(default)s)",
     )
+    add("--always", choices=sorted(ACTIONS), metavar="NAME", help="begin each episode with this action")
     add("--days", type=positive, default=0, help="continue a drawn history up to this age, and check what grows")
     add("--strict", action="store_true", help="also fail on the faults in tests/life-known-faults.toml")
     add("--no-shrink", action="store_true", help="do not search for a shorter history after a failure")
@@ -56,6 +57,7 @@ def arguments() -> argparse.Namespace:
 
 def attempt(chosen: argparse.Namespace, seed: int) -> runner.Outcome:
     history = chosen.history or (year(seed) if chosen.year else draw(seed, chosen.actions, chosen.episodes, chosen.days))
+    history = with_action(history, chosen.always) if chosen.always else history
     outcome = runner.run(history, chosen.keep, chosen.limit)
     if not (failures := outcome.failures(chosen.strict)):
         print(report.describe(outcome), flush=True)

@@ -96,6 +96,16 @@ def draw(seed: int, names: Sequence[str] = (), episodes: int = EPISODES, days: i
     return History(seed, mix, tuple(draw_episode(chance, mix, names or sorted(ACTIONS)) for _ in range(episodes)), days)
 
 
+def with_action(history: History, name: str) -> History:
+    """Begins each episode with this action, in place of those that cannot overlap with it. Adds the feature that it needs."""
+    needs, features = ACTIONS[name].needs, history.mix.features
+    if needs and not history.mix.has(needs):
+        features = (*(each for each in features if needs not in LAYOUTS or each not in LAYOUTS), needs)
+    mix = replace(history.mix, features=features)
+    kept = (tuple(step for step in episode if fits(step.action, mix, [Step(name, 0)])) for episode in history.episodes)
+    return replace(history, mix=mix, episodes=tuple((Step(name, history.seed + at), *it) for at, it in enumerate(kept)))
+
+
 def year(seed: int) -> History:
     """The main job. Its faults end before the retention does, so that no restart hides a growth."""
     chance, mix = random.Random(seed), Mix(MAIN_JOB, 180)

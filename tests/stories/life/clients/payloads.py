@@ -38,13 +38,13 @@ class Payloads:
         self.ledger, self.chance, self.numbers = ledger, random.Random(seed), itertools.count()
         self.counts: Counter[Place] = Counter()
 
-    def make(self, place: Place, transaction: Transaction | None = None, size: int = 80) -> Payload:
-        """Returns a record that is already in the ledger."""
+    def make(self, place: Place, transaction: Transaction | None = None, size: int = 80, is_noise: bool = False) -> Payload:
+        """Returns a record that is already in the ledger. Noise cannot be compressed."""
         number = next(self.numbers)
         self.counts[place] += 1
         key = b"key-%d" % ((self.counts[place] // RECORDS_PER_KEY + self.chance.randrange(ACTIVE_KEYS)) % KEYS)
         is_tombstone = self.ledger.topics[place.topic].is_compacted and self.chance.random() < 0.25
-        value = None if is_tombstone else (b"<value %d>" % number).ljust(size, b".")
+        value = None if is_tombstone else (b"<value %d>" % number + self.chance.randbytes(size * is_noise)).ljust(size, b".")
         content = content_of(key, value, int(time.time() * 1000), [(HEADER, b"%d" % number)])
         write = Write(place, content, time.monotonic(), transaction)
         self.ledger.add(write)

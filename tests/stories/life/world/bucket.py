@@ -65,6 +65,10 @@ class Bucket:
                 if data is not None:
                     self._objects[key] = intact._replace(data=data)
 
+    def remove(self, key: str) -> None:
+        with self._lock:
+            self._delete(key)
+
     def repair(self) -> None:
         """Restores the damaged objects that no request has replaced or deleted."""
         with self._lock:
@@ -72,7 +76,8 @@ class Bucket:
             self._intact.clear()
 
     def serve(self, request: Request, headers: Mapping[str, str], body: bytes) -> Response:
-        if headers.get("x-amz-content-sha256") not in (None, "UNSIGNED-PAYLOAD", hashlib.sha256(body).hexdigest()):
+        signed = headers.get("x-amz-content-sha256")
+        if signed not in (None, "UNSIGNED-PAYLOAD") and signed != hashlib.sha256(body).hexdigest():
             return error(400, "XAmzContentSHA256Mismatch")
         with self._lock:
             if "uploads" in request.query or "uploadId" in request.query:

@@ -28,6 +28,8 @@ class StorePath(FaultyStore):
         is_read = request.method in ("GET", "HEAD")
         with self.lock:
             self.count, self.writes = self.count + 1, self.writes + (not is_read)
+        if self.hook:
+            self.hook(request)
         time.sleep(self.latency_s * self.chance.uniform(0.5, 1.5))
         if self.outage or self.chance.random() >= self.fault_rate:
             return self.outage
