@@ -84,6 +84,14 @@ def test_harmful_bucket_settings_are_found_and_no_version_remains(store):
     assert b"<Key>" not in store.call("GET", "/kept?versions=")
 
 
+def test_parcels_in_a_versioned_bucket_get_a_warning(store):
+    store.create_bucket("versioned", object_lock=True)
+    store.call("PUT", "/versioned/busy/parcels/cluster/1/a", b"x")
+    for prefix in ("busy", "idle"):
+        findings = doctor(store.settings(f"s3://versioned/{prefix}"), store.environment())
+        assert any(each.startswith("warning parcels") for each in findings) == (prefix == "busy")
+
+
 @pytest.mark.parametrize(
     ("url", "env", "text"),
     [

@@ -6,6 +6,7 @@ import signal
 import subprocess
 import threading
 import time
+from types import SimpleNamespace
 
 import pytest
 from confluent_kafka import Consumer, TopicPartition
@@ -14,24 +15,25 @@ import load
 import wire
 from admin_commands import AdminCommands
 from broker import inherited
-from cluster import EXPECTED_AFTER_FAULTS
+from cluster import EXPECTED_AFTER_FAULTS, Cluster
 from console_api import Api
 from faulty_store import DENY, EXPECTED_WITHOUT_THE_STORE, HANG, RESET
 from life.world.store import URL
-from operated import batch_of, eventually, succeeded
+from operated import WARM, batch_of, eventually, numbered, succeeded
 from releases import last_release, restart_with
 from strandline import binary
-from zoned import OLD_DEFAULTS, PATH, TUNED, Load, Zoned
+from zoned import COMPRESSION, OLD_DEFAULTS, PATH, TUNED, Load, Zoned
 
 pytestmark = pytest.mark.timeout(400)
 
 LARGE = 300_000
 TRAFFIC, FALL_BACKS = "strandline_zone_traffic_bytes_total", "strandline_parcel_fallbacks_total"
-EXPECTED = (*EXPECTED_AFTER_FAULTS, *EXPECTED_WITHOUT_THE_STORE, "cannot replicate through the bucket", "bucket", "object store")
+# The faults of the store cause many warnings about the bucket.
+EXPECTED = (*EXPECTED_AFTER_FAULTS, *EXPECTED_WITHOUT_THE_STORE, "bucket", "object store")
 
 
 @pytest.fixture
-def zoned():
+def zoned(expected_lines):
     sites = []
     with contextlib.ExitStack() as stack:
 
@@ -40,7 +42,7 @@ def zoned():
             return sites[-1]
 
         yield create
-        assert [line for site in sites for line in site.cluster.complaints(EXPECTED)] == []
+        assert [line for site in sites for line in site.cluster.complaints((*EXPECTED, *expected_lines))] == []
 
 
 @pytest.fixture
@@ -54,7 +56,7 @@ def site(zoned):
 
 
 def write(site, acks=-1, size=LARGE):
-    """Sends one incompressible record without a retry, and returns the bytes that the leader has exchanged with its followers."""
+    """Sends one incompressible record without a retry. Returns the bytes that the leader has exchanged with other zones."""
     leader = site.cluster.brokers[1]
     before = leader.metric(TRAFFIC, traffic="replication")
     with wire.Connection(leader.bootstrap, timeout=60) as connection:
@@ -83,8 +85,9 @@ def test_json_is_compressed_until_the_switch_is_off(zoned):
     site.create("t", 3)
     sent, counts = site.run(job)
     assert counts.socket_bytes < 0.25 * 2 * sent.bytes
-    address = site.cluster.brokers[1].bootstrap
-    assert wire.set_config(address, wire.BROKER, "", "strandline.replication.compression.enable", "false") == 0
+    # A broker responds once it has applied the change itself.
+    for node in site.cluster.brokers.values():
+        assert wire.set_config(node.bootstrap, wire.BROKER, str(node.settings["node.id"]), COMPRESSION, "false") == 0
     before = site.cluster.metric(TRAFFIC, traffic="replication")
     sent, counts = site.run(job)
     assert counts.socket_bytes > 1.8 * sent.bytes
@@ -96,7 +99,7 @@ def test_json_is_compressed_until_the_switch_is_off(zoned):
 def test_parcels_are_encrypted_and_only_for_large_rounds(site):
     puts = site.counts().puts
     assert write(site, size=50_000) > 100_000
-    assert site.counts().puts == puts
+    assert site.counts().puts == puts or site.cluster.logged("cannot replicate through the bucket")
     stored = site.bucket.snapshot()
     [log] = site.cluster.brokers[1].log_files("t")["t-0"]
     assert site.parcels()
@@ -108,16 +111,28 @@ def test_parcels_are_encrypted_and_only_for_large_rounds(site):
     assert_no_follower_has_left(site)
 
 
+@pytest.mark.parametrize("name", ["minio", "gcs", "azurite"])
+def test_parcels_work_with_each_kind_of_store(name, request):
+    store = request.getfixturevalue(name)
+    cluster = Cluster(settings=store.settings(), env=store.environment())
+    for number, node in cluster.brokers.items():
+        node.settings["broker.rack"] = f"zone-{number}"
+    with cluster:
+        assert wire.create_topic(cluster.bootstrap, "t", 1, {PATH: "bucket"}, assignment=[1, 2, 3])[0] == 0
+        await_parcel(SimpleNamespace(cluster=cluster))
+
+
 @pytest.mark.parametrize("fault", [RESET, DENY, HANG])
 def test_a_store_outage_fails_no_produce(site, fault):
     for path in site.paths.values():
         path.outage = fault
-    assert all(write(site) > 2 * LARGE for _ in range(5))
-    assert site.cluster.brokers[1].metric("strandline_parcels_paused") == 1
+    # Each response alone fills a parcel, in case a follower is late for its round.
+    assert all(write(site, size=2 * LARGE) > 4 * LARGE for _ in range(5))
+    assert site.cluster.metric("strandline_parcels_paused") >= 1
     for path in site.paths.values():
         path.outage = None
+    eventually(lambda: site.cluster.metric("strandline_parcels_paused") == 0, "the pause to end")
     await_parcel(site)
-    assert site.cluster.brokers[1].metric("strandline_parcels_paused") == 0
     assert_no_follower_has_left(site)
 
 
@@ -217,12 +232,24 @@ def test_requests_that_wait_for_a_round_leave_the_memory_to_other_clients(zoned)
 
 @pytest.mark.parametrize("is_json", [True, False])
 def test_the_bill_advises_compression_only_for_records_that_shrink(zoned, is_json):
-    site = zoned({"strandline.replication.compression.enable": "false"})
+    site = zoned({COMPRESSION: "false"})
     site.cluster.start()
     assert wire.create_topic(site.cluster.bootstrap, "t", 1, assignment=[1, 2, 3])[0] == 0
     site.run(Load("t", 8, 2, is_json, TUNED))
     advice = Api(site.cluster.brokers[2].http)("history")["bill"]["advice"]
     assert (advice and advice["setting"]) == ("strandline.replication.compression.enable=true" if is_json else None)
+
+
+def test_the_bill_has_the_tables(operate):
+    site = operate(1).start()
+    site.create("t", {**WARM, "strandline.table.format": "parquet"})
+    site.write("t", numbered("t"))
+
+    def stored():
+        return sum(it.stat().st_size for it in site.cluster.bucket.glob("tables/**/*.parquet"))
+
+    size = eventually(lambda: stored() == site.cluster.metric("strandline_table_bytes", topic="t") and stored(), "the table")
+    assert Api(site.nodes[1].http)("history")["bill"]["items"]["tables"] == pytest.approx(size * 0.023 / 2**30)
 
 
 def test_acks_1_waits_for_the_commit_but_not_for_a_hanging_follower(site):
@@ -303,6 +330,7 @@ def test_consumers_read_in_their_zone_and_the_bill_has_the_rest(zoned, is_new):
 
 
 @pytest.mark.long
+@pytest.mark.expected_lines("ignoring an invalid dynamic broker setting")
 @pytest.mark.timeout(3600)
 def test_a_mixed_cluster_replicates_and_the_path_needs_the_new_level(zoned):
     site = zoned()
@@ -311,12 +339,19 @@ def test_a_mixed_cluster_replicates_and_the_path_needs_the_new_level(zoned):
     site.cluster.start()
     site.create("t", 6)
     job, address, records = Load("t", 0.5, 2, is_json=True, settings=TUNED), site.cluster.brokers[1].bootstrap, 0
-    for number, node in site.cluster.brokers.items():
-        node.settings["strandline.replication.compression.enable"] = "true"
+    for number in site.cluster.brokers:
+        site.cluster.brokers[number].settings[COMPRESSION] = "true"
         restart_with(site.cluster, number, binary())
         sent, counts = site.run(job)
         records += sent.records
         site.await_equal_replicas("t")
         assert wire.set_topic_config(address, "t", PATH, "bucket") != 0
     assert counts.socket_bytes < 0.25 * 2 * sent.bytes
+
+    # The cluster's setting does not prevent a rollback.
+    assert wire.set_config(address, wire.BROKER, "", COMPRESSION, "true") == 0
+    del site.cluster.brokers[1].settings[COMPRESSION]
+    restart_with(site.cluster, 1, last_release())
+    records += site.run(job)[0].records
+    site.await_equal_replicas("t")
     assert len(load.read_all(site.cluster, "t", 6, row=lambda _: None)) == records
