@@ -7,15 +7,14 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
-use strandline_console::{
-    Backend, Caller, Console, GroupLag, Node, Recovery, TopicLag, ZoneTraffic,
-};
+use strandline_console::{Backend, Caller, Console, GroupLag, Node, Recovery, TopicLag};
 use strandline_env::Shutdown;
 use strandline_metadata::{Image, Requester};
 use strandline_node::call::adapter::{Raw, UserRequest};
 use strandline_node::call::{Call, Refusal, unavailable};
 use strandline_security::SaslContext;
 use strandline_types::{AclOperation, BrokerId, Operations, Resource, ResourceType};
+use strandline_zones::TrafficTotals;
 
 use crate::api::delegated::{AskConsole, Delegate};
 use crate::broker::Broker;
@@ -178,16 +177,8 @@ impl Backend for BrokerBackend {
         crate::import::importer(&self.broker).map_or(0, |it| it.lag_seconds() * 1000)
     }
 
-    fn zone_traffic(&self) -> ZoneTraffic {
-        let it = self.broker.zones.totals();
-        ZoneTraffic {
-            replication: it.replication,
-            consumers: it.consumers,
-            estimated_consumers: it.estimated_consumers,
-            estimated_queues: it.estimated_queues,
-            estimated_producers: it.estimated_producers,
-            compression_saving: it.compression_saving,
-        }
+    fn zone_traffic(&self) -> TrafficTotals {
+        self.broker.zones.totals()
     }
 
     fn recovery(&self) -> Recovery {

@@ -1,6 +1,5 @@
 //! Prepares the requests of the console's users for the ordinary handlers, and collects the responses.
 
-use std::os::unix::fs::FileExt;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -77,19 +76,6 @@ pub(super) async fn collect(broker: &Broker, outcome: Outcome) -> Result<Raw, Re
 
 fn join(parts: &[Part]) -> std::io::Result<Bytes> {
     let mut frame = Vec::new();
-    for part in parts {
-        match part {
-            Part::Bytes(bytes) => frame.extend_from_slice(bytes),
-            Part::Batch(batch) => {
-                frame.extend_from_slice(batch.head());
-                frame.extend_from_slice(batch.body());
-            }
-            Part::File(range) => {
-                let at = frame.len();
-                frame.resize(at + range.len, 0);
-                range.file.read_exact_at(&mut frame[at..], range.position)?;
-            }
-        }
-    }
+    parts.iter().try_for_each(|it| it.copy_to(&mut frame))?;
     Ok(frame.into())
 }

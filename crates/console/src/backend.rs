@@ -14,6 +14,7 @@ use strandline_metadata::{Image, Metadata};
 use strandline_node::call::Refusal;
 use strandline_security::{Actor, AuditLog, SaslContext};
 use strandline_types::{AclOperation, BrokerId, Operations, Principal, Resource};
+use strandline_zones::TrafficTotals;
 
 /// The broker that runs a console. Cheap to clone.
 #[derive(Debug, Clone)]
@@ -68,7 +69,7 @@ pub trait Backend: Debug + Send + Sync {
     fn import_lag_ms(&self) -> i64;
 
     /// Returns the bytes between zones since the broker's start.
-    fn zone_traffic(&self) -> ZoneTraffic;
+    fn zone_traffic(&self) -> TrafficTotals;
 
     /// Returns the state of the recovery catalogue.
     fn recovery(&self) -> Recovery;
@@ -158,21 +159,4 @@ pub struct Recovery {
     pub point_ms: Option<i64>,
     /// The cuts that have records which later ones lack. Only the exporter counts them.
     pub kept_cuts: i64,
-}
-
-/// Bytes between zones.
-#[derive(Debug, Clone, Copy, Default)]
-pub struct ZoneTraffic {
-    /// With followers.
-    pub replication: u64,
-    /// To consumers that have named another zone.
-    pub consumers: u64,
-    /// To consumers that have named no zone.
-    pub estimated_consumers: u64,
-    /// To the members of share groups.
-    pub estimated_queues: u64,
-    /// From producers.
-    pub estimated_producers: u64,
-    /// The share of the replication that compression would save, according to samples.
-    pub compression_saving: f64,
 }

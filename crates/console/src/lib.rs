@@ -19,7 +19,7 @@ mod reports;
 mod scan;
 mod server;
 
-pub use backend::{Backend, Caller, GroupLag, Node, Recovery, TopicLag, ZoneTraffic};
+pub use backend::{Backend, Caller, GroupLag, Node, Recovery, TopicLag};
 pub use console::Console;
 pub use kafka::client::CLIENT_ID;
 pub use reports::replays::Replays;

@@ -145,6 +145,7 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 36] = [
             "tiering",
             "types",
             "wire",
+            "zones",
         ],
     ),
     (
