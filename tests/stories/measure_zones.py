@@ -13,8 +13,6 @@ from kafka_tools import tool
 from zoned import COMPRESSION, OLD_DEFAULTS, TUNED, Counts, Load, Sent, Zoned
 
 PARTITIONS, SECONDS, ROUNDS = 30, 10, 3
-# A cut would send its records through the mock store, which shares the processors, during only some of the runs.
-NO_CUTS = {"strandline.recovery.interval.ms": "0"}
 MONTH_S = 30 * 86_400
 ZONE_BYTE, PUT, GET = 0.02 / 2**30, 0.005 / 1000, 0.0004 / 1000
 # Disks, storage and the requests of tiering at 1 MB/s, from docs/operations/cost.md. They grow at most with the rate.
@@ -98,7 +96,7 @@ def neighbours(site: Zoned) -> None:
 
 
 def main() -> None:
-    with Zoned(OLD_DEFAULTS | NO_CUTS) as old, Zoned(NO_CUTS) as new:
+    with Zoned(OLD_DEFAULTS) as old, Zoned() as new:
         for site in (old, new):
             site.cluster.start()
             site.create("direct", PARTITIONS)
