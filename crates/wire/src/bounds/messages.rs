@@ -10,6 +10,7 @@ mod created_topics;
 mod group_responses;
 mod groups;
 mod log_dirs;
+mod operator_responses;
 mod quorum;
 mod quotas;
 mod reassignments;
@@ -140,6 +141,17 @@ pub(super) fn response(api: Api) -> Option<&'static Struct> {
             Some(&admin_responses::DESCRIBE_USER_SCRAM_CREDENTIALS)
         }
         Api::AlterUserScramCredentials => Some(&admin_responses::ALTER_USER_SCRAM_CREDENTIALS),
+        Api::DeleteRecords => Some(&operator_responses::DELETE_RECORDS),
+        Api::ElectLeaders => Some(&operator_responses::ELECT_LEADERS),
+        Api::DescribeClientQuotas => Some(&operator_responses::DESCRIBE_CLIENT_QUOTAS),
+        Api::AlterClientQuotas => Some(&operator_responses::ALTER_CLIENT_QUOTAS),
+        Api::UpdateFeatures => Some(&operator_responses::UPDATE_FEATURES),
+        Api::DescribeProducers => Some(&operator_responses::DESCRIBE_PRODUCERS),
+        Api::DescribeTransactions => Some(&operator_responses::DESCRIBE_TRANSACTIONS),
+        Api::ListTransactions => Some(&operator_responses::LIST_TRANSACTIONS),
+        Api::UnregisterBroker => Some(&operator_responses::UNREGISTER_BROKER),
+        Api::RemoveRaftVoter => Some(&operator_responses::REMOVE_RAFT_VOTER),
+        Api::AlterReplicaLogDirs => Some(&operator_responses::ALTER_REPLICA_LOG_DIRS),
         _ => None,
     }
 }

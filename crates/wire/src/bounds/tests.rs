@@ -405,6 +405,17 @@ fn the_responses_that_commands_read_match_the_codec() {
     check_response_schema::<m::DescribeAclsRequest>();
     check_response_schema::<m::CreateAclsRequest>();
     check_response_schema::<m::DeleteAclsRequest>();
+    check_response_schema::<m::DeleteRecordsRequest>();
+    check_response_schema::<m::ElectLeadersRequest>();
+    check_response_schema::<m::DescribeClientQuotasRequest>();
+    check_response_schema::<m::AlterClientQuotasRequest>();
+    check_response_schema::<m::UpdateFeaturesRequest>();
+    check_response_schema::<m::DescribeProducersRequest>();
+    check_response_schema::<m::DescribeTransactionsRequest>();
+    check_response_schema::<m::ListTransactionsRequest>();
+    check_response_schema::<m::UnregisterBrokerRequest>();
+    check_response_schema::<m::RemoveRaftVoterRequest>();
+    check_response_schema::<m::AlterReplicaLogDirsRequest>();
     check_response_schema::<m::DescribeUserScramCredentialsRequest>();
     check_response_schema::<m::AlterUserScramCredentialsRequest>();
 }
