@@ -82,7 +82,7 @@ pub enum RequestError {
     /// UNSUPPORTED_VERSION (35): the change needs a record type that the cluster may not write yet.
     #[error(
         "this change needs level {required} of the feature strandline.metadata.version: upgrade all nodes, then raise the level with \
-         kafka-features"
+         `strandline features upgrade`"
     )]
     MetadataVersionTooLow {
         /// The level that allows the change.

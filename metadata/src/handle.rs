@@ -121,7 +121,7 @@ impl Metadata {
             if image.scram().get(&it.user, it.mechanism).is_none() {
                 tracing::warn!(
                     user = it.user,
-                    "a credential from 'strandline format' was not stored, because the cluster already exists: add it with kafka-configs"
+                    "a credential from 'strandline format' was not stored, because the cluster already exists: add it with 'strandline users set'"
                 );
             }
         }

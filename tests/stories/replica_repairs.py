@@ -113,7 +113,7 @@ def elected_when_it_returns(cluster):
     cluster.start(2)
     produce(cluster, "may-lose", 1, large)
     equal(partition(cluster, "must-keep").leader, -1, "the leader without an unclean election")
-    wait_until(lambda: "kafka-leader-election --election-type unclean" in cluster.brokers[2].log_tail(10), "the log to name the command")
+    wait_until(lambda: "strandline partitions elect --unclean" in cluster.brokers[2].log_tail(10), "the log to name the command")
     cluster.start(3)
     equal(load.read_all(cluster, "may-lose", row=lambda m: int(m.value())), [*range(10), *range(50), *range(10)], "records")
 

@@ -72,6 +72,7 @@ pub fn check(subject: &str, code: i16, message: Option<&str>) -> Result<()> {
         Code::None => return Ok(()),
         Code::TopicAuthorizationFailed
         | Code::GroupAuthorizationFailed
+        | Code::TransactionalIdAuthorizationFailed
         | Code::ClusterAuthorizationFailed => "the ACLs do not allow this",
         Code::GroupIdNotFound | Code::UnknownTopicOrPartition => "it does not exist",
         Code::NonEmptyGroup

@@ -18,12 +18,14 @@ pub mod groups;
 mod link;
 mod login;
 pub mod partitions;
+pub mod quotas;
 mod router;
 mod routes;
 pub mod session;
 pub mod slow_reads;
 pub mod topics;
 mod transport;
+pub mod users;
 pub mod versions;
 
 pub use client::{Client, Message, Pending, Retry, Terms, To, string};

@@ -8,6 +8,7 @@ use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use strandline_node::text::position::Position;
 use strandline_types::{LeaderEpoch, Offset, TopicId, TopicName};
+use strandline_wire::ErrorCode;
 use strandline_wire::messages::fetch_request::{FetchPartition, FetchTopic, ForgottenTopic};
 use strandline_wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use strandline_wire::messages::{FetchRequest, FetchResponse, ListOffsetsRequest};
@@ -83,6 +84,7 @@ impl<'a, C: Client> Lookup<'a, C> {
     }
 
     /// Returns an offset within the log for every partition. A time after all records is the end.
+    /// Refuses an offset outside a partition if it looks like a time.
     pub async fn resolve(&self, position: Position) -> Result<Offsets> {
         let timestamp = match position {
             Position::Start => return self.list(EARLIEST).await,
@@ -93,7 +95,13 @@ impl<'a, C: Client> Lookup<'a, C> {
         // The end comes first, so that a record that arrives between the requests is not skipped.
         let ends = self.list(LATEST).await?;
         let mut found = self.list(timestamp).await?;
-        for (offset, end) in found.values_mut().zip(ends.into_values()) {
+        for ((index, offset), end) in found.iter_mut().zip(ends.into_values()) {
+            position.check_within(*offset..=end).map_err(|why| {
+                Error::Code(
+                    ErrorCode::InvalidRequest,
+                    format!("partition {}-{index}: {why}", self.topic),
+                )
+            })?;
             match position {
                 Position::Offset(wanted) => *offset = wanted.min(end).max(*offset),
                 _ if *offset < 0 => *offset = end,

@@ -102,6 +102,17 @@ impl<T: Transport> Router<T> {
         self.routes.lock().brokers.keys().copied().collect()
     }
 
+    /// Connects if necessary. Returns the cluster's id, and the address of a broker that responds.
+    pub async fn identify(&self) -> Result<(String, HostPort)> {
+        let address = self.find(To::Any).await?.address.clone();
+        let id = self
+            .settings
+            .cluster_id
+            .as_ref()
+            .or(self.first_cluster_id.get());
+        Ok((id.cloned().unwrap_or_default(), address))
+    }
+
     /// Returns the version in which a request would be sent.
     pub async fn version<R: Message>(&self, to: To<'_>) -> Result<i16> {
         let (link, oldest) = (self.find(to).await?, self.settings.oldest);

@@ -27,6 +27,8 @@ pub fn usable(key: i16, terms: Terms) -> Result<(&'static ServedApi, RangeInclus
         Api::OffsetFetch => 2..=7,
         Api::FindCoordinator => 0..=3,
         Api::DescribeGroups | Api::DeleteTopics => api.min..=5,
+        Api::ApiVersions => 3..=4,
+        Api::UpdateFeatures | Api::ElectLeaders => 1..=2,
         Api::CreateTopics => 5..=7,
         Api::DescribeLogDirs | Api::InitProducerId => api.min..=4,
         Api::ConsumerGroupDescribe | Api::AlterPartitionReassignments => 0..=0,

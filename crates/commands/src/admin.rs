@@ -4,6 +4,7 @@
 //! cluster and then only watch, so interrupting them is safe.
 
 mod connect;
+mod connection;
 mod cut;
 mod error;
 mod import;
@@ -19,7 +20,9 @@ mod session;
 mod status;
 mod text;
 mod undelete;
+mod user_text;
 
+pub(crate) use connection::profile::{ProfileOptions, profile};
 pub(crate) use cut::cut;
 pub(crate) use error::AdminError;
 pub(crate) use import::{ImportOptions, import};

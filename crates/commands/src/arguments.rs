@@ -4,8 +4,8 @@ use clap::{Args, Subcommand};
 
 use crate::admin::{
     AclsOptions, BalanceOptions, ClusterOptions, ConfigsOptions, ConsumeOptions, CutOptions,
-    DrainOptions, GroupsOptions, ImportOptions, ProduceOptions, RestoreOptions, TopicsOptions,
-    UndeleteOptions, UndrainOptions, UsersOptions,
+    DrainOptions, GroupsOptions, ImportOptions, ProduceOptions, ProfileOptions, RestoreOptions,
+    TopicsOptions, UndeleteOptions, UndrainOptions, UsersOptions,
 };
 use crate::inspect::{TierOptions, VerifyOptions};
 use crate::rebuild::RebuildOptions;
@@ -26,6 +26,9 @@ pub enum Command {
     Users(UsersOptions),
     /// Shows the live brokers, the voters, and the numbers of unhealthy partitions.
     Cluster(ClusterOptions),
+    /// Saves connections under names, and chooses the current one.
+    #[command(alias = "profiles")]
+    Profile(ProfileOptions),
     /// Writes each line of a file or of standard input to a topic.
     ///
     /// The exit code is 0 once all in-sync replicas have all records. Retries cause no duplicates.

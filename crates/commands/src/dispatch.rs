@@ -38,6 +38,7 @@ fn dispatch(command: Command) -> Result<ExitCode, Vec<String>> {
         Command::Acls(options) => finish_admin(admin::acls(&options)),
         Command::Users(options) => finish_admin(admin::users(&options)),
         Command::Cluster(options) => finish_admin(admin::cluster(&options)),
+        Command::Profile(options) => finish_admin(admin::profile(&options)),
         Command::Produce(options) => finish_admin(admin::produce(&options)),
         Command::Consume(options) => finish_admin(admin::consume(&options)),
         Command::Import(options) => finish_admin(admin::import(&options)),

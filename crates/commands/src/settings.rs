@@ -6,15 +6,15 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 
 use clap::Args;
-use strandline_config::{
-    BrokerConfig, ConfigError, Machine, Meaning, Reading, Sources, decode_properties,
-};
+use strandline_config::{BrokerConfig, ConfigError, Machine, Meaning, Reading, Sources};
 
 use crate::settings::choice::{Candidate, has_data};
 
 pub use choice::Choice;
 
 const STORE_URL: &str = "strandline.store.url";
+/// Chooses the profile of a command. A node in the same shell ignores it.
+pub(crate) const PROFILE_VARIABLE: &str = "STRANDLINE_PROFILE";
 
 /// The arguments that give a node's settings.
 #[derive(Debug, Clone, Args)]
@@ -54,7 +54,7 @@ pub(crate) fn choose(args: &ServerArgs, url: Option<&str>) -> Result<Choice, Vec
         None => None,
         Some(path) => {
             let text = std::fs::read(path)
-                .and_then(decode_properties)
+                .and_then(|bytes| decode_with_mark(&bytes))
                 .map_err(|e| vec![format!("cannot read {}: {e}", path.display())])?;
             Some((path.display().to_string(), text))
         }
@@ -63,7 +63,7 @@ pub(crate) fn choose(args: &ServerArgs, url: Option<&str>) -> Result<Choice, Vec
         file,
         environment: environment(std::env::vars_os(), "STRANDLINE_")?,
         flags,
-        read_file: Some(|path| std::fs::read(path).and_then(decode_properties)),
+        read_file: Some(|path| read_properties(path.as_ref())),
     };
     let machine = Machine {
         memory_bytes: strandline_env::memory_bytes(),
@@ -98,6 +98,22 @@ pub(crate) fn choose(args: &ServerArgs, url: Option<&str>) -> Result<Choice, Vec
     Choice::new(legacy, kafka)
 }
 
+/// Reads a properties file, or a file that one refers to.
+pub(crate) fn read_properties(path: &std::path::Path) -> std::io::Result<String> {
+    std::fs::File::open(path).and_then(strandline_env::text::read_or_latin1)
+}
+
+/// Keeps the byte order mark of UTF-8, because older clusters ignore the setting after it.
+fn decode_with_mark(bytes: &[u8]) -> std::io::Result<String> {
+    let has_mark = str::from_utf8(bytes).is_ok_and(|it| it.starts_with('\u{feff}'));
+    let text = strandline_env::text::read_or_latin1(bytes)?;
+    Ok(if has_mark {
+        format!("\u{feff}{text}")
+    } else {
+        text
+    })
+}
+
 /// Collects the environment variables. Invalid UTF-8 is an error in variables with `prefix`. Other
 /// variables with invalid UTF-8 are skipped.
 fn environment(
@@ -109,6 +125,7 @@ fn environment(
     for (name, value) in variables {
         let shown = name.to_string_lossy().into_owned();
         match (name.into_string(), value.into_string()) {
+            _ if shown == PROFILE_VARIABLE => {}
             (Ok(name), Ok(value)) => read.push((name, value)),
             _ if shown.starts_with(prefix) => {
                 wrong.push(format!("environment variable {shown}: must be valid UTF-8"));

@@ -1,9 +1,8 @@
 //! Parser for Java properties files (`server.properties`).
 //!
 //! Comments start with `#` or `!`. A name ends at `=`, `:` or whitespace. A trailing backslash
-//! continues the line. Escapes are supported, including `\uXXXX`. A file is UTF-8 or Latin-1.
+//! continues the line. Escapes are supported, including `\uXXXX`.
 
-use std::io;
 use std::iter::Peekable;
 use std::str::Chars;
 
@@ -28,17 +27,6 @@ pub struct PropertiesError {
 
 /// Some editors start a UTF-8 file with this character.
 pub(crate) const BYTE_ORDER_MARK: char = '\u{feff}';
-
-/// Decodes a file as UTF-8, or else as Latin-1, which Java uses. Fails for UTF-16, in which no
-/// setting would be recognised.
-pub fn decode_properties(bytes: Vec<u8>) -> io::Result<String> {
-    String::from_utf8(bytes).or_else(|error| match error.as_bytes() {
-        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => {
-            Err(io::Error::other("the file is UTF-16: save it as UTF-8"))
-        }
-        [0xef, 0xbb, 0xbf, rest @ ..] | rest => Ok(rest.iter().copied().map(char::from).collect()),
-    })
-}
 
 /// Parses all properties in file order. A name may occur more than once.
 pub fn parse_properties(text: &str) -> Result<Vec<Property>, PropertiesError> {

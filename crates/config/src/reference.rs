@@ -100,7 +100,7 @@ fn broker_row(page: &mut String, setting: &Setting) {
 
 const TOPICS: &str = "By default, a topic inherits the broker setting in the *From* column. \
 If the column lists several, the first one with a value applies.";
-const GROUPS: &str = "Set these with `kafka-configs --entity-type groups`. They apply to \
+const GROUPS: &str = "Set these with `strandline configs set --group`. They apply to \
 [consumer groups](../operations/consumer-groups.md) and share groups, within the broker's `min` and `max` settings. \
 Those of share groups need the feature `share.version`.";
 const CLIENT_METRICS: &str = "Set these with `kafka-client-metrics`. Like Kafka without a \

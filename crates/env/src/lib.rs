@@ -1,5 +1,5 @@
-//! Access to the environment: time, randomness, threads, tasks, shutdown, back-off and machine
-//! resources.
+//! Access to the environment: time, randomness, threads, tasks, shutdown, back-off, machine
+//! resources and users' text files.
 //!
 //! Nothing here is specific to Kafka. Components receive these dependencies through their
 //! constructors, so that tests can control time and scheduling.
@@ -21,6 +21,7 @@ mod random;
 mod retry;
 mod shutdown;
 mod tasks;
+pub mod text;
 mod user_agent;
 mod widths;
 

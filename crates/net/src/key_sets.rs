@@ -68,7 +68,7 @@ pub(crate) async fn follow(
 
 async fn read(url: &str) -> io::Result<Vec<u8>> {
     if let Some(path) = url.strip_prefix("file://").or(url.strip_prefix("file:")) {
-        return tokio::fs::read(path).await;
+        return strandline_env::text::read(&*tokio::fs::read(path).await?).map(String::into_bytes);
     }
     let failed = |error: reqwest::Error| io::Error::other(format!("{:?}", error.without_url()));
     // A redirect must not remove the encryption.

@@ -29,7 +29,7 @@ pub fn require_consumer_groups(image: &Image, config: &BrokerConfig) -> Result<(
     }
     if image.features().level(GROUP_VERSION) < 1 {
         return Err("consumer groups are disabled: set group.protocol=classic, \
-            or run `kafka-features upgrade --feature group.version=1`");
+            or run `strandline features upgrade group.version=1`");
     }
     Ok(())
 }
@@ -39,7 +39,7 @@ pub fn require_share_groups(image: &Image) -> Result<(), &'static str> {
     match image.features().level(SHARE_VERSION) {
         1.. => Ok(()),
         _ => Err(
-            "share groups are disabled: run `kafka-features upgrade --feature share.version=2`, after which no node can return to 0.3",
+            "share groups are disabled: run `strandline features upgrade share.version=2`, after which no node can return to 0.3",
         ),
     }
 }

@@ -4,3 +4,5 @@ pub mod json_line;
 pub mod position;
 pub mod printable;
 pub mod setting;
+mod time;
+pub mod units;

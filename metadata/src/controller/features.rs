@@ -93,7 +93,7 @@ pub(crate) fn gate<T>(image: &Image, decision: Decision<T>) -> Decision<T> {
     let share_level = image.features().level(SHARE_VERSION);
     if let Some(name) = records.iter().find_map(|it| it.share_setting(share_level)) {
         return Err(RequestError::InvalidConfig(format!(
-            "{name} needs a higher feature level: run `kafka-features upgrade --feature {SHARE_VERSION}=2`, after which no node can return to 0.3"
+            "{name} needs a higher feature level: run `strandline features upgrade {SHARE_VERSION}=2`, after which no node can return to 0.3"
         )));
     }
     let mut level = image.features().level(METADATA_VERSION);

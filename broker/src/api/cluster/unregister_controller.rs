@@ -26,7 +26,7 @@ pub(crate) async fn handle(
         ),
         Some(member) if member.votes => refuse(
             ErrorCode::InvalidRequest,
-            format!("controller {id} is a voter: use kafka-metadata-quorum remove-controller"),
+            format!("controller {id} is a voter: run `strandline quorum remove {id}`"),
         ),
         Some(learner) => match broker.metadata.remove_voter(id, learner.raft_id).await {
             Ok(()) => UnregisterControllerResponse::default(),

@@ -138,7 +138,8 @@ fn locate(bucket: &str, options: &BucketOptions, profile: &Profile) -> Result<(E
 }
 
 fn read_authorities(path: &str) -> Result<Vec<Certificate>> {
-    let found = Certificate::from_pem_bundle(&std::fs::read(path).map_err(failure)?)?;
+    let text = std::fs::File::open(path).and_then(strandline_env::text::read_or_latin1);
+    let found = Certificate::from_pem_bundle(text.map_err(failure)?.as_bytes())?;
     Some(found)
         .filter(|it| !it.is_empty())
         .ok_or_else(|| failure("the file has no certificate in PEM format"))

@@ -61,7 +61,8 @@ impl Bearer {
         match &self.source {
             TokenSource::Fixed(token) => Ok(token.expose().to_owned()),
             TokenSource::File(path) => {
-                let text = tokio::fs::read_to_string(path).await;
+                let bytes = tokio::fs::read(path).await;
+                let text = bytes.and_then(|it| strandline_env::text::read(&*it));
                 text.map_err(|it| format!("cannot read the token's file: {it}"))
             }
             TokenSource::Endpoint {

@@ -5,48 +5,71 @@ use std::path::Path;
 use futures::future::LocalBoxFuture;
 use strandline_bucket::BucketOptions;
 use strandline_client::{Client, Error, Router, Settings, Sockets, login_of};
-use strandline_config::{ClientConfig, HostPort, Sources, decode_properties};
+use strandline_config::{ClientConfig, HostPort};
 use strandline_env::Clock;
 use strandline_node::text::printable;
 use strandline_security::{ClientTls, Credential};
 
+use crate::admin::connection::choice::{Choice, Offers};
+use crate::admin::connection::source::Source;
+use crate::admin::connection::store;
 use crate::admin::error::AdminError;
 use crate::admin::options::ConnectOptions;
+use crate::admin::user_text::note;
 use crate::exit::{Output, print_error};
 
 /// The user learns about the retries at this one, after about two seconds.
 const EXPLAINED_RETRY: u32 = 7;
 
-/// Runs a command against the cluster.
+/// Runs a command that only reads.
 pub(super) fn with_router(
     options: &ConnectOptions,
     command: impl AsyncFnOnce(&Router) -> Result<Output, AdminError>,
 ) -> Result<Output, AdminError> {
-    block_on(Box::pin(command(&router(options)?)))
+    with_change(options, false, command)
 }
 
-/// Reads the properties file of a Kafka client.
-pub(super) fn client_config(path: Option<&Path>) -> Result<ClientConfig, AdminError> {
-    let invalid = |error: &dyn std::fmt::Display| AdminError::Settings(vec![error.to_string()]);
-    let file = path.map(|path| {
-        let name = path.display().to_string();
-        let text = std::fs::read(path).and_then(decode_properties);
-        let text = text.map_err(|error| invalid(&format!("cannot read {name}: {error}")))?;
-        Ok::<_, AdminError>((name, text))
-    });
-    // The variables of a broker in the same container are not this client's settings.
-    let variables = std::env::vars_os();
-    let variables = variables.filter_map(|(k, v)| k.into_string().ok().zip(v.into_string().ok()));
-    let sources = Sources {
-        file: file.transpose()?,
-        environment: variables
-            .filter(|it| !it.0.starts_with("STRANDLINE_"))
-            .collect(),
-        flags: Vec::new(),
-        read_file: Some(|path| std::fs::read(path).and_then(decode_properties)),
+/// Runs a command. If it `is_change`, or the dry run of one, it first names the cluster.
+pub(super) fn with_change(
+    options: &ConnectOptions,
+    is_change: bool,
+    command: impl AsyncFnOnce(&Router) -> Result<Output, AdminError>,
+) -> Result<Output, AdminError> {
+    let Choice {
+        servers,
+        origin,
+        login,
+    } = choose(options)?;
+    let router = router(servers, &login.config()?)?;
+    block_on(Box::pin(async {
+        if is_change {
+            let (id, address) = router.identify().await?;
+            note(&format!("using cluster {id} at {address} ({origin})"));
+        }
+        command(&router).await
+    }))
+}
+
+/// Returns the addresses and the login that the options select.
+pub(super) fn choose(options: &ConnectOptions) -> Result<Choice, AdminError> {
+    let offers = Offers {
+        flag: options.bootstrap_server.clone(),
+        file: options
+            .command_config
+            .as_deref()
+            .map(Source::read)
+            .transpose()?,
+        named: options.profile.as_deref().map(store::load).transpose()?,
     };
-    ClientConfig::load(&sources)
-        .map_err(|all| AdminError::Settings(all.iter().map(ToString::to_string).collect()))
+    offers.choose(|| store::current()?.as_deref().map(store::load).transpose())
+}
+
+/// Reads the file of a Kafka client.
+pub(super) fn client_config(path: Option<&Path>) -> Result<ClientConfig, AdminError> {
+    path.map(Source::read)
+        .transpose()?
+        .unwrap_or_default()
+        .config()
 }
 
 fn block_on(command: LocalBoxFuture<'_, Result<Output, AdminError>>) -> Result<Output, AdminError> {
@@ -54,19 +77,15 @@ fn block_on(command: LocalBoxFuture<'_, Result<Output, AdminError>>) -> Result<O
     runtime.enable_all().build()?.block_on(command)
 }
 
-fn router(options: &ConnectOptions) -> Result<Router, AdminError> {
-    router_to(
-        options.bootstrap_server.clone(),
-        options.command_config.as_deref(),
-    )
-}
-
 /// Returns the client of any cluster, with the settings in a Kafka client's file.
 pub(super) fn router_to(
     bootstrap: Vec<HostPort>,
     config: Option<&Path>,
 ) -> Result<Router, AdminError> {
-    let config = client_config(config)?;
+    router(bootstrap, &client_config(config)?)
+}
+
+fn router(bootstrap: Vec<HostPort>, config: &ClientConfig) -> Result<Router, AdminError> {
     if config.named_login.is_some() {
         return Err(AdminError::usage(
             "only the brokers have the secret that strandline.import.login names: give this command its own login".to_owned(),
@@ -75,7 +94,7 @@ pub(super) fn router_to(
     let protocol = config.security_protocol;
     let tls = protocol.has_tls().then(|| ClientTls::load(&config.ssl));
     let login = protocol.has_sasl().then(|| {
-        Credential::of_client(&config).map(|it| login_of(it, None, BucketOptions::default()))
+        Credential::of_client(config).map(|it| login_of(it, None, BucketOptions::default()))
     });
     let sockets = Sockets {
         client_id: "strandline-admin",

@@ -6,7 +6,7 @@ use strandline_client::{Terms, To};
 use strandline_node::call::commands::{ListKeptCuts, PurgeCut, TakeCut};
 use strandline_node::history_messages::KeptCut;
 
-use crate::admin::connect::with_router;
+use crate::admin::connect::with_change;
 use crate::admin::error::AdminError;
 use crate::admin::options::CutOptions;
 use crate::admin::requests;
@@ -18,7 +18,7 @@ const CUT_TIMEOUT: Terms = Terms::Long(Duration::from_secs(3600));
 
 /// Takes a cut, lists the kept cuts, or removes one of them.
 pub(crate) fn cut(options: &CutOptions) -> Result<Output, AdminError> {
-    with_router(&options.connect, async |router| {
+    with_change(&options.connect, !options.list, async |router| {
         if let Some(number) = options.purge {
             requests::change(router, PurgeCut(number)).await?;
             let text = format!("cut {number} is removed: the next sweep deletes its objects");

@@ -28,7 +28,7 @@ impl From<Error> for AdminError {
     fn from(error: Error) -> Self {
         Self::Refused(match error {
             Error::Unreachable(why) => format!(
-                "no broker responded (check --bootstrap-server and --command-config): {why}"
+                "no broker responded (check --bootstrap-server, --command-config and the profile): {why}"
             ),
             Error::NoLeader(_) => format!(
                 "the cluster cannot do this now: {error}: 'topics describe' shows the leaders, and --partition selects others"

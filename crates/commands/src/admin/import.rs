@@ -13,16 +13,17 @@ use strandline_env::Clock;
 use strandline_metadata::SourceAccess;
 use strandline_node::call::commands::Import;
 use strandline_node::import_messages::{Command, Promote, Report, Restart, Start, State};
-use strandline_node::text::setting;
+use strandline_node::text::units::{rate_bytes, spell_size};
 use strandline_security::PortableClient;
 
 use crate::admin::connect::client_config;
-use crate::admin::connect::with_router;
+use crate::admin::connect::with_change;
 use crate::admin::error::AdminError;
 use crate::admin::import::verify::VerifyOptions;
 use crate::admin::options::{ConnectOptions, address};
 use crate::admin::requests;
-use crate::admin::session::{output, show};
+use crate::admin::session::{note_duration, output, show};
+use crate::admin::user_text::note;
 use crate::exit::Output;
 
 const CALL_TIMEOUT: Terms = Terms::Long(Duration::from_secs(300));
@@ -128,7 +129,8 @@ struct PromoteOptions {
 }
 
 pub(crate) fn import(options: &ImportOptions) -> Result<Output, AdminError> {
-    with_router(&options.connect, async |router| {
+    let is_change = !matches!(options.action, Action::Status { .. } | Action::Verify(_));
+    with_change(&options.connect, is_change, async |router| {
         let report = match &options.action {
             Action::Plan(it) => ask(router, Command::Plan(it.request()?)).await?,
             Action::Start(it) => ask(router, Command::Start(it.request()?)).await?,
@@ -167,6 +169,14 @@ pub(crate) fn import(options: &ImportOptions) -> Result<Output, AdminError> {
 
 impl StartOptions {
     fn request(&self) -> Result<Start, AdminError> {
+        match self.rate {
+            Some(0) => note("--rate is unlimited"),
+            Some(bytes) => note(&format!(
+                "--rate is {} per second",
+                spell_size(bytes as i64)
+            )),
+            None => {}
+        }
         let pack = |path| {
             PortableClient::pack(&client_config(Some(path))?)
                 .map_err(|why| AdminError::usage(format!("--source-config: {why}")))
@@ -222,6 +232,8 @@ async fn wait(router: &Router, seconds: u64) -> Result<Report, AdminError> {
 }
 
 async fn promote(router: &Router, options: &PromoteOptions) -> Result<Report, AdminError> {
+    note_duration("--quiet-period", options.quiet_period);
+    note_duration("--timeout", Duration::from_secs(options.timeout));
     let mut request = Promote {
         topics: options.topics.clone(),
         ends: None,
@@ -309,9 +321,7 @@ impl Polls {
 }
 
 fn rate(text: &str) -> Result<u64, String> {
-    let (_, bytes) = setting::parse(&format!("rate.bytes={}", text.trim_end_matches("/s")))?;
-    bytes
-        .parse()
+    u64::try_from(rate_bytes(text)?)
         .ok()
         .filter(|it| *it == 0 || *it >= MIN_RATE)
         .ok_or_else(|| "must be 0, or at least 1kB".to_owned())

@@ -5,7 +5,7 @@ mod advice;
 pub(super) mod cluster;
 pub(super) mod configs;
 pub(super) mod groups;
-mod listing;
+pub(super) mod listing;
 mod repair_table;
 pub(super) mod topics;
 mod upload;

@@ -8,12 +8,21 @@ use strandline_config::HostPort;
 /// How a command reaches the cluster. The names are those of Kafka's tools.
 #[derive(Debug, Args)]
 pub(crate) struct ConnectOptions {
-    /// Brokers to connect to, separated by commas. The command uses the first one that responds.
-    #[arg(long, global = true, display_order = 100, value_name = "HOST:PORT", value_delimiter = ',', value_parser = address, default_value = "localhost:9092")]
+    /// Brokers to connect to, separated by commas. The default is bootstrap.servers of the file or the profile, and then localhost:9092.
+    #[arg(long, global = true, display_order = 100, value_name = "HOST:PORT", value_delimiter = ',', value_parser = address)]
     pub(super) bootstrap_server: Vec<HostPort>,
-    /// Properties file of a Kafka client: security.protocol, ssl.*, sasl.mechanism and sasl.jaas.config.
-    #[arg(long, global = true, display_order = 100, value_name = "FILE")]
+    /// File of a Java client or of kcat: bootstrap.servers, security.protocol, ssl.* and sasl.*.
+    #[arg(
+        long,
+        short = 'F',
+        global = true,
+        display_order = 100,
+        value_name = "FILE"
+    )]
     pub(super) command_config: Option<PathBuf>,
+    /// A saved connection. The default is STRANDLINE_PROFILE, and then the choice of 'profile use'.
+    #[arg(long, global = true, display_order = 100, value_name = "NAME")]
+    pub(super) profile: Option<String>,
     /// Prints the result as JSON.
     #[arg(long, global = true, display_order = 100)]
     pub(super) json: bool,

@@ -5,7 +5,7 @@ use strandline_node::call::commands::{
 };
 use strandline_types::BrokerId;
 
-use crate::admin::connect::with_router;
+use crate::admin::connect::with_change;
 use crate::admin::error::AdminError;
 use crate::admin::options::{BalanceOptions, DrainOptions, UndrainOptions};
 use crate::admin::requests::ask;
@@ -17,7 +17,7 @@ use crate::exit::Output;
 /// Drains a broker, or only checks whether it is empty.
 pub(crate) fn drain(options: &DrainOptions) -> Result<Output, AdminError> {
     let id = BrokerId(options.broker);
-    with_router(&options.connect, async |router| {
+    with_change(&options.connect, !options.check, async |router| {
         if !options.check {
             ask(router, Drain(id)).await?;
         }
@@ -32,7 +32,7 @@ pub(crate) fn drain(options: &DrainOptions) -> Result<Output, AdminError> {
 /// Ends the drain of a broker.
 pub(crate) fn undrain(options: &UndrainOptions) -> Result<Output, AdminError> {
     let id = BrokerId(options.broker);
-    with_router(&options.connect, async |router| {
+    with_change(&options.connect, true, async |router| {
         ask(router, Undrain(id)).await?;
         let status = DrainStatus::of(id, &ask(router, PlanDrain).await?.plan);
         let text =
@@ -43,7 +43,7 @@ pub(crate) fn undrain(options: &UndrainOptions) -> Result<Output, AdminError> {
 
 /// Balances the cluster, shows the plan, or withdraws the request.
 pub(crate) fn balance(options: &BalanceOptions) -> Result<Output, AdminError> {
-    with_router(&options.connect, async |router| {
+    with_change(&options.connect, !options.plan, async |router| {
         match (options.plan, options.cancel) {
             (true, _) => {}
             (false, true) => ask(router, CancelBalance).await?,

@@ -8,7 +8,7 @@ use strandline_node::call::commands::{Abandon, Consent, Gone, ListWaiting, Resto
 use strandline_node::history_messages::{Rewound, Waiting};
 use strandline_types::BrokerId;
 
-use crate::admin::connect::with_router;
+use crate::admin::connect::with_change;
 use crate::admin::error::AdminError;
 use crate::admin::options::RestoreOptions;
 use crate::admin::requests::ask;
@@ -95,7 +95,7 @@ impl Status for RestoreStatus {
 
 /// Lets the waiting partitions continue from the bucket, or only lists them.
 pub(crate) fn restore(options: &RestoreOptions) -> Result<Output, AdminError> {
-    with_router(&options.connect, async |router| {
+    with_change(&options.connect, true, async |router| {
         let query = async || ask(router, ListWaiting).await.map(RestoreStatus::of);
         let before = before(router, options).await?;
         if options.dry_run {

@@ -7,10 +7,12 @@ use serde::Serialize;
 use strandline_client::Error;
 use strandline_env::Clock;
 use strandline_node::text::printable;
+use strandline_node::text::units::spell_duration;
 
 use crate::admin::error::AdminError;
 use crate::admin::options::{ConnectOptions, WaitOptions};
 use crate::admin::status::Status;
+use crate::admin::user_text::note;
 use crate::exit::Output;
 
 /// Minimum pause between two queries.
@@ -23,6 +25,9 @@ pub(super) async fn watch<S: Status>(
     query: impl AsyncFn() -> Result<S, Error>,
     wait: Option<&WaitOptions>,
 ) -> Result<S, AdminError> {
+    if let Some(seconds) = wait.and_then(|it| it.timeout) {
+        note_duration("--timeout", Duration::from_secs(seconds.into()));
+    }
     let clock = Clock::system();
     let (started, mut shown) = (clock.instant(), None);
     loop {
@@ -46,6 +51,12 @@ pub(super) async fn watch<S: Status>(
         // Planning a large cluster takes a while, and must not keep the broker busy.
         clock.sleep(POLL_INTERVAL.max(clock.since(asked))).await;
     }
+}
+
+/// Says how the command has read a flag.
+pub(super) fn note_duration(flag: &str, duration: Duration) {
+    let ms = duration.as_millis().try_into().unwrap_or(i64::MAX);
+    note(&format!("{flag} is {}", spell_duration(ms)));
 }
 
 pub(super) fn show(line: &str) {

@@ -9,7 +9,7 @@ use strandline_node::call::commands::{ListUndo, Purge, Replace, Undelete, Undo};
 use strandline_node::history_messages::{Cause, Rewound, Undoable};
 use strandline_node::text::position::Position;
 
-use crate::admin::connect::with_router;
+use crate::admin::connect::with_change;
 use crate::admin::error::AdminError;
 use crate::admin::options::UndeleteOptions;
 use crate::admin::session::output;
@@ -25,7 +25,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Lists, restores or purges what the undo window keeps.
 pub(crate) fn undelete(options: &UndeleteOptions) -> Result<Output, AdminError> {
-    with_router(&options.connect, async |router| {
+    let is_change = options.restore || options.purge;
+    with_change(&options.connect, is_change, async |router| {
         let mut entries = requests::ask(router, ListUndo(options.topic.clone())).await?;
         let named = entries.clone();
         entries.retain(|it| {

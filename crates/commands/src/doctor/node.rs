@@ -74,7 +74,9 @@ fn store(config: &BrokerConfig) -> Option<Finding> {
 fn prices(config: &BrokerConfig) -> Option<Finding> {
     let path = config.strandline.store_prices_file.as_ref()?;
     let parse = |text: String| text.parse::<Prices>().map_err(std::io::Error::other);
-    let error = std::fs::read_to_string(path).and_then(parse).err()?;
+    let error = strandline_env::text::read_file(path)
+        .and_then(parse)
+        .err()?;
     Some(Finding::problem(
         "settings",
         format!("cannot use the price list {path}: {error}"),

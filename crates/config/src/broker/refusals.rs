@@ -9,7 +9,7 @@ use crate::table::Given;
 const POLICY: &str = "Strandline runs no Java classes, so it would not enforce this policy. Use ACLs, and remove the setting";
 const LOGIN: &str = "Strandline runs no Java classes. Use sasl.jaas.config, SCRAM users or sasl.oauthbearer.jwks.endpoint.url, and remove the setting";
 const TLS: &str = "Strandline has its own TLS implementation. Restrict it with ssl.enabled.protocols and ssl.cipher.suites, and remove the setting";
-const QUOTA: &str = "Set quotas with kafka-configs, and remove the setting";
+const QUOTA: &str = "Set quotas with 'strandline quotas set', and remove the setting";
 const ENCRYPTION: &str = "Strandline runs no tiering plug-in, so only the store can encrypt the objects. Use the bucket's configuration or strandline.store.s3.server.side.encryption, and remove the setting";
 const NO_LIMIT: &[&str] = &["9223372036854775807"];
 
@@ -23,7 +23,7 @@ pub(crate) const REFUSED: &[(&str, &[&str], &str)] = &[
     ("alter.config.policy.class.name", &[], POLICY),
     ("client.quota.callback.class", &[], QUOTA),
     ("confluent.log.placement.constraints", &[], "Strandline spreads replicas by broker.rack. Set that, and remove the setting"),
-    ("cordoned.log.dirs", &[], "It applies only at runtime. Set it with kafka-configs, and remove it here"),
+    ("cordoned.log.dirs", &[], "It applies only at runtime. Set it with 'strandline configs set', and remove it here"),
     ("create.topic.policy.class.name", &[], POLICY),
     ("delegation.token.master.key", &[], "Strandline has no delegation tokens. Use SCRAM or OAUTHBEARER, and remove the setting"),
     ("log.cleaner.enable", &["true"], "To stop compaction, replace it with log.cleaner.threads=0"),

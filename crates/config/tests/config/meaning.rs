@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use strandline_config::{
-    BrokerConfig, ClientAuth, ClientConfig, Loaded, Meaning, Reading, Sources, decode_properties,
+    BrokerConfig, ClientAuth, ClientConfig, Loaded, Meaning, Reading, Sources,
 };
 
 use crate::{broker, errors, load, load_from, machine};
@@ -121,7 +121,7 @@ fn a_setting_that_matters_is_refused_only_in_a_new_cluster() {
             "sasl.jaas.config",
         ),
         ("log.cleaner.enable=false", "", "log.cleaner.threads=0"),
-        ("cordoned.log.dirs=*", "", "kafka-configs"),
+        ("cordoned.log.dirs=*", "", "strandline configs"),
         ("", "KAFKA_TLS_CLIENT_AUTH=required", "ssl.client.auth"),
     ] {
         let sources = sources(file, variables);
@@ -235,16 +235,9 @@ fn a_controller_must_find_itself_among_the_bootstrap_servers() {
 }
 
 #[test]
-fn files_may_have_a_byte_order_mark_or_be_latin_1() {
-    for bytes in [
-        &b"\xef\xbb\xbfbroker.rack=Z\xc3\xbc"[..],
-        b"broker.rack=Z\xfc",
-        b"\xef\xbb\xbfbroker.rack=Z\xfc",
-    ] {
-        let config = broker(&decode_properties(bytes.to_vec()).unwrap());
-        assert_eq!(config.settings.broker_rack.as_deref(), Some("Zü"));
-    }
-    assert!(decode_properties(b"\xff\xfea\0".to_vec()).is_err());
+fn files_may_have_a_byte_order_mark() {
+    let config = broker("\u{feff}broker.rack=Zü");
+    assert_eq!(config.settings.broker_rack.as_deref(), Some("Zü"));
     let client = ClientConfig::load(&sources(
         "\u{feff}security.protocol=SSL\nssl.provider=p",
         "KAFKA_SSL_CLIENT_AUTH=x",

@@ -41,7 +41,7 @@ pub(super) async fn run(host: &Host, siblings: &dyn Siblings) {
         match host.clock.timeout(REPORT_TIMEOUT, reported).await {
             Ok(Err(error @ RequestError::MetadataVersionTooLow { .. })) => {
                 if refusals.pass(host.clock.monotonic_ms()).is_some() {
-                    tracing::warn!(%error, "this unhealthy broker keeps its partitions: finish the upgrade with kafka-features, or stop the broker");
+                    tracing::warn!(%error, "this unhealthy broker keeps its partitions: finish the upgrade with `strandline features upgrade`, or stop the broker");
                 }
             }
             Ok(Ok(())) => {}

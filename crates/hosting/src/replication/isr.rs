@@ -57,7 +57,7 @@ async fn report_ends(host: &Host, waits: &mut u32) {
                     partitions,
                     ?awaited,
                     "all replicas may have lost records: the partitions have no leader until the awaited brokers report their log ends \
-                     (kafka-leader-election --election-type unclean ends the wait)"
+                     (strandline partitions elect --unclean ends the wait)"
                 );
             }
         }
@@ -76,7 +76,7 @@ async fn log_absent_leaders(host: &Host) {
                 partitions,
                 ?awaited,
                 "partitions have no leader, because only absent brokers have all committed records: start one of them, or accept \
-                 the loss with kafka-leader-election --election-type unclean"
+                 the loss with strandline partitions elect --unclean"
             );
         }
         has_waited = partitions > 0;

@@ -3,10 +3,10 @@
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
-use serde::de::Error;
+use serde::de::{Error, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde_json::json;
 use serde_json::value::RawValue;
-use serde_json::{Value, json};
 use strandline_records::Record;
 use strandline_schemas::Texts;
 
@@ -114,19 +114,51 @@ impl Serialize for Data {
 
 impl<'de> Deserialize<'de> for Data {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let value = Value::deserialize(deserializer)?;
-        if let Value::String(text) = value {
-            return Ok(Self(text.into()));
+        deserializer.deserialize_any(DataVisitor)
+    }
+}
+
+/// Refuses other JSON at its first token. As a tree, it would need many times its size.
+struct DataVisitor;
+
+impl<'de> Visitor<'de> for DataVisitor {
+    type Value = Data;
+
+    fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(r#"a string, null or {"base64": "..."}"#)
+    }
+
+    fn visit_str<E: Error>(self, text: &str) -> Result<Data, E> {
+        Ok(Data(Bytes::copy_from_slice(text.as_bytes())))
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Data, A::Error> {
+        if map.next_key::<String>()?.as_deref() == Some("base64") {
+            let bytes = BASE64_STANDARD.decode(map.next_value::<String>()?);
+            if map.next_key::<String>()?.is_none() {
+                return bytes
+                    .map(|it| Data(it.into()))
+                    .map_err(|_| Error::custom("invalid base64"));
+            }
         }
-        let encoded = value
-            .as_object()
-            .filter(|it| it.len() == 1)
-            .and(value["base64"].as_str());
-        let encoded = encoded
-            .ok_or_else(|| Error::custom(r#"expected a string, null or {"base64": "..."}"#))?;
-        let bytes = BASE64_STANDARD
-            .decode(encoded)
-            .map_err(|_| Error::custom("invalid base64"))?;
-        Ok(Self(bytes.into()))
+        Err(Error::invalid_type(serde::de::Unexpected::Map, &self))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn other_json_is_refused_before_it_is_read() {
+        for start in [
+            r#"{"value":["#,
+            r#"{"key":{"a":"#,
+            r#"{"value":{"base64":["#,
+            r#"{"value":{"base64":"","a":"#,
+        ] {
+            let error = parse(format!("{start}unread").as_bytes(), 0).unwrap_err();
+            assert!(error.contains("expected a string"), "{error}");
+        }
     }
 }

@@ -1,8 +1,19 @@
-//! Parses durations, and places in a partition such as `start`, `2026-01-01` or `-1h`.
+//! Parses places in a partition such as `start`, `2026-01-01` or `-1h`.
 
-use chrono::{DateTime, NaiveDate, NaiveDateTime, NaiveTime};
+use std::fmt;
+use std::ops::RangeInclusive;
+
+use chrono::DateTime;
 use strandline_env::Clock;
 use strandline_types::Offset;
+
+use crate::text::time;
+use crate::text::units::duration_ms;
+
+const FORMS: &str = "must be start, end, now, an offset, an age such as -1h, a time such as 2026-01-31 or 2026-01-31T12:00:00Z, or @ and seconds or ms since 1970";
+const AMBIGUOUS_DATE: &str = "is ambiguous: start a date with the whole year, as in 2026-01-31";
+const NO_UNIT: &str =
+    "is ambiguous: an age needs a unit, as in -5m, and 'consume --last 5' reads the last records";
 
 /// A place in each partition of a topic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -25,9 +36,36 @@ impl Position {
 
     /// Parses a position whose age counts from `now_ms`.
     pub fn at(text: &str, now_ms: i64) -> Result<Self, &'static str> {
-        Self::parse(text, now_ms).ok_or(
-            "must be start, end, now, an offset, an age such as -1h, a time such as 2026-01-01 or 2026-01-01T12:00:00Z, or @ and ms since 1970",
-        )
+        let text = text.trim();
+        // rpk starts each time with @, and kcat with s@ or e@.
+        let marked = ["@", "s@", "e@"]
+            .iter()
+            .find_map(|it| text.strip_prefix(it));
+        let text = marked.unwrap_or(text);
+        let is_number = |it: &str| !it.is_empty() && it.bytes().all(|it| it.is_ascii_digit());
+        let in_ms = marked
+            .and_then(|it| it.strip_suffix("ms"))
+            .filter(|it| is_number(it));
+        let ms = match (text, text.strip_prefix('-'), in_ms) {
+            ("start" | "earliest" | "beginning", ..) => return Ok(Self::Start),
+            ("end" | "latest", ..) => return Ok(Self::End),
+            ("now", ..) => now_ms,
+            (_, Some(age), _) if is_number(age) && marked.is_some() => 0,
+            (_, Some(age), _) => now_ms.saturating_sub(
+                duration_ms(age).map_err(|_| if is_number(age) { NO_UNIT } else { FORMS })?,
+            ),
+            (.., Some(digits)) => digits.parse().map_err(|_| FORMS)?,
+            _ if is_number(text) && marked.is_some() => time::unix_ms(text)?,
+            _ if is_number(text) => return text.parse().map(Self::Offset).map_err(|_| FORMS),
+            _ if text
+                .split_once(['-', '/', '.'])
+                .is_some_and(|it| is_number(it.0) && it.0.len() < 4) =>
+            {
+                return Err(AMBIGUOUS_DATE);
+            }
+            _ => time::date_ms(text).ok_or(FORMS)?,
+        };
+        Ok(Self::Time(ms.max(0)))
     }
 
     /// Returns the time, if the position is one.
@@ -38,65 +76,117 @@ impl Position {
         }
     }
 
-    fn parse(text: &str, now_ms: i64) -> Option<Self> {
-        let ms = match (text, text.split_at_checked(1)?) {
-            ("start" | "earliest", _) => return Some(Self::Start),
-            ("end" | "latest", _) => return Some(Self::End),
-            ("now", _) => now_ms,
-            (_, ("-", age)) => now_ms.saturating_sub(duration_ms(age).ok()?),
-            (_, ("@", ms)) => ms.parse().ok()?,
-            _ if text.bytes().all(|it| it.is_ascii_digit()) => {
-                return text.parse().ok().map(Self::Offset);
-            }
-            _ => date_ms(&text.replace(' ', "T"))?,
-        };
-        Some(Self::Time(ms.max(0)))
+    /// Refuses an offset that looks like a time, unless the partition has it.
+    pub fn check_within(self, offsets: RangeInclusive<Offset>) -> Result<(), String> {
+        if let Self::Offset(offset) = self
+            && !offsets.contains(&offset)
+            && let Some(spelling) = time::spelling(offset)
+        {
+            let (start, end) = offsets.into_inner();
+            return Err(format!(
+                "offset {offset} is outside {start} to {end}, and looks like a time: write that time as {spelling}"
+            ));
+        }
+        Ok(())
     }
 }
 
-/// Parses a duration such as `90d` or `1h30m`.
-pub fn duration_ms(text: &str) -> Result<i64, String> {
-    let duration = humantime::parse_duration(text).map_err(|error| error.to_string())?;
-    i64::try_from(duration.as_millis()).map_err(|_| "the duration is too long".to_owned())
-}
-
-/// A time without a zone is in UTC.
-fn date_ms(text: &str) -> Option<i64> {
-    let time = DateTime::parse_from_rfc3339(text)
-        .or_else(|_| DateTime::parse_from_str(text, "%Y-%m-%dT%H:%M%#z"))
-        .map(|it| it.naive_utc())
-        .or_else(|_| text.parse())
-        .or_else(|_| NaiveDateTime::parse_from_str(text, "%Y-%m-%dT%H:%M"))
-        .or_else(|_| {
-            text.parse()
-                .map(|it: NaiveDate| it.and_time(NaiveTime::MIN))
-        });
-    Some(time.ok()?.and_utc().timestamp_millis())
+impl fmt::Display for Position {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match *self {
+            Self::Start => f.write_str("the start"),
+            Self::End => f.write_str("the end"),
+            Self::Offset(offset) => write!(f, "offset {offset}"),
+            Self::Time(ms) => match DateTime::from_timestamp_millis(ms) {
+                Some(time) => time.fmt(f),
+                None => write!(f, "{ms} ms since 1970"),
+            },
+        }
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    const NEW_YEAR_MS: i64 = 1_767_225_600_000;
+
+    fn parse(text: &str) -> Result<Position, &'static str> {
+        Position::at(text, NEW_YEAR_MS + 3_600_000)
+    }
+
     #[test]
-    fn every_form_is_parsed() {
-        let parse = |text| Position::parse(text, 90_000_000);
+    fn the_times_of_rpk_kcat_and_the_console_are_parsed() {
         for text in [
             "-1h",
-            "1970-01-02",
-            "1970-01-02 00:00",
-            "1970-01-02T00:00:00",
-            "1970-01-02T02:00:00+02:00",
-            "1970-01-02T02:00+02:00",
-            "1970-01-02T00:00Z",
-            "@86400000",
+            "@-1h",
+            "2026-01-01",
+            "@2026-01-01",
+            "2026/01/01",
+            "2026-01-01 UTC",
+            "2026-01-01 00:00",
+            "2026-01-01T00:00:00",
+            "2026-01-01 00:00:00.000 UTC",
+            "2026-01-01T02:00:00+02:00",
+            "2026-01-01 02:00:00 +0200",
+            "2026-01-01T02:00+02:00",
+            "2026-01-01T00:00Z",
+            "@2026-01-01T00:00:00.000Z",
+            "@1767225600",
+            "s@1767225600000",
+            "e@1767225600000",
+            "@1767225600000000",
+            "@1767225600000000000",
         ] {
-            assert_eq!(parse(text), Some(Position::Time(86_400_000)), "{text}");
+            assert_eq!(parse(text), Ok(Position::Time(NEW_YEAR_MS)), "{text}");
         }
-        assert_eq!(parse("2026"), Some(Position::Offset(2026)));
-        assert_eq!(parse("@-1"), Some(Position::Time(0)));
-        for text in ["", "-5", "1h", "é", "2026-02-30", "99999999999999999999"] {
-            assert_eq!(parse(text), None, "{text}");
+        assert_eq!(parse("2026"), Ok(Position::Offset(2026)));
+        for (text, ms) in [
+            ("@-1", 0),
+            ("@86400000", 86_400_000),
+            ("@1767225600ms", 1_767_225_600),
+        ] {
+            assert_eq!(parse(text), Ok(Position::Time(ms)));
         }
+    }
+
+    #[test]
+    fn ambiguous_and_invalid_times_are_refused() {
+        for text in [
+            "-5",
+            "26-01-02",
+            "01/02/2026",
+            "1.2.26",
+            "@20260101",
+            "@17672256000",
+        ] {
+            assert!(parse(text).unwrap_err().contains("ambiguous"), "{text}");
+        }
+        for text in [
+            "",
+            "@",
+            "1h",
+            "é",
+            "2026-02-30",
+            "2026-01-01 12:00 CST",
+            "99999999999999999999",
+        ] {
+            assert!(parse(text).is_err(), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_time_is_an_offset_only_inside_the_partition() {
+        for (number, hint) in [
+            (NEW_YEAR_MS, "@1767225600000"),
+            (1_767_225_600, "@1767225600"),
+            (202_601_311_205, "2026-01-31T12:05"),
+        ] {
+            let it = Position::Offset(number);
+            assert!(it.check_within(0..=9).unwrap_err().ends_with(hint));
+            assert!(it.check_within(number + 1..=i64::MAX).is_err());
+            assert_eq!(it.check_within(0..=number), Ok(()));
+        }
+        assert_eq!(Position::Offset(99_999_999).check_within(0..=9), Ok(()));
     }
 }

@@ -1,23 +1,8 @@
 //! Converts between Kafka's values of settings and values with units, such as `90d`.
 
-use crate::text::position::duration_ms;
-
-const SIZES: [(&str, i64); 8] = [
-    ("TiB", 1 << 40),
-    ("TB", 1_000_000_000_000),
-    ("GiB", 1 << 30),
-    ("GB", 1_000_000_000),
-    ("MiB", 1 << 20),
-    ("MB", 1_000_000),
-    ("KiB", 1 << 10),
-    ("kB", 1000),
-];
-const TIMES: [(&str, i64); 4] = [
-    ("d", 86_400_000),
-    ("h", 3_600_000),
-    ("m", 60_000),
-    ("s", 1000),
-];
+use crate::text::units::{
+    SIZES, TIMES, duration_ms, rate_bytes, size_bytes, spell_duration, spell_size,
+};
 
 /// Splits `NAME=VALUE`.
 pub fn split(text: &str) -> Result<(String, String), String> {
@@ -36,10 +21,11 @@ pub fn parse(text: &str) -> Result<(String, String), String> {
     } else if name.ends_with(".ms") {
         duration_ms(&value).map_err(|why| format!("must be ms or a duration such as 90d: {why}"))?
     } else if name.ends_with(".bytes") {
-        let bytes = SIZES.iter().find_map(|(unit, factor)| {
-            i64::from(value.strip_suffix(unit)?.parse::<u32>().ok()?).checked_mul(*factor)
-        });
-        bytes.ok_or("must be bytes or a size such as 500MB or 2GiB")?
+        size_bytes(&value)?
+    } else if is_byte_rate(&name)
+        && let Ok(bytes) = rate_bytes(&value)
+    {
+        bytes
     } else {
         return Ok((name, value));
     };
@@ -58,9 +44,45 @@ pub fn with_unit(name: &str, value: &str) -> Option<String> {
     Some(format!("{}{unit}", number / factor))
 }
 
+/// Says in words what Kafka's value means, if it is a duration, a size or a rate of bytes.
+pub fn reading(name: &str, value: &str) -> Option<String> {
+    let number = value.trim().parse::<i64>().ok()?;
+    let words = match (name.rsplit('.').next()?, number) {
+        ("ms" | "bytes", -1) if name.contains("retention") => "unlimited".to_owned(),
+        (_, ..0) => return None,
+        ("ms", ..1000) => spell_duration(number),
+        ("ms", _) => format!("{} ({number} ms)", spell_duration(number)),
+        ("bytes", _) => spell_size(number),
+        _ if is_byte_rate(name) => format!("{} per second", spell_size(number)),
+        _ => return None,
+    };
+    Some(format!("{name} is {words}"))
+}
+
+fn is_byte_rate(name: &str) -> bool {
+    [".bytes.per.second", ".throttled.rate", "_byte_rate"]
+        .iter()
+        .any(|it| name.ends_with(it))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_reading_names_the_unit() {
+        for (text, words) in [
+            ("a.ms=90", "90 milliseconds"),
+            ("a.ms=61m", "1 hour 1 minute (3660000 ms)"),
+            ("retention.ms=forever", "unlimited"),
+            ("a.bytes=1.5 kB", "1500 bytes (about 1.5 KiB)"),
+            ("a_byte_rate=2MB/s", "2000000 bytes (2 MB) per second"),
+        ] {
+            let (name, value) = parse(text).unwrap();
+            assert_eq!(reading(&name, &value), Some(format!("{name} is {words}")));
+        }
+        assert_eq!(reading("a.password", "1234"), None);
+    }
 
     #[test]
     fn only_durations_and_sizes_have_units() {
@@ -79,6 +101,8 @@ mod tests {
             "a.ms=",
             "a.ms=1MB",
             "a.bytes=1d",
+            "a.bytes=10M",
+            "a.bytes=1.000",
             "a.bytes=4000000000TiB",
         ] {
             assert!(parse(text).is_err(), "{text}");

@@ -13,8 +13,8 @@ use crate::tls::pkcs12;
 const BEGIN: &str = "-----BEGIN ";
 
 /// Returns the contents as text if they contain a PEM block.
-pub(super) fn as_text(contents: &[u8]) -> Option<&str> {
-    let text = str::from_utf8(contents).ok();
+pub(super) fn as_text(contents: &[u8]) -> Option<String> {
+    let text = strandline_env::text::read(contents).ok();
     text.filter(|text| text.contains(BEGIN))
 }
 

@@ -139,7 +139,7 @@ impl Store {
     ///
     /// The contents decide, because Java also reads PKCS#12 files under the default type, JKS. Many
     /// files named `.jks` are in fact PKCS#12.
-    fn pem(&self) -> Result<Option<&str>, StoreError> {
+    fn pem(&self) -> Result<Option<String>, StoreError> {
         match self.contents.as_slice() {
             [0xfe, 0xed, 0xfe, 0xed, ..] | [0xce, 0xce, 0xce, 0xce, ..] => Err(StoreError::Jks),
             contents => Ok(pem::as_text(contents)),
@@ -151,7 +151,7 @@ impl Store {
         ssl: &SslSettings,
         provider: &CryptoProvider,
     ) -> Result<Identity, StoreError> {
-        let (key, chain) = match self.pem()? {
+        let (key, chain) = match &self.pem()? {
             Some(text) => (
                 pem::key(text, password(&ssl.key_password))?,
                 pem::certificates(text)?,
@@ -174,7 +174,7 @@ impl Store {
     }
 
     fn decode_roots(&self, ssl: &SslSettings) -> Result<RootCertStore, StoreError> {
-        let certificates = match self.pem()? {
+        let certificates = match &self.pem()? {
             Some(text) => pem::certificates(text)?,
             None => pkcs12::trusted(&self.contents, password(&ssl.truststore_password))?,
         };

@@ -64,7 +64,7 @@ pub(crate) fn files(env: impl Fn(&str) -> Option<String>) -> Vec<PathBuf> {
 }
 
 fn section(path: &Path, name: &str) -> HashMap<String, String> {
-    let Ok(text) = std::fs::read_to_string(path) else {
+    let Ok(text) = strandline_env::text::read_file(path) else {
         return HashMap::new();
     };
     parse_section(&text, name)

@@ -8,7 +8,7 @@ use strandline_wire::messages::create_acls_request::AclCreation;
 use strandline_wire::messages::delete_acls_request::DeleteAclsFilter;
 use strandline_wire::messages::{CreateAclsRequest, DeleteAclsRequest, DescribeAclsRequest};
 
-use crate::admin::connect::with_router;
+use crate::admin::connect::with_change;
 use crate::admin::error::AdminError;
 use crate::admin::manage::listing::{Listing, sorted};
 use crate::admin::options::ConnectOptions;
@@ -96,7 +96,8 @@ struct Selection {
 }
 
 pub(crate) fn acls(options: &AclsOptions) -> Result<Output, AdminError> {
-    with_router(&options.connect, async |router| {
+    let is_change = !matches!(options.action, Action::List(_));
+    with_change(&options.connect, is_change, async |router| {
         let (acls, change, verb) = match &options.action {
             Action::List(selection) => {
                 let acls = find(router, selection, MATCH, ANY).await?;

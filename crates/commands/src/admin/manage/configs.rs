@@ -8,12 +8,13 @@ use strandline_client::{Client, Router};
 use strandline_node::text::position::Position;
 use strandline_node::text::setting;
 
-use crate::admin::connect::with_router;
+use crate::admin::connect::with_change;
 use crate::admin::error::AdminError;
 use crate::admin::manage::advice;
 use crate::admin::manage::listing::{Listing, sorted};
 use crate::admin::offsets;
 use crate::admin::options::ConnectOptions;
+use crate::admin::user_text::{note_units, read_value};
 use crate::exit::{Output, print_error};
 use crate::progress::count;
 
@@ -93,7 +94,8 @@ struct Target {
 }
 
 pub(crate) fn configs(options: &ConfigsOptions) -> Result<Output, AdminError> {
-    with_router(&options.connect, async |router| {
+    let is_change = !matches!(options.action, Action::Get { .. });
+    with_change(&options.connect, is_change, async |router| {
         let (Action::Get { target, .. }
         | Action::Set { target, .. }
         | Action::Unset { target, .. }) = &options.action;
@@ -106,15 +108,12 @@ pub(crate) fn configs(options: &ConfigsOptions) -> Result<Output, AdminError> {
                 dry_run,
                 ..
             } => {
-                let mut changes =
-                    Vec::from_iter(settings.iter().cloned().map(|it| (it.0, Some(it.1))));
+                let settings = &mut settings.clone();
                 for (name, path) in from_file {
-                    let value = std::fs::read_to_string(path).map_err(|error| {
-                        AdminError::usage(format!("cannot read {path}: {error}"))
-                    })?;
-                    let value = value.trim_end_matches(['\r', '\n']).to_owned();
-                    changes.push((name.clone(), Some(value)));
+                    settings.push((name.clone(), read_value(path.as_ref())?));
                 }
+                note_units(settings);
+                let changes = Vec::from_iter(settings.iter().cloned().map(|it| (it.0, Some(it.1))));
                 let retention = settings
                     .iter()
                     .find(|it| it.0 == "retention.ms")

@@ -13,7 +13,7 @@ use strandline_node::text::position::Position;
 use strandline_wire::ErrorCode;
 use strandline_wire::messages::{DeleteGroupsRequest, ListGroupsRequest};
 
-use crate::admin::connect::with_router;
+use crate::admin::connect::with_change;
 use crate::admin::error::AdminError;
 use crate::admin::manage::configs;
 use crate::admin::manage::listing::{Listing, sorted};
@@ -83,7 +83,8 @@ struct Reset {
 }
 
 pub(crate) fn groups(options: &GroupsOptions) -> Result<Output, AdminError> {
-    with_router(&options.connect, async |router| {
+    let is_change = !matches!(options.action, Action::List | Action::Describe { .. });
+    with_change(&options.connect, is_change, async |router| {
         let listing = match &options.action {
             Action::List => Ok(router.retry(async || list(router).await).await?),
             Action::Describe { group } => {

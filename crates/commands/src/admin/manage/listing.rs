@@ -9,14 +9,14 @@ use crate::admin::session::output;
 use crate::exit::Output;
 use crate::table::align;
 
-pub(super) struct Listing {
+pub(crate) struct Listing {
     json: Value,
     paragraphs: Vec<String>,
-    pub(super) has_problems: bool,
+    pub(crate) has_problems: bool,
 }
 
 impl Listing {
-    pub(super) fn new(json: Value) -> Self {
+    pub(crate) fn new(json: Value) -> Self {
         Self {
             json,
             paragraphs: Vec::new(),
@@ -25,7 +25,7 @@ impl Listing {
     }
 
     /// Returns a list of objects that is shown as one table.
-    pub(super) fn of_rows(rows: Vec<Value>, columns: &[&str]) -> Self {
+    pub(crate) fn of_rows(rows: Vec<Value>, columns: &[&str]) -> Self {
         let paragraphs = vec![table(&rows, columns)];
         Self {
             paragraphs,
@@ -33,20 +33,20 @@ impl Listing {
         }
     }
 
-    pub(super) fn line(mut self, line: &str) -> Self {
+    pub(crate) fn line(mut self, line: &str) -> Self {
         self.paragraphs.push(printable::text(line.as_bytes()));
         self
     }
 
     /// Shows the objects in a field of the JSON, if there are any.
-    pub(super) fn table(mut self, field: &str, columns: &[&str]) -> Self {
+    pub(crate) fn table(mut self, field: &str, columns: &[&str]) -> Self {
         let rows = self.json[field].as_array().filter(|it| !it.is_empty());
         self.paragraphs.extend(rows.map(|it| table(it, columns)));
         self
     }
 
     /// Says whether a change was made. The JSON must be an object.
-    pub(super) fn outcome(mut self, is_dry_run: bool, done: &str) -> Self {
+    pub(crate) fn outcome(mut self, is_dry_run: bool, done: &str) -> Self {
         self.json["dry_run"] = is_dry_run.into();
         match is_dry_run {
             true => self.line(&format!("dry run: would have {done}")),
@@ -54,7 +54,7 @@ impl Listing {
         }
     }
 
-    pub(super) fn output(self, options: &ConnectOptions) -> Result<Output, AdminError> {
+    pub(crate) fn output(self, options: &ConnectOptions) -> Result<Output, AdminError> {
         output(
             options,
             &self.json,
@@ -65,7 +65,7 @@ impl Listing {
 }
 
 /// Sorts objects by the text of these fields.
-pub(super) fn sorted(mut rows: Vec<Value>, fields: &[&str]) -> Vec<Value> {
+pub(crate) fn sorted(mut rows: Vec<Value>, fields: &[&str]) -> Vec<Value> {
     rows.sort_by_cached_key(|row| Vec::from_iter(fields.iter().map(|it| cell(&row[it]))));
     rows
 }

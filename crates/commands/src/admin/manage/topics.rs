@@ -16,12 +16,13 @@ use strandline_types::TopicId;
 use strandline_wire::ErrorCode;
 use strandline_wire::messages::BrokerId;
 
-use crate::admin::connect::with_router;
+use crate::admin::connect::with_change;
 use crate::admin::error::AdminError;
 use crate::admin::manage::advice;
 use crate::admin::manage::listing::{Listing, sorted};
 use crate::admin::manage::{configs, repair_table, upload};
 use crate::admin::options::{ConnectOptions, WaitOptions};
+use crate::admin::user_text::note_units;
 use crate::exit::Output;
 use crate::progress::count;
 
@@ -117,7 +118,8 @@ struct Create {
 }
 
 pub(crate) fn topics(options: &TopicsOptions) -> Result<Output, AdminError> {
-    with_router(&options.connect, async |router| {
+    let is_change = !matches!(options.action, Action::List { .. } | Action::Describe(_));
+    with_change(&options.connect, is_change, async |router| {
         let listing = match &options.action {
             Action::List { all } => list(router, *all).await,
             Action::Describe(named) => describe(router, &named.topic).await,
@@ -225,6 +227,7 @@ async fn describe(router: &Router, name: &str) -> Result<Listing, AdminError> {
 
 async fn create(router: &Router, options: &Create) -> Result<Listing, AdminError> {
     let (name, title) = (&options.topic, format!("topic {}", options.topic));
+    note_units(&options.set);
     let size = (options.partitions, options.replication_factor);
     let step = async || match topics::create(router, name, size, &options.set, options.dry_run)
         .await

@@ -5,21 +5,15 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
 use serde_json::json;
-use strandline_client::{Client, Error, Router, To, check, only, string};
-use strandline_security::salt_password;
+use strandline_client::users::{self, DEFAULT_MECHANISM, Hashing};
+use strandline_client::{Error, Router};
 use strandline_types::ScramMechanism;
-use strandline_wire::messages::alter_user_scram_credentials_request::{
-    ScramCredentialDeletion, ScramCredentialUpsertion,
-};
-use strandline_wire::messages::describe_user_scram_credentials_response::DescribeUserScramCredentialsResult;
-use strandline_wire::messages::{
-    AlterUserScramCredentialsRequest, DescribeUserScramCredentialsRequest,
-};
 
-use crate::admin::connect::with_router;
+use crate::admin::connect::with_change;
 use crate::admin::error::AdminError;
 use crate::admin::manage::listing::{Listing, sorted};
 use crate::admin::options::ConnectOptions;
+use crate::admin::user_text::{note, read_value};
 use crate::exit::Output;
 
 /// The arguments of `strandline users`.
@@ -39,7 +33,7 @@ pub struct UsersOptions {
 enum Action {
     /// Lists the users and their mechanisms.
     List,
-    /// Creates a user, or changes the password for one mechanism.
+    /// Creates a user, or changes the password for all of its mechanisms.
     #[command(alias = "create")]
     Set(Set),
     /// Deletes a user's credentials. The user's ACLs stay.
@@ -62,16 +56,17 @@ struct Set {
     /// A file with the password on one line. The default is a pipe on standard input.
     #[arg(long, value_name = "FILE")]
     password_file: Option<PathBuf>,
-    /// SCRAM-SHA-256 or SCRAM-SHA-512.
-    #[arg(long, value_parser = mechanism, default_value = "SCRAM-SHA-512")]
-    mechanism: ScramMechanism,
-    /// The rounds of the password's hash.
-    #[arg(long, value_parser = clap::value_parser!(i32).range(4096..=16384), default_value_t = 4096)]
-    iterations: i32,
+    /// Sets only SCRAM-SHA-256 or SCRAM-SHA-512. The default is SCRAM-SHA-512, and SCRAM-SHA-256 if the user has it.
+    #[arg(long, value_parser = mechanism)]
+    mechanism: Option<ScramMechanism>,
+    /// The rounds of the password's hash. The default is those of the old password, or 4096.
+    #[arg(long, value_parser = clap::value_parser!(i32).range(4096..=16384))]
+    iterations: Option<i32>,
 }
 
 pub(crate) fn users(options: &UsersOptions) -> Result<Output, AdminError> {
-    with_router(&options.connect, async |router| {
+    let is_change = !matches!(options.action, Action::List);
+    with_change(&options.connect, is_change, async |router| {
         let listing = match &options.action {
             Action::List => list(router).await,
             Action::Set(options) => set(router, options).await,
@@ -87,33 +82,46 @@ pub(crate) fn users(options: &UsersOptions) -> Result<Output, AdminError> {
 
 async fn list(router: &Router) -> Result<Listing, AdminError> {
     let mut rows = Vec::new();
-    for user in describe(router).await? {
-        rows.extend(user.credential_infos.iter().map(|it| {
-            let mechanism = ScramMechanism::from_id(it.mechanism).map(ScramMechanism::name);
-            json!({"user": &*user.user, "mechanism": mechanism, "iterations": it.iterations})
-        }));
+    for (user, all) in router.retry(async || users::describe(router).await).await? {
+        rows.extend(
+            all.iter()
+                .map(|it| json!({"user": user, "mechanism": it.0.name(), "iterations": it.1})),
+        );
     }
     let columns = ["user", "mechanism", "iterations"];
     Ok(Listing::of_rows(sorted(rows, &columns), &columns))
 }
 
 async fn set(router: &Router, options: &Set) -> Result<Listing, AdminError> {
-    let Set {
-        user,
-        mechanism,
-        iterations,
-        ..
-    } = options;
-    let password = read_password(options.password_file.as_deref()).map_err(AdminError::usage)?;
-    let salt: [u8; 32] = strandline_env::random();
-    let credential = ScramCredentialUpsertion::default()
-        .with_name(string(user))
-        .with_mechanism(mechanism.id())
-        .with_iterations(*iterations)
-        .with_salt(salt.to_vec().into())
-        .with_salted_password(salt_password(*mechanism, &password, &salt, *iterations).into());
-    let request = AlterUserScramCredentialsRequest::default().with_upsertions(vec![credential]);
-    alter(router, user, &request).await?;
+    let (user, password) = (
+        &options.user,
+        read_password(options.password_file.as_deref())?,
+    );
+    let existing = match credentials(router, user).await {
+        // The change itself needs no DESCRIBE.
+        Err(_) if options.mechanism.is_some() => Vec::new(),
+        found => found?,
+    };
+    let mut all = users::to_set(&existing, options.mechanism);
+    // The command may have to log in again between the requests.
+    all.sort_by_key(|it| is_own_login(router, user, it.0));
+    let mechanism = options.mechanism.unwrap_or(DEFAULT_MECHANISM);
+    for &(each, rounds) in &all {
+        let request = users::upsertion(
+            user,
+            &password,
+            (each, options.iterations.unwrap_or(rounds)),
+        );
+        router
+            .change(async || users::alter(router, &request).await)
+            .await?;
+        if all.len() > 1 {
+            note(&format!("{} has the new password", each.name()));
+        }
+    }
+    for (kept, _) in existing.iter().filter(|it| !all.contains(it)) {
+        note(&format!("{} keeps its old password", kept.name()));
+    }
     let listing = Listing::new(json!({"user": user, "mechanism": mechanism.name()}));
     Ok(listing.line(&format!(
         "set the {} password of user {user}",
@@ -127,22 +135,10 @@ async fn delete(
     chosen: Option<ScramMechanism>,
     is_dry_run: bool,
 ) -> Result<Listing, AdminError> {
-    let found = describe(router)
-        .await?
-        .into_iter()
-        .filter(|it| &*it.user == user);
-    let mechanisms = found
-        .flat_map(|it| it.credential_infos)
-        .filter_map(|it| ScramMechanism::from_id(it.mechanism));
+    let mechanisms = credentials(router, user).await?.into_iter().map(|it| it.0);
     let mechanisms =
         Vec::from_iter(mechanisms.filter(|it| chosen.is_none_or(|chosen| chosen == *it)));
-    let login = router
-        .transport
-        .login
-        .as_ref()
-        .and_then(|it| it.password())
-        .filter(|it| it.user() == user);
-    if login.is_some_and(|own| mechanisms.iter().any(|it| it.name() == own.mechanism())) {
+    if mechanisms.iter().any(|it| is_own_login(router, user, *it)) {
         return Err(AdminError::Refused(format!(
             "this command logs in as {user}, and would lock you out: use another administrator's login"
         )));
@@ -150,13 +146,11 @@ async fn delete(
     let mut names = Vec::new();
     for mechanism in mechanisms {
         names.push(mechanism.name());
-        // A request may name a user only once.
-        let deletion = ScramCredentialDeletion::default()
-            .with_name(string(user))
-            .with_mechanism(mechanism.id());
-        let request = AlterUserScramCredentialsRequest::default().with_deletions(vec![deletion]);
+        let request = users::deletion(user, mechanism);
         if !is_dry_run {
-            alter(router, user, &request).await?;
+            router
+                .change(async || users::alter(router, &request).await)
+                .await?;
         }
     }
     if names.is_empty() {
@@ -169,47 +163,32 @@ async fn delete(
     Ok(Listing::new(json!({"user": user, "mechanisms": names})).outcome(is_dry_run, &done))
 }
 
-async fn describe(router: &Router) -> Result<Vec<DescribeUserScramCredentialsResult>, Error> {
-    let request = DescribeUserScramCredentialsRequest::default().with_users(None);
-    let step = async || {
-        let it = router.send(To::Controller, &request).await?;
-        check("the users", it.error_code, it.error_message.as_deref())?;
-        Ok(it.results)
-    };
-    router.retry(step).await
+async fn credentials(router: &Router, user: &str) -> Result<Vec<Hashing>, Error> {
+    let mut all = router.retry(async || users::describe(router).await).await?;
+    Ok(all.remove(user).unwrap_or_default())
 }
 
-async fn alter(
-    router: &Router,
-    user: &str,
-    request: &AlterUserScramCredentialsRequest,
-) -> Result<(), Error> {
-    let step = async || {
-        let it = only(router.send(To::Controller, request).await?.results)?;
-        check(
-            &format!("user {user}"),
-            it.error_code,
-            it.error_message.as_deref(),
-        )
-    };
-    router.change(step).await
+fn is_own_login(router: &Router, user: &str, mechanism: ScramMechanism) -> bool {
+    let login = router.transport.login.as_ref().and_then(|it| it.password());
+    login.is_some_and(|it| it.user() == user && it.mechanism() == mechanism.name())
 }
 
-fn read_password(file: Option<&Path>) -> Result<String, String> {
-    let text = match file {
-        Some(path) => std::fs::read_to_string(path)
-            .map_err(|error| format!("cannot read {}: {error}", path.display())),
-        None if io::stdin().is_terminal() => {
-            Err("pass the password with --password-file or through a pipe".to_owned())
-        }
-        None => io::read_to_string(io::stdin())
-            .map_err(|error| format!("cannot read the password: {error}")),
-    }?;
-    let password = text.trim_end_matches(['\r', '\n']);
-    if password.is_empty() || password.contains('\n') {
-        return Err("the password must be one line that is not empty".to_owned());
+fn read_password(file: Option<&Path>) -> Result<String, AdminError> {
+    if file.is_none() && io::stdin().is_terminal() {
+        return Err(AdminError::usage(
+            "pass the password with --password-file or through a pipe".to_owned(),
+        ));
     }
-    Ok(password.to_owned())
+    let password = read_value(file.unwrap_or(Path::new("-")))?;
+    if password.is_empty() || password.contains('\n') {
+        return Err(AdminError::usage(
+            "the password must be one line that is not empty".to_owned(),
+        ));
+    }
+    if password.trim() != password {
+        note("the password starts or ends with a blank, which is a part of it");
+    }
+    Ok(password)
 }
 
 fn mechanism(text: &str) -> Result<ScramMechanism, &'static str> {

@@ -8,7 +8,8 @@ use clap::builder::NonEmptyStringValueParser;
 use strandline_client::partitions::Lookup;
 use strandline_client::{Client, Error, Router};
 use strandline_node::cursor::Cursor;
-use strandline_node::text::position::{Position, duration_ms};
+use strandline_node::text::position::Position;
+use strandline_node::text::units::duration_ms;
 use strandline_types::Offset;
 
 use crate::admin::connect::with_router;

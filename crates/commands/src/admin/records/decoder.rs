@@ -10,7 +10,7 @@ use strandline_node::text::printable;
 use strandline_records::Record;
 use strandline_schemas::{Registry, Resolved};
 
-use crate::admin::connect::client_config;
+use crate::admin::connect::choose;
 use crate::admin::error::AdminError;
 use crate::admin::options::ConnectOptions;
 use crate::admin::records::printer::Printer;
@@ -38,7 +38,7 @@ impl Decoder {
                 "--schema-registry must start with http:// or https://".to_owned(),
             ));
         }
-        let config = client_config(options.command_config.as_deref())?;
+        let config = choose(options)?.login.config()?;
         let login = registry_login(
             config.registry_user_info.as_ref().map(|it| it.expose()),
             config.registry_token.as_ref().map(|it| it.expose()),

@@ -20,7 +20,7 @@ use strandline_wire::messages::produce_request::{PartitionProduceData, TopicProd
 use strandline_wire::messages::{InitProducerIdRequest, ProduceRequest};
 use tokio::sync::mpsc::Receiver;
 
-use crate::admin::connect::with_router;
+use crate::admin::connect::with_change;
 use crate::admin::error::AdminError;
 use crate::admin::manage::configs;
 use crate::admin::offsets::{self};
@@ -84,7 +84,7 @@ pub(crate) fn produce(options: &ProduceOptions) -> Result<Output, AdminError> {
     };
     let is_typed = file.is_none() && io::stdin().is_terminal();
     let format = Format::new(options.connect.json, options.key_separator.as_deref());
-    with_router(&options.connect, async |router| {
+    with_change(&options.connect, true, async |router| {
         let (topic, acknowledged) = (&options.topic, &Cell::new(0));
         let accumulator = register(router, options).await?;
         let mut producer = Producer {

@@ -1,0 +1,6 @@
+//! Which cluster a command uses, and with which login: flags, clients' files and profiles.
+
+pub(super) mod choice;
+pub(super) mod profile;
+pub(super) mod source;
+pub(super) mod store;

@@ -1,0 +1,36 @@
+//! Reads the files in a command's arguments, and says how the command has read a value.
+
+use std::path::Path;
+
+use strandline_env::text;
+use strandline_node::text::{printable, setting};
+
+use crate::admin::error::AdminError;
+use crate::exit::print_error;
+
+/// Reads a text file. `-` is standard input.
+pub(super) fn read_text(path: &Path) -> Result<String, AdminError> {
+    let read = match path.as_os_str() == "-" {
+        true => text::read(std::io::stdin()),
+        false => text::read_file(path),
+    };
+    read.map_err(|error| AdminError::usage(format!("cannot read {}: {error}", path.display())))
+}
+
+/// Like [`read_text`], without the final line breaks.
+pub(super) fn read_value(path: &Path) -> Result<String, AdminError> {
+    Ok(read_text(path)?.trim_end_matches(['\r', '\n']).to_owned())
+}
+
+/// Prints a line that has users' text to standard error.
+pub(super) fn note(line: &str) {
+    print_error(&printable::text(line.as_bytes()));
+}
+
+/// Spells out each duration and size among these settings.
+pub(super) fn note_units(settings: &[(String, String)]) {
+    let readings = settings
+        .iter()
+        .filter_map(|(name, value)| setting::reading(name, value));
+    readings.for_each(|it| note(&it));
+}

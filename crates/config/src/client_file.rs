@@ -1,0 +1,165 @@
+//! The file of a Kafka client, in the syntax of Java or of kcat.
+//!
+//! kcat has no escapes, so a backslash in a password is a backslash. The names reveal the syntax.
+
+use std::fmt;
+
+use crate::listeners::HostPort;
+use crate::properties::{BYTE_ORDER_MARK, PropertiesError, Property, parse_properties};
+
+/// Starts the files that we write, which may have librdkafka's names in Java's syntax.
+const HEADER: &str = "# This file has the syntax of Java's properties.";
+const ONLY_JAVA: [&str; 3] = [HEADER, "sasl.jaas.config", "ssl.truststore."];
+const ONLY_LIBRDKAFKA: [&str; 6] = [
+    "sasl.password",
+    "sasl.mechanisms",
+    "sasl.oauthbearer.method",
+    "metadata.broker.list",
+    "ssl.ca.location",
+    "ssl.key.location",
+];
+const DEFAULT_PORT: u16 = 9092;
+
+/// The settings of a client. Its `Display` is a file that reads back as the same settings.
+#[derive(Clone, Default)]
+pub struct ClientFile(Vec<Property>);
+
+impl ClientFile {
+    /// The setting with the addresses.
+    pub const SERVERS: &str = "bootstrap.servers";
+
+    /// Parses either syntax.
+    pub fn parse(text: &str) -> Result<Self, PropertiesError> {
+        parse_properties(&java_syntax(text)).map(Self)
+    }
+
+    /// Returns the last value of a setting or of its alias, without the blanks around it.
+    pub fn get(&self, name: &str) -> Option<&str> {
+        let last = self
+            .0
+            .iter()
+            .rfind(|it| unaliased(&it.name) == unaliased(name));
+        last.map(|it| it.value.trim())
+    }
+
+    /// Replaces a setting, or removes it.
+    pub fn set(&mut self, name: &str, value: Option<String>) {
+        self.0.retain(|it| unaliased(&it.name) != unaliased(name));
+        self.0.extend(value.map(|value| Property {
+            name: name.to_owned(),
+            value,
+            line: 0,
+        }));
+    }
+
+    /// Returns the names and values in the file's order.
+    pub fn entries(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.0.iter().map(|it| (it.name.as_str(), it.value.trim()))
+    }
+
+    /// Returns the addresses, if the file has that setting. Each may have a protocol, or lack the port.
+    pub fn servers(&self) -> Result<Option<Vec<HostPort>>, String> {
+        let Some(list) = self.get(Self::SERVERS) else {
+            // Ignoring a misspelt address would send a change to another cluster.
+            let is_near =
+                |name: &str| strsim::levenshtein(&name.to_lowercase(), Self::SERVERS) <= 2;
+            return match self.entries().find(|it| is_near(it.0)) {
+                Some((name, _)) => Err(format!("{name:?} must be spelt {}", Self::SERVERS)),
+                None => Ok(None),
+            };
+        };
+        let all = list
+            .split([',', ' '])
+            .filter(|it| !it.is_empty())
+            .map(|text| {
+                let text = text.split_once("://").map_or(text, |it| it.1);
+                let found = HostPort::parse(text)
+                    .or_else(|| HostPort::parse(&format!("{text}:{DEFAULT_PORT}")));
+                found.filter(|it| !it.host.is_empty())
+            });
+        match all.collect::<Option<Vec<_>>>() {
+            Some(all) if !all.is_empty() => Ok(Some(all)),
+            _ => Err(format!(
+                "{} must be a list of HOST:PORT, not {list:?}",
+                Self::SERVERS
+            )),
+        }
+    }
+}
+
+impl fmt::Display for ClientFile {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let escape = |text: &str| {
+            text.replace('\\', r"\\")
+                .replace('\n', r"\n")
+                .replace('\r', r"\r")
+        };
+        writeln!(f, "{HEADER}")?;
+        self.entries()
+            .try_for_each(|(name, value)| writeln!(f, "{}={}", escape(name), escape(value)))
+    }
+}
+
+impl fmt::Debug for ClientFile {
+    /// Omits the values, because they may be secret.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ClientFile").finish_non_exhaustive()
+    }
+}
+
+/// Keeps the numbers of the lines.
+pub(crate) fn java_syntax(text: &str) -> String {
+    let text = text.trim_start_matches(BYTE_ORDER_MARK);
+    let has = |name: &&str| text.lines().any(|it| it.trim_start().starts_with(name));
+    match ONLY_LIBRDKAFKA.iter().any(has) && !ONLY_JAVA.iter().any(has) {
+        true => text.replace('\\', r"\\"),
+        false => text.to_owned(),
+    }
+}
+
+fn unaliased(name: &str) -> &str {
+    match name {
+        "metadata.broker.list" => ClientFile::SERVERS,
+        "sasl.mechanisms" => "sasl.mechanism",
+        "schema.registry.basic.auth.user.info" => "basic.auth.user.info",
+        "schema.registry.bearer.auth.token" => "bearer.auth.token",
+        other => other,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_backslash_of_kcat_survives_reading_and_writing() {
+        let file = ClientFile::parse("sasl.password=a\\u\\\nsasl.mechanisms=PLAIN").unwrap();
+        for it in [ClientFile::parse(&file.to_string()).unwrap(), file] {
+            assert_eq!(
+                [it.get("sasl.password"), it.get("sasl.mechanism")],
+                [Some(r"a\u\"), Some("PLAIN")]
+            );
+        }
+    }
+
+    #[test]
+    fn an_address_is_used_or_refused() {
+        let servers = |text| ClientFile::parse(text).unwrap().servers();
+        let found = servers("metadata.broker.list=SSL://a:1, b")
+            .unwrap()
+            .unwrap();
+        assert_eq!(
+            Vec::from_iter(found.iter().map(ToString::to_string)),
+            ["a:1", "b:9092"]
+        );
+        assert_eq!(servers("acks=1"), Ok(None));
+        for text in [
+            "bootstrap.servers=",
+            "bootstrap.servers=a:x",
+            "bootstrap-server=a:1",
+            "BOOTSTRAP_SERVERS=a:1",
+        ] {
+            assert!(servers(text).is_err(), "{text}");
+        }
+    }
+}
