@@ -54,8 +54,8 @@ impl Encoding {
             [0xef, 0xbb, 0xbf, ..] => (Self::Utf8, 3),
             [0xff, 0xfe, ..] => (Self::Utf16Le, 2),
             [0xfe, 0xff, ..] => (Self::Utf16Be, 2),
-            [b'\t'.., 0, b'\t'.., 0, ..] => (Self::Utf16Le, 0),
-            [0, b'\t'.., 0, b'\t'.., ..] => (Self::Utf16Be, 0),
+            [b'\t'..=0xff, 0, b'\t'..=0xff, 0, ..] => (Self::Utf16Le, 0),
+            [0, b'\t'..=0xff, 0, b'\t'..=0xff, ..] => (Self::Utf16Be, 0),
             _ => (Self::Utf8, 0),
         }
     }
