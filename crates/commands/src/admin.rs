@@ -1,6 +1,6 @@
 //! The commands that talk to a running cluster.
 //!
-//! `manage` and `records` use Kafka's APIs. The other commands store one of the `requests` in the
+//! `manage`, `operate` and `records` use Kafka's APIs. The other commands store one of the `requests` in the
 //! cluster and then only watch, so interrupting them is safe.
 
 mod connect;
@@ -10,6 +10,7 @@ mod error;
 mod import;
 mod manage;
 mod offsets;
+mod operate;
 mod options;
 mod records;
 mod replicas;
@@ -30,12 +31,18 @@ pub(crate) use manage::acls::{AclsOptions, acls};
 pub(crate) use manage::cluster::{ClusterOptions, cluster};
 pub(crate) use manage::configs::{ConfigsOptions, configs};
 pub(crate) use manage::groups::{GroupsOptions, groups};
+pub(crate) use manage::quotas::{QuotasOptions, quotas};
 pub(crate) use manage::topics::{TopicsOptions, topics};
 pub(crate) use manage::users::{UsersOptions, users};
+pub(crate) use operate::features::{FeaturesOptions, features};
+pub(crate) use operate::nodes::{QuorumOptions, UnregisterOptions, quorum, unregister};
+pub(crate) use operate::partitions::{PartitionsOptions, partitions};
+pub(crate) use operate::transactions::{TransactionsOptions, transactions};
 pub(crate) use options::{
     BalanceOptions, CutOptions, DrainOptions, RestoreOptions, UndeleteOptions, UndrainOptions,
 };
 pub(crate) use records::consume::{ConsumeOptions, consume};
+pub(crate) use records::dump::{DumpOptions, dump_log};
 pub(crate) use records::produce::{ProduceOptions, produce};
 pub(crate) use replicas::{balance, drain, undrain};
 pub(crate) use restore::restore;

@@ -4,8 +4,9 @@ use clap::{Args, Subcommand};
 
 use crate::admin::{
     AclsOptions, BalanceOptions, ClusterOptions, ConfigsOptions, ConsumeOptions, CutOptions,
-    DrainOptions, GroupsOptions, ImportOptions, ProduceOptions, ProfileOptions, RestoreOptions,
-    TopicsOptions, UndeleteOptions, UndrainOptions, UsersOptions,
+    DrainOptions, DumpOptions, FeaturesOptions, GroupsOptions, ImportOptions, PartitionsOptions,
+    ProduceOptions, ProfileOptions, QuorumOptions, QuotasOptions, RestoreOptions, TopicsOptions,
+    TransactionsOptions, UndeleteOptions, UndrainOptions, UnregisterOptions, UsersOptions,
 };
 use crate::inspect::{TierOptions, VerifyOptions};
 use crate::rebuild::RebuildOptions;
@@ -14,9 +15,9 @@ use crate::settings::ServerArgs;
 /// An operator's command.
 #[derive(Debug, Subcommand)]
 pub enum Command {
-    /// Lists, describes, creates, deletes and uploads topics.
+    /// Lists, describes, creates, trims, deletes and uploads topics.
     Topics(TopicsOptions),
-    /// Shows consumer and share groups with their lag, resets their offsets, and deletes them.
+    /// Shows consumer and share groups with their lag, resets or saves their offsets, and deletes them.
     Groups(GroupsOptions),
     /// Shows and changes the settings of a topic, a group, a broker or the running cluster.
     Configs(ConfigsOptions),
@@ -26,6 +27,18 @@ pub enum Command {
     Users(UsersOptions),
     /// Shows the live brokers, the voters, and the numbers of unhealthy partitions.
     Cluster(ClusterOptions),
+    /// Lists, sets and removes the quotas of users, client ids and addresses.
+    Quotas(QuotasOptions),
+    /// Lists partitions, moves their replicas, and elects their leaders.
+    Partitions(PartitionsOptions),
+    /// Lists transactions, and finds and aborts hanging ones.
+    Transactions(TransactionsOptions),
+    /// Shows and changes the cluster's feature levels, for example to finish an upgrade.
+    Features(FeaturesOptions),
+    /// Shows the metadata quorum, and removes a voter.
+    Quorum(QuorumOptions),
+    /// Removes a stopped broker from the cluster. Drain it first.
+    Unregister(UnregisterOptions),
     /// Saves connections under names, and chooses the current one.
     #[command(alias = "profiles")]
     Profile(ProfileOptions),
@@ -33,7 +46,7 @@ pub enum Command {
     ///
     /// The exit code is 0 once all in-sync replicas have all records. Retries cause no duplicates.
     Produce(ProduceOptions),
-    /// Prints a topic's records, or those in a range of times or offsets.
+    /// Prints the records of topics, or those in a range of times or offsets.
     ///
     /// The records of each partition are in order. The command joins no group and commits no offsets.
     Consume(ConsumeOptions),
@@ -78,6 +91,8 @@ pub enum Command {
     ///
     /// The command only reads the bucket, and needs no running broker.
     Tier(TierOptions),
+    /// Prints the records in local segment files as the JSON lines that produce --json reads.
+    DumpLog(DumpOptions),
     /// Moves all replicas off a broker, and keeps new partitions away from it.
     ///
     /// The cluster does the work, and continues if this command is interrupted. The exit code is 0

@@ -4,5 +4,6 @@ pub mod json_line;
 pub mod position;
 pub mod printable;
 pub mod setting;
+pub mod template;
 mod time;
 pub mod units;

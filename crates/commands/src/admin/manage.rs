@@ -1,12 +1,16 @@
-//! The commands that show and change topics, groups, settings, ACLs and users.
+//! The commands that show and change topics, groups, settings, ACLs, users and quotas.
 
 pub(super) mod acls;
 mod advice;
 pub(super) mod cluster;
 pub(super) mod configs;
+mod group_offsets;
 pub(super) mod groups;
 pub(super) mod listing;
+mod offset_file;
+pub(super) mod quotas;
 mod repair_table;
 pub(super) mod topics;
+mod trim;
 mod upload;
 pub(super) mod users;

@@ -1,6 +1,6 @@
 //! Turns the partitions and positions in a command's arguments into offsets.
 
-use strandline_client::partitions::{Lookup, Offsets};
+use strandline_client::partitions::{EARLIEST, Lookup, Offsets};
 use strandline_client::{Client, Error, Result, Router};
 use strandline_node::text::position::Position;
 
@@ -21,16 +21,54 @@ pub(super) async fn partitions(router: &Router, topic: &str, chosen: &[i32]) -> 
         .collect())
 }
 
-/// Like [`Lookup::resolve`], but warns of an offset that is probably meant as a time.
+/// Like [`Lookup::resolve`], but says where the position is outside a partition.
 pub(super) async fn resolve(lookup: &Lookup<'_, Router>, position: Position) -> Result<Offsets> {
     let found = lookup.resolve(position).await?;
-    if let Position::Offset(wanted) = position
-        && found.values().all(|end| wanted > *end)
-    {
-        print_error(&format!(
-            "offset {wanted} is after the end of topic {}, so the end applies; write a time as 2026-01-01, or as @ and ms",
-            lookup.topic
-        ));
+    let warn = |applies: &dyn Fn(&i32, i64) -> bool, place: &str, effect: &str| {
+        let indexes = Vec::from_iter(
+            found
+                .iter()
+                .filter(|it| applies(it.0, *it.1))
+                .map(|it| it.0),
+        );
+        if !indexes.is_empty() {
+            print_error(&format!(
+                "{position} is {place} of topic {} in partitions {indexes:?}{effect}",
+                lookup.topic
+            ));
+        }
+    };
+    match position {
+        Position::Offset(wanted) => {
+            warn(
+                &|_, at| at < wanted,
+                "after the end",
+                ", so the end applies",
+            );
+            warn(
+                &|_, at| at > wanted,
+                "before the start",
+                ", whose earlier records are deleted",
+            );
+        }
+        Position::Time(_) => {
+            let starts = lookup.list(EARLIEST).await?;
+            warn(
+                &|index, at| at > 0 && starts.get(index) == Some(&at),
+                "at or before the start",
+                ", whose earlier records are deleted",
+            );
+        }
+        Position::Start | Position::End => {}
     }
     Ok(found)
+}
+
+/// Returns whether a partition has no leader. That is `false` for a topic that the user cannot see.
+pub(super) async fn has_offline(router: &Router, topic: &str) -> Result<bool> {
+    let topics = router.metadata(Some(&[topic])).await?.topics;
+    Ok(topics
+        .iter()
+        .flat_map(|it| &it.partitions)
+        .any(|it| it.leader_id.0 < 0))
 }

@@ -3,8 +3,10 @@
 mod accumulator;
 pub(super) mod consume;
 mod decoder;
+pub(super) mod dump;
 mod fetcher;
 mod input;
+mod last;
 mod partitioner;
 mod printer;
 pub(super) mod produce;

@@ -1,12 +1,19 @@
-//! Sends the calls that only Strandline serves.
+//! Sends the calls that only Strandline serves, and waits for the effect of changes.
+
+use std::time::Duration;
 
 use strandline_client::partitions::Lookup;
-use strandline_client::{Client, Error, Message, Result, Router, Terms, To};
+use strandline_client::{Client, Error, Message, Result, Router, Terms, To, incomplete};
 use strandline_node::call::adapter::Form;
 use strandline_node::call::{Call, Refusal};
 
 /// The error of a call that the broker does not know.
 pub(super) const TOO_OLD: &str = "the broker is too old for this command: it must be Strandline; if it is, upgrade all nodes first";
+
+/// How long a broker may wait for the controller or for its followers.
+pub(super) const CHANGE_TIMEOUT_MS: i32 = 15_000;
+/// How long a change waits until all brokers know it.
+const SPREAD_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A call whose request the client can send.
 pub(super) trait Remote: Call<Form: Form<Carrier: Message>> {}
@@ -60,4 +67,14 @@ pub(super) async fn send<C: Remote>(
         Refusal::Unavailable(why) => Error::MaybeDone(why),
         _ => Error::Refused(refusal.to_string()),
     })
+}
+
+/// Waits briefly, so that the next command sees a change. The change is already committed, so a
+/// failure here does not matter.
+pub(super) async fn await_spread(router: &Router, is_known: impl AsyncFn() -> Result<bool>) {
+    let step = async || is_known().await?.then_some(()).ok_or_else(incomplete);
+    let _ = router
+        .clock()
+        .timeout(SPREAD_TIMEOUT, router.retry(step))
+        .await;
 }

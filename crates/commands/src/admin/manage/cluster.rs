@@ -2,13 +2,12 @@
 
 use clap::Args;
 use serde_json::{Value, json};
-use strandline_client::{Client, Error, Router, To, check, only, string};
-use strandline_wire::messages::DescribeQuorumRequest;
-use strandline_wire::messages::describe_quorum_request::{PartitionData, TopicData};
+use strandline_client::{Error, Router};
 
 use crate::admin::connect::with_router;
 use crate::admin::error::AdminError;
 use crate::admin::manage::listing::Listing;
+use crate::admin::operate::nodes;
 use crate::admin::options::ConnectOptions;
 use crate::exit::Output;
 use crate::progress::count;
@@ -80,27 +79,10 @@ pub(crate) fn cluster(options: &ClusterOptions) -> Result<Output, AdminError> {
 }
 
 async fn voters(router: &Router) -> Result<Vec<Value>, Error> {
-    let topic = TopicData::default()
-        .with_topic_name(string("__cluster_metadata").into())
-        .with_partitions(vec![PartitionData::default()]);
-    let request = DescribeQuorumRequest::default().with_topics(vec![topic]);
-    let response = router.send(To::Any, &request).await?;
-    check(
-        "the quorum",
-        response.error_code,
-        response.error_message.as_deref(),
-    )?;
-    let log = only(only(response.topics)?.partitions)?;
-    check("the quorum", log.error_code, log.error_message.as_deref())?;
-    let rows = log.current_voters.iter().map(|it| {
-        let role = if it.replica_id == log.leader_id {
-            "controller"
-        } else {
-            "follower"
-        };
-        let lag = (it.log_end_offset >= 0)
-            .then(|| log.high_watermark.saturating_sub(it.log_end_offset).max(0));
-        json!({"voter": it.replica_id.0, "role": role, "lag": lag})
-    });
-    Ok(rows.collect())
+    let log = nodes::describe_quorum(router).await?;
+    Ok(log
+        .current_voters
+        .iter()
+        .map(|it| nodes::voter_row(&log, it))
+        .collect())
 }

@@ -1,24 +1,20 @@
 //! The `strandline groups` command.
 
-use std::collections::BTreeMap;
-
 use clap::{Args, Subcommand};
 use serde_json::json;
-use strandline_client::configs::Resource;
-use strandline_client::group_offsets;
 use strandline_client::groups::{Group, GroupType};
 use strandline_client::partitions::{EARLIEST, LATEST, Lookup};
-use strandline_client::{Client, Error, Router, To, check, only, string, worst};
-use strandline_node::text::position::Position;
+use strandline_client::{Client, Error, Router, To, check, only, string};
 use strandline_wire::ErrorCode;
 use strandline_wire::messages::{DeleteGroupsRequest, ListGroupsRequest};
 
 use crate::admin::connect::with_change;
 use crate::admin::error::AdminError;
-use crate::admin::manage::configs;
+use crate::admin::manage::group_offsets::{self, Import, Reset, require_idle, title};
 use crate::admin::manage::listing::{Listing, sorted};
-use crate::admin::offsets::{self, resolve};
+use crate::admin::offsets;
 use crate::admin::options::ConnectOptions;
+use crate::admin::user_text::note;
 use crate::exit::Output;
 use crate::progress::count;
 
@@ -28,7 +24,9 @@ use crate::progress::count;
   strandline groups describe billing
   strandline groups reset billing --to 2026-01-01 --dry-run
   strandline groups reset billing --topic orders --partition 0,3 --to -2h
-  strandline groups reset workers --share --topic jobs --to start")]
+  strandline groups reset workers --share --topic jobs --to start
+  strandline groups export billing > billing.csv
+  strandline groups import billing billing.csv")]
 pub struct GroupsOptions {
     #[command(subcommand)]
     action: Action,
@@ -51,6 +49,13 @@ enum Action {
     ///
     /// A share group also forgets its acknowledgements and delivery counts in those partitions.
     Reset(Reset),
+    /// Prints a group's offsets as lines of topic,partition,offset.
+    Export {
+        /// The group's id.
+        group: String,
+    },
+    /// Moves the offsets of a group without active members to those in a file. Its other offsets stay.
+    Import(Import),
     /// Deletes a group that has no active members, with its offsets.
     Delete {
         /// The group's id.
@@ -61,36 +66,22 @@ enum Action {
     },
 }
 
-#[derive(Debug, Args)]
-struct Reset {
-    /// The group's id.
-    group: String,
-    /// start, end, an offset, a time in UTC such as 2026-01-01T12:00, or an age such as -1h.
-    #[arg(long, value_name = "POSITION", allow_hyphen_values = true, value_parser = Position::from_argument)]
-    to: Position,
-    /// Topics, separated by commas. The default is every topic for which the group has an offset.
-    #[arg(long, value_delimiter = ',')]
-    topic: Vec<String>,
-    /// Partitions of those topics, separated by commas. The default is all.
-    #[arg(long, short, value_delimiter = ',', requires = "topic")]
-    partition: Vec<i32>,
-    /// Creates a share group, not a consumer group, if the group does not exist.
-    #[arg(long)]
-    share: bool,
-    /// Changes nothing. Shows the old and the new offsets.
-    #[arg(long)]
-    dry_run: bool,
-}
-
 pub(crate) fn groups(options: &GroupsOptions) -> Result<Output, AdminError> {
-    let is_change = !matches!(options.action, Action::List | Action::Describe { .. });
+    let is_change = !matches!(
+        options.action,
+        Action::List | Action::Describe { .. } | Action::Export { .. }
+    );
     with_change(&options.connect, is_change, async |router| {
         let listing = match &options.action {
             Action::List => Ok(router.retry(async || list(router).await).await?),
             Action::Describe { group } => {
                 describe(router, group, &Group::read(router, group).await?).await
             }
-            Action::Reset(options) => reset(router, options).await,
+            Action::Reset(options) => group_offsets::reset(router, options).await,
+            Action::Import(options) => group_offsets::import(router, options).await,
+            Action::Export { group } => {
+                return group_offsets::export(router, group, &options.connect).await;
+            }
             Action::Delete { group, dry_run } => delete(router, group, *dry_run).await,
         };
         listing?.output(&options.connect)
@@ -108,6 +99,9 @@ async fn list(router: &Router) -> Result<Listing, Error> {
                 "type": &*it.group_type, "coordinator": broker.node_id.0,
             })
         }));
+    }
+    if offsets::has_offline(router, strandline_types::CONSUMER_OFFSETS_TOPIC).await? {
+        note("the list may be incomplete, because a coordinator is down");
     }
     let mut rows = sorted(rows, &["group"]);
     // Two brokers list a group if it moves between the requests.
@@ -172,90 +166,6 @@ async fn describe(router: &Router, name: &str, group: &Group) -> Result<Listing,
         .line(&title)
         .table("partitions", &columns)
         .table("members", &["member", "client", "host"]))
-}
-
-fn require_idle(group: &Group, name: &str) -> Result<(), AdminError> {
-    match group.members.is_empty() {
-        true => Ok(()),
-        false => Err(AdminError::Refused(format!(
-            "group {name} has active members: stop them first"
-        ))),
-    }
-}
-
-fn title(name: &str, is_share: bool) -> String {
-    format!("{}group {name}", if is_share { "share " } else { "" })
-}
-
-/// A user that may reset offsets need not be allowed to read settings, so an error counts as no.
-async fn has_share_settings(router: &Router, name: &str) -> bool {
-    let settings = configs::describe(router, Resource::Group(name))
-        .await
-        .unwrap_or_default();
-    let own = settings.iter().filter(|it| it["source"] == "group");
-    own.filter_map(|it| it["name"].as_str())
-        .any(|it| it.starts_with("share.") || it.starts_with("errors.deadletterqueue."))
-}
-
-async fn reset(router: &Router, options: &Reset) -> Result<Listing, AdminError> {
-    let name = &options.group;
-    let group = Group::read(router, name).await?;
-    let is_share = group.kind == GroupType::Share
-        || !group.exists() && (options.share || has_share_settings(router, name).await);
-    if options.share && !is_share {
-        return Err(AdminError::Refused(format!(
-            "group {name} exists, and is not a share group"
-        )));
-    }
-    // A preview is useful before the consumers stop.
-    if !options.dry_run {
-        require_idle(&group, name)?;
-    }
-    let topics = match options.topic.is_empty() {
-        true => group.progress.keys().cloned().collect(),
-        false => options.topic.clone(),
-    };
-    if topics.is_empty() {
-        return Err(AdminError::Refused(format!(
-            "group {name} has no offsets: name its topics with --topic"
-        )));
-    }
-    let (mut moves, mut rows) = (BTreeMap::new(), Vec::new());
-    for topic in &topics {
-        let indexes = offsets::partitions(router, topic, &options.partition).await?;
-        let offsets = resolve(&Lookup::new(router, topic, &indexes), options.to).await?;
-        for (&index, new) in &offsets {
-            let old = group.progress_in(topic, index).and_then(|it| it.offset);
-            rows.push(json!({
-                "topic": topic, "partition": index, "old_offset": old, "new_offset": new,
-                "change": old.map(|old| new.saturating_sub(old)),
-            }));
-        }
-        moves.insert(topic.clone(), offsets);
-    }
-    let step = async || match is_share {
-        true => group_offsets::set_starts(router, name, &moves).await,
-        false => {
-            let results = group_offsets::commit(router, name, &moves).await?;
-            worst(results.into_values().flat_map(BTreeMap::into_values))
-        }
-    };
-    if !options.dry_run {
-        router.retry(step).await?;
-    }
-    let mut done = format!(
-        "reset {} of {}",
-        count(rows.len() as u64, "offset"),
-        title(name, is_share)
-    );
-    if !group.members.is_empty() {
-        done.push_str(", but its active members must stop first");
-    }
-    let columns = ["topic", "partition", "old_offset", "new_offset", "change"];
-    let listing = Listing::new(json!({"group": name, "partitions": rows}));
-    Ok(listing
-        .table("partitions", &columns)
-        .outcome(options.dry_run, &done))
 }
 
 async fn delete(router: &Router, name: &str, is_dry_run: bool) -> Result<Listing, AdminError> {

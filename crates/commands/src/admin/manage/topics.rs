@@ -1,16 +1,12 @@
 //! The `strandline topics` command.
 
-use std::time::Duration;
-
 use clap::{Args, Subcommand, value_parser};
 use serde_json::json;
 use strandline_client::configs::Resource;
 use strandline_client::partitions::{
     EARLIEST, EARLIEST_LOCAL, LATEST, LATEST_TIERED, Lookup, Offsets,
 };
-use strandline_client::{
-    Client, Error, Router, To, check, incomplete, metadata_request, only, topics,
-};
+use strandline_client::{Client, Error, Router, To, metadata_request, only, topics};
 use strandline_node::text::setting;
 use strandline_types::TopicId;
 use strandline_wire::ErrorCode;
@@ -20,14 +16,12 @@ use crate::admin::connect::with_change;
 use crate::admin::error::AdminError;
 use crate::admin::manage::advice;
 use crate::admin::manage::listing::{Listing, sorted};
-use crate::admin::manage::{configs, repair_table, upload};
+use crate::admin::manage::{configs, repair_table, trim, upload};
 use crate::admin::options::{ConnectOptions, WaitOptions};
+use crate::admin::requests;
 use crate::admin::user_text::note_units;
 use crate::exit::Output;
 use crate::progress::count;
-
-/// How long a change waits until all brokers know it.
-const SPREAD_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The arguments of `strandline topics`.
 #[derive(Debug, Args)]
@@ -35,6 +29,7 @@ const SPREAD_TIMEOUT: Duration = Duration::from_secs(2);
   strandline topics create orders --partitions 6 --set retention.ms=90d
   strandline topics describe orders
   strandline topics upload orders
+  strandline topics trim orders --to 2026-01-01 --dry-run
   strandline topics delete orders --dry-run")]
 pub struct TopicsOptions {
     #[command(subcommand)]
@@ -74,6 +69,9 @@ enum Action {
         #[arg(long)]
         dry_run: bool,
     },
+    /// Deletes the records before an offset or a time, also in the bucket. This is final.
+    #[command(alias = "trim-prefix")]
+    Trim(trim::Trim),
     /// Uploads a topic's records to the bucket now. Needs ALTER on the topic, and a Strandline cluster.
     Upload {
         #[command(flatten)]
@@ -133,6 +131,7 @@ pub(crate) fn topics(options: &TopicsOptions) -> Result<Output, AdminError> {
             Action::RepairTable { named, options } => {
                 repair_table::repair(router, &named.topic, options).await
             }
+            Action::Trim(options) => trim::trim(router, options).await,
             Action::Upload { named, wait } => upload::upload(router, &named.topic, wait).await,
         };
         listing?.output(&options.connect)
@@ -286,8 +285,7 @@ async fn delete(router: &Router, name: &str, is_dry_run: bool) -> Result<Listing
     Ok(Listing::new(json!({"topic": name})).outcome(false, &done))
 }
 
-/// Waits until each broker reports a matching number of partitions, so that the next command sees
-/// the change. The change is already committed, so a failure here does not matter.
+/// Waits until each broker reports a matching number of partitions.
 async fn await_spread(router: &Router, name: &str, is_current: &dyn Fn(usize) -> bool) {
     let request = metadata_request(Some(&[name]));
     let step = async || {
@@ -299,13 +297,10 @@ async fn await_spread(router: &Router, name: &str, is_current: &dyn Fn(usize) ->
                     .topics,
             )?;
             if !is_current(it.partitions.len()) {
-                return check(name, it.error_code, None).and(Err(incomplete()));
+                return Ok(false);
             }
         }
-        Ok(())
+        Ok(true)
     };
-    let _ = router
-        .clock()
-        .timeout(SPREAD_TIMEOUT, router.retry(step))
-        .await;
+    requests::await_spread(router, step).await;
 }

@@ -1,14 +1,14 @@
 //! The `strandline consume` command. It joins no group and commits no offsets.
 
 use std::cell::Cell;
-use std::time::Duration;
 
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
-use strandline_client::partitions::Lookup;
+use strandline_client::partitions::{LATEST, Lookup};
 use strandline_client::{Client, Error, Router};
 use strandline_node::cursor::Cursor;
 use strandline_node::text::position::Position;
+use strandline_node::text::template::Template;
 use strandline_node::text::units::duration_ms;
 use strandline_types::Offset;
 
@@ -17,25 +17,24 @@ use crate::admin::error::AdminError;
 use crate::admin::offsets::{self, resolve};
 use crate::admin::options::ConnectOptions;
 use crate::admin::records::decoder::Decoder;
-use crate::admin::records::fetcher::Fetcher;
-use crate::admin::records::input::Format;
+use crate::admin::records::fetcher::{Fetcher, Sink};
+use crate::admin::records::last;
 use crate::admin::records::printer::Printer;
-use crate::exit::Output;
+use crate::exit::{Output, print_error};
 use crate::progress::{ProgressDisplay, count};
-
-/// How long a replay accepts only empty responses.
-const STALL_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// The arguments of `strandline consume`.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
   strandline consume orders --from 2026-01-01 --to -1h --json > orders.jsonl
   strandline consume orders --from end --follow
-  strandline consume orders --partition 2 --from 1500 -n 10")]
+  strandline consume orders --partition 2 --from 1500 -n 10
+  strandline consume orders refunds --last 5 --format '%t %p %o %v\\n'")]
 #[command(mut_arg("json", |it| it.help("Prints each record as a line of JSON, which produce --json reads")))]
 pub struct ConsumeOptions {
-    /// The topic's name.
-    topic: String,
+    /// The topics' names.
+    #[arg(required = true, value_delimiter = ',')]
+    topics: Vec<String>,
     /// The inclusive start: start, end, an offset, a time in UTC such as 2026-01-01T12:00, or an age such as -1h.
     #[arg(long, value_name = "POSITION", allow_hyphen_values = true, value_parser = Position::from_argument, default_value = "start")]
     from: Position,
@@ -52,12 +51,20 @@ pub struct ConsumeOptions {
     /// Partitions, separated by commas. The default is all.
     #[arg(long, short, value_delimiter = ',')]
     partition: Vec<i32>,
+    /// Starts at the last this many records of each partition, within --from and --to.
+    #[arg(long, alias = "tail", value_name = "NUMBER")]
+    last: Option<u32>,
     /// Stops after this many records.
     #[arg(long, short = 'n', value_name = "NUMBER")]
     max_records: Option<u64>,
     /// Prints the key and this text before each value.
     #[arg(long, short, value_name = "TEXT", conflicts_with = "json", value_parser = NonEmptyStringValueParser::new())]
     key_separator: Option<String>,
+    /// Prints each record in this form: %t topic, %p partition, %o offset, %T timestamp, %k key, %v or %s value, %h headers, \n line break.
+    ///
+    /// Also %T{iso}, the lengths %K and %V, %k or %v with {hex} or {base64}, %%, \t and \xNN.
+    #[arg(long, value_name = "TEXT", conflicts_with_all = ["json", "key_separator"], allow_hyphen_values = true)]
+    format: Option<Template>,
     /// Includes the records of open and aborted transactions.
     #[arg(long)]
     uncommitted: bool,
@@ -70,16 +77,27 @@ pub struct ConsumeOptions {
 
 pub(crate) fn consume(options: &ConsumeOptions) -> Result<Output, AdminError> {
     check_range(options).map_err(|why| AdminError::usage(why.to_owned()))?;
-    let format = Format::new(options.connect.json, options.key_separator.as_deref());
+    let line = (!options.connect.json).then(|| Template::line(options.key_separator.as_deref()));
+    let format = options.format.clone().or(line);
     let mut printer = Printer::new(format, options.max_records.unwrap_or(u64::MAX));
     with_router(&options.connect, async |router| {
-        let mut fetcher = Fetcher::new(router, &options.topic, !options.uncommitted);
+        let mut fetcher = Fetcher::new(router, !options.uncommitted);
         fetcher.decoder = options
             .schema_registry
             .as_ref()
             .map(|it| Decoder::new(it, &options.connect))
             .transpose()?;
-        add_partitions(router, options, options.from, &mut fetcher).await?;
+        let mut omissions = Vec::new();
+        for topic in &options.topics {
+            omissions
+                .extend(add_partitions(router, options, topic, options.from, &mut fetcher).await?);
+        }
+        if options.follow {
+            omissions.drain(..).for_each(|it| print_error(&it));
+        }
+        if let Some(count) = options.last {
+            last::seek(router, &mut fetcher.cursors, count, !options.uncommitted).await?;
+        }
         let (display, progress) = (ProgressDisplay::new(), Cell::new((0, 0)));
         let line = |_| {
             let (printed, left) = progress.get();
@@ -98,6 +116,9 @@ pub(crate) fn consume(options: &ConsumeOptions) -> Result<Output, AdminError> {
             display.end();
         }
         result?;
+        if printer.wants_more() {
+            omissions.iter().for_each(|it| print_error(it));
+        }
         Ok(Output {
             text: String::new(),
             has_problems: fetcher.has_skipped || fetcher.decoder.is_some_and(|it| it.failures > 0),
@@ -120,20 +141,21 @@ fn check_range(options: &ConsumeOptions) -> Result<(), &'static str> {
     }
 }
 
-/// Gives each selected partition a cursor, unless it has one.
-async fn add_partitions(
+/// Gives each selected partition a cursor, unless it has one. Returns a warning for each that
+/// ends early, at an open transaction.
+async fn add_partitions<'a>(
     router: &Router,
     options: &ConsumeOptions,
+    topic: &'a str,
     from: Position,
-    fetcher: &mut Fetcher<'_>,
-) -> Result<(), Error> {
-    let mut partitions = offsets::partitions(router, &options.topic, &options.partition).await?;
-    partitions.retain(|it| !fetcher.cursors.contains_key(it));
+    fetcher: &mut Fetcher<'a>,
+) -> Result<Vec<String>, Error> {
+    let mut partitions = offsets::partitions(router, topic, &options.partition).await?;
+    partitions.retain(|it| !fetcher.cursors.contains_key(&(topic, *it)));
     if partitions.is_empty() {
-        return Ok(());
+        return Ok(Vec::new());
     }
-    let mut lookup = Lookup::new(router, &options.topic, &partitions);
-    lookup.is_committed = !options.uncommitted;
+    let mut lookup = Lookup::new(router, topic, &partitions);
     let to = match (options.to, options.max_lateness) {
         (Position::Time(ms), Some(lateness_ms)) => Position::Time(ms.saturating_add(lateness_ms)),
         (Position::Time(_), None) => Position::End,
@@ -141,51 +163,63 @@ async fn add_partitions(
     };
     let first_ms = options.from.time_ms().unwrap_or(i64::MIN);
     let last_ms = options.to.time_ms().map_or(i64::MAX, |it| it - 1);
-    let ends = resolve(&lookup, to).await?.into_values();
-    for ((index, next), end) in resolve(&lookup, from).await?.into_iter().zip(ends) {
-        let end = if options.follow { Offset::MAX } else { end };
+    // The wanted ends come first, so that only an open transaction can make the visible ones lower.
+    let wanted = resolve(&lookup, to).await?.into_values();
+    lookup.is_committed = !options.uncommitted;
+    let (ends, mut omissions) = (
+        wanted.zip(lookup.list(LATEST).await?.into_values()),
+        Vec::new(),
+    );
+    for ((index, next), (wanted, visible)) in resolve(&lookup, from).await?.into_iter().zip(ends) {
+        if visible < wanted {
+            let (verb, last) = (
+                if options.follow {
+                    "waits"
+                } else {
+                    "is incomplete: it stops"
+                },
+                wanted - 1,
+            );
+            omissions.push(format!("partition {topic}-{index} {verb} at an open transaction, which hides offsets {visible} to {last}; --uncommitted reads them"));
+        }
         fetcher.cursors.insert(
-            index,
+            (topic, index),
             Cursor {
                 next,
-                end,
+                end: wanted.min(visible),
                 times: first_ms..=last_ms,
             },
         );
     }
-    Ok(())
+    Ok(omissions)
 }
 
 /// Keeps the numbers of printed records and of remaining offsets in `progress`.
-async fn run(
+async fn run<'a>(
     router: &Router,
-    options: &ConsumeOptions,
-    fetcher: &mut Fetcher<'_>,
+    options: &'a ConsumeOptions,
+    fetcher: &mut Fetcher<'a>,
     printer: &mut Printer,
     progress: &Cell<(u64, u64)>,
 ) -> Result<(), Error> {
-    let clock = router.clock();
-    let mut advanced = clock.instant();
     loop {
+        if options.follow {
+            fetcher
+                .cursors
+                .values_mut()
+                .for_each(|it| it.end = Offset::MAX);
+        }
         let left = fetcher
             .cursors
             .values()
             .map(Cursor::remaining)
             .fold(0, u64::saturating_add);
         progress.set((printer.printed, left));
-        let Some((index, cursor)) = fetcher.cursors.iter().find(|it| it.1.remaining() > 0) else {
+        if fetcher.is_done()? {
             return Ok(());
-        };
-        if fetcher.has_advanced || options.follow {
-            advanced = clock.instant();
-        } else if clock.since(advanced) > STALL_TIMEOUT {
-            return Err(Error::Unavailable(format!(
-                "partition {}-{index} returns no records at offset {}; check the bucket",
-                options.topic, cursor.next
-            )));
         }
         let step = async || {
-            let result = fetcher.round(printer).await;
+            let result = fetcher.round(&mut Sink::Print(printer)).await;
             match printer.flush()? {
                 true => result.map(|()| true),
                 false => Ok(false),
@@ -194,8 +228,8 @@ async fn run(
         if !router.retry(step).await? {
             return Ok(());
         }
-        if options.follow {
-            add_partitions(router, options, Position::Start, fetcher).await?;
+        for topic in options.topics.iter().filter(|_| options.follow) {
+            add_partitions(router, options, topic, Position::Start, fetcher).await?;
         }
     }
 }

@@ -1,16 +1,17 @@
-//! Fetches the partitions of one topic from their leaders.
+//! Fetches partitions from their leaders.
 //!
 //! **Retries**: a cursor advances only past records that were printed, so a retry repeats none.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
+use std::time::{Duration, Instant};
 
 use futures::future::join_all;
 use strandline_client::partitions::{EARLIEST, Lookup, fetch};
 use strandline_client::slow_reads::{FIRST_WAIT_MS, has_records, longer_wait};
-use strandline_client::{Error, Router, check, worst};
+use strandline_client::{Client, Error, Router, check, worst};
 use strandline_node::cursor::Cursor;
-use strandline_types::TopicId;
+use strandline_types::{Offset, TopicId};
 use strandline_wire::ErrorCode;
 use strandline_wire::messages::fetch_response::PartitionData;
 
@@ -20,32 +21,44 @@ use crate::exit::print_error;
 
 const PARTITION_BYTES: i32 = 4 << 20;
 const RESPONSE_BYTES: i32 = 16 << 20;
-const MAX_DECOMPRESSED_BYTES: usize = 1 << 30;
+pub(super) const MAX_DECOMPRESSED_BYTES: usize = 1 << 30;
+/// How long a replay accepts only empty responses.
+const STALL_TIMEOUT: Duration = Duration::from_secs(300);
+
+/// A topic's name, and a partition's index.
+pub(super) type Place<'a> = (&'a str, i32);
+
+/// Receives the records.
+pub(super) enum Sink<'s, 'a> {
+    Print(&'s mut Printer),
+    /// Gets only their offsets, so nothing is decoded.
+    Count(&'s mut dyn FnMut(Place<'a>, Offset)),
+}
 
 pub(super) struct Fetcher<'a> {
     router: &'a Router,
-    topic: &'a str,
     is_committed: bool,
-    pub(super) cursors: BTreeMap<i32, Cursor>,
+    pub(super) cursors: BTreeMap<Place<'a>, Cursor>,
     /// Whether the last round has moved a cursor.
-    pub(super) has_advanced: bool,
+    has_advanced: bool,
+    advanced_at: Instant,
     /// Whether records were deleted before they could be read.
     pub(super) has_skipped: bool,
     pub(super) decoder: Option<Decoder>,
     /// The partitions whose leaders have unread records.
-    backlogs: BTreeSet<i32>,
+    backlogs: BTreeSet<Place<'a>>,
     /// How long those leaders may take. It grows while their reads from tiered storage time out.
     read_wait_ms: i32,
 }
 
 impl<'a> Fetcher<'a> {
-    pub(super) fn new(router: &'a Router, topic: &'a str, is_committed: bool) -> Self {
+    pub(super) fn new(router: &'a Router, is_committed: bool) -> Self {
         Self {
             router,
-            topic,
             is_committed,
             cursors: BTreeMap::new(),
             has_advanced: true,
+            advanced_at: router.clock().instant(),
             has_skipped: false,
             decoder: None,
             backlogs: BTreeSet::new(),
@@ -53,53 +66,97 @@ impl<'a> Fetcher<'a> {
         }
     }
 
-    /// Sends one fetch to each leader of an unfinished partition, and prints the records.
-    pub(super) async fn round(&mut self, printer: &mut Printer) -> Result<(), Error> {
-        let open = self.cursors.iter().filter(|it| it.1.remaining() > 0);
-        let open = Vec::from_iter(open.map(|it| *it.0));
+    /// Returns whether all cursors have reached their ends. Fails if they have ends, but have stalled.
+    pub(super) fn is_done(&mut self) -> Result<bool, Error> {
+        let clock = self.router.clock();
+        let Some(((topic, index), cursor)) = self.cursors.iter().find(|it| it.1.remaining() > 0)
+        else {
+            return Ok(true);
+        };
+        if self.has_advanced || cursor.end == Offset::MAX {
+            self.advanced_at = clock.instant();
+        } else if clock.since(self.advanced_at) > STALL_TIMEOUT {
+            return Err(Error::Unavailable(format!(
+                "partition {topic}-{index} returns no records at offset {}; check the bucket",
+                cursor.next
+            )));
+        }
+        Ok(false)
+    }
+
+    /// Sends one fetch to each leader of an unfinished partition.
+    pub(super) async fn round(&mut self, sink: &mut Sink<'_, 'a>) -> Result<(), Error> {
+        let (mut by_leader, mut topics) = (BTreeMap::<_, Vec<_>>::new(), BTreeSet::new());
+        for (&(topic, index), cursor) in self.cursors.iter().filter(|it| it.1.remaining() > 0) {
+            let leader = self
+                .router
+                .leaders(topic)
+                .await?
+                .get(index as usize)
+                .copied()
+                .unwrap_or(-1);
+            by_leader.entry(leader).or_default().push((
+                topic,
+                TopicId::ZERO,
+                index,
+                -1,
+                cursor.next,
+            ));
+            topics.insert(topic);
+        }
         // An idle leader must not delay a busy one.
         let idle_ms = if self.has_advanced { 0 } else { FIRST_WAIT_MS };
-        let lookup = Lookup::new(self.router, self.topic, &open);
-        let calls = lookup.by_leader().await?.into_iter().map(|(leader, own)| {
-            let has_backlog = own.iter().any(|it| self.backlogs.contains(it));
+        let calls = by_leader.into_iter().map(|(leader, wanted)| {
+            let has_backlog = wanted
+                .iter()
+                .any(|it| self.backlogs.contains(&(it.0, it.2)));
             let wait_ms = if has_backlog {
                 self.read_wait_ms
             } else {
                 idle_ms
             };
             let limits = (wait_ms, PARTITION_BYTES, RESPONSE_BYTES);
-            let wanted = |it| (self.topic, TopicId::ZERO, it, -1, self.cursors[&it].next);
-            let wanted = own.into_iter().map(wanted).collect();
             fetch(self.router, leader, wanted, limits, self.is_committed)
         });
         let (responses, mut results) = (join_all(calls).await, Vec::new());
         let waited_for = std::mem::take(&mut self.backlogs);
         self.has_advanced = false;
         for response in responses {
-            match response {
-                Ok(response) => {
-                    let all =
-                        Vec::from_iter(response.responses.into_iter().flat_map(|it| it.partitions));
-                    let mut slow = all
-                        .iter()
-                        .filter(|it| waited_for.contains(&it.partition_index))
-                        .peekable();
-                    if slow.peek().is_some() && !slow.any(has_records) {
-                        self.read_wait_ms = longer_wait(self.read_wait_ms);
-                    }
-                    for data in all {
-                        results.push(self.read(data, printer).await);
-                    }
+            let (mut all, response) = (
+                Vec::new(),
+                response.map_err(|error| results.push(Err(error))),
+            );
+            for it in response.into_iter().flat_map(|it| it.responses) {
+                if let Some(&topic) = topics.get(it.topic.as_str()) {
+                    all.extend(
+                        it.partitions
+                            .into_iter()
+                            .map(|it| ((topic, it.partition_index), it)),
+                    );
                 }
-                Err(error) => results.push(Err(error)),
+            }
+            let mut slow = all
+                .iter()
+                .filter(|it| waited_for.contains(&it.0))
+                .peekable();
+            if slow.peek().is_some() && !slow.any(|it| has_records(&it.1)) {
+                self.read_wait_ms = longer_wait(self.read_wait_ms);
+            }
+            for (place, data) in all {
+                results.push(self.read(place, data, sink).await);
             }
         }
         worst(results)
     }
 
-    async fn read(&mut self, data: PartitionData, printer: &mut Printer) -> Result<(), Error> {
-        let (topic, index) = (self.topic, data.partition_index);
-        let Some(cursor) = self.cursors.get_mut(&index) else {
+    async fn read(
+        &mut self,
+        place: Place<'a>,
+        data: PartitionData,
+        sink: &mut Sink<'_, 'a>,
+    ) -> Result<(), Error> {
+        let (topic, index) = place;
+        let Some(cursor) = self.cursors.get_mut(&place) else {
             return Ok(());
         };
         let (title, before) = (format!("partition {topic}-{index}"), cursor.next);
@@ -126,13 +183,16 @@ impl<'a> Fetcher<'a> {
         } else {
             check(&title, data.error_code, None)?;
             let read = cursor.read(data, MAX_DECOMPRESSED_BYTES, &mut |record| {
-                if let Some(decoder) = &mut self.decoder {
-                    return decoder.enqueue(record);
+                match (&mut *sink, &mut self.decoder) {
+                    (Sink::Count(count), _) => count(place, record.offset),
+                    (Sink::Print(_), Some(decoder)) => return decoder.enqueue(record),
+                    (Sink::Print(printer), None) => {
+                        printer.print(topic, index, record, [None, None])
+                    }
                 }
-                printer.print(topic, index, record, [None, None]);
                 ControlFlow::Continue(())
             });
-            if let Some(decoder) = &mut self.decoder {
+            if let (Sink::Print(printer), Some(decoder)) = (sink, &mut self.decoder) {
                 decoder.print(topic, index, cursor, printer).await?;
             }
             read.map_err(|error| {
@@ -144,7 +204,7 @@ impl<'a> Fetcher<'a> {
         }
         self.has_advanced |= cursor.next > before;
         if cursor.next < visible {
-            self.backlogs.insert(index);
+            self.backlogs.insert(place);
         }
         Ok(())
     }

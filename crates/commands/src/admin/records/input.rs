@@ -4,9 +4,12 @@ use std::io::{self, BufRead, BufReader, Read};
 
 use bytes::Bytes;
 use strandline_env::Clock;
+use strandline_env::text::{Encoding, TextReader, UTF8_MARK};
 use strandline_node::text::json_line;
 use strandline_records::Record;
 use tokio::sync::mpsc;
+
+use crate::exit::print_error;
 
 /// The most that one read adds to a chunk. A pipe holds as much.
 const READ_BYTES: usize = 64 << 10;
@@ -31,10 +34,16 @@ pub(super) struct Line {
 
 /// Returns chunks of lines. The thread may wait for input forever, so it ends with the process.
 pub(super) fn start(
-    source: Box<dyn Read + Send>,
+    mut source: Box<dyn Read + Send>,
     format: Format,
+    is_text: bool,
     clock: Clock,
 ) -> io::Result<mpsc::Receiver<Vec<Line>>> {
+    let is_text = is_text || matches!(format, Format::Json);
+    if is_text {
+        source = Box::new(TextReader::new(source));
+    }
+    let mut warned = Vec::new();
     let (sender, receiver) = mpsc::channel(CHUNKS);
     std::thread::Builder::new()
         .name("input".to_owned())
@@ -47,7 +56,14 @@ pub(super) fn start(
                     Some(Ok(text))
                         if matches!(format, Format::Json) && text.trim_ascii().is_empty() => {}
                     Some(text) => {
-                        let parsed = text.and_then(|text| format.parse(text, clock.now_ms()));
+let found = text.iter().filter(|_| !is_text).flat_map(|it| oddities(it, number == 1));
+for it in found {
+if !warned.contains(&it) {
+warned.push(it);
+print_error(&format!("line {number} {it}, and the records get its exact bytes; --text converts the input"));
+}}
+let parsed = text.map(|it| if is_text && it.starts_with(UTF8_MARK) { it.slice(UTF8_MARK.len()..) } else { it });
+let parsed = parsed.and_then(|text| format.parse(text, clock.now_ms()));
                         chunk.push(Line { number, parsed });
                     }
                 }
@@ -62,6 +78,20 @@ pub(super) fn start(
             }
         })?;
     Ok(receiver)
+}
+
+/// Returns what an editor has probably added. Joined files have a byte order mark in later lines too.
+fn oddities(line: &[u8], is_first: bool) -> impl Iterator<Item = &'static str> {
+    let encoding = match Encoding::detect(line) {
+        (Encoding::Utf8, 1..) => Some("starts with a byte order mark"),
+        (Encoding::Utf16Le | Encoding::Utf16Be, _) if is_first => Some("looks like UTF-16"),
+        (Encoding::Utf32, _) if is_first => Some("has the byte order mark of UTF-32"),
+        _ => None,
+    };
+    encoding.into_iter().chain(
+        line.ends_with(b"\r")
+            .then_some("ends with a carriage return (CRLF)"),
+    )
 }
 
 fn read_line(reader: &mut dyn BufRead) -> Result<Option<Bytes>, String> {

@@ -6,15 +6,14 @@ use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::fs::{FileType, fstat};
 use strandline_client::Error;
 use strandline_node::text::json_line;
-use strandline_node::text::printable;
+use strandline_node::text::template::Template;
 use strandline_records::Record;
 use strandline_schemas::Texts;
 
-use crate::admin::records::input::Format;
-
 pub(super) struct Printer {
     out: BufWriter<Stdout>,
-    format: Format,
+    /// `None` for JSON lines.
+    format: Option<Template>,
     is_terminal: bool,
     pub(super) printed: u64,
     max_records: u64,
@@ -22,7 +21,7 @@ pub(super) struct Printer {
 }
 
 impl Printer {
-    pub(super) fn new(format: Format, max_records: u64) -> Self {
+    pub(super) fn new(format: Option<Template>, max_records: u64) -> Self {
         Self {
             out: BufWriter::with_capacity(64 << 10, io::stdout()),
             format,
@@ -70,27 +69,18 @@ impl Printer {
         &mut self,
         topic: &str,
         partition: i32,
-        record: Record,
+        mut record: Record,
         texts: Texts,
     ) -> io::Result<()> {
-        let field = |out: &mut BufWriter<_>, bytes: Option<&[u8]>| match bytes {
-            Some(bytes) if self.is_terminal => out.write_all(printable::text(bytes).as_bytes()),
-            _ => out.write_all(bytes.unwrap_or_default()),
+        let Some(template) = &self.format else {
+            return writeln!(
+                self.out,
+                "{}",
+                json_line::format(topic, partition, record, texts)?
+            );
         };
-        let [key, value] = texts
-            .each_ref()
-            .map(|it| it.as_ref()?.as_ref().ok().map(String::as_bytes));
-        match &self.format {
-            Format::Json => self
-                .out
-                .write_all(json_line::format(topic, partition, record, texts)?.as_bytes())?,
-            Format::Values => field(&mut self.out, value.or(record.value.as_deref()))?,
-            Format::Keyed(separator) => {
-                field(&mut self.out, key.or(record.key.as_deref()))?;
-                self.out.write_all(separator.as_bytes())?;
-                field(&mut self.out, value.or(record.value.as_deref()))?;
-            }
-        }
-        self.out.write_all(b"\n")
+        let [key, value] = texts.map(|it| Some(it?.ok()?.into()));
+        (record.key, record.value) = (key.or(record.key), value.or(record.value));
+        template.write(&mut self.out, (topic, partition), &record, self.is_terminal)
     }
 }

@@ -52,6 +52,9 @@ pub struct ProduceOptions {
     /// Splits each line into a key and a value at the first occurrence of this text.
     #[arg(long, short, value_name = "TEXT", conflicts_with = "json", value_parser = NonEmptyStringValueParser::new())]
     key_separator: Option<String>,
+    /// Converts the input: removes byte order marks and the CR of CRLF, and turns UTF-16 into UTF-8. --json always does.
+    #[arg(long)]
+    text: bool,
     /// Writes all records to this partition.
     #[arg(long, short)]
     partition: Option<i32>,
@@ -98,7 +101,7 @@ pub(crate) fn produce(options: &ProduceOptions) -> Result<Output, AdminError> {
                 None
             },
         };
-        let chunks = input::start(source, format, router.clock().clone())?;
+        let chunks = input::start(source, format, options.text, router.clock().clone())?;
         let summary = || {
             format!(
                 "wrote {} to topic {topic}",

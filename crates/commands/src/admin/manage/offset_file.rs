@@ -1,0 +1,144 @@
+//! The file with a group's offsets: Kafka's CSV, rpk's columns, or the JSON of `groups export`.
+//!
+//! No valid field contains a separator or a quote, so a line needs no CSV parser.
+
+use serde::{Deserialize, Serialize};
+use strandline_types::{Offset, TopicName};
+
+const COLUMNS: [&str; 3] = ["topic", "partition", "offset"];
+
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(super) struct Entry {
+    pub(super) topic: String,
+    pub(super) partition: i32,
+    pub(super) offset: Offset,
+}
+
+pub(super) fn format(entries: &[Entry]) -> String {
+    Vec::from_iter(
+        entries
+            .iter()
+            .map(|it| format!("{},{},{}", it.topic, it.partition, it.offset)),
+    )
+    .join("\n")
+}
+
+/// Returns the sorted entries, each with its place in the file.
+pub(super) fn parse(text: &str) -> Result<Vec<(String, Entry)>, String> {
+    let mut all = match text.trim_start().starts_with('[') {
+        true => {
+            let entries: Vec<Entry> = serde_json::from_str(text).map_err(|it| it.to_string())?;
+            (1..)
+                .map(|number| format!("entry {number}"))
+                .zip(entries)
+                .collect()
+        }
+        false => parse_lines(text)?,
+    };
+    for (place, it) in &all {
+        if TopicName::new(&it.topic).is_err() || it.partition < 0 || it.offset < 0 {
+            return Err(format!(
+                "{place} has an invalid topic name or a negative number"
+            ));
+        }
+    }
+    all.sort_by(|a, b| a.1.cmp(&b.1));
+    all.dedup_by(|a, b| a.1 == b.1);
+    match all
+        .array_windows()
+        .find(|[a, b]| a.1.topic == b.1.topic && a.1.partition == b.1.partition)
+    {
+        Some([a, b]) => Err(format!(
+            "{} and {} have different offsets for one partition",
+            a.0, b.0
+        )),
+        None if all.is_empty() => Err("it has no offsets".to_owned()),
+        None => Ok(all),
+    }
+}
+
+fn parse_lines(text: &str) -> Result<Vec<(String, Entry)>, String> {
+    let (mut all, mut order, mut width) = (Vec::new(), [0, 1, 2], COLUMNS.len());
+    for (number, line) in (1..).zip(text.split(['\n', '\r']).map(str::trim)) {
+        let separator = [';', '\t', '|', ',']
+            .into_iter()
+            .find(|it| line.contains(*it));
+        let fields = line
+            .split(separator.unwrap_or(' '))
+            .map(|it| it.trim().trim_matches('"'));
+        let fields = Vec::from_iter(fields.filter(|it| !it.is_empty()));
+        if fields.is_empty() || line.starts_with('#') || line.starts_with("sep=") {
+            continue;
+        }
+        if let [Some(a), Some(b), Some(c)] =
+            COLUMNS.map(|name| fields.iter().position(|it| it.eq_ignore_ascii_case(name)))
+        {
+            (order, width) = ([a, b, c], fields.len());
+            continue;
+        }
+        if fields.len() != width {
+            return Err(format!(
+                "line {number} must have {width} fields, such as topic,partition,offset"
+            ));
+        }
+        let [topic, partition, offset] = order.map(|at| fields[at]);
+        let invalid = |name, text: &str| {
+            format!(
+                "line {number}: the {name} must be a whole number, not {:?}",
+                format!("{text:.40}")
+            )
+        };
+        let entry = Entry {
+            topic: topic.to_owned(),
+            partition: partition
+                .parse()
+                .map_err(|_| invalid("partition", partition))?,
+            offset: offset.parse().map_err(|_| invalid("offset", offset))?,
+        };
+        all.push((format!("line {number}"), entry));
+    }
+    Ok(all)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_files_of_kafka_rpk_and_spreadsheets_agree() {
+        for text in [
+            "\"a\",1,20\n",
+            "a  1 20",
+            "# saved\n\na\t1\t20",
+            "sep=;\nOffset;Lag;Topic;Partition\n20;0;a;1\n;;;",
+            r#"[{"topic":"a","partition":1,"offset":20}]"#,
+        ] {
+            assert_eq!(
+                format(&Vec::from_iter(
+                    parse(text).unwrap().into_iter().map(|it| it.1)
+                )),
+                "a,1,20"
+            );
+        }
+    }
+
+    #[test]
+    fn a_wrong_line_is_named() {
+        for line in [
+            "a,0,2",
+            "a,1",
+            "a,1,\"1,000\"",
+            "a;1;1.2E+10",
+            "a,1,-1",
+            "a b,1,1",
+        ] {
+            assert!(
+                parse(&format!("a,0,1\n{line}"))
+                    .unwrap_err()
+                    .contains("line 2"),
+                "{line}"
+            );
+        }
+        assert!(parse("\n").is_err());
+    }
+}

@@ -1,0 +1,13 @@
+//! The commands for feature levels, nodes, replicas, leaders and transactions.
+
+mod elect;
+pub(super) mod features;
+mod hanging;
+mod log_dirs;
+mod moves;
+pub(super) mod nodes;
+pub(super) mod partitions;
+mod plan;
+mod selection;
+mod throttle;
+pub(super) mod transactions;

@@ -1,0 +1,111 @@
+//! The `strandline partitions elect` command.
+
+use std::collections::BTreeMap;
+
+use clap::Args;
+use serde_json::json;
+use strandline_client::{Client, Error, Router, To, check, string};
+use strandline_wire::ErrorCode;
+use strandline_wire::messages::ElectLeadersRequest;
+use strandline_wire::messages::elect_leaders_request::TopicPartitions;
+
+use crate::admin::error::AdminError;
+use crate::admin::manage::listing::Listing;
+use crate::admin::operate::selection::{Place, Selection, States, by_topic, ids};
+use crate::admin::requests::CHANGE_TIMEOUT_MS;
+use crate::admin::user_text::note;
+use crate::progress::count;
+
+#[derive(Debug, Args)]
+#[command(group = clap::ArgGroup::new("scope").args(["topic", "all"]))]
+pub(super) struct Elect {
+    #[command(flatten)]
+    selection: Selection,
+    /// Selects all topics, which is the default without --unclean.
+    #[arg(long)]
+    all: bool,
+    /// Gives the partitions without a leader one that is not in sync. Consumers no longer see the records that it lacks.
+    #[arg(long, requires = "scope")]
+    unclean: bool,
+    /// Changes nothing. Lists the partitions that need an election.
+    #[arg(long)]
+    dry_run: bool,
+}
+
+pub(super) async fn run(router: &Router, options: &Elect) -> Result<Listing, AdminError> {
+    let mut due = options.selection.read(router).await?;
+    due.retain(|_, it| {
+        it.leader_id.0 < 0 || !options.unclean && it.replica_nodes.first() != Some(&it.leader_id)
+    });
+    if options.unclean && !due.is_empty() {
+        note("after an unclean election, a partition can lack acknowledged records");
+    }
+    let failures = match options.dry_run || due.is_empty() {
+        true => BTreeMap::new(),
+        false => {
+            router
+                .change(async || elect(router, &due, options.unclean).await)
+                .await?
+        }
+    };
+    let rows = Vec::from_iter(due.iter().map(|(place, it)| {
+        json!({
+            "topic": place.0, "partition": place.1, "old_leader": Some(it.leader_id.0).filter(|id| *id >= 0),
+            "replicas": ids(&it.replica_nodes), "isr": ids(&it.isr_nodes), "error": failures.get(place),
+        })
+    }));
+    let done = format!(
+        "elected {}",
+        count(due.len().saturating_sub(failures.len()) as u64, "leader")
+    );
+    let mut listing = Listing::new(json!({"partitions": rows}));
+    listing.has_problems = !failures.is_empty();
+    Ok(listing
+        .table(
+            "partitions",
+            &[
+                "topic",
+                "partition",
+                "old_leader",
+                "replicas",
+                "isr",
+                "error",
+            ],
+        )
+        .outcome(options.dry_run, &done))
+}
+
+/// Returns why partitions have no new leader.
+async fn elect(
+    router: &Router,
+    due: &States,
+    is_unclean: bool,
+) -> Result<BTreeMap<Place, String>, Error> {
+    let topics = by_topic(due.keys()).into_iter().map(|(name, indexes)| {
+        TopicPartitions::default()
+            .with_topic(string(name).into())
+            .with_partitions(indexes)
+    });
+    let request = ElectLeadersRequest::default()
+        .with_election_type(is_unclean.into())
+        .with_topic_partitions(Some(topics.collect()))
+        .with_timeout_ms(CHANGE_TIMEOUT_MS);
+    let (response, mut failures) = (
+        router.send(To::Controller, &request).await?,
+        BTreeMap::new(),
+    );
+    check("the election", response.error_code, None)?;
+    for topic in response.replica_election_results {
+        for it in topic.partition_result {
+            if let Err(error) = check("not elected", it.error_code, it.error_message.as_deref())
+                && error.code() != Some(ErrorCode::ElectionNotNeeded)
+            {
+                failures.insert(
+                    (topic.topic.to_string(), it.partition_id),
+                    error.to_string(),
+                );
+            }
+        }
+    }
+    Ok(failures)
+}

@@ -1,0 +1,221 @@
+//! The `strandline features` command.
+
+use clap::{Args, Subcommand};
+use serde::Serialize;
+use serde_json::json;
+use strandline_client::{Client, Error, Router, To, check, incomplete, string, worst};
+use strandline_metadata::{METADATA_VERSION, SETTINGS_VERSION};
+use strandline_node::features::{CONSOLE_VERSION, DEFAULTS_VERSION};
+use strandline_node::text::setting;
+use strandline_wire::messages::update_features_request::FeatureUpdateKey;
+use strandline_wire::messages::{ApiVersionsRequest, UpdateFeaturesRequest};
+
+use crate::admin::connect::with_change;
+use crate::admin::error::AdminError;
+use crate::admin::manage::listing::Listing;
+use crate::admin::options::ConnectOptions;
+use crate::admin::requests::{CHANGE_TIMEOUT_MS, await_spread};
+use crate::admin::user_text::note;
+use crate::exit::Output;
+use crate::progress::count;
+
+const UPGRADE: i8 = 1;
+const SAFE_DOWNGRADE: i8 = 2;
+/// These change a cluster's defaults, so `--all` leaves them out.
+const CHOICES: [&str; 3] = [CONSOLE_VERSION, DEFAULTS_VERSION, SETTINGS_VERSION];
+
+/// The arguments of `strandline features`.
+#[derive(Debug, Args)]
+#[command(after_help = "Examples:
+  strandline features list
+  strandline features upgrade --all --dry-run
+  strandline features upgrade share.version=2")]
+pub struct FeaturesOptions {
+    #[command(subcommand)]
+    action: Action,
+    #[command(flatten)]
+    connect: ConnectOptions,
+}
+
+#[derive(Debug, Subcommand)]
+enum Action {
+    /// Shows each feature's level, and the levels that all live brokers support.
+    #[command(alias = "describe")]
+    List,
+    /// Raises levels. First upgrade all nodes: afterwards, none can return to a release without those levels.
+    #[command(group = clap::ArgGroup::new("features").args(["all", "levels"]).required(true))]
+    Upgrade {
+        #[command(flatten)]
+        change: Change,
+        /// Raises all features to their highest levels, except those that change the cluster's defaults.
+        #[arg(long)]
+        all: bool,
+    },
+    /// Lowers levels, where the cluster allows that. Level 0 turns a feature off.
+    #[command(mut_arg("levels", |it| it.required(true)))]
+    Downgrade(Change),
+}
+
+#[derive(Debug, Args)]
+struct Change {
+    /// The features and their new levels.
+    #[arg(value_name = "NAME=LEVEL", value_parser = level)]
+    levels: Vec<(String, i16)>,
+    /// Changes nothing. The cluster only validates the request.
+    #[arg(long)]
+    dry_run: bool,
+}
+
+#[derive(Serialize)]
+struct Feature {
+    feature: String,
+    level: i16,
+    lowest: i16,
+    highest: i16,
+}
+
+pub(crate) fn features(options: &FeaturesOptions) -> Result<Output, AdminError> {
+    with_change(
+        &options.connect,
+        !matches!(options.action, Action::List),
+        async |router| {
+            let known = router.retry(async || read(router).await).await?;
+            let listing = match &options.action {
+                Action::List => Listing::of_rows(
+                    known.iter().map(|it| json!(it)).collect(),
+                    &["feature", "level", "lowest", "highest"],
+                ),
+                Action::Upgrade { change, all } => {
+                    let lower = known
+                        .iter()
+                        .filter(|it| it.level < it.highest && !CHOICES.contains(&&*it.feature));
+                    let levels = match all {
+                        true => lower.map(|it| (it.feature.clone(), it.highest)).collect(),
+                        false => change.levels.clone(),
+                    };
+                    update(router, &known, &Change { levels, ..*change }, UPGRADE).await?
+                }
+                Action::Downgrade(change) => update(router, &known, change, SAFE_DOWNGRADE).await?,
+            };
+            listing.output(&options.connect)
+        },
+    )
+}
+
+/// Has the levels of the broker with the oldest metadata, so a change appears once all brokers know it.
+async fn read(router: &Router) -> Result<Vec<Feature>, Error> {
+    let request = ApiVersionsRequest::default()
+        .with_client_software_name(string("strandline"))
+        .with_client_software_version(string(env!("CARGO_PKG_VERSION")));
+    let mut all = Vec::new();
+    for broker in router.metadata(Some(&[])).await?.brokers {
+        let it = router.send(To::Broker(broker.node_id.0), &request).await?;
+        check("the features", it.error_code, None)?;
+        all.push(it);
+    }
+    let oldest = all
+        .iter()
+        .min_by_key(|it| it.finalized_features_epoch)
+        .ok_or_else(incomplete)?;
+    let names = std::collections::BTreeSet::from_iter(
+        all.iter()
+            .flat_map(|it| &it.supported_features)
+            .map(|it| &it.name),
+    );
+    let features = names.into_iter().map(|name| {
+        let ranges = all.iter().map(|it| {
+            it.supported_features
+                .iter()
+                .find(|it| it.name == *name)
+                .map_or((0, 0), |it| (it.min_version, it.max_version))
+        });
+        let (lowest, highest) = ranges.fold((0, i16::MAX), |a, b| (a.0.max(b.0), a.1.min(b.1)));
+        let level = oldest
+            .finalized_features
+            .iter()
+            .find(|it| it.name == *name)
+            .map_or(0, |it| it.max_version_level);
+        Feature {
+            feature: name.to_string(),
+            level,
+            lowest,
+            highest,
+        }
+    });
+    Ok(features.collect())
+}
+
+async fn update(
+    router: &Router,
+    known: &[Feature],
+    change: &Change,
+    kind: i8,
+) -> Result<Listing, AdminError> {
+    let mut request = UpdateFeaturesRequest::default()
+        .with_timeout_ms(CHANGE_TIMEOUT_MS)
+        .with_validate_only(change.dry_run);
+    let mut rows = Vec::new();
+    for (name, level) in &change.levels {
+        let old = known.iter().find(|it| it.feature == *name);
+        let old = old
+            .ok_or_else(|| {
+                AdminError::Refused(format!(
+                    "feature {name} is unknown: see 'strandline features list'"
+                ))
+            })?
+            .level;
+        if kind == SAFE_DOWNGRADE && *level > old {
+            return Err(AdminError::Refused(format!(
+                "feature {name} has level {old}, so {level} is an upgrade"
+            )));
+        }
+        if name == METADATA_VERSION && *level > old {
+            note(&format!("{name} can never be lowered again"));
+        }
+        rows.push(json!({"feature": name, "old_level": old, "new_level": level}));
+        request.feature_updates.push(
+            FeatureUpdateKey::default()
+                .with_feature(string(name))
+                .with_max_version_level(*level)
+                .with_upgrade_type(kind),
+        );
+    }
+    let step = async || {
+        let it = router.send(To::Controller, &request).await?;
+        check("the features", it.error_code, it.error_message.as_deref())?;
+        worst(
+            it.results
+                .iter()
+                .map(|it| check(&it.feature, it.error_code, it.error_message.as_deref())),
+        )
+    };
+    if !rows.is_empty() {
+        router.change(step).await?;
+    }
+    let is_current = |it: &Feature| {
+        change
+            .levels
+            .iter()
+            .all(|new| new.0 != it.feature || new.1 == it.level)
+    };
+    await_spread(router, async || {
+        Ok(change.dry_run || read(router).await?.iter().all(is_current))
+    })
+    .await;
+    let done = format!("set {}", count(rows.len() as u64, "feature level"));
+    Ok(Listing::new(json!({"features": rows}))
+        .table("features", &["feature", "old_level", "new_level"])
+        .outcome(change.dry_run, &done))
+}
+
+fn level(text: &str) -> Result<(String, i16), String> {
+    let (name, level) = setting::split(text)?;
+    Ok((
+        name,
+        level
+            .parse()
+            .ok()
+            .filter(|it| *it >= 0)
+            .ok_or("a level is a number from 0")?,
+    ))
+}

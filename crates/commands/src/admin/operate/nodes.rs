@@ -1,0 +1,197 @@
+//! The commands `strandline quorum` and `strandline unregister`.
+
+use clap::{Args, Subcommand, value_parser};
+use serde_json::{Value, json};
+use strandline_client::{Client, Error, Router, To, check, only, string};
+use strandline_types::TopicId;
+use strandline_wire::messages::describe_quorum_request::{PartitionData, TopicData};
+use strandline_wire::messages::describe_quorum_response::{PartitionData as Quorum, ReplicaState};
+use strandline_wire::messages::{
+    DescribeQuorumRequest, RemoveRaftVoterRequest, UnregisterBrokerRequest,
+};
+
+use crate::admin::connect::with_change;
+use crate::admin::error::AdminError;
+use crate::admin::manage::listing::Listing;
+use crate::admin::options::ConnectOptions;
+use crate::exit::Output;
+use crate::progress::{count, time};
+
+/// The arguments of `strandline quorum`.
+#[derive(Debug, Args)]
+#[command(after_help = "Examples:
+  strandline quorum describe
+  strandline quorum remove 3")]
+pub struct QuorumOptions {
+    #[command(subcommand)]
+    action: Action,
+    #[command(flatten)]
+    connect: ConnectOptions,
+}
+
+#[derive(Debug, Subcommand)]
+enum Action {
+    /// Shows the controller, and how far each voter and observer lags behind it.
+    #[command(alias = "list")]
+    Describe,
+    /// Removes a member. To add one, list it in controller.quorum.voters and start it.
+    Remove {
+        /// Its node.id.
+        node: i32,
+        /// Chooses among several members with that node.id.
+        #[arg(long, value_name = "ID", allow_hyphen_values = true)]
+        directory_id: Option<String>,
+        /// Changes nothing. Shows the member.
+        #[arg(long)]
+        dry_run: bool,
+    },
+}
+
+/// The arguments of `strandline unregister`.
+#[derive(Debug, Args)]
+pub struct UnregisterOptions {
+    /// The node.id of the broker.
+    #[arg(value_parser = value_parser!(i32).range(0..))]
+    broker: i32,
+    #[command(flatten)]
+    connect: ConnectOptions,
+}
+
+pub(crate) fn quorum(options: &QuorumOptions) -> Result<Output, AdminError> {
+    with_change(
+        &options.connect,
+        !matches!(options.action, Action::Describe),
+        async |router| {
+            let log = router.retry(async || describe_quorum(router).await).await?;
+            let listing = match &options.action {
+                Action::Describe => describe(&log),
+                Action::Remove {
+                    node,
+                    directory_id,
+                    dry_run,
+                } => {
+                    let member = find(&log, *node, directory_id.as_deref())?;
+                    if !dry_run {
+                        router.change(async || remove(router, member).await).await?;
+                    }
+                    let done = format!(
+                        "removed node {node} with directory {} from the quorum",
+                        directory(member)
+                    );
+                    Listing::new(json!({"voter": node, "directory_id": directory(member)}))
+                        .outcome(*dry_run, &done)
+                }
+            };
+            listing.output(&options.connect)
+        },
+    )
+}
+
+pub(crate) fn unregister(options: &UnregisterOptions) -> Result<Output, AdminError> {
+    with_change(&options.connect, true, async |router| {
+        let id = options.broker;
+        if router.brokers().contains(&id) {
+            return Err(AdminError::Refused(format!(
+                "broker {id} is running: drain it and stop it first"
+            )));
+        }
+        let request = UnregisterBrokerRequest::default().with_broker_id(id.into());
+        let step = async || {
+            let it = router.send(To::Controller, &request).await?;
+            check(
+                &format!("broker {id}"),
+                it.error_code,
+                it.error_message.as_deref(),
+            )
+        };
+        router.change(step).await?;
+        Listing::new(json!({"broker": id}))
+            .line(&format!("unregistered broker {id}"))
+            .output(&options.connect)
+    })
+}
+
+pub(crate) async fn describe_quorum(router: &Router) -> Result<Quorum, Error> {
+    let topic = TopicData::default()
+        .with_topic_name(string("__cluster_metadata").into())
+        .with_partitions(vec![PartitionData::default()]);
+    let request = DescribeQuorumRequest::default().with_topics(vec![topic]);
+    let response = router.send(To::Any, &request).await?;
+    check(
+        "the quorum",
+        response.error_code,
+        response.error_message.as_deref(),
+    )?;
+    let log = only(only(response.topics)?.partitions)?;
+    check("the quorum", log.error_code, log.error_message.as_deref())?;
+    Ok(log)
+}
+
+pub(crate) fn voter_row(log: &Quorum, it: &ReplicaState) -> Value {
+    let role = match log.observers.contains(it) {
+        true => "observer",
+        false if it.replica_id == log.leader_id => "controller",
+        false => "follower",
+    };
+    let lag = (it.log_end_offset >= 0)
+        .then(|| log.high_watermark.saturating_sub(it.log_end_offset).max(0));
+    json!({"voter": it.replica_id.0, "role": role, "lag": lag})
+}
+
+fn describe(log: &Quorum) -> Listing {
+    let rows = Vec::from_iter(log.current_voters.iter().chain(&log.observers).map(|it| {
+        let mut row = voter_row(log, it);
+        row["directory_id"] = directory(it).into();
+        row["last_contact"] = (it.last_fetch_timestamp > 0)
+            .then(|| time(it.last_fetch_timestamp))
+            .into();
+        row
+    }));
+    let leader = Some(log.leader_id.0).filter(|it| *it >= 0);
+    let title = format!(
+        "the quorum has {} and {} in epoch {}",
+        count(log.current_voters.len() as u64, "voter"),
+        leader.map_or("no controller".to_owned(), |it| format!("controller {it}")),
+        log.leader_epoch
+    );
+    let json = json!({"controller": leader, "epoch": log.leader_epoch, "high_watermark": log.high_watermark, "members": rows});
+    Listing::new(json).line(&title).table(
+        "members",
+        &["voter", "role", "lag", "last_contact", "directory_id"],
+    )
+}
+
+fn find<'a>(log: &'a Quorum, node: i32, id: Option<&str>) -> Result<&'a ReplicaState, AdminError> {
+    let mut found = log
+        .current_voters
+        .iter()
+        .chain(&log.observers)
+        .filter(|it| it.replica_id.0 == node && id.is_none_or(|id| id == directory(it)));
+    let why = match (found.next(), found.next()) {
+        (Some(member), None) => return Ok(member),
+        (None, _) => "no such member: see 'strandline quorum describe'",
+        _ => "several such members: choose one with --directory-id",
+    };
+    Err(AdminError::Refused(format!(
+        "node {node}: the quorum has {why}"
+    )))
+}
+
+async fn remove(router: &Router, member: &ReplicaState) -> Result<(), Error> {
+    let node = member.replica_id.0;
+    let request = RemoveRaftVoterRequest::default()
+        .with_cluster_id(None)
+        .with_voter_id(node)
+        .with_voter_directory_id(member.replica_directory_id);
+    let it = router.send(To::Controller, &request).await?;
+    check(
+        &format!("node {node}"),
+        it.error_code,
+        it.error_message.as_deref(),
+    )
+}
+
+/// Kafka writes all of its ids like those of topics.
+fn directory(member: &ReplicaState) -> String {
+    TopicId(member.replica_directory_id).to_string()
+}

@@ -1,0 +1,147 @@
+//! Limits the speed of replica moves with Kafka's settings.
+//!
+//! **Cancellation**: the brokers keep their rates. Those between brokers have no effect once the
+//! controller has removed the finished partitions from their topics' lists.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use strandline_client::configs::Resource;
+use strandline_client::{Result, Router};
+
+use crate::admin::operate::plan::Target;
+use crate::admin::operate::selection::{Place, States, by_topic, ids};
+
+const LISTS: [&str; 2] = [
+    "leader.replication.throttled.replicas",
+    "follower.replication.throttled.replicas",
+];
+const RATES: [&str; 2] = [
+    "leader.replication.throttled.rate",
+    "follower.replication.throttled.rate",
+];
+const DISK_RATE: &str = "replica.alter.log.dirs.io.max.bytes.per.second";
+/// Kafka's source of a setting that is set for one running broker.
+const DYNAMIC_BROKER: i8 = 2;
+
+type Changes = Vec<(String, Option<String>)>;
+
+/// The rates that each broker had before.
+#[derive(Default)]
+pub(super) struct Throttle(Vec<(i32, Changes)>);
+
+impl Throttle {
+    pub(super) async fn set(
+        &mut self,
+        router: &Router,
+        plan: &[Target],
+        states: &States,
+        rate: i64,
+    ) -> Result<()> {
+        let (mut topics, mut brokers) = (BTreeMap::<_, Vec<_>>::new(), BTreeSet::new());
+        for it in plan {
+            // Any replica may lead or follow during the move. Those in sync are never throttled.
+            for id in ids(&states[&it.place()].replica_nodes)
+                .iter()
+                .chain(&it.replicas)
+            {
+                topics
+                    .entry(&it.topic)
+                    .or_default()
+                    .push(format!("{}:{id}", it.partition));
+                brokers.insert(*id);
+            }
+        }
+        let has_dirs = plan.iter().any(|it| it.dirs().next().is_some());
+        let names = || RATES.into_iter().chain(has_dirs.then_some(DISK_RATE));
+        for id in router
+            .brokers()
+            .into_iter()
+            .filter(|it| brokers.contains(it))
+        {
+            let old = router
+                .retry(async || Resource::Broker(id).describe(router, false).await)
+                .await?;
+            let own = |name| {
+                old.iter()
+                    .find(|it| &*it.name == name && it.config_source == DYNAMIC_BROKER)?
+                    .value
+                    .as_deref()
+                    .map(str::to_owned)
+            };
+            self.0
+                .push((id, names().map(|it| (it.to_owned(), own(it))).collect()));
+            alter(
+                router,
+                Resource::Broker(id),
+                names()
+                    .map(|it| (it.to_owned(), Some(rate.to_string())))
+                    .collect(),
+            )
+            .await?;
+        }
+        for (topic, entries) in topics {
+            edit_lists(router, topic, &|list| list.extend(entries.iter().cloned())).await?;
+        }
+        Ok(())
+    }
+
+    pub(super) async fn restore_rates(self, router: &Router) -> Result<()> {
+        for (id, old) in self
+            .0
+            .into_iter()
+            .filter(|it| router.brokers().contains(&it.0))
+        {
+            alter(router, Resource::Broker(id), old).await?;
+        }
+        Ok(())
+    }
+}
+
+/// Removes partitions from their topics' lists, where they would slow down a returning replica.
+pub(super) async fn release(router: &Router, places: &[&Place]) -> Result<()> {
+    for (topic, indexes) in by_topic(places.iter().copied()) {
+        let is_kept = |entry: &String| {
+            entry
+                .split_once(':')
+                .and_then(|it| it.0.parse().ok())
+                .is_none_or(|it| !indexes.contains(&it))
+        };
+        edit_lists(router, topic, &|list| list.retain(is_kept)).await?;
+    }
+    Ok(())
+}
+
+async fn edit_lists(
+    router: &Router,
+    topic: &str,
+    edit: &dyn Fn(&mut BTreeSet<String>),
+) -> Result<()> {
+    let (topic, mut changes) = (Resource::Topic(topic), Changes::new());
+    let settings = router
+        .retry(async || topic.describe(router, false).await)
+        .await?;
+    for it in settings.iter().filter(|it| LISTS.contains(&&*it.name)) {
+        let entries = it.value.as_deref().unwrap_or_default().split([',', ' ']);
+        let old = BTreeSet::from_iter(entries.filter(|it| !it.is_empty()).map(str::to_owned));
+        let mut new = old.clone();
+        edit(&mut new);
+        if new != old && !old.contains("*") {
+            changes.push((
+                it.name.to_string(),
+                (!new.is_empty()).then(|| Vec::from_iter(new).join(",")),
+            ));
+        }
+    }
+    alter(router, topic, changes).await
+}
+
+async fn alter(router: &Router, resource: Resource<'_>, changes: Changes) -> Result<()> {
+    match changes.is_empty() {
+        true => Ok(()),
+        false => {
+            router
+                .retry(async || resource.alter(router, &changes, false).await)
+                .await
+        }
+    }
+}

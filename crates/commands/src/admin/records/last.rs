@@ -1,0 +1,72 @@
+//! Finds the last records of partitions.
+//!
+//! Markers, aborted records and compaction leave offsets without a record, so subtracting from the
+//! end finds too few. The search counts the records in growing windows, from the end backwards.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use strandline_client::{Result, Router};
+use strandline_node::cursor::Cursor;
+
+use crate::admin::records::fetcher::{Fetcher, Place, Sink};
+
+const WINDOW_GROWTH: i64 = 4;
+
+/// Advances each cursor until at most `count` records remain.
+pub(super) async fn seek<'a>(
+    router: &'a Router,
+    cursors: &mut BTreeMap<Place<'a>, Cursor>,
+    count: u32,
+    is_committed: bool,
+) -> Result<()> {
+    // The end of each partition's next window, and the number of records that are still missing.
+    let mut open = BTreeMap::from_iter(
+        cursors
+            .iter()
+            .map(|(place, it)| (*place, (it.end, count as usize))),
+    );
+    let mut width = i64::from(count);
+    while !open.is_empty() {
+        let (mut fetcher, mut seen) = (
+            Fetcher::new(router, is_committed),
+            BTreeMap::<_, VecDeque<_>>::new(),
+        );
+        for (place, &(end, _)) in &open {
+            let whole = cursors[place].clone();
+            fetcher.cursors.insert(
+                *place,
+                Cursor {
+                    next: whole.next.max(end.saturating_sub(width)),
+                    end,
+                    ..whole
+                },
+            );
+        }
+        let mut keep = |place, offset| {
+            let newest = seen.entry(place).or_default();
+            newest.push_front(offset);
+            newest.truncate(open[&place].1);
+        };
+        while !fetcher.is_done()? {
+            router
+                .retry(async || fetcher.round(&mut Sink::Count(&mut keep)).await)
+                .await?;
+        }
+        for (place, cursor) in cursors.iter_mut() {
+            let Some((end, missing)) = open.remove(place) else {
+                continue;
+            };
+            let (newest, end) = (
+                seen.remove(place).unwrap_or_default(),
+                end.saturating_sub(width),
+            );
+            if newest.len() == missing {
+                cursor.next = newest.back().copied().unwrap_or(end);
+            } else if end > cursor.next {
+                open.insert(*place, (end, missing - newest.len()));
+            }
+        }
+        width = width.saturating_mul(WINDOW_GROWTH);
+    }
+    Ok(())
+}
