@@ -11,6 +11,7 @@
 #   install.sh --console  only the packages that build and check the console
 #   install.sh --tables  only Iceberg's catalogue and the schema registry
 #   install.sh --spark   only Spark, which the long tests of tables need
+#   install.sh --debezium  only Debezium and PostgreSQL, which a long test of tables needs
 #   install.sh --sources  only the older Kafkas, which the long tests of the import need
 #   install.sh --tiered  also a Kafka with tiered storage, to validate the tests that read tiered data
 #   install.sh --kubernetes  also Kubernetes' control plane, for tests/stories/helm_upgrades.py
@@ -153,6 +154,13 @@ install_spark() {
   done
 }
 
+install_debezium() {
+  rm -rf "$tools/debezium"
+  mvn -q -B -Dstyle.color=never -f "$tests/debezium/pom.xml" dependency:copy-dependencies "-DoutputDirectory=$tools/debezium" \
+    -DexcludeGroupIds=org.apache.kafka,org.slf4j
+  compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || apt-get install -qq -y --no-install-recommends postgresql >/dev/null
+}
+
 install_go() {
   mkdir -p "$tools/bin"
   (cd "$tests/clients/go" && go build -o "$tools/bin/franz-go-client" . && go build -o "$tools/bin/sarama-client" ./sarama)
@@ -210,6 +218,10 @@ if [ "${1:-}" = --sources ]; then
   # Several tests may ask at once.
   mkdir -p "$tools" && exec 9>"$tools/.lock-sources" && flock 9
   step sources "$tests"/kafka/{sources.xml,SlowTieredStorage.java}
+  exit
+fi
+if [ "${1:-}" = --debezium ]; then
+  step debezium "$tests/debezium/pom.xml"
   exit
 fi
 if [ "${1:-}" = --spark ]; then

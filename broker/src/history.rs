@@ -8,6 +8,7 @@ pub(crate) mod listing;
 mod orphans;
 pub(crate) mod repair_table;
 pub(crate) mod rewinds;
+pub(crate) mod table_queries;
 mod tasks;
 pub(crate) mod undeleting;
 pub(crate) mod upload;

@@ -185,6 +185,13 @@ groups:
         annotations:
           summary: "The table of {{ $labels.topic }} lacks {{ $value }} rows that have left the log"
           runbook_url: docs/operations/alerts.md#strandlinetablelostrows
+      - alert: StrandlineCompactionAwaitsTable
+        expr: strandline_log_cleaner_partitions_awaiting_table{job="strandline"} > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot compact {{ $value }} partitions, because their tables are behind"
+          runbook_url: docs/operations/alerts.md#strandlinecompactionawaitstable
       - alert: StrandlineLogsSetAside
         expr: strandline_stray_partitions{job="strandline"} > 0
         for: 5m

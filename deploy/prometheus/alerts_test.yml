@@ -459,6 +459,19 @@ tests:
             exp_annotations:
               summary: The table of t lacks 5 rows that have left the log
               runbook_url: docs/operations/alerts.md#strandlinetablelostrows
+  - name: "CompactionAwaitsTable: a short wait is normal"
+    interval: 1m
+    input_series:
+      - {series: 'strandline_log_cleaner_partitions_awaiting_table{job="strandline",instance="a"}', values: 2x40}
+    alert_rule_test:
+      - {alertname: StrandlineCompactionAwaitsTable, eval_time: 29m}
+      - alertname: StrandlineCompactionAwaitsTable
+        eval_time: 31m
+        exp_alerts:
+          - exp_labels: {job: strandline, instance: a, severity: warning}
+            exp_annotations:
+              summary: a cannot compact 2 partitions, because their tables are behind
+              runbook_url: docs/operations/alerts.md#strandlinecompactionawaitstable
   - name: "LogsSetAside: the alert names the broker"
     interval: 1m
     input_series:

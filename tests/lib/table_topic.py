@@ -78,6 +78,13 @@ class TableTopic:
         # A merge may be in progress.
         yield wait_until(lambda: len(found := self.file_rows()) == self.count and found, "the files", LIMIT_S)
 
+    def current_state(self, options: str = "") -> list[Row]:
+        """Runs the printed query in DuckDB."""
+        has_catalog = "--catalog" in options
+        database = table_readers.connect(extensions=("httpfs", "avro", "iceberg") if has_catalog else ())
+        query = self.commands.run(f"topics current-state {self.name} {options}").decode()
+        return list((attach(database, self.catalog) if has_catalog else database).execute(query).to_arrow_table().to_pylist())
+
     def await_merges(self) -> None:
         """The topic needs a `merge_delay_ms` of 0, and rows of past days."""
         self.rows()

@@ -142,6 +142,11 @@ OF_COMMANDS = {
     "upload_status": (command({"describe_upload": UPLOAD}, "Describe Topic t"), "success"),
     "repair_table": (command({"repair_table": REPAIR}, "Alter Topic t", {"repair_table": REPAIRED}), "success"),
     "repair_table_status": (command({"describe_repair": REPAIR}, "Alter Topic t"), "success"),
+    "current_state": (
+        command({"current_state": {"topic": "t", "partitions": [0], "is_spark": False, "allows_misfits": False}}, "Read Topic t"),
+        "invalid",
+    ),
+    "table_cost": (command({"estimate_table": "t"}, "Describe Topic t"), "success"),
     "import_plan": (command({"import": {"plan": START}}), "invalid"),
     "import_start": (
         command({"import": {"start": START}}, change={"import_start": {"source": "127.0.0.1:1", "topics": "(", "acls": False}}),
@@ -162,7 +167,16 @@ OF_COMMANDS = {
     "balance_plan": (Row(LIST_MOVES, {BALANCER: "balance"}, "Describe Cluster"), "success"),
 }
 OF_THE_UNDO_WINDOW = ("undelete_list", "undelete", "undelete_replace", "rewind_list", "purge")
-AFTER_LAST_RELEASE = ("settle_rewinds", "kept_logs", "groups_at", "restore_gone", "import_check", "import_restart")
+AFTER_LAST_RELEASE = (
+    "settle_rewinds",
+    "kept_logs",
+    "groups_at",
+    "restore_gone",
+    "import_check",
+    "import_restart",
+    "current_state",
+    "table_cost",
+)
 
 
 class Secured:

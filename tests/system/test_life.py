@@ -9,7 +9,7 @@ from life.mix import Mix
 
 # Other tests share the machine.
 LIMIT_S = 120
-TOPICS = ("compaction", "erasure", "local_compaction", "recompression", "table")
+TOPICS = ("compaction", "erasure", "local_compaction", "recompression", "table", "compacted_table")
 CLIENTS = ("transactions", "groups", "queues")
 SHORT = [
     (("three_replicas", *TOPICS, *CLIENTS, "replay"), ("switch_replication_path", "store_outage", "rebuild", "hours_pass")),

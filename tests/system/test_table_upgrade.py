@@ -1,4 +1,6 @@
-"""A table of release 0.3.3 through an upgrade, a rollback and a raised feature level."""
+"""Tables of earlier releases through an upgrade, a rollback and a raised feature level."""
+
+from decimal import Decimal
 
 import pytest
 
@@ -6,7 +8,7 @@ import spark
 import wire
 from checks import wait_until
 from kafka_tools import tool
-from releases import lower_levels_release
+from releases import last_release, lower_levels_release
 from s3_server import S3Server
 from strandline import Strandline
 from table_services import apache_catalog
@@ -48,3 +50,24 @@ def test_table_keeps_its_columns_and_rows(loses_schema):
             topic.repair("--rewrite")
             assert [row["price_double"] for row in topic.rows()] == [10, 10, 10, 10, 19.99]
             assert broker.complaints(["schema was missing"] * loses_schema) == []
+
+
+def test_connects_json_gets_its_types_and_the_last_release_can_return_until_the_level_is_raised():
+    total = {"field": "total", "type": "bytes", "name": "org.apache.kafka.connect.data.Decimal", "parameters": {"scale": "2"}}
+    value = {"schema": {"type": "struct", "fields": [total]}, "payload": {"total": "BNI="}}
+    with apache_catalog() as url:
+        broker = Strandline(catalog_settings(url), S3Server.environment())
+        broker.program = last_release()
+        with broker:
+            topic = TableTopic(broker, "t", url, 2)
+            for program in (None, last_release(), None):
+                topic.send(value, key=b"k").send(value, key=b"k", partition=1).rows()
+                broker.program = program
+                broker.restart()
+            assert "level" in topic.commands.error("configs set --topic t cleanup.policy=compact")
+            topic.commands.run("features upgrade --all")
+            topic.repair("--rewrite")
+            topic.commands.run("configs set --topic t cleanup.policy=compact")
+            for rows in topic.send(value, key=b"k").readings():
+                assert [(row["total"], row["payload"]) for row in rows] == [(Decimal("12.34"), '{"total": "BNI="}')] * 7
+            assert broker.complaints() == []

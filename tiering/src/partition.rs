@@ -39,6 +39,7 @@ use crate::partition::id::RemotePartitionId;
 use crate::producers::plan::StoredProducers;
 use crate::read::read_ahead::PartitionReaders;
 use crate::shared::Shared;
+use crate::table::uncommitted::Uncommitted;
 use crate::upload::Written;
 pub use mending::ChainObject;
 pub use merge::MergeLimits;
@@ -60,6 +61,7 @@ pub struct RemotePartition {
     /// Work that starts again after any commit holds a read lock. A commit of the table takes the
     /// write lock, so a busy table cannot make that work repeat forever.
     table_commits: RwLock<()>,
+    uncommitted_table: Mutex<Uncommitted>,
     /// The uploaded objects that are not committed yet, in order. A retry reuses them instead of uploading again.
     written: Mutex<Vec<Written>>,
     /// The offsets of the objects that compaction has uploaded and not committed yet.
@@ -104,6 +106,7 @@ impl RemotePartition {
             readers,
             uploads: RwLock::default(),
             table_commits: RwLock::default(),
+            uncommitted_table: Mutex::default(),
             written: Mutex::default(),
             replacing: Mutex::default(),
             bookmarks: Mutex::default(),

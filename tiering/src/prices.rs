@@ -24,6 +24,11 @@ impl Prices {
         price("1000.requests") / 1000.0 + price("gib") * bytes as f64 / GIB
     }
 
+    /// Returns the fees for this many small writes and reads.
+    pub fn requests(&self, [writes, reads]: [f64; 2]) -> f64 {
+        writes * self.request(Op::Put, 0) + reads * self.request(Op::Get, 0)
+    }
+
     /// Returns `true` if a read has a price per byte.
     pub fn charges_for_reading(&self) -> bool {
         self.request(Op::Get, 1 << 30) > self.request(Op::Get, 0)

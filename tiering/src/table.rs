@@ -6,6 +6,7 @@
 mod codec;
 mod keys;
 mod objects;
+pub(crate) mod uncommitted;
 
 use std::ops::Range;
 
@@ -55,6 +56,9 @@ pub struct TableFile {
     pub is_reopened: bool,
     /// Whether the object is gone, and the log no longer has its records.
     pub is_lost: bool,
+    /// Whether its staged object stays, as the copy for Iceberg's snapshots. If such a file is reopened,
+    /// a request to copy that object may still arrive, and snapshots use another copy.
+    pub stays_staged: bool,
 }
 
 impl TableFile {
@@ -86,7 +90,7 @@ pub struct TableState {
     /// The offsets that were converted or skipped. The ranges ascend and do not touch.
     pub done: Vec<Range<Offset>>,
     /// If set, the files of this version are staged, and the files that it retired may still be
-    /// visible. The next version only clears this flag.
+    /// visible. The next version needs them published.
     pub is_publishing: bool,
     /// The files of the table, sorted by day and offset.
     pub files: Vec<TableFile>,
@@ -164,6 +168,15 @@ impl TableState {
         let files = self.files.extract_if(.., |file| matches(file));
         self.retired
             .extend(files.map(|file| RetiredFile { file, version }));
+    }
+
+    /// Returns the successor in which the staged files may be copied more than once.
+    pub(crate) fn with_repeatable_copies(&self) -> Self {
+        let mut next = self.successor();
+        for file in next.files.iter_mut().filter(|it| self.is_staged(it)) {
+            (file.version, file.is_reopened) = (next.version, file.stays_staged);
+        }
+        next
     }
 
     /// Returns the files that may not be at their final keys yet.

@@ -14,6 +14,12 @@ const MAX_LISTED: usize = 1000;
 
 /// Starts the repair, and returns without waiting for it.
 pub(crate) fn start(broker: &Broker, request: &RepairTable) -> Result<Vec<Repairing>, Refusal> {
+    // An older leader would ignore it.
+    if request.must_start_over && !broker.config.get().dynamic().may_compact_tables {
+        return Err(Refusal::Invalid(
+            "--start-over needs feature level 3: see docs/operations/upgrade.md".to_owned(),
+        ));
+    }
     let RepairTable {
         id,
         must_rewrite,
@@ -24,9 +30,10 @@ pub(crate) fn start(broker: &Broker, request: &RepairTable) -> Result<Vec<Repair
     let files = request.has_files.then_some(RepairOptions {
         must_rewrite,
         accepts_loss,
+        must_start_over: request.must_start_over,
     });
     tables(broker)?.start_repair(
-        &partitions(broker, request)?,
+        &partitions(broker, &request.topic, &request.partitions)?,
         RepairRequest {
             id,
             files,
@@ -39,7 +46,7 @@ pub(crate) fn start(broker: &Broker, request: &RepairTable) -> Result<Vec<Repair
 /// Reports the progress.
 pub(crate) fn describe(broker: &Broker, request: &RepairTable) -> Result<Vec<Repairing>, Refusal> {
     let (tables, mut all, mut room) = (tables(broker)?, Vec::new(), MAX_LISTED);
-    for led in partitions(broker, request)? {
+    for led in partitions(broker, &request.topic, &request.partitions)? {
         let (partition, status) = (led.identity().1, tables.repair_status(&led, request.id));
         let (is_accepted, status) = (status.is_some(), status.unwrap_or_default());
         let lost = Vec::from_iter(status.lost.iter().take(room).map(|(key, it)| LostFile {
@@ -60,13 +67,14 @@ pub(crate) fn describe(broker: &Broker, request: &RepairTable) -> Result<Vec<Rep
             repaired_files: status.repaired_files,
             lost_rows: status.lost.iter().map(|it| it.1.rows).sum(),
             lost,
+            unchanged_files: request.must_rewrite.then_some(status.final_files as u64),
             error: status.error,
         });
     }
     Ok(all)
 }
 
-fn tables(broker: &Broker) -> Result<&Tables, Refusal> {
+pub(super) fn tables(broker: &Broker) -> Result<&Tables, Refusal> {
     broker.tables.get().ok_or_else(|| {
         Refusal::Invalid(
             "the broker writes no tables, because it has no bucket to write to".to_owned(),
@@ -74,18 +82,19 @@ fn tables(broker: &Broker) -> Result<&Tables, Refusal> {
     })
 }
 
-fn partitions(broker: &Broker, request: &RepairTable) -> Result<Vec<LedPartition>, Refusal> {
+pub(super) fn partitions(
+    broker: &Broker,
+    topic: &str,
+    indexes: &[i32],
+) -> Result<Vec<LedPartition>, Refusal> {
     let led = |index: &i32| {
         LedPartition::of(
             &broker
                 .replicas
-                .by_name(&request.topic, *index)
+                .by_name(topic, *index)
                 .map_err(unavailable)?,
         )
         .ok_or_else(|| unavailable("the leader has changed"))
     };
-    BTreeSet::from_iter(&request.partitions)
-        .into_iter()
-        .map(led)
-        .collect()
+    BTreeSet::from_iter(indexes).into_iter().map(led).collect()
 }

@@ -147,6 +147,9 @@ pub(super) fn start_tiering(broker: &Broker, registry: &MetricsRegistry, shutdow
     let lake = Lake {
         bucket: Arc::clone(tier.bucket()),
         cpu: background("table", &host.clock),
+        workers: Arc::new(tokio::sync::Semaphore::new(
+            host.config.get().strandline.table_workers,
+        )),
         registry: schema_registry(&host.config.get(), &host.clock),
         metrics: LakeMetrics::register(registry),
     };

@@ -15,6 +15,7 @@ use crate::metrics::Op;
 use crate::multipart::{PART_BYTES, SINGLE_PUT_BYTES};
 use crate::options::StoreKind;
 use crate::put_body::PutBody;
+use crate::retry::RetryPolicy;
 
 /// Number of bytes that [`Bucket::has_copy`] compares at the end of an object and its copy.
 const COMPARED_BYTES: u64 = 64 * 1024;
@@ -23,8 +24,27 @@ impl Bucket {
     /// Lets the store copy an object of `bytes` bytes. Fails if `from` does not exist. If `to`
     /// exists, it must have the same content.
     pub async fn copy_within(&self, from: &str, to: &str, bytes: u64) -> Result<(), BucketError> {
+        self.copy_with(self.retry.write.for_size(bytes), from, to, bytes)
+            .await
+    }
+
+    /// Like [`Bucket::copy_within`], with one attempt. Once the copy exists, no request is on its way.
+    pub async fn copy_once(&self, from: &str, to: &str, bytes: u64) -> Result<(), BucketError> {
+        let policy = RetryPolicy {
+            attempts: 1,
+            ..self.retry.write.for_size(bytes)
+        };
+        self.copy_with(policy, from, to, bytes).await
+    }
+
+    async fn copy_with(
+        &self,
+        policy: RetryPolicy,
+        from: &str,
+        to: &str,
+        bytes: u64,
+    ) -> Result<(), BucketError> {
         let (source, target) = (&self.path(from), &self.path(to));
-        let policy = self.retry.write.for_size(bytes);
         self.retrying(Op::Put, to, policy, || async move {
             // In a directory, only this call is a single step: it creates a hard link.
             let copied = if self.kind == StoreKind::LocalDirectory {

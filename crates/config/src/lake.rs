@@ -60,3 +60,10 @@ choice! {
         Google = "google",
     }
 }
+
+pub(crate) fn is_table_name(name: &str) -> bool {
+    name.len() <= 255
+        && name
+            .bytes()
+            .all(|it| it.is_ascii_alphanumeric() || b"_-".contains(&it))
+}

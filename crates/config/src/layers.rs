@@ -35,6 +35,8 @@ pub struct DynamicConfigs {
     pub has_second_defaults: bool,
     /// Whether the feature level allows compaction in the bucket.
     pub may_compact_in_bucket: bool,
+    /// Whether it allows a compacted topic to have a table.
+    pub may_compact_tables: bool,
 }
 
 impl fmt::Debug for DynamicConfigs {

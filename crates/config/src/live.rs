@@ -173,6 +173,7 @@ mod tests {
         let live = LiveConfig::new(broker_config([""; 0]).unwrap());
         let stored = |partitions: &str| DynamicConfigs {
             may_compact_in_bucket: false,
+            may_compact_tables: false,
             has_three_brokers: false,
             longest_retention: None,
             broker_defaults: BTreeMap::new(),

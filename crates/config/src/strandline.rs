@@ -148,7 +148,7 @@ settings! {
     table_check_interval_ms: i64 = long("strandline.table.check.interval.ms", "3600000").at_least(1000).dynamic();
     "Bytes per second of history that the broker converts for all tables together. New records have no limit. 0 pauses the conversion of history."
     table_history_bytes_per_second: u64 = long("strandline.table.history.bytes.per.second", "20971520").at_least(0).dynamic();
-    "Number of partitions whose tables the broker works on at the same time. Each needs up to twice `strandline.table.file.bytes` plus 100 MiB of memory. A batch that is larger after decompression needs several times its size, and may have up to 256 MiB."
+    "Number of partitions whose table files the broker encodes at the same time. Eight times as many may wait for the store. Each needs up to twice `strandline.table.file.bytes` plus 100 MiB of memory. A batch that is larger after decompression needs several times its size, and may have up to 256 MiB."
     table_workers: usize = derived("strandline.table.workers", Long, "2, or 1 with less than 2 GiB of memory").between(1, 64);
     "A log directory counts as hanging after one read or write has taken this long, in ms. Its partitions then move to healthy in-sync replicas."
     disk_timeout_ms: i64 = long("strandline.disk.timeout.ms", "8000").at_least(1000).dynamic();

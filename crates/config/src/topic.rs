@@ -8,6 +8,7 @@ pub(crate) mod inheritance;
 mod resolve;
 mod rules;
 mod table_columns;
+mod tables;
 
 use std::collections::BTreeMap;
 
@@ -139,6 +140,8 @@ settings! {
     strandline_table_iceberg_enable: bool = boolean("strandline.table.iceberg.enable", "false");
     "Format version of the Iceberg table. Raising it upgrades the table, and lowering it has no effect."
     strandline_table_iceberg_format_version: i32 = int("strandline.table.iceberg.format.version", "2").between(2, 3);
+    "Name of the table in the catalogue. If it is empty, the table has the topic's name, with `_` for each dot. A change drops the table with the former name, and keeps the files."
+    strandline_table_iceberg_name: String = string("strandline.table.iceberg.name", "").check("STRING, up to 255 letters, digits, `_` and `-`", crate::lake::is_table_name);
     "How long a replaced Iceberg snapshot and its files stay readable, in ms. Choose more than the longest query takes."
     strandline_table_iceberg_snapshot_retention_ms: i64 = long("strandline.table.iceberg.snapshot.retention.ms", "3600000").at_least(0);
     "How the table stores keys. `bytes` uses one binary column. `registry` adds the column `key_data`, which has the type of the key's schema."

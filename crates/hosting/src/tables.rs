@@ -1,5 +1,6 @@
-//! The work on tables: each job is one step of one partition's table. Tiering never waits for one.
+//! The work on tables: each job is one step of one partition's table. Tiering waits only in `ahead.rs`.
 
+pub(crate) mod ahead;
 mod exchange;
 mod gauges;
 mod registration;
@@ -16,9 +17,10 @@ use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use strandline_config::TableFormat;
 use strandline_env::Shutdown;
-use strandline_lake::{Catalog, Lake};
+use strandline_lake::{Catalog, Lake, LakeError, Query, current_state};
 use strandline_metadata::Metadata;
 use strandline_partition::work::{Kind, Need, Outcome, Room};
+use strandline_tiering::RemotePartition;
 
 use crate::host::Host;
 use crate::led_partition::LedPartition;
@@ -26,7 +28,11 @@ use crate::partition::Partition;
 use crate::work::scheduler::{Job, Scan, Work};
 pub use repairs::{RepairRequest, RepairStatus};
 use shared::Shared;
+use source::{LoggedTransactions, table_settings};
 use table::Table;
+
+/// The steps of quiet partitions mostly wait for the store, and need little memory.
+const JOBS_PER_WORKER: usize = 8;
 
 /// The tables of a broker. Cheap to clone.
 #[derive(Debug, Clone)]
@@ -48,6 +54,7 @@ impl Tables {
             lake,
             catalog: catalog.map(Arc::new),
             history: Mutex::default(),
+            slow_until_ms: i64::MIN.into(),
             topics: Mutex::default(),
         }))
     }
@@ -90,6 +97,24 @@ impl Tables {
             .status(partition.identity().1, id)
     }
 
+    /// Returns the query for the newest row of each key, or `None` if the partition has no open table.
+    pub async fn current_state(
+        &self,
+        partition: &LedPartition,
+        remote: &RemotePartition,
+        query: &Query,
+    ) -> Option<Result<String, LakeError>> {
+        let topic = Table::of(partition, &self.0)?
+            .exchange
+            .lock()
+            .table(&self.0.lake, remote.table_keys());
+        let (log, settings) = (
+            LoggedTransactions(partition, &self.0.host.io),
+            table_settings(&partition.config(), self.0.level()),
+        );
+        Some(current_state(&topic, remote, &log, settings.decoding.value, query).await)
+    }
+
     fn table(&self, partition: &Arc<Partition>) -> Option<Arc<Table>> {
         Table::of(&LedPartition::of(partition)?, &self.0)
     }
@@ -100,7 +125,11 @@ impl Work for Tables {
     const FAILURE: &'static str = "the table cannot be updated, will try again";
 
     fn room(&mut self) -> Room {
-        Room::of(self.0.host.config.get().strandline.table_workers)
+        let workers = self.0.host.config.get().strandline.table_workers;
+        Room {
+            heavy_jobs: workers,
+            ..Room::of(workers * JOBS_PER_WORKER)
+        }
     }
 
     fn interval(&self) -> Option<Duration> {
@@ -128,9 +157,12 @@ impl Work for Tables {
     }
 
     fn need(&mut self, partition: &Arc<Partition>) -> Option<Need> {
+        let table = self.table(partition)?;
         // Only a step can show that the failures are over.
-        (self.table(partition)?.is_due() || partition.failure(Self::KIND).is_some())
-            .then(Need::default)
+        (table.is_due() || partition.failure(Self::KIND).is_some()).then(|| Need {
+            rank: 0,
+            is_heavy: table.has_backlog(),
+        })
     }
 
     fn start(&mut self, Job { partition, .. }: Job) -> BoxFuture<'static, Outcome> {

@@ -1,9 +1,9 @@
 //! Turns records into the columns of Parquet files, and merges such files. It has no I/O.
 
 mod cell;
+mod described;
 pub(crate) mod file;
 mod inference;
-mod json;
 pub(crate) mod merge;
 mod numbers;
 pub(crate) mod record;

@@ -59,11 +59,38 @@ impl Committed {
     ) -> Result<(Self, u64), LakeError> {
         let read = remote.read_range(offsets.clone(), READ_BYTES, true).await?;
         let offsets = offsets.start..offsets.end.min(read.end_offset);
-        let corrupt = |why| LakeError::corrupt(&remote.manifests_key(), why);
         if offsets.is_empty() {
-            return Err(corrupt(format!("no batch follows {}", offsets.start)));
+            return Err(LakeError::corrupt(
+                &remote.manifests_key(),
+                format!("no batch follows {}", offsets.start),
+            ));
         }
-        let mut batches = split(&read.parts).map_err(|error| corrupt(error.to_string()))?;
+        let batches =
+            split(&read.parts).map_err(|it| LakeError::corrupt(&remote.manifests_key(), it))?;
+        Self::of(batches, transactions, offsets).await
+    }
+
+    /// Like [`Committed::read`], for all batches of `offsets` as the local log has them.
+    pub(crate) async fn of_log(
+        content: Bytes,
+        transactions: &impl Transactions,
+        offsets: Range<Offset>,
+    ) -> Result<(Self, u64), LakeError> {
+        let batches = split(&[content])
+            .and_then(|all| all.iter().try_for_each(Batch::verify_crc).map(|()| all));
+        Self::of(
+            batches.map_err(|it| LakeError::corrupt("the local log", it))?,
+            transactions,
+            offsets,
+        )
+        .await
+    }
+
+    async fn of(
+        mut batches: VecDeque<Batch>,
+        transactions: &impl Transactions,
+        offsets: Range<Offset>,
+    ) -> Result<(Self, u64), LakeError> {
         let bytes: usize = batches.iter().map(Batch::size_in_bytes).sum();
         let is_transactional = |batch: &Batch| batch.header().attributes.is_transactional();
         if batches.iter().any(is_transactional) {

@@ -223,7 +223,7 @@ impl Conversion {
             bytes -= rows.bytes;
             writer.write(rows, self.task.partition, row);
             (bytes, count) = (bytes + rows.bytes, count + 1);
-            if writer.lacks_columns() {
+            if writer.lacks_columns() || writer.is_full() {
                 break;
             }
             if count % ROWS_PER_YIELD == 0 {

@@ -9,47 +9,40 @@
 mod avro;
 mod catalog;
 mod columns;
+mod commit;
+mod groups;
 mod lifecycle;
 mod locations;
 pub(crate) mod manifest;
 mod metadata;
 mod objects;
 mod rest;
+mod settings;
 mod snapshot;
 mod statistics;
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use serde_json::json;
-use strandline_tiering::{TableFile, TableState, TopicLabel};
+use strandline_tiering::TableFile;
 use strandline_types::TopicId;
 
 pub use catalog::Catalog;
+use commit::{Commit, States};
 use lifecycle::Lifecycle;
+pub use lifecycle::iceberg_name;
 use locations::Locations;
 use metadata::TableMetadata;
-use objects::{Footers, Objects};
+use objects::Objects;
 pub use rest::{CatalogLogin, CatalogOptions, CatalogServer};
-use snapshot::{Manifests, NewSnapshot};
+pub use settings::IcebergSettings;
 
 use crate::error::LakeError;
 use crate::topic_table::TopicTable;
 
-const VECTORIZATION: &str = "read.parquet.vectorization.enabled";
-
-type States = BTreeMap<i32, Arc<TableState>>;
-
-/// The Iceberg settings of a topic.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct IcebergSettings {
-    /// 2 or 3. A table is never downgraded.
-    pub format_version: u8,
-    /// How long a replaced snapshot stays readable.
-    pub snapshot_retention_ms: i64,
-    /// Whether the feature level allows manifests that release 0.3.3 cannot read.
-    pub has_format_2: bool,
-}
+/// A listing costs as much as a write, so a busy table looks for unused manifests only after this many expiries.
+const EXPIRIES_PER_LISTING: u32 = 10;
 
 /// The result of an update.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -66,8 +59,9 @@ pub struct IcebergTable {
     topic: Arc<TopicTable>,
     lifecycle: Lifecycle,
     objects: Objects,
-    /// For each partition, a manifest and a newer version of the state that has the same files.
-    unchanged: HashMap<i32, (String, u64)>,
+    /// For each partition, its version in the table, and the last state that is known to add no files to that.
+    registered: HashMap<i32, (u64, u64)>,
+    expiries: u32,
     /// The oldest snapshots at the last clean-up, and the versions that they have released.
     cleaned: (Vec<i64>, HashMap<i32, u64>),
     /// The round and the format of each partition's last complete check.
@@ -86,11 +80,24 @@ impl IcebergTable {
                 locations,
             },
             topic,
-            unchanged: HashMap::new(),
+            registered: HashMap::new(),
+            expiries: 0,
             cleaned: Default::default(),
             checked: HashMap::new(),
             must_verify: false,
         }
+    }
+
+    /// Gives the table another name than the topic's, unless `name` is empty. The next update drops the table with the former name.
+    pub fn set_name(&mut self, name: &str) {
+        self.lifecycle.set_name(name);
+    }
+
+    /// Returns `true` if an update has found or put the rows of this state into the table, even if it failed later.
+    pub fn has_registered(&self, partition: i32, version: u64) -> bool {
+        self.registered
+            .get(&partition)
+            .is_some_and(|it| it.1 >= version)
     }
 
     /// Names the deleted topics that can still return. Dropping their table leaves its data.
@@ -122,31 +129,21 @@ impl IcebergTable {
             .open(settings.format_version, has_mixed_days, is_deleted)
             .await?;
         let has_more = self
-            .add_snapshot(&mut table, states, settings.has_format_2, now_ms)
+            .add_snapshots(&mut table, states, settings, now_ms)
             .await?;
-        let ids = table.expired_snapshots(now_ms.saturating_sub(settings.snapshot_retention_ms));
-        if !ids.is_empty() {
-            let foreign = Vec::from_iter(
-                table
-                    .snapshots
-                    .iter()
-                    .filter(|it| !self.objects.is_ours(&table, it))
-                    .map(|it| it.snapshot_id),
-            );
-            let updates = [json!({"action": "remove-snapshots", "snapshot-ids": ids})];
-            table = self.lifecycle.commit(&table, &updates).await?;
-            if !foreign.is_empty() && foreign.iter().all(|it| ids.contains(it)) {
-                self.topic
-                    .keys
-                    .delete_files_of_other_writers(&self.objects.bucket)
-                    .await?;
-            }
-        }
+        self.expire_snapshots(
+            &mut table,
+            now_ms.saturating_sub(settings.snapshot_retention_ms),
+        )
+        .await?;
+        let must_delete =
+            self.expiries.is_multiple_of(EXPIRIES_PER_LISTING) || !table.has_old_snapshots();
         let oldest = Vec::from_iter(table.oldest_snapshots().iter().map(|it| it.snapshot_id));
         if self.cleaned.0 != oldest
-            && let Some(released) = self.objects.clean_up(&table).await?
+            && let Some(released) = self.objects.clean_up(&table, must_delete).await?
         {
             self.cleaned = (oldest, released);
+            self.expiries = self.expiries.wrapping_add(1);
         }
         Ok(Registered {
             released_versions: self.cleaned.1.clone(),
@@ -159,123 +156,101 @@ impl IcebergTable {
         self.lifecycle.unregister().await
     }
 
-    /// Returns the manifests of the newest readable snapshot of a broker, and whether it is an older one.
-    async fn base(&self, table: &TableMetadata) -> Result<(Manifests, bool), LakeError> {
-        for (age, snapshot) in table.lineage().into_iter().enumerate() {
-            // A compaction has changed no rows, so undoing it loses nothing.
-            if !self.objects.is_ours(table, snapshot) && snapshot.summary["operation"] != "replace"
-            {
-                return Err(self
-                    .lifecycle
-                    .foreign("another writer has changed its rows"));
-            }
-            if let Some(manifests) = self.objects.manifests(table, snapshot).await? {
-                return Ok((manifests, age > 0));
-            }
-        }
-        Ok((Manifests::new(), table.current().is_some()))
-    }
-
-    /// Commits a snapshot if a state has other files than the table. If the small files of a
-    /// partition cannot be copied, it commits the other partitions and then fails. Returns whether
-    /// files still lack their statistics.
-    async fn add_snapshot(
+    /// Commits snapshots until the table has the files of all states. If a partition fails, it commits the others and then fails.
+    /// Returns whether files still lack their statistics.
+    async fn add_snapshots(
         &mut self,
         table: &mut TableMetadata,
         states: &States,
-        has_format_2: bool,
+        settings: IcebergSettings,
         now_ms: i64,
     ) -> Result<bool, LakeError> {
-        let (objects, check) = (&self.objects, (self.topic.round(), has_format_2));
-        let (manifests, is_older) = self.base(table).await?;
-        let id = (strandline_env::random::<u64>() >> 1).cast_signed();
-        let mut snapshot = NewSnapshot::new(
-            table,
-            &objects.locations,
-            manifests.clone(),
-            id,
-            has_format_2,
+        let commit = Commit {
+            topic: &self.topic,
+            lifecycle: &self.lifecycle,
+            objects: &self.objects,
+            settings,
+            must_verify: self.must_verify,
+            now_ms,
+        };
+        let (check, mut base) = (
+            (self.topic.round(), settings.has_format_2),
+            commit.base(table).await?,
         );
-        snapshot.is_repair = is_older;
-        // Release 0.3.3 may still write files.
-        let (mut copied, mut checked, mut has_delta_encoding) =
-            (Ok(()), HashMap::new(), !has_format_2);
+        self.checked.retain(|partition, last| {
+            *last == check && !base.is_older && states.contains_key(partition)
+        });
+        let unchecked = BTreeSet::from_iter(
+            states
+                .keys()
+                .copied()
+                .filter(|it| !self.checked.contains_key(it)),
+        );
+        let (versions, mut due, mut failure) = (base.groups.versions(), BTreeMap::new(), None);
         for (&partition, state) in states {
-            let (version, listed) = manifests.get(&partition).cloned().unwrap_or_default();
-            let compared = listed.first().map(|it| (it.url.clone(), state.version));
-            let is_checking = is_older || self.checked.get(&partition) != Some(&check);
-            let is_same = version == state.version
-                || compared.is_some() && self.unchanged.get(&partition) == compared.as_ref();
-            if version > state.version || is_same && !is_checking {
-                checked.insert(partition, check);
-                continue;
-            }
-            let mut share = objects.share(table, partition, state, &listed).await?;
-            // A merge may have deleted a file since the worker provided this state.
-            if let Err(error) = objects
-                .copy_small_files(&share, is_checking, self.must_verify)
-                .await
-            {
-                copied = Err(error);
-                continue;
-            }
-            let footers = if has_format_2 {
-                objects.read_footers(table, &mut share).await?
+            let pair = (versions.get(&partition).map_or(0, |it| *it), state.version);
+            let is_same = pair.0 == pair.1 || self.registered.get(&partition) == Some(&pair);
+            if pair.0 > pair.1 || is_same && !unchecked.contains(&partition) {
+                self.registered.insert(partition, pair);
+                self.checked.insert(partition, check);
             } else {
-                Footers::default()
-            };
-            has_delta_encoding |= footers.has_delta_encoding;
-            checked.extend((!footers.has_more).then_some((partition, check)));
-            let new = snapshot.replace(share)?;
-            self.unchanged.extend(
-                compared
-                    .filter(|_| new.is_empty())
-                    .map(|it| (partition, it)),
-            );
-            for manifest in new {
-                objects.put(manifest).await?;
+                due.insert(partition, state.files.len());
             }
         }
-        let mut updates = Vec::from_iter(
-            table
-                .setting(VECTORIZATION, "false")
-                .filter(|_| has_delta_encoding),
-        );
-        let is_repair = snapshot.is_repair;
-        if let Some((list, more)) = snapshot.finish(now_ms)? {
-            objects.put(list).await?;
-            updates.extend(more);
+        while !due.is_empty() || base.is_older {
+            let groups = base.groups.next_commit(&due, settings.has_format_3);
+            for partition in groups.iter().flat_map(|it| it.versions.keys()) {
+                due.remove(partition);
+            }
+            let (changes, failed) = commit.prepare(table, groups, states, &unchecked).await?;
+            let versions = commit.run(table, base, &changes).await?;
+            for (&partition, share) in changes.iter().flat_map(|it| &it.shares) {
+                self.registered.insert(
+                    partition,
+                    (
+                        versions.get(&partition).map_or(0, |it| *it),
+                        share.state.version,
+                    ),
+                );
+                self.checked.remove(&partition);
+                self.checked
+                    .extend((!share.has_more).then_some((partition, check)));
+            }
+            failure = failed.or(failure);
+            if due.is_empty() {
+                break;
+            }
+            base = commit.base(table).await?;
         }
-        self.commit(table, &updates, is_repair).await?;
-        (self.checked, self.must_verify) = (checked, self.must_verify && copied.is_err());
-        copied.map(|()| self.checked.len() < states.len())
+        self.must_verify &= failure.is_some();
+        failure.map_or(Ok(self.checked.len() < states.len()), Err)
     }
 
-    async fn commit(
+    async fn expire_snapshots(
         &self,
         table: &mut TableMetadata,
-        updates: &[serde_json::Value],
-        is_repair: bool,
+        cutoff_ms: i64,
     ) -> Result<(), LakeError> {
-        let (topic, before) = (&self.topic.keys.topic, table.last_sequence_number);
-        if !updates.is_empty() {
-            *table = self.lifecycle.commit(table, updates).await?;
+        let ids = table.expired_snapshots(cutoff_ms);
+        if ids.is_empty() {
+            return Ok(());
         }
-        if let Some(snapshots) = self
-            .topic
-            .lake
-            .metrics
+        let foreign = table
             .snapshots
-            .get(&TopicLabel::of(topic))
-        {
-            snapshots.inc_by((table.last_sequence_number > before).into());
-        }
-        if is_repair {
-            tracing::warn!(
-                topic,
-                "replaced an Iceberg snapshot that had lost its manifests, or that another engine had compacted"
-            );
-            self.topic.suspect();
+            .iter()
+            .filter(|it| !self.objects.is_ours(table, it));
+        let foreign = Vec::from_iter(foreign.map(|it| it.snapshot_id));
+        let updates = [json!({"action": "remove-snapshots", "snapshot-ids": ids})];
+        *table = match self.lifecycle.commit(table, &updates).await {
+            // The broker that was first expires them too.
+            Err(LakeError::Rejected { status: 409, .. }) => return Ok(()),
+            committed => committed?,
+        };
+        if !foreign.is_empty() && foreign.iter().all(|it| ids.contains(it)) {
+            self.topic
+                .keys
+                .delete_files_of_other_writers(&self.objects.bucket)
+                .await?;
         }
         Ok(())
     }

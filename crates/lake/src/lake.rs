@@ -6,6 +6,7 @@ use strandline_bucket::Bucket;
 use strandline_env::Background;
 use strandline_schemas::Registry;
 use strandline_tiering::TieringError;
+use tokio::sync::Semaphore;
 
 use crate::error::LakeError;
 use crate::metrics::LakeMetrics;
@@ -17,6 +18,8 @@ pub struct Lake {
     pub bucket: Arc<Bucket>,
     /// Encodes and decodes the files.
     pub cpu: Background,
+    /// A step needs one permit while it holds much memory.
+    pub workers: Arc<Semaphore>,
     /// The schema registry, if the broker has one.
     pub registry: Option<Arc<Registry>>,
     /// The metrics.

@@ -13,6 +13,8 @@
 mod columns;
 mod committed;
 mod convert;
+mod cost;
+mod current_state;
 mod error;
 mod footer;
 mod iceberg;
@@ -28,9 +30,12 @@ mod topic_table;
 
 pub use columns::record::{Decoding, ValueFormat};
 pub use committed::{Aborted, Transactions};
+pub use cost::monthly_requests;
+pub use current_state::{Dialect, Origin, Query, current_state};
 pub use error::LakeError;
 pub use iceberg::{
-    Catalog, CatalogLogin, CatalogOptions, CatalogServer, IcebergSettings, IcebergTable, Registered,
+    Catalog, CatalogLogin, CatalogOptions, CatalogServer, IcebergSettings, IcebergTable,
+    Registered, iceberg_name,
 };
 pub use lake::Lake;
 pub use metrics::LakeMetrics;

@@ -34,7 +34,7 @@ metric_set! {
         pub errors: Counters = "strandline_table_errors_total",
         /// Committed offsets that are not in the table yet.
         pub lag_offsets: Gauges = "strandline_table_lag_offsets",
-        /// Age of the oldest append that is not in the table yet, without the history.
+        /// Age of the oldest append that is not in the table yet, without the history. With Iceberg, it counts up to the commit.
         pub lag_seconds: Gauges = "strandline_table_lag_seconds",
         /// Bytes of the table's current files.
         pub bytes: Gauges = "strandline_table_bytes",

@@ -6,20 +6,27 @@
 mod check;
 mod converter;
 mod repair;
+mod restart;
 mod turn;
 
-use bytes::Bytes;
-use strandline_tiering::{RemotePartition, TableFile, TableState, TieringError, TopicLabel};
+use std::ops::Range;
 
-use crate::committed::Transactions;
+use bytes::Bytes;
+use futures::{StreamExt, stream};
+use strandline_tiering::{RemotePartition, TableFile, TableState, TieringError};
+use strandline_types::Offset;
+
+use crate::committed::{Committed, Transactions};
 use crate::error::LakeError;
 use crate::plan::{PAUSED, Situation, Step};
 use crate::topic_table::TopicTable;
 pub use check::RepairOptions;
 use check::{Depth, Fault, Findings};
-use converter::Converter;
+use converter::{Converted, Converter};
 use repair::Repair;
-use turn::Turn;
+use turn::{LIGHT_BYTES, Turn};
+
+const PARALLEL_READS: usize = 8;
 
 /// The result of a step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -39,6 +46,7 @@ pub struct PartitionTable {
     findings: Findings,
     /// Whether all staged files are known to be committed.
     is_swept: bool,
+    must_sweep: bool,
     /// Whether the table was enabled before any record was tiered.
     has_no_history: bool,
     /// Set from a failed merge until all other work is done, so that it cannot stop the
@@ -46,12 +54,14 @@ pub struct PartitionTable {
     must_skip_merges: bool,
     /// Checks and repairs alternate with the other work, so that neither can stop the other.
     has_mended_last: bool,
+    /// The conversion that an upload was to commit.
+    ahead: Option<Converted>,
 }
 
 impl PartitionTable {
     /// Makes the next step look for staged files that a deposed leader has left.
     pub fn request_sweep(&mut self) {
-        self.is_swept = false;
+        self.must_sweep = true;
     }
 
     /// Makes the next steps read and repair all files.
@@ -72,6 +82,36 @@ impl PartitionTable {
         self.has_no_history = is_converting;
     }
 
+    /// Converts the `batches` of an upload that is about to start, so that one commit serves both.
+    /// If this fails or is cancelled, a later step converts them from the bucket.
+    pub async fn convert_ahead(
+        &mut self,
+        topic: &TopicTable,
+        remote: &RemotePartition,
+        transactions: &impl Transactions,
+        situation: &Situation,
+        (offsets, batches): (Range<Offset>, Bytes),
+        now_ms: i64,
+    ) -> Result<(), LakeError> {
+        let is_ready = self.is_swept && self.ahead.is_none();
+        let Some(state) = remote
+            .table()?
+            .filter(|it| is_ready && situation.awaits(it, &offsets))
+        else {
+            return Ok(());
+        };
+        let turn = Turn::new(topic, remote, situation, state, now_ms);
+        let local = Committed::of_log(batches, transactions, offsets.clone()).await?;
+        self.is_swept = false;
+        let converted = self
+            .converter
+            .stage(&turn, offsets.clone(), u64::MAX, Some(local), transactions)
+            .await?;
+        remote.commit_table_with_upload(Some((offsets, converted.next.clone())));
+        self.ahead = Some(converted);
+        Ok(())
+    }
+
     /// Does the most urgent piece of work. An idle step sends no request.
     pub async fn step(
         &mut self,
@@ -81,6 +121,14 @@ impl PartitionTable {
         situation: &Situation,
         now_ms: i64,
     ) -> Result<Progress, LakeError> {
+        if let Some(converted) = self.ahead.take() {
+            remote.commit_table_with_upload(None);
+            if let Some(state) = remote.table()?.filter(|it| *it == converted.next) {
+                converted.count(&Turn::new(topic, remote, situation, state, now_ms));
+                self.is_swept = true;
+            }
+        }
+        self.is_swept &= !std::mem::take(&mut self.must_sweep);
         if !self.is_swept && remote.has_table() {
             // The last step may have failed because a deposed leader has advanced the chain.
             remote.refresh().await?;
@@ -99,14 +147,7 @@ impl PartitionTable {
         self.findings.retain(&state);
         let may_merge = |file: &TableFile| !self.must_skip_merges && !self.findings.has(file);
         let step = situation.next_step(&state, may_merge, now_ms);
-        let turn = Turn {
-            topic,
-            remote,
-            situation,
-            state,
-            label: TopicLabel::of(&remote.id().topic),
-            now_ms,
-        };
+        let turn = Turn::new(topic, remote, situation, state, now_ms);
         // The flag stays cleared if the step fails or is cancelled.
         let was_swept = std::mem::take(&mut self.is_swept);
         let mut repaired = None;
@@ -134,6 +175,11 @@ impl PartitionTable {
         log: &impl Transactions,
     ) -> Result<Option<u64>, LakeError> {
         let findings = &mut self.findings;
+        if findings.requested.is_some_and(|it| it.must_start_over) {
+            restart::start_over(turn).await?;
+            findings.requested = Some(RepairOptions::default());
+            return Ok(Some(0));
+        }
         if findings.has_suspects() {
             return findings.examine_some(turn).await.map(|()| Some(0));
         }
@@ -223,12 +269,7 @@ impl PartitionTable {
                 next.history_end = PAUSED;
                 turn.commit(&next).await?;
             }
-            Step::Resume => {
-                let mut next = state.successor();
-                next.history_end = remote.view().end_offset().unwrap_or(0);
-                next.mark_done(0..situation.log_start_offset);
-                turn.commit(&next).await?;
-            }
+            Step::Resume => restart::resume(turn).await?,
             Step::Skip => {
                 let mut next = state.successor();
                 next.mark_done(0..situation.log_start_offset);
@@ -297,9 +338,13 @@ impl PartitionTable {
         turn: &Turn<'_>,
         files: &[TableFile],
     ) -> Result<Vec<Bytes>, TieringError> {
-        let mut contents = Vec::new();
-        for file in files {
-            let read = turn.remote.read_table_file(file).await;
+        if files.iter().map(|it| it.bytes).sum::<u64>() > LIGHT_BYTES {
+            turn.reserve().await;
+        }
+        let reads = Vec::from_iter(files.iter().map(|it| turn.remote.read_table_file(it)));
+        let (mut reads, mut contents) = (stream::iter(reads).buffered(PARALLEL_READS), Vec::new());
+        while let Some(read) = reads.next().await {
+            let file = &files[contents.len()];
             contents.push(read.inspect_err(|_| self.findings.suspect(file, Depth::Content))?);
         }
         Ok(contents)

@@ -14,6 +14,10 @@ use crate::placement::{Placement, may_join_mixed};
 /// Small files are merged once this many have passed the same number of merges. Each row is
 /// therefore rewritten only a few times.
 const MERGE_FILES: usize = 8;
+/// A quiet partition's first merge waits for this many, because its requests cost more than the files.
+const MERGE_QUIET_FILES: usize = 32;
+/// Such files each have less than this share of the intended size.
+const QUIET_SHARE: u64 = 2048;
 /// Maximum number of files in one merge.
 const MAX_MERGE_FILES: usize = 64;
 /// Maximum number of files that one step closes.
@@ -46,6 +50,8 @@ pub struct TableSettings {
     /// How long files outlive the records in the log. `None` means not at all, and a negative
     /// value forever.
     pub retention_ms: Option<i64>,
+    /// Whether the staged object of a small file stays as its copy for Iceberg. Release 0.4.0 cannot continue such a table.
+    pub keeps_staged: bool,
 }
 
 /// The inputs of a step, apart from the manifest and the time.
@@ -147,6 +153,38 @@ impl Situation {
             .or_else(|| self.next_reopening(state))
             .or_else(|| new.first().cloned().map(Step::Convert))
             .or_else(|| history.cloned().map(Step::ConvertHistory))
+    }
+
+    /// Returns `true` if these offsets are the next to convert, as soon as they are tiered.
+    pub(crate) fn awaits(&self, state: &TableState, offsets: &Range<Offset>) -> bool {
+        let start = self.log_start_offset.max(state.history_end);
+        self.settings.is_converting
+            && !self.is_store_full
+            && !state.is_publishing
+            && state.missing(start..offsets.end) == [offsets.clone()]
+    }
+
+    /// Returns an entry for the changes that were compacted while the conversion was disabled. A deletion may be among them.
+    pub(crate) fn missed_changes(
+        &self,
+        state: &TableState,
+        cleaned_end: Offset,
+        now_ms: i64,
+    ) -> Option<TableFile> {
+        let first_row = state.files.iter().map(|it| it.first_offset).min()?;
+        let missed = state.missing(first_row.max(self.log_start_offset)..cleaned_end);
+        Some(TableFile {
+            first_offset: missed.first()?.start,
+            last_offset: missed.last()?.end - 1,
+            rows: count(&missed),
+            // No row has this day, so the entry separates no neighbours.
+            day: i32::MAX,
+            min_timestamp: now_ms,
+            max_timestamp: now_ms,
+            converted_ms: now_ms,
+            is_lost: true,
+            ..TableFile::default()
+        })
     }
 
     /// Returns `true` if the log has none of the file's records, and the table may drop them too.
@@ -290,7 +328,16 @@ impl Situation {
         }
         let are_peers = |files: &[TableFile]| files.iter().all(|f| f.merges == files[0].merges);
         let first = run.windows(MERGE_FILES).position(are_peers)?;
-        Some((first..first + MERGE_FILES, false))
+        let peers = run[first..].chunk_by(|a, b| a.merges == b.merges).next()?;
+        let is_quiet = peers
+            .iter()
+            .all(|it| it.merges == 0 && it.bytes < self.settings.file_bytes / QUIET_SHARE);
+        let count = if is_quiet {
+            MERGE_QUIET_FILES
+        } else {
+            MERGE_FILES
+        };
+        (peers.len() >= count).then_some((first..first + count, false))
     }
 }
 

@@ -3,6 +3,7 @@
 //! Columns are only ever added, and keep their ids, names and types. A field whose type changes
 //! gets a further column.
 
+mod breadth;
 pub(crate) mod evolve;
 mod names;
 pub(crate) mod physical;
@@ -15,6 +16,9 @@ use strandline_types::{DataField, DataType, Scalar};
 
 /// Field id of the first column after the fixed ones.
 pub(crate) const FIRST_COLUMN_ID: i32 = 11;
+
+/// The `field` of the column that holds the fields without columns, as one JSON object. Its name is `_rest`.
+pub(crate) const REST: &str = "\0rest";
 
 /// The type of a column, without its parts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, Default)]
@@ -68,6 +72,9 @@ pub(crate) struct Column {
     /// Whether only a file of release 0.3.3 describes it. That has no `field`, and JSON text looks like a string.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub(crate) is_guessed: bool,
+    /// Whether a field with its number or alias has proved to be another one. It then follows no renames.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub(crate) is_distinct: bool,
 }
 
 /// The columns of a table.

@@ -108,6 +108,15 @@ pub fn split_json_lines(data: &[u8]) {
         let (Field::Null, Ok(fields)) = (&row[5].1, parsed) else {
             continue;
         };
+        // The other tests cover the values that a schema describes, and the fields without columns.
+        if table
+            .schema
+            .columns
+            .iter()
+            .any(|it| it.is_declared && it.role != crate::schema::Role::ValueError)
+        {
+            continue;
+        }
         let columns = || {
             table
                 .schema
@@ -127,6 +136,9 @@ pub fn split_json_lines(data: &[u8]) {
             let is_same = match (cell, column.kind) {
                 (Field::Bool(cell), _) => field == *cell,
                 (Field::Long(cell), _) => field == *cell || field.is_f64() && is_near(*cell as f64),
+                (Field::Decimal(cell), _) => field
+                    .as_u64()
+                    .is_none_or(|it| cell.data().ends_with(&it.to_be_bytes())),
                 (Field::Double(cell), _) => is_near(*cell),
                 (Field::Str(cell), Kind::Scalar(Scalar::String)) => field == cell,
                 (Field::Str(cell), _) => serde_json::from_str(cell).ok().as_ref() == Some(field),

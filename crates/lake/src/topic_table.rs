@@ -11,6 +11,7 @@ mod rounds;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use strandline_schemas::{RegistryUnavailable, Resolved, Wanted};
 use strandline_tiering::TableKeys;
 
 use crate::error::LakeError;
@@ -92,6 +93,27 @@ impl TopicTable {
     /// Returns the newest schema of all brokers.
     pub(crate) async fn newest_schema(&self) -> Result<Arc<Schema>, LakeError> {
         self.load(&mut *self.schema.lock().await, Purpose::Read)
+            .await
+    }
+
+    /// Like [`TopicTable::newest_schema`], but mostly without a listing. It can miss a schema after the loss of another.
+    pub(crate) async fn recent_schema(&self) -> Result<Arc<Schema>, LakeError> {
+        let known = self.schema.lock().await.clone();
+        match known {
+            Some(it) if store::is_last(&self.lake.bucket, &self.keys, it.number).await? => Ok(it),
+            _ => self.newest_schema().await,
+        }
+    }
+
+    /// Returns schemas of the topic's records from the registry.
+    pub(crate) async fn resolve(&self, wanted: &Wanted) -> Result<Resolved, RegistryUnavailable> {
+        let missing =
+            || RegistryUnavailable("this broker has no strandline.schema.registry.url".to_owned());
+        self.lake
+            .registry
+            .as_ref()
+            .ok_or_else(missing)?
+            .resolve(&self.keys.topic, wanted)
             .await
     }
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use strandline_config::DynamicConfigs;
-use strandline_metadata::{ConfigMap, HISTORY_LEVEL, Image, METADATA_VERSION};
+use strandline_metadata::{ConfigMap, HISTORY_LEVEL, Image, METADATA_VERSION, REWIND_LEVEL};
 use strandline_types::BrokerId;
 
 use crate::features::DEFAULTS_VERSION;
@@ -20,5 +20,6 @@ pub fn dynamic_configs(image: &Image, id: BrokerId) -> DynamicConfigs {
         has_new_defaults: image.features().level(DEFAULTS_VERSION) >= 1,
         has_second_defaults: image.features().level(DEFAULTS_VERSION) >= 2,
         may_compact_in_bucket: image.features().level(METADATA_VERSION) >= HISTORY_LEVEL,
+        may_compact_tables: image.features().level(METADATA_VERSION) >= REWIND_LEVEL,
     }
 }

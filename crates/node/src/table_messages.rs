@@ -1,4 +1,4 @@
-//! The request of `strandline topics repair-table`, and its reply.
+//! The commands' requests about tables, and their replies.
 
 use serde::{Deserialize, Serialize};
 use strandline_types::Offset;
@@ -20,6 +20,9 @@ pub struct RepairTable {
     pub must_recreate: bool,
     /// Whether to forget the lost files.
     pub accepts_loss: bool,
+    /// Whether to delete all files, and convert the log again.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub must_start_over: bool,
 }
 
 /// The progress of one partition.
@@ -39,6 +42,9 @@ pub struct Repairing {
     pub open_files: u64,
     /// The files that were written again.
     pub repaired_files: u64,
+    /// After a rewrite, the files whose records have left the log or were compacted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unchanged_files: Option<u64>,
     /// The rows that cannot return.
     pub lost_rows: u64,
     /// The first files of these rows.
@@ -60,4 +66,55 @@ pub struct LostFile {
     pub rows: u64,
     /// Where a restored file must be. `None` if other files have its later rows by now.
     pub key: Option<String>,
+}
+
+/// Asks the leader of some partitions for the query of their topic's current state.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct StateRequest {
+    /// The topic's name.
+    pub topic: String,
+    /// The broker must lead them all.
+    pub partitions: Vec<i32>,
+    /// Whether the engine is Spark. Otherwise it is DuckDB.
+    pub is_spark: bool,
+    /// The engine's name for the Iceberg catalogue. Without it, the query reads the files.
+    pub catalog: Option<String>,
+    /// Whether a database's row may lack values.
+    pub allows_misfits: bool,
+}
+
+/// What one partition contributes to the current state.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct StateQuery {
+    /// The greatest timestamp of its rows.
+    pub newest_ms: Option<i64>,
+    /// The query. Only the partition with a leader's newest row has it.
+    pub sql: Option<String>,
+    /// The rows of lost files.
+    pub lost_rows: u64,
+    /// The offsets of the history that await their conversion.
+    pub history_offsets: u64,
+}
+
+/// The monthly fees for a table's requests, if each partition gets a few records all the time.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+pub struct TableCost {
+    /// In the currency of the broker's price list.
+    pub fees: f64,
+    /// The number of partitions.
+    pub partitions: usize,
+    /// The time between a partition's uploads, in ms.
+    pub delay_ms: i64,
+}
+
+impl std::fmt::Display for TableCost {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(
+            f,
+            "the table's requests cost about ${:.2} a month (${:.2} per partition) if each partition gets records all the time. A larger strandline.tier.max.delay.ms than {} lowers that, and delays the rows",
+            self.fees,
+            self.fees / self.partitions.max(1) as f64,
+            self.delay_ms
+        )
+    }
 }

@@ -1,9 +1,9 @@
 //! Parses Avro schemas as leniently as the registries do, and decodes their records.
 
 mod nodes;
+mod normal;
 mod values;
 
-use std::collections::HashSet;
 use std::sync::{Arc, Once};
 
 use apache_avro::reader::datum::GenericDatumReader;
@@ -87,11 +87,12 @@ impl AvroSchema {
 fn parse(text: &str, references: &[(String, String)]) -> Result<Schema, Undecodable> {
     let mut fields = Vec::new();
     for text in references.iter().map(|it| &*it.1).chain([text]) {
-        let mut schema = serde_json::from_str(text).map_err(Undecodable::new)?;
-        remove_defaults(&mut schema);
+        let schema: Value = serde_json::from_str(text).map_err(Undecodable::new)?;
+
         fields.push(json!({"name": format!("f{}", fields.len()), "type": schema}));
     }
-    let all = json!({"type": "record", "name": "StrandlineSchemas", "fields": fields});
+    let mut all = json!({"type": "record", "name": "StrandlineSchemas", "fields": fields});
+    normal::Definitions::default().normalise(&mut all, "")?;
     Schema::parse_str(&all.to_string()).map_err(Undecodable::new)
 }
 
@@ -99,34 +100,6 @@ fn root(all: &Schema) -> &Schema {
     match all {
         Schema::Record(record) => record.fields.last().map_or(all, |it| &it.schema),
         _ => all,
-    }
-}
-
-/// Decoding with the writer's schema needs no defaults or comments, and registries accept invalid ones.
-fn remove_defaults(schema: &mut Value) {
-    match schema {
-        Value::Object(object) => {
-            object.retain(|name, value| name != "default" && name != "doc" && !value.is_null());
-            // These would make the library unwrap records.
-            object.retain(|name, _| !name.starts_with("org.apache.avro.rust."));
-            if let Some(Value::Array(fields)) = object.get_mut("fields") {
-                remove_taken_aliases(fields);
-            }
-            object.values_mut().for_each(remove_defaults);
-        }
-        Value::Array(items) => items.iter_mut().for_each(remove_defaults),
-        _ => {}
-    }
-}
-
-/// A new field may take the old name of a renamed one.
-fn remove_taken_aliases(fields: &mut [Value]) {
-    let mut taken: HashSet<_> = fields.iter().map(|it| it["name"].clone()).collect();
-    for aliases in fields
-        .iter_mut()
-        .filter_map(|it| it.get_mut("aliases")?.as_array_mut())
-    {
-        aliases.retain(|it| taken.insert(it.clone()));
     }
 }
 

@@ -46,6 +46,9 @@ pub enum Datum<'a> {
     Map(Vec<(String, Datum<'a>)>),
     /// A value for each field of the shape.
     Record(Shape, Vec<Datum<'a>>),
+    /// A value of one of Connect's or Debezium's types: as it is stored, and what it means. The meaning
+    /// of an invalid value is null. Its JSON text is that of the stored value.
+    Logical(Box<(Datum<'a>, Datum<'a>)>),
 }
 
 /// The fields of a record. All records of one type share it.
@@ -101,6 +104,33 @@ impl Datum<'_> {
     #[inline]
     pub fn is_null(&self) -> bool {
         matches!(self, Self::Null | Self::Json("null"))
+    }
+
+    /// Returns a copy in which each logical value is its meaning.
+    pub fn explained(&self) -> Self {
+        let all = |items: &[Self]| items.iter().map(Self::explained).collect();
+        match self {
+            Self::Logical(it) if !it.1.is_null() => it.1.clone(),
+            Self::List(items) => Self::List(all(items)),
+            Self::Record(shape, values) => Self::Record(Arc::clone(shape), all(values)),
+            Self::Map(entries) => Self::Map(
+                entries
+                    .iter()
+                    .map(|it| (it.0.clone(), it.1.explained()))
+                    .collect(),
+            ),
+            other => other.clone(),
+        }
+    }
+
+    /// Returns the memory that a logical value needs beyond its stored form.
+    pub(crate) fn logical_bytes(&self) -> usize {
+        let Self::Logical(pair) = self else { return 0 };
+        size_of_val(&**pair)
+            + match &pair.1 {
+                Self::Text(it) | Self::Decimal(it) => it.len(),
+                _ => 0,
+            }
     }
 
     /// `unscaled` is big-endian, in two's complement.

@@ -1,4 +1,4 @@
-//! Finds the schema's id that Confluent's serializers put before a key or value, or into a header.
+//! Finds the schema's id that Confluent's and Apicurio's serializers put before a key or value, or into a header.
 
 use std::fmt;
 
@@ -12,10 +12,14 @@ pub enum SchemaId {
     Number(u32),
     /// The sixteen bytes after a 1, in a header.
     Guid(Uuid),
+    /// Apicurio's id of a version, in a header.
+    Global(u64),
+    /// Apicurio's id of a text, in a header.
+    Content(u64),
 }
 
 /// A part of a record that can have a schema.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Part {
     /// The key.
     Key,
@@ -30,8 +34,27 @@ pub struct Frame<'a> {
     pub id: SchemaId,
     /// The bytes without the id.
     pub payload: &'a [u8],
-    /// What follows the id, if that is in a header.
-    pub(crate) header_rest: Option<&'a [u8]>,
+    pub(crate) selector: Selector<'a>,
+    pub(crate) is_avro_json: bool,
+}
+
+/// What selects the message in a Protobuf schema.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Selector<'a> {
+    /// Indexes at the start of the payload.
+    Prefix,
+    Indexes(&'a [u8]),
+    /// An empty name means the first message.
+    Name(&'a [u8]),
+}
+
+impl Part {
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::Key => "key",
+            Self::Value => "value",
+        }
+    }
 }
 
 impl<'a> Frame<'a> {
@@ -41,9 +64,12 @@ impl<'a> Frame<'a> {
             Part::Key => (record.key.as_deref()?, "__key_schema_id"),
             Part::Value => (record.value.as_deref()?, "__value_schema_id"),
         };
+        if record.headers.is_empty() {
+            return Self::prefixed(payload);
+        }
         let header = record.headers.iter().rfind(|it| it.0 == name);
         let Some(header) = header.and_then(|it| it.1.as_deref()) else {
-            return Self::prefixed(payload);
+            return Self::of_apicurio(record, part, payload);
         };
         let (id, rest) = match header.strip_prefix(&[1]) {
             Some(rest) => rest
@@ -54,7 +80,48 @@ impl<'a> Frame<'a> {
         Some(Self {
             id,
             payload,
-            header_rest: Some(rest),
+            selector: Selector::Indexes(rest),
+            is_avro_json: false,
+        })
+    }
+
+    fn of_apicurio(record: &'a Record, part: Part, payload: &'a [u8]) -> Option<Self> {
+        let header = |name: &str| {
+            let rest = |key: &'a [u8]| {
+                key.strip_prefix(b"apicurio.")?
+                    .strip_prefix(part.name().as_bytes())
+            };
+            record
+                .headers
+                .iter()
+                .rfind(|it| rest(&it.0) == Some(name.as_bytes()))?
+                .1
+                .as_deref()
+        };
+
+        let number = |name| header(name)?.try_into().ok().map(u64::from_be_bytes);
+        let Some(id) = number(".globalId")
+            .map(SchemaId::Global)
+            .or_else(|| number(".contentId").map(SchemaId::Content))
+        else {
+            // With any of its references in the headers, the first bytes are data.
+            return Self::prefixed(payload).filter(|_| header(".artifactId").is_none());
+        };
+        // The key and the value each add this header, and the key's comes first.
+        let mut names = record
+            .headers
+            .iter()
+            .filter(|it| it.0 == "apicurio.protobuf.type");
+        let name = if part == Part::Key {
+            names.next()
+        } else {
+            names.next_back()
+        };
+        Some(Self {
+            id,
+            payload,
+            selector: Selector::Name(name.and_then(|it| it.1.as_deref()).unwrap_or_default()),
+            is_avro_json: header(".encoding") == Some(b"JSON"),
         })
     }
 
@@ -65,7 +132,8 @@ impl<'a> Frame<'a> {
         Some(Self {
             id: SchemaId::Number(id),
             payload,
-            header_rest: None,
+            selector: Selector::Prefix,
+            is_avro_json: false,
         })
     }
 }
@@ -80,6 +148,8 @@ impl fmt::Display for SchemaId {
         match self {
             Self::Number(it) => it.fmt(f),
             Self::Guid(it) => it.fmt(f),
+            Self::Global(it) => write!(f, "{it} (Apicurio's globalId)"),
+            Self::Content(it) => write!(f, "{it} (Apicurio's contentId)"),
         }
     }
 }

@@ -40,6 +40,7 @@ impl Serialize for Datum<'_> {
                 None => out.collect_str(&format_args!("{seconds} s and {nanos} ns after 1970")),
             },
             Self::Text(it) => it.serialize(out),
+            Self::Logical(it) => it.0.serialize(out),
             Self::Bytes(it) => BASE64_STANDARD.encode(it).serialize(out),
             Self::List(items) => out.collect_seq(items),
             Self::Map(entries) => out.collect_map(entries.iter().map(|it| (&it.0, &it.1))),

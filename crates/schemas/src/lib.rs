@@ -1,4 +1,4 @@
-//! Decodes keys and values whose schemas are in a Confluent-compatible registry.
+//! Decodes keys and values whose schemas are in a Confluent-compatible registry, or in Kafka Connect's JSON.
 //!
 //! A [`Frame`] names a schema, the [`Registry`] provides it, and the [`Schema`] turns the bytes into a
 //! [`Datum`]. Tables, `strandline consume` and the console all decode this way.
@@ -8,11 +8,14 @@
 )]
 
 mod avro;
+mod connect;
 mod datum;
 mod frame;
+pub mod json;
 mod json_schema;
 mod json_text;
 mod limits;
+mod logical;
 mod protobuf;
 mod registry;
 mod resolved;
@@ -20,6 +23,7 @@ mod schema;
 mod source;
 
 pub use avro::configure_avro;
+pub use connect::{ConnectSchema, Envelope};
 pub use datum::{Datum, Decoded, FieldName, Shape, Undecodable};
 pub use frame::{Frame, Part, SchemaId, without_bom};
 pub use limits::MAX_EXPANDED_BYTES;

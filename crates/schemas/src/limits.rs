@@ -8,6 +8,8 @@ use crate::datum::{Datum, FieldName, Undecodable};
 
 /// Maximum memory of a decoded key or value.
 pub const MAX_EXPANDED_BYTES: usize = 32 << 20;
+/// Maximum size of a schema with its references.
+pub(crate) const MAX_SOURCE_BYTES: usize = 2 << 20;
 /// Maximum nesting of a decoded key or value.
 pub(crate) const MAX_DEPTH: usize = 64;
 pub(crate) const DATUM_BYTES: usize = size_of::<Datum<'static>>();

@@ -1,57 +1,105 @@
 //! Compiles Protobuf schemas, and selects the message that a record names.
 
+mod editions;
 mod imports;
+mod options;
 mod size;
 mod types;
 mod values;
 
-use prost_reflect::{DynamicMessage, FileDescriptor, MessageDescriptor};
+use std::cell::RefCell;
+use std::rc::Rc;
+
+use prost_reflect::{DescriptorPool, DynamicMessage, FileDescriptor, MessageDescriptor};
 use strandline_records::read_varlong;
 use strandline_types::DataType;
 
 use crate::datum::{Decoded, Undecodable};
-use crate::frame::Frame;
+use crate::frame::{Frame, Selector};
 use crate::limits::Unfolding;
 use crate::source::Source;
 use imports::{Imports, ROOT};
+use options::Notes;
 use values::Shapes;
 
 pub(crate) struct ProtobufSchema {
     file: FileDescriptor,
     shapes: Shapes,
+    notes: Notes,
     /// Whether the source has the entries of maps as messages. Only then do the indexes count them.
     declares_entries: bool,
 }
 
 impl ProtobufSchema {
     pub(crate) fn compile(source: &Source) -> Result<Self, Undecodable> {
-        let mut compiler = protox::Compiler::with_file_resolver(Imports(source.clone()));
-        let pool = compiler
+        let notes = Rc::<RefCell<Notes>>::default();
+        let mut compiler =
+            protox::Compiler::with_file_resolver(Imports(source.clone(), Rc::clone(&notes)));
+        let mut pool = compiler
             .open_file(ROOT)
             .map_err(Undecodable::new)?
             .descriptor_pool();
-        let file = pool
+        let notes = notes.take();
+        if notes.has_groups() {
+            let mut files = Vec::from_iter(pool.file_descriptor_protos().cloned());
+            for file in &mut files {
+                notes.mark_groups(
+                    &mut file.message_type,
+                    file.package.as_deref().unwrap_or_default(),
+                );
+            }
+            pool = DescriptorPool::new();
+            pool.add_file_descriptor_protos(files)
+                .map_err(Undecodable::new)?;
+        }
+        let root = pool
             .get_file_by_name(ROOT)
             .ok_or_else(|| Undecodable::new("it has no file"))?;
-        let declares_entries = source.text.contains("map_entry") || !source.text.contains('{');
+        // A file without messages stands for the one that it imports publicly.
+        let public = root
+            .public_dependencies()
+            .next()
+            .filter(|_| root.messages().len() == 0);
+        let file = public.unwrap_or(root);
+        let text = source
+            .references
+            .iter()
+            .find(|it| it.0 == file.name())
+            .map_or(&source.text, |it| &it.1);
         Ok(Self {
             file,
-            declares_entries,
-            shapes: Shapes::of(&pool),
+            declares_entries: text.contains("map_entry") || !text.contains('{'),
+            shapes: Shapes::of(&pool, &notes),
+            notes,
         })
     }
 
     pub(crate) fn decode(&self, frame: Frame<'_>) -> Result<Decoded<'static>, Undecodable> {
-        let (indexes, payload) = split_indexes(frame).ok_or_else(no_message)?;
-        let descriptor = self.message(indexes).ok_or_else(no_message)?;
+        let (descriptor, payload) = self.select(frame).ok_or_else(no_message)?;
         size::check(&descriptor, payload)?;
         self.shapes
             .convert(&DynamicMessage::decode(descriptor, payload).map_err(Undecodable::new)?)
     }
 
-    pub(crate) fn data_type(&self, indexes: &[u8]) -> Result<DataType, Undecodable> {
-        let message = self.message(indexes).ok_or_else(no_message)?;
-        Ok(types::of_message(&message, &mut Unfolding::new()))
+    pub(crate) fn data_type(&self, frame: Frame<'_>) -> Result<DataType, Undecodable> {
+        let (message, _) = self.select(frame).ok_or_else(no_message)?;
+        Ok(types::of_message(
+            &message,
+            &self.notes,
+            &mut Unfolding::new(),
+        ))
+    }
+
+    fn select<'a>(&self, frame: Frame<'a>) -> Option<(MessageDescriptor, &'a [u8])> {
+        let (selector, payload) = split_selector(frame)?;
+        let message = match frame.selector {
+            Selector::Name(name) => self
+                .file
+                .messages()
+                .find(|it| name.is_empty() || it.name().as_bytes() == name),
+            _ => self.message(selector),
+        };
+        Some((message?, payload))
     }
 
     /// The indexes are a count and a path through the nested messages. An empty path means the first.
@@ -74,10 +122,10 @@ impl ProtobufSchema {
     }
 }
 
-/// Returns the message's indexes and its bytes.
-pub(crate) fn split_indexes(frame: Frame<'_>) -> Option<(&[u8], &[u8])> {
-    if let Some(indexes) = frame.header_rest {
-        return Some((indexes, frame.payload));
+/// Returns the message's indexes or name, and its bytes.
+pub(crate) fn split_selector(frame: Frame<'_>) -> Option<(&[u8], &[u8])> {
+    if let Selector::Indexes(it) | Selector::Name(it) = frame.selector {
+        return Some((it, frame.payload));
     }
     let mut rest = frame.payload;
     for _ in 0..take_number(&mut rest)? {
@@ -95,5 +143,5 @@ fn take_number(bytes: &mut &[u8]) -> Option<usize> {
 }
 
 fn no_message() -> Undecodable {
-    Undecodable::new("its message indexes name no message")
+    Undecodable::new("its message indexes or headers name no message")
 }

@@ -4,8 +4,10 @@
 //! undecodable. Every other failure is an outage, and the caller asks again.
 
 mod http;
+mod load;
+mod misses;
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -13,14 +15,18 @@ use strandline_env::Clock;
 use strandline_records::Record;
 
 use crate::datum::Undecodable;
-use crate::frame::SchemaId;
+use crate::frame::{Part, SchemaId};
 use crate::resolved::{Found, Resolved, Texts, Wanted};
 use crate::schema::Schema;
-use crate::source::{Format, Source};
-use http::{Failure, Http, MAX_SOURCE_BYTES, Reference};
+use crate::source::Source;
+use http::{Failure, Http};
 pub use http::{RegistryLogin, RegistryUnavailable};
+use misses::{MAX_MISSES, Misses};
 
-const MAX_REFERENCES: usize = 100;
+/// How many of a subject's newest versions are requested to learn their ids, and how long these count as complete.
+const MAX_VERSIONS: i64 = 200;
+const LISTED_MS: i64 = 1000;
+const MAX_SUBJECTS: usize = 10_000;
 /// Limits the text of the cached schemas. Compiled, they need about ten times as much.
 const MAX_CACHED_BYTES: usize = 4 << 20;
 /// What an entry of the cache counts beside its text.
@@ -30,13 +36,16 @@ const MISSING_MS: i64 = 5_000;
 /// A registry that has lost its data assigns the ids again.
 const FOUND_MS: i64 = 300_000;
 
+/// By subject and id. Each entry has the monotonic time of its expiry.
+type Cache = HashMap<(String, SchemaId), (Found, i64)>;
+
 /// A client of a schema registry.
 #[derive(Debug)]
 pub struct Registry {
     http: Http,
     clock: Clock,
-    /// Each entry has the monotonic time of its expiry.
-    cache: Mutex<HashMap<SchemaId, (Found, i64)>>,
+    cache: Mutex<Cache>,
+    misses: Mutex<HashMap<String, Misses>>,
 }
 
 impl Registry {
@@ -46,14 +55,19 @@ impl Registry {
             http: Http::new(urls, login, clock.clone()),
             clock,
             cache: Mutex::default(),
+            misses: Mutex::default(),
         }
     }
 
     /// Returns the schemas of the first record, and as many of the others as the memory and the registry allow.
-    pub async fn resolve(&self, wanted: &Wanted) -> Result<Resolved, RegistryUnavailable> {
+    pub async fn resolve(
+        &self,
+        topic: &str,
+        wanted: &Wanted,
+    ) -> Result<Resolved, RegistryUnavailable> {
         let (mut resolved, mut bytes) = (Resolved::default(), 0);
         for (number, id) in wanted.ids.iter().enumerate() {
-            let found = match self.find(*id).await {
+            let found = match self.find(&format!("{topic}-{}", id.0.name()), id.1).await {
                 Err(_) if number >= 2 => break,
                 found => found?,
             };
@@ -66,128 +80,125 @@ impl Registry {
         Ok(resolved)
     }
 
-    /// Decodes a record on a thread that may block. `known` keeps the last schemas.
+    /// Decodes a record on a thread that may block. `known` keeps the last schemas of this topic.
     pub fn texts_blocking(
         &self,
+        topic: &str,
         record: &Record,
         known: &mut Resolved,
     ) -> Result<Texts, RegistryUnavailable> {
-        known
-            .texts(record)
-            .or_else(|_| tokio::runtime::Handle::current().block_on(self.texts(record, known)))
+        let parts = &[Part::Key, Part::Value];
+        known.texts(record, parts).or_else(|_| {
+            tokio::runtime::Handle::current().block_on(self.texts(topic, record, parts, known))
+        })
     }
 
-    /// Decodes a record. `known` keeps the last schemas.
+    /// Decodes these parts of a record. `known` keeps the last schemas of this topic.
     pub async fn texts(
         &self,
+        topic: &str,
         record: &Record,
+        parts: &[Part],
         known: &mut Resolved,
     ) -> Result<Texts, RegistryUnavailable> {
         loop {
-            match known.texts(record) {
+            match known.texts(record, parts) {
                 Ok(texts) => return Ok(texts),
-                Err(wanted) => *known = self.resolve(&wanted).await?,
+                Err(wanted) => *known = self.resolve(topic, &wanted).await?,
             }
         }
     }
 
     /// Makes the next requests reach the registry.
     pub fn forget(&self) {
+        self.misses.lock().clear();
         self.cache
             .lock()
             .values_mut()
             .for_each(|it| it.1 = i64::MIN);
     }
 
-    async fn find(&self, id: SchemaId) -> Result<Found, RegistryUnavailable> {
-        let cached = self.cache.lock().get(&id).cloned();
+    async fn find(&self, subject: &str, id: SchemaId) -> Result<Found, RegistryUnavailable> {
+        let key = (subject.to_owned(), id);
+        let cached = self.cache.lock().get(&key).cloned();
         let old = match cached {
             Some((found, until_ms)) if self.clock.monotonic_ms() < until_ms => return Ok(found),
             expired => expired.and_then(|it| it.0.ok()),
         };
-        let found = match (self.load(id).await, old) {
+        if let (SchemaId::Number(number), None) = (id, &old)
+            && !self.may_request(subject, number).await?
+        {
+            return Ok(Err(Undecodable::new(format!(
+                "schema {id} is no version of {subject}, and was not requested after {MAX_MISSES} unknown ids in a minute: the bytes may have no schema"
+            ))));
+        }
+        let loaded = load::source(&self.http, subject, id).await;
+        match (id, &loaded) {
+            (SchemaId::Number(id), Ok(_)) => self.with_misses(subject, |it, _| it.add_known(id)),
+            (SchemaId::Number(id), Err(Failure::Missing)) => {
+                self.with_misses(subject, |it, now_ms| it.add_miss(id, now_ms))
+            }
+            _ => {}
+        }
+        let found = match (loaded, old) {
             (Ok(source), _) => compile(id, source).await,
             (Err(_), Some(old)) => Ok(old),
             (Err(Failure::Lasting(why)), None) => {
                 Err(Undecodable::new(format!("cannot load schema {id}: {why}")))
             }
-            (Err(Failure::Outage(error)), None) => return Err(error),
+            (Err(Failure::Missing), None) => Err(Undecodable::new(format!(
+                "cannot load schema {id}: the registry lacks it or one of its references"
+            ))),
+            (Err(Failure::Outage(error) | Failure::Refused(error)), None) => return Err(error),
         };
         let until_ms =
             self.clock.monotonic_ms() + if found.is_ok() { FOUND_MS } else { MISSING_MS };
         let mut cache = self.cache.lock();
         let mut bytes: usize = cache.values().map(|it| size(&it.0)).sum();
         while bytes > MAX_CACHED_BYTES
-            && let Some((&oldest, _)) = cache.iter().min_by_key(|it| it.1.1)
+            && let Some(oldest) = cache.iter().min_by_key(|it| it.1.1).map(|it| it.0.clone())
         {
             bytes -= cache.remove(&oldest).map_or(0, |it| size(&it.0));
         }
-        cache.insert(id, (found.clone(), until_ms));
+        cache.insert(key, (found.clone(), until_ms));
         Ok(found)
     }
 
-    async fn load(&self, id: SchemaId) -> Result<Source, Failure> {
-        let kind = if matches!(id, SchemaId::Guid(_)) {
-            "guids"
-        } else {
-            "ids"
-        };
-        let root = self
-            .http
-            .get(&["schemas", kind, &id.to_string()], None)
-            .await?;
-        let format = match root.schema_type.as_deref() {
-            None | Some("AVRO") => Format::Avro,
-            Some("PROTOBUF") => Format::Protobuf,
-            Some("JSON") => Format::Json,
-            Some(other) => {
-                return Err(Failure::Lasting(format!(
-                    "the type {other} is not supported"
-                )));
-            }
-        };
-        let (mut seen, mut bytes, mut references) = (HashSet::new(), root.schema.len(), Vec::new());
-        let mut open = vec![(String::new(), root)];
-        while let Some((_, stored)) = open.last_mut() {
-            let next = stored
-                .references
-                .as_mut()
-                .filter(|it| !it.is_empty())
-                .map(|it| it.remove(0));
-            let Some(Reference {
-                name,
-                subject,
-                version,
-            }) = next
-            else {
-                references.extend(open.pop().map(|(name, it)| (name, it.schema)));
-                continue;
-            };
-            if seen.insert(name.clone()) {
-                // Old records still need a version that was deleted softly.
-                let stored = self
-                    .http
-                    .get(
-                        &["subjects", &subject, "versions", &version.to_string()],
-                        Some("deleted=true"),
-                    )
-                    .await?;
-                bytes += stored.schema.len();
-                open.push((name, stored));
-            }
-            if seen.len() > MAX_REFERENCES || bytes > MAX_SOURCE_BYTES {
-                return Err(Failure::Lasting(format!(
-                    "its references exceed {MAX_REFERENCES} schemas or {} MiB",
-                    MAX_SOURCE_BYTES >> 20
-                )));
-            }
+    /// After many unknown ids, only those of the subject's versions are requested.
+    async fn may_request(&self, subject: &str, id: u32) -> Result<bool, RegistryUnavailable> {
+        let (is_allowed, listed) =
+            self.with_misses(subject, |it, now_ms| (it.allows(id, now_ms), it.listed));
+        if is_allowed || listed.is_some_and(|it| self.clock.monotonic_ms() - it.1 < LISTED_MS) {
+            return Ok(is_allowed);
         }
-        let (_, text) = references.pop().unwrap_or_default();
-        Ok(Source {
-            format,
-            text,
-            references,
-        })
+        let latest = self.learn_id(subject, "latest").await?;
+        for number in listed.unwrap_or_default().0.max(latest - MAX_VERSIONS) + 1..latest {
+            self.learn_id(subject, &number.to_string()).await?;
+        }
+        Ok(self.with_misses(subject, |it, now_ms| {
+            it.listed = Some((latest, now_ms));
+            it.allows(id, now_ms)
+        }))
+    }
+
+    /// Returns the version's number, or 0 if the registry does not show it.
+    async fn learn_id(&self, subject: &str, version: &str) -> Result<i64, RegistryUnavailable> {
+        match load::version(&self.http, subject, version).await {
+            Ok(stored) => {
+                self.with_misses(subject, |it, _| stored.id.map(|id| it.add_known(id)));
+                Ok(stored.version.unwrap_or(0).clamp(0, i32::MAX.into()))
+            }
+            Err(Failure::Outage(error)) => Err(error),
+            Err(_) => Ok(0),
+        }
+    }
+
+    fn with_misses<T>(&self, subject: &str, work: impl FnOnce(&mut Misses, i64) -> T) -> T {
+        let (mut all, now_ms) = (self.misses.lock(), self.clock.monotonic_ms());
+        if all.len() > MAX_SUBJECTS {
+            all.retain(|_, it| !it.is_over(now_ms));
+        }
+        work(all.entry(subject.to_owned()).or_default(), now_ms)
     }
 }
 

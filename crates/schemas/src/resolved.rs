@@ -20,29 +20,29 @@ pub type Texts = [Option<Result<String, Undecodable>>; 2];
 /// The ids of the first schemas that some records need, in their order.
 #[derive(Debug, Default)]
 pub struct Wanted {
-    pub(crate) ids: Vec<SchemaId>,
-    known: BTreeSet<SchemaId>,
+    pub(crate) ids: Vec<(Part, SchemaId)>,
+    known: BTreeSet<(Part, SchemaId)>,
 }
 
 impl Wanted {
     /// Adds the schemas of these parts of a record.
     pub fn add(&mut self, record: &Record, parts: &[Part]) {
-        for frame in parts.iter().filter_map(|it| Frame::of(record, *it)) {
-            if self.ids.len() < MAX_WANTED && self.known.insert(frame.id) {
-                self.ids.push(frame.id);
+        for id in ids(record, parts) {
+            if self.ids.len() < MAX_WANTED && self.known.insert(id) {
+                self.ids.push(id);
             }
         }
     }
 }
 
-/// The registry's responses for some ids.
+/// The registry's responses for some ids of one topic. Keys and values have their own subjects, and so their own ids.
 #[derive(Debug, Clone, Default)]
-pub struct Resolved(pub(crate) BTreeMap<SchemaId, Found>);
+pub struct Resolved(pub(crate) BTreeMap<(Part, SchemaId), Found>);
 
 impl Resolved {
-    /// Adds a schema.
+    /// Adds a schema of values.
     pub fn insert(&mut self, id: SchemaId, schema: Schema) {
-        self.0.insert(id, Ok(Arc::new(schema)));
+        self.0.insert((Part::Value, id), Ok(Arc::new(schema)));
     }
 
     /// Gives each wanted schema this reason for its absence.
@@ -58,35 +58,39 @@ impl Resolved {
 
     /// Returns `true` if the registry was asked for the schemas of these parts.
     pub fn covers(&self, record: &Record, parts: &[Part]) -> bool {
-        parts
-            .iter()
-            .filter_map(|it| Frame::of(record, *it))
-            .all(|it| self.0.contains_key(&it.id))
+        ids(record, parts).all(|it| self.0.contains_key(&it))
     }
 
     /// Returns a schema, or why there is none.
-    pub fn get(&self, id: SchemaId) -> Result<&Schema, Undecodable> {
+    pub fn get(&self, part: Part, id: SchemaId) -> Result<&Schema, Undecodable> {
         let found = self
             .0
-            .get(&id)
+            .get(&(part, id))
             .ok_or_else(|| Undecodable::new(format!("schema {id} was not requested")))?;
         found.as_deref().map_err(Clone::clone)
     }
 
     /// Decodes a record. If it needs another schema, returns the request for that.
-    pub(crate) fn texts(&self, record: &Record) -> Result<Texts, Wanted> {
-        let (parts, mut wanted) = ([Part::Key, Part::Value], Wanted::default());
-        if self.covers(record, &parts) {
-            return Ok(parts.map(|it| self.json(record, it)));
+    pub(crate) fn texts(&self, record: &Record, parts: &[Part]) -> Result<Texts, Wanted> {
+        if self.covers(record, parts) {
+            return Ok([Part::Key, Part::Value]
+                .map(|it| parts.contains(&it).then(|| self.json(record, it))?));
         }
-        wanted.add(record, &parts);
+        let mut wanted = Wanted::default();
+        wanted.add(record, parts);
         Err(wanted)
     }
 
     /// Returns a part as one line of JSON, or `None` if it names no schema.
     pub(crate) fn json(&self, record: &Record, part: Part) -> Option<Result<String, Undecodable>> {
         let frame = Frame::of(record, part)?;
-        let decoded = self.get(frame.id).and_then(|it| it.decode(frame));
+        let decoded = self.get(part, frame.id).and_then(|it| it.decode(frame));
         Some(decoded.and_then(|it| serde_json::to_string(&it.datum).map_err(Undecodable::new)))
     }
+}
+
+fn ids(record: &Record, parts: &[Part]) -> impl Iterator<Item = (Part, SchemaId)> {
+    parts
+        .iter()
+        .filter_map(|it| Some((*it, Frame::of(record, *it)?.id)))
 }

@@ -8,7 +8,7 @@ use crate::datum::{Datum, Decoded, Undecodable};
 use crate::frame::{Frame, without_bom};
 use crate::json_schema;
 use crate::limits::Budget;
-use crate::protobuf::{ProtobufSchema, split_indexes};
+use crate::protobuf::{ProtobufSchema, split_selector};
 use crate::source::{Format, Source};
 
 /// Decodes the records that were written with one schema.
@@ -47,6 +47,9 @@ impl Schema {
             Budget::new()
                 .spend(frame.payload.len())
                 .and_then(|()| match &self.compiled {
+                    Compiled::Avro(_) if frame.is_avro_json => Err(Undecodable::new(
+                        "Apicurio's JSON encoding of Avro is not supported",
+                    )),
                     Compiled::Avro(schema) => schema.decode(frame.payload).map(complete),
                     Compiled::Protobuf(schema) => schema.decode(frame),
                     Compiled::Json(_) => {
@@ -63,16 +66,16 @@ impl Schema {
     /// Returns the bytes that select one of the schema's types. Only Protobuf has several.
     pub fn selector<'a>(&self, frame: Frame<'a>) -> &'a [u8] {
         match self.compiled {
-            Compiled::Protobuf(_) => split_indexes(frame).map_or(&[], |it| it.0),
+            Compiled::Protobuf(_) => split_selector(frame).map_or(&[], |it| it.0),
             _ => &[],
         }
     }
 
-    /// Returns the type of all records with this selector.
-    pub fn data_type(&self, selector: &[u8]) -> Result<DataType, Undecodable> {
+    /// Returns the type of all records with this frame's selector.
+    pub fn data_type(&self, frame: Frame<'_>) -> Result<DataType, Undecodable> {
         match &self.compiled {
             Compiled::Avro(schema) => Ok(schema.data_type()),
-            Compiled::Protobuf(schema) => schema.data_type(selector),
+            Compiled::Protobuf(schema) => schema.data_type(frame),
             Compiled::Json(kind) => Ok(kind.clone()),
         }
     }

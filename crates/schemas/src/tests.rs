@@ -15,7 +15,13 @@ const PROTO: &str = "syntax = 'proto3'; import 'google/protobuf/timestamp.proto'
 fn compile(format: Format, text: impl ToString, references: &[(&str, Value)]) -> Schema {
     let references = references
         .iter()
-        .map(|it| (it.0.to_owned(), it.1.to_string()))
+        .map(|it| {
+            (
+                it.0.to_owned(),
+                it.1.as_str()
+                    .map_or_else(|| it.1.to_string(), str::to_owned),
+            )
+        })
         .collect();
     Schema::compile(&Source {
         format,
@@ -36,7 +42,7 @@ fn decode(schema: &Schema, payload: &[u8]) -> String {
 
 fn assert_type(schema: &Schema, declared: &str) {
     assert_eq!(
-        schema.data_type(&[]).unwrap(),
+        schema.data_type(Frame::prefixed(&[0; 6]).unwrap()).unwrap(),
         DataType::Struct(parse_declaration(declared).unwrap())
     );
 }
@@ -124,7 +130,7 @@ fn small_input_cannot_expand_without_limit() {
     }));
     assert!(
         compile(Format::Protobuf, doubling + "message M40 {}", &[])
-            .data_type(&[0])
+            .data_type(Frame::prefixed(&[0; 6]).unwrap())
             .unwrap()
             .columns()
             < 2000
@@ -225,6 +231,106 @@ fn protobuf_indexes_count_the_entries_of_maps_only_if_the_text_has_them() {
         assert_eq!(
             decode(&schema, &[0, 10, 4, 8, 1, 16, 2]),
             r#"{"m":{"1":2}}"#
+        );
+    }
+}
+
+#[test]
+fn avro_type_may_be_repeated_but_not_redefined() {
+    let record = |name, kind| json!({"type": "record", "name": name, "fields": [{"name": "f", "type": kind}]});
+    let money = |kind| record("m.Money", record("Cents", json!(kind)));
+    let references = [
+        ("a.A", record("a.A", money("long"))),
+        ("b.B", record("b.B", money("long"))),
+    ];
+    let schema = compile(
+        Format::Avro,
+        json!(["a.A", "b.B", money("long")]),
+        &references,
+    );
+    assert_eq!(decode(&schema, &[2, 14]), r#"{"B":{"f":{"f":{"f":7}}}}"#);
+    let text = json!([record("A", money("long")), record("B", money("string"))]).to_string();
+    let error = Schema::compile(&Source {
+        format: Format::Avro,
+        text,
+        references: Vec::new(),
+    })
+    .unwrap_err();
+    assert_eq!(
+        error.to_string(),
+        "the type Cents has two different definitions"
+    );
+}
+
+#[test]
+fn protobuf_takes_undefined_options_and_public_imports() {
+    let leaf = "syntax = 'proto3'; option (a.b) = 1; import 'confluent/type/variant.proto';
+        message V { option (c) = {d: [1]}; E n = 1 [(confluent.field_meta) = {rules: [{name: 'x'}]}, debug_redact = true];
+        enum E { option allow_alias = true; option (e) = 1; A = 0 [(f) = 2]; B = 0; C = 7; } }";
+    for text in [leaf, "syntax = 'proto3'; import public 'leaf.proto';"] {
+        assert_eq!(
+            decode(
+                &compile(Format::Protobuf, text, &[("leaf.proto", leaf.into())]),
+                &[0, 8, 7]
+            ),
+            r#"{"n":"C"}"#
+        );
+    }
+}
+
+#[test]
+fn protobuf_editions_decide_presence_and_groups() {
+    let body = r#"/* { */ package p; option features = { field_presence: IMPLICIT };
+        message M { reserved old; int32 a = 1; // ;
+          int32 b = 2 [features.field_presence = EXPLICIT]; string c = 3 [default = "\";}", features.field_presence = EXPLICIT];
+          N d = 4 [features.message_encoding = DELIMITED]; oneof o { int32 e = 5; } map<string, N> f = 6; repeated int32 g = 7;
+          local message N { bool x = 1; } }"#;
+    for head in [
+        r#"edition = "2023";"#,
+        r#"edition = "2024"; import option "x.proto";"#,
+        "",
+    ] {
+        let schema = compile(Format::Protobuf, format!("{head} {body}"), &[]);
+        assert_eq!(
+            decode(&schema, &[0, 35, 8, 1, 36, 58, 2, 1, 2]),
+            r#"{"a":0,"b":null,"c":"\";}","d":{"x":true},"e":null,"f":{},"g":[1,2]}"#
+        );
+    }
+    // A descriptor of edition 2023 with `message M { int32 a = 1; }`, and implicit presence.
+    let descriptor = b"\x22\x0e\x0a\x01M\x12\x09\x0a\x01a\x18\x01\x20\x01\x28\x05\x42\x05\x92\x03\x02\x08\x02\x62\x08editions\x70\xe8\x07";
+    let text = base64::Engine::encode(&base64::prelude::BASE64_STANDARD, descriptor);
+    assert_eq!(
+        decode(&compile(Format::Protobuf, text, &[]), &[0]),
+        r#"{"a":0}"#
+    );
+}
+
+#[test]
+fn apicurios_headers_name_the_schema_and_the_message() {
+    let mut resolved = Resolved::default();
+    resolved.insert(SchemaId::Global(3), compile(Format::Protobuf, PROTO, &[]));
+    resolved.insert(
+        SchemaId::Content(3),
+        compile(Format::Avro, r#""double""#, &[]),
+    );
+    for (name, value, expected) in [
+        ("apicurio.value.globalId", vec![], "{}"),
+        ("apicurio.value.contentId", vec![0; 8], "0.0"),
+    ] {
+        let headers = vec![
+            (name.into(), Some(3_u64.to_be_bytes().to_vec().into())),
+            ("apicurio.protobuf.type".into(), Some("B".into())),
+        ];
+        let record = Record {
+            offset: 0,
+            timestamp: 0,
+            key: None,
+            value: Some(value.into()),
+            headers,
+        };
+        assert_eq!(
+            resolved.json(&record, Part::Value).unwrap().unwrap(),
+            expected
         );
     }
 }

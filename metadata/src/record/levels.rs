@@ -52,7 +52,14 @@ impl Record {
                 HISTORY_LEVEL
             }
             // An older version would refuse all other changes to the topic's settings.
-            Self::Config(it) if it.name == "strandline.replication.path" && it.value.is_some() => {
+            Self::Config(it)
+                if [
+                    "strandline.replication.path",
+                    "strandline.table.iceberg.name",
+                ]
+                .contains(&&*it.name)
+                    && it.value.is_some() =>
+            {
                 REWIND_LEVEL
             }
             Self::KeptTopic(it) if it.has_new_fields() => REWIND_LEVEL,

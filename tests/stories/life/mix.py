@@ -5,6 +5,7 @@ from dataclasses import dataclass
 
 HOUR, DAY = 3600, 86_400
 EVENTS, STATE, ERASED, LOCAL, PACKED, ROWS, BRIEF = "events", "state", "erased", "local", "packed", "rows", "brief"
+CHANGES = "changes"
 IMPORTED = ("imported-events", "imported-state")
 DEAD_LETTERS = "dlq.jobs"
 MIN_LAG, MIN_LAG_DAYS = "log.cleaner.min.compaction.lag.ms", 4
@@ -15,6 +16,7 @@ TOPICS: dict[str, dict[str, dict[str, object]]] = {
     "local_compaction": {LOCAL: {**COMPACT, "remote.storage.enable": "false", "segment.ms": 1000 * DAY}},
     "recompression": {PACKED: {"strandline.cold.compression": "zstd"}},
     "table": {ROWS: {"strandline.table.format": "parquet"}},
+    "compacted_table": {CHANGES: {**COMPACT, "strandline.table.format": "parquet"}},
     "import": {IMPORTED[0]: {}, IMPORTED[1]: {**COMPACT}},
 }
 CLIENTS = ("transactions", "groups", "queues", "librdkafka", "quiet_topics")

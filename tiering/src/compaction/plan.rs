@@ -14,6 +14,8 @@ pub struct CompactionPolicy {
     pub min_lag_ms: i64,
     /// The longest time from a segment's upload to its first round, in ms.
     pub max_wait_ms: i64,
+    /// No round passes this offset, because the topic's table lacks it.
+    pub limit: Offset,
 }
 
 /// How much a chain needs compaction.
@@ -27,6 +29,8 @@ pub struct CompactionPlan {
     pub dirty_ratio: f64,
     /// By how much one of them has waited too long, or 0.
     pub overdue_ms: i64,
+    /// Whether only the limit keeps a round from being due.
+    pub is_held: bool,
 }
 
 impl CompactionPlan {
@@ -46,6 +50,24 @@ pub(crate) fn plan(
     now_ms: i64,
 ) -> CompactionPlan {
     let clean_bytes = all_bytes.saturating_sub(dirty.iter().map(|it| it.log_bytes).sum());
+    let allowed = &dirty[..dirty.partition_point(|it| it.last_offset < policy.limit)];
+    let [all, limited] =
+        [dirty, allowed].map(|it| unlimited(cleaning, it, clean_bytes, policy, now_ms));
+    let due_end = limited.due_end.filter(|it| *it <= policy.limit);
+    CompactionPlan {
+        due_end,
+        is_held: all.due_end.is_some() && due_end.is_none(),
+        ..all
+    }
+}
+
+fn unlimited(
+    cleaning: Cleaning,
+    dirty: &[SegmentEntry],
+    clean_bytes: u64,
+    policy: CompactionPolicy,
+    now_ms: i64,
+) -> CompactionPlan {
     // A timestamp in the future must not stop compaction.
     let age_ms =
         |it: &SegmentEntry| now_ms.saturating_sub(it.retention_timestamp().min(it.created_ms));
@@ -67,6 +89,7 @@ pub(crate) fn plan(
         (has_expired && clean_bytes > 0).then_some(cleaning.round_end)
     };
     CompactionPlan {
+        is_held: false,
         due_end,
         dirty_bytes,
         dirty_ratio,
@@ -95,6 +118,7 @@ mod tests {
                 min_dirty_ratio: 0.5,
                 min_lag_ms,
                 max_wait_ms,
+                limit: Offset::MAX,
             };
             plan(cleaning, &dirty, clean + 100, policy, 300).due_end
         };
@@ -104,5 +128,15 @@ mod tests {
         assert_eq!(end(100, 101, 199, None), Some(20));
         assert_eq!(end(0, 201, 0, Some(0)), None);
         assert_eq!(end(100, 0, 200, Some(300)), Some(10));
+        for (limit, due_end) in [(5, None), (19, None), (29, Some(20)), (30, Some(30))] {
+            let policy = CompactionPolicy {
+                min_dirty_ratio: 0.5,
+                min_lag_ms: 0,
+                max_wait_ms: 200,
+                limit,
+            };
+            let found = plan(Cleaning::default(), &dirty, 100, policy, 300);
+            assert_eq!((found.due_end, found.is_held), (due_end, due_end.is_none()));
+        }
     }
 }

@@ -84,7 +84,10 @@ impl TableCheck<'_> {
         }
         let checks = state.files.iter().map(|file| {
             let staged = state.is_staged(file);
-            let staged = staged.then(|| keys.absolute(&file.staged_name()));
+            let staged = staged.then(|| match file.stays_staged {
+                true => table.lasting_staged(partition, file),
+                false => keys.absolute(&file.staged_name()),
+            });
             self.file(file, staged, table.data(partition, file))
         });
         let checks = stream::iter(checks).buffer_unordered(PARALLEL_READS);
@@ -106,7 +109,7 @@ impl TableCheck<'_> {
     ) -> Option<(String, TieringError)> {
         let read = async |key| retry_corrupt(|| file.read(self.bucket, key, |_| ())).await;
         let is_staged = match &staged {
-            Some(staged) => read(staged).await.is_ok(),
+            Some(staged) => read(staged).await.is_ok() && self.bucket.head(&key).await.is_err(),
             None => false,
         };
         if !is_staged && let Err(error) = read(&key).await {

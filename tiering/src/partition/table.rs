@@ -1,16 +1,17 @@
 //! Adds files to a partition's table and removes them. Rules: T-14 to T-17 (see the crate's docs).
 //!
 //! **Consistency**: a writer never puts a file at its final key. It stages the file, commits it,
-//! and lets the store copy it. The staged object is deleted before the file can be retired, so the
-//! late copy of a stale writer cannot bring a retired file back. **Crash safety**: any leader can
+//! and lets the store copy it. The staged object is deleted before the data file, unless only one
+//! request has ever copied it. So a late copy cannot bring a retired file back. **Crash safety**: any leader can
 //! repeat the steps after the commit. See `docs/formats/table.md`.
 
 use std::collections::HashSet;
+use std::ops::Range;
 
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use strandline_env::random;
-use strandline_types::LeaderEpoch;
+use strandline_types::{LeaderEpoch, Offset};
 
 use super::RemotePartition;
 use crate::error::TieringError;
@@ -25,9 +26,20 @@ impl RemotePartition {
         self.chain.manifest().tagged.get(TABLE_TAG).is_some()
     }
 
-    /// Returns the table's state in the newest known manifest.
+    /// Returns the table's state in the newest known manifest. It is not publishing once this handle has published it.
     pub fn table(&self) -> Result<Option<TableState>, TieringError> {
-        TableState::of(&self.chain.manifest(), &self.keys.manifests())
+        let manifest = self.chain.manifest();
+        let mut state = TableState::of(&manifest, &self.keys.manifests())?;
+        if let Some(state) = &mut state {
+            state.is_publishing &=
+                self.uncommitted_table.lock().published.as_ref() != manifest.tagged.get(TABLE_TAG);
+        }
+        Ok(state)
+    }
+
+    /// Makes the upload of exactly these offsets commit this state too, if it then succeeds the newest one.
+    pub fn commit_table_with_upload(&self, next: Option<(Range<Offset>, TableState)>) {
+        self.uncommitted_table.lock().with_upload = next;
     }
 
     /// Returns the keys of the topic's table.
@@ -75,11 +87,16 @@ impl RemotePartition {
         let put = async move { bucket.put(&key, content).await };
         let put = self.shared.uploads.run("stage a table file", put).await;
         put.ok_or(TieringError::Cancelled)??;
+        self.uncommitted_table
+            .lock()
+            .uncopied
+            .extend(file.stays_staged.then_some(file.id));
         Ok(file)
     }
 
     /// Makes the staged files of the committed `state` visible, after removing the files that they
     /// replace. Returns `false` if one of them was deleted or changed since an earlier attempt.
+    /// Call it again if the newest state is still publishing.
     pub async fn publish_table(
         &self,
         state: &TableState,
@@ -89,19 +106,67 @@ impl RemotePartition {
         let upload = self.uploads.read().await;
         self.check_may_write(epoch)?;
         let (keys, partition) = (&self.table_keys(), self.id.partition);
-        let replaced = state.retired.iter().filter(|r| r.version == state.version);
-        let replaced: Vec<_> = replaced.map(|r| keys.data(partition, &r.file)).collect();
+        let (once, others): (Vec<_>, Vec<_>) = state
+            .staged()
+            .partition(|it| it.stays_staged && !it.is_reopened);
+        let copies = Vec::from_iter(once.into_iter().map(|it| self.reveal_once(keys, it)));
+        let are_present: Vec<bool> = stream::iter(copies)
+            .buffer_unordered(PARALLEL_COPIES)
+            .try_collect()
+            .await?;
+        if are_present.contains(&false) {
+            drop(upload);
+            return self
+                .commit_table(&state.with_repeatable_copies(), epoch, now_ms)
+                .await
+                .map(|()| true);
+        }
+        let replaced = || {
+            state
+                .retired
+                .iter()
+                .filter(|it| it.version == state.version)
+                .map(|it| &it.file)
+        };
+        self.delete_sources_of_late_copies(replaced().collect())
+            .await?;
+        let replaced: Vec<_> = replaced().map(|it| keys.data(partition, it)).collect();
         self.bucket().delete_many(&replaced).await?;
-        let copies: Vec<_> = state.staged().map(|f| self.reveal(keys, f)).collect();
+        let copies: Vec<_> = others.into_iter().map(|f| self.reveal(keys, f)).collect();
         let copies = stream::iter(copies).buffer_unordered(PARALLEL_COPIES);
         let are_present: Vec<bool> = copies.try_collect().await?;
-        let staged: Vec<_> = state.staged().map(|file| self.staged_key(file)).collect();
+        let staged: Vec<_> = state
+            .staged()
+            .filter(|it| !it.stays_staged)
+            .map(|file| self.staged_key(file))
+            .collect();
         self.bucket().delete_many(&staged).await?;
-        drop(upload);
-        let mut next = state.successor();
-        next.is_publishing = false;
-        self.commit_table(&next, epoch, now_ms).await?;
+        let field = self.chain.manifest().tagged.get(TABLE_TAG).cloned();
+        self.uncommitted_table.lock().published =
+            field.filter(|it| TableState::decode(it).is_ok_and(|it| it == *state));
         Ok(!are_present.contains(&false))
+    }
+
+    /// Only the handle that has staged the file sends a request, and only one. Returns `true` if that has arrived.
+    async fn reveal_once(&self, keys: &TableKeys, file: &TableFile) -> Result<bool, TieringError> {
+        let (from, to) = (self.staged_key(file), keys.data(self.id.partition, file));
+        let may_copy = self.uncommitted_table.lock().uncopied.remove(&file.id);
+        if may_copy && let Err(error) = self.bucket().copy_once(&from, &to, file.bytes).await {
+            tracing::debug!(%error, "the first copy of a table's file has failed");
+        }
+        match self.bucket().head(&to).await {
+            Err(error) if error.is_not_found() => Ok(false),
+            found => Ok(found?.size == file.bytes),
+        }
+    }
+
+    async fn delete_sources_of_late_copies(
+        &self,
+        mut files: Vec<&TableFile>,
+    ) -> Result<(), TieringError> {
+        files.retain(|it| it.stays_staged && it.is_reopened);
+        let sources = Vec::from_iter(files.into_iter().map(|it| self.staged_key(it)));
+        Ok(self.bucket().delete_many(&sources).await?)
     }
 
     async fn reveal(&self, keys: &TableKeys, file: &TableFile) -> Result<bool, TieringError> {
@@ -112,7 +177,8 @@ impl RemotePartition {
             copied => copied.is_ok(),
         };
         match self.bucket().head(&to).await {
-            Ok(found) if is_copied && found.size != file.bytes => {
+            // A staged object that stays can be damaged later. The checks then repair its file.
+            Ok(found) if is_copied && !file.stays_staged && found.size != file.bytes => {
                 Err(TieringError::corrupt(&to, "the copy is incomplete"))
             }
             Err(error) if !is_copied && error.is_not_found() => Ok(false),
@@ -151,6 +217,8 @@ impl RemotePartition {
                     .map(|r| keys.damaged(partition, &r.file)),
             )
             .collect();
+        self.delete_sources_of_late_copies(due.iter().map(|it| &it.file).collect())
+            .await?;
         // The originals go first, so that no new copy can appear.
         self.bucket().delete_many(&data).await?;
         self.bucket().delete_many(&copies).await?;
@@ -173,7 +241,26 @@ impl RemotePartition {
             written_in.is_some_and(|theirs| theirs <= epoch) && !committed.contains(key)
         };
         let keys = listed.into_iter().map(|object| object.key);
-        let orphans: Vec<_> = keys.filter(is_orphan).collect();
+        let mut orphans: Vec<_> = keys.filter(is_orphan).collect();
+        let lasting = self
+            .bucket()
+            .list(&self.table_keys().lasting_prefix(self.id.partition), None)
+            .await?;
+        let files = state
+            .files
+            .iter()
+            .chain(state.retired.iter().map(|it| &it.file));
+        let needed: HashSet<_> = files
+            .filter(|it| it.stays_staged)
+            .map(|it| self.staged_key(it))
+            .collect();
+        orphans.extend(
+            lasting
+                .into_iter()
+                .map(|it| it.key)
+                .filter(|it| !needed.contains(it)),
+        );
+        self.uncommitted_table.lock().uncopied.clear();
         if orphans.is_empty() {
             return Ok(());
         }
@@ -192,6 +279,9 @@ impl RemotePartition {
     }
 
     fn staged_key(&self, file: &TableFile) -> String {
-        self.keys.absolute(&file.staged_name())
+        match file.stays_staged {
+            true => self.table_keys().lasting_staged(self.id.partition, file),
+            false => self.keys.absolute(&file.staged_name()),
+        }
     }
 }

@@ -209,6 +209,9 @@ impl RemotePartition {
                 return Ok(Verdict::Keep);
             }
             producers::list(manifest, &parts, due_ms)?;
+            self.uncommitted_table
+                .lock()
+                .add_to(manifest, &(entry.base_offset..entry.next_offset()));
             Ok(expiry
                 .as_ref()
                 .map_or(Verdict::Write, |it| it.apply(manifest)))

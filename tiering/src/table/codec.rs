@@ -27,7 +27,7 @@ impl TableState {
         out.into()
     }
 
-    pub(super) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
+    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let mut r = Numbers(bytes);
         let format: i64 = r.next()?;
         if format != FORMAT {
@@ -63,7 +63,10 @@ fn fields(file: &TableFile) -> [i64; 14] {
         file.crc.into(),
         file.converted_ms,
         file.merges.into(),
-        i64::from(file.is_small) | i64::from(file.is_reopened) << 1 | i64::from(file.is_lost) << 2,
+        i64::from(file.is_small)
+            | i64::from(file.is_reopened) << 1
+            | i64::from(file.is_lost) << 2
+            | i64::from(file.stays_staged) << 3,
     ]
 }
 
@@ -103,7 +106,7 @@ impl Numbers<'_> {
         };
         let flags: u8 = self.next()?;
         (file.is_small, file.is_reopened) = (flags & 1 != 0, flags & 2 != 0);
-        file.is_lost = flags & 4 != 0;
+        (file.is_lost, file.stays_staged) = (flags & 4 != 0, flags & 8 != 0);
         Ok(file)
     }
 }
@@ -120,7 +123,7 @@ mod tests {
             id: u64, day: i32, is_reopened: bool, is_lost: bool, at: prop::sample::Index, byte: u8,
         ) {
             let mut state = TableState::default().successor();
-            let file = |id| TableFile { id, day, crc: u32::MAX, is_small: true, is_reopened, is_lost, ..TableFile::default() };
+            let file = |id| TableFile { id, day, crc: u32::MAX, is_small: true, is_reopened, is_lost, stays_staged: id % 2 == 0, ..TableFile::default() };
             state.mark_done(3..9);
             state.add(vec![file(id), file(!id)]);
             state.retire(|file| file.id == id);

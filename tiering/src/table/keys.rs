@@ -62,8 +62,24 @@ impl TableKeys {
 
     /// Returns the key of a small file's copy, which Iceberg snapshots can use after its merge.
     pub fn snapshot_copy(&self, partition: i32, file: &TableFile) -> String {
+        if file.stays_staged && !file.is_reopened {
+            return self.lasting_staged(partition, file);
+        }
         let (prefix, name) = (self.prefix(), self.name(partition, file));
         format!("{prefix}/iceberg/small/{name}.copy")
+    }
+
+    /// Returns the staged key of a file that stays staged.
+    pub(crate) fn lasting_staged(&self, partition: i32, file: &TableFile) -> String {
+        format!(
+            "{}/{}.copy",
+            self.lasting_prefix(partition),
+            self.name(partition, file)
+        )
+    }
+
+    pub(crate) fn lasting_prefix(&self, partition: i32) -> String {
+        format!("{}/iceberg/small/{partition}", self.prefix())
     }
 
     /// Returns the key of a damaged file whose rows the log cannot provide again.

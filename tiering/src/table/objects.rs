@@ -34,7 +34,8 @@ impl TableKeys {
     /// Deletes the objects of a deleted topic's table. The files of an Iceberg catalogue stay,
     /// because it needs them to drop the table.
     pub async fn delete_own_objects(&self, bucket: &Bucket) -> Result<(), TieringError> {
-        for directory in ["data", "damaged", "iceberg", "schema"] {
+        // Late requests can copy files in both directions between `iceberg` and `data`.
+        for directory in ["iceberg", "data", "damaged", "iceberg", "schema"] {
             delete_below(bucket, &format!("{}/{directory}", self.prefix())).await?;
         }
         self.delete_files_of_other_writers(bucket).await

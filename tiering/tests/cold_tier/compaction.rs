@@ -18,6 +18,7 @@ use crate::support::{Leader, bucket, id, lead, small, tier};
 
 const PLAIN: Compression = Compression::None;
 const POLICY: CompactionPolicy = CompactionPolicy {
+    limit: i64::MAX,
     min_dirty_ratio: 0.5,
     min_lag_ms: 0,
     max_wait_ms: i64::MAX,

@@ -184,7 +184,7 @@ async fn check_bucket(
         let answers = broker.ask_all(HasTableFiles(topic.id())).await;
         if answers.into_iter().flatten().any(|it| it) {
             let why = "the files of the topic's table would keep erased values beyond max.compaction.lag.ms: \
-                wait until they have expired, or copy the records to a new topic";
+                wait until they have expired, or delete them with `strandline topics repair-table --start-over --accept-loss`";
             return Err((ErrorCode::InvalidConfig, why.to_owned()));
         }
     }

@@ -29,7 +29,9 @@ use crate::cluster::peers::Sender;
 use crate::cluster::siblings::AskHealth;
 use crate::export::messages::ExportStep;
 use crate::history::rewinds::{self, Settle};
-use crate::history::{calls as history, erasure, listing, repair_table, upload, waiting};
+use crate::history::{
+    calls as history, erasure, listing, repair_table, table_queries, upload, waiting,
+};
 use crate::import::{self, CheckImport, CommitImported, ExecuteImport, ImportProgress};
 use crate::share::dead_letters::topic::{self as letters, AppendLetters};
 use crate::share::states::ShareRequests;
@@ -127,11 +129,13 @@ table! {
     cli::StartUpload: "upload", On(Alter, Resource::topic(&call.0.topic)), upload::start(broker, &call.0),
         audit json!({"upload": {"topic": call.0.topic}});
     cli::DescribeUpload: "upload_status", On(Describe, Resource::topic(&call.0.topic)), upload::describe(broker, &call.0);
-    cli::StartRepair: "repair_table", On(Alter, Resource::topic(&call.0.topic)), repair_table::start(broker, &call.0),
-        audit json!({"repair_table": {
+    cli::StartRepair: "repair_table", On(if call.0.must_start_over { Delete } else { Alter }, Resource::topic(&call.0.topic)), repair_table::start(broker, &call.0),
+        audit json!({(if call.0.must_start_over { "start_table_over" } else { "repair_table" }): {
             "topic": call.0.topic, "rewrite": call.0.must_rewrite, "recreate": call.0.must_recreate, "accept_loss": call.0.accepts_loss
         }});
     cli::DescribeRepair: "repair_table_status", On(Alter, Resource::topic(&call.0.topic)), repair_table::describe(broker, &call.0);
+    cli::CurrentState: "current_state", On(Read, Resource::topic(&call.0.topic)), table_queries::current_state(broker, &call.0).await;
+    cli::EstimateTable: "table_cost", On(Describe, Resource::topic(&call.0)), Ok(table_queries::newest_cost(broker, &call.0).await);
     cli::Import: commands::import_name(&call.0), On(Alter, CLUSTER), broker.ask_exporter(ExecuteImport(call.0), LONG_TIMEOUT).await,
         audit commands::import_change(&call.0), rejects (Report { is_applied: false, .. });
 

@@ -6,6 +6,7 @@
 use strandline_types::TIERED_COMPACTION;
 
 use crate::broker::BrokerConfig;
+use crate::lake::TableFormat;
 use crate::topic::{Overrides, TopicConfig, TopicKind};
 use crate::value::OutagePolicy;
 
@@ -40,6 +41,11 @@ impl TopicConfig {
         } else {
             stored
         }
+    }
+
+    /// Returns `true` if the topic is compacted and has a table.
+    pub fn has_compacted_table(&self) -> bool {
+        self.cleanup_policy.compact && self.strandline_table_format != TableFormat::None
     }
 
     /// Returns the longest time from the upload of a compacted topic's record to its compaction, in ms.

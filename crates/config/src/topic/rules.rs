@@ -10,7 +10,7 @@ use crate::storage_class;
 use crate::table::Given;
 use crate::topic::inheritance::inherited;
 use crate::topic::{Overrides, TopicConfig, TopicKind, topic_setting};
-use crate::topic::{cheap, table_columns};
+use crate::topic::{cheap, table_columns, tables};
 
 /// Checks a topic's settings against each other. `config` holds the configured values, not the
 /// effective values.
@@ -51,12 +51,7 @@ pub(crate) fn check_topic(
             "only a tiered topic can have a table",
         ));
     }
-    if config.strandline_table_iceberg_enable && broker.strandline.table_catalog_url.is_none() {
-        errors.push(conflict(
-            &[("strandline.table.iceberg.enable", &true)],
-            "the broker has no strandline.table.catalog.url",
-        ));
-    }
+    errors.extend(tables::check(config, overrides, broker));
     errors.extend(table_columns::check(config, broker));
     errors
 }
@@ -65,10 +60,6 @@ pub(crate) fn check_topic(
 fn check_compacted(config: &TopicConfig) -> Vec<ConfigError> {
     const COMPACT: (&str, &dyn std::fmt::Display) = ("cleanup.policy", &"compact");
     let mut errors = Vec::new();
-    if config.strandline_table_format != TableFormat::None {
-        errors.push(conflict(&[COMPACT, ("strandline.table.format", &"parquet")],
-            "a compacted topic cannot have a table, which would keep its overwritten and deleted values"));
-    }
     if config.remote_log_copy_disable {
         errors.push(conflict(
             &[COMPACT, ("remote.log.copy.disable", &true)],

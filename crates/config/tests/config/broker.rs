@@ -350,6 +350,7 @@ fn a_broker_is_described_with_sources() {
     let config = broker("log.retention.hours=5\nmax.connections=10");
     let dynamic = DynamicConfigs {
         may_compact_in_bucket: false,
+        may_compact_tables: false,
         has_three_brokers: false,
         longest_retention: None,
         broker_defaults: [].into(),

@@ -66,6 +66,7 @@ fn a_topic_inherits_unset_values_from_the_broker() {
     );
     let dynamic = DynamicConfigs {
         may_compact_in_bucket: false,
+        may_compact_tables: false,
         has_three_brokers: false,
         longest_retention: None,
         broker_defaults: [].into(),
@@ -234,10 +235,24 @@ fn a_compacted_topic_in_the_bucket_drops_nothing_and_meets_its_lag() {
         (topic.strandline_tier_max_delay_ms, topic.local_retention_ms),
         (500, 1000)
     );
+    let table = with(("strandline.table.format", "parquet"));
     assert!(
-        rejections("", &with(("strandline.table.format", "parquet")))[0]
-            .contains("cannot have a table")
+        rejections("log.cleaner.max.compaction.lag.ms=1000", &table)[0]
+            .contains("a table keeps overwritten")
     );
+    let iceberg = [("strandline.table.iceberg.enable", "true")];
+    for url in [
+        "s3tables.eu-west-1.amazonaws.com/iceberg",
+        "example.com/api/2.1/unity-catalog/iceberg-rest",
+    ] {
+        assert!(
+            rejections(
+                &format!("strandline.table.catalog.url=https://{url}"),
+                &iceberg
+            )[0]
+            .contains("cannot register files")
+        );
+    }
     assert!(
         rejections("", &with(("remote.log.copy.disable", "true")))[0].contains("needs its uploads")
     );

@@ -9,14 +9,16 @@ use strandline_schemas::{
 
 pub(crate) struct Decoding {
     registry: Option<Arc<Registry>>,
+    topic: String,
     known: Resolved,
     /// After a failure of the registry, the turn asks no more.
     pub(crate) outage: Option<RegistryUnavailable>,
 }
 
 impl Decoding {
-    pub(crate) fn new(registry: Option<Arc<Registry>>) -> Self {
+    pub(crate) fn new(registry: Option<Arc<Registry>>, topic: &str) -> Self {
         Self {
+            topic: topic.to_owned(),
             registry,
             known: Resolved::default(),
             outage: None,
@@ -26,7 +28,7 @@ impl Decoding {
     /// Blocks while it loads a schema.
     pub(crate) fn texts(&mut self, record: &Record) -> Texts {
         if let (Some(registry), None) = (&self.registry, &self.outage) {
-            match registry.texts_blocking(record, &mut self.known) {
+            match registry.texts_blocking(&self.topic, record, &mut self.known) {
                 Ok(texts) => return texts,
                 Err(error) => self.outage = Some(error),
             }

@@ -159,7 +159,10 @@ impl Reader {
             .await;
         let (mut own, mut filled, filter) =
             (cursor.clone(), std::mem::take(sink), self.filter.clone());
-        let mut decoding = Decoding::new(self.output.console.registry.clone());
+        let mut decoding = Decoding::new(
+            self.output.console.registry.clone(),
+            self.partitions.topic.name().as_str(),
+        );
         let job = tokio::task::spawn_blocking(move || {
             let (_turn, clock) = (turn, &client.node.host.clock);
             let began = clock.instant();

@@ -30,6 +30,8 @@ metric_set! {
         max_delay_seconds: Gauge = "strandline_log_cleaner_max_compaction_delay_seconds",
         /// Partitions whose cleaning failed.
         uncleanable_partitions: Gauge = "strandline_log_cleaner_uncleanable_partitions",
+        /// Partitions whose compaction is due, and waits for their table.
+        pub(crate) held_partitions: Gauge = "strandline_log_cleaner_partitions_awaiting_table",
         /// Dirty bytes in partitions whose cleaning failed.
         uncleanable_bytes: Gauge = "strandline_log_cleaner_uncleanable_bytes",
     }

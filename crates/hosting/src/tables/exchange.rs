@@ -1,10 +1,12 @@
 //! The state that one topic's workers, its registration and an operator's requests share.
 
 use std::collections::{BTreeMap, HashMap};
+use std::ops::Range;
 use std::sync::Arc;
 
-use strandline_lake::{IcebergSettings, TopicTable};
+use strandline_lake::{IcebergSettings, Lake, TopicTable};
 use strandline_tiering::{TableKeys, TableState};
+use strandline_types::Offset;
 use tokio::sync::Notify;
 
 use super::repairs::Repairs;
@@ -16,6 +18,8 @@ pub(super) struct Exchange {
     /// The newest published state of each partition. Empty if the topic has no Iceberg table.
     pub(super) states: BTreeMap<i32, Arc<TableState>>,
     pub(super) settings: Option<IcebergSettings>,
+    /// The offsets of each partition that the Iceberg table is known to have.
+    pub(super) registered: HashMap<i32, Vec<Range<Offset>>>,
     pub(super) released_versions: HashMap<i32, u64>,
     /// Whether a registration is running.
     pub(super) is_served: bool,
@@ -24,4 +28,14 @@ pub(super) struct Exchange {
     pub(super) repairs: Repairs,
     /// The age of each partition's oldest append without rows.
     pub(super) lag_seconds: HashMap<i32, i64>,
+}
+
+impl Exchange {
+    pub(super) fn table(&mut self, lake: &Lake, keys: TableKeys) -> Arc<TopicTable> {
+        Arc::clone(
+            self.tables
+                .entry(keys)
+                .or_insert_with_key(|it| TopicTable::new(lake.clone(), it.clone())),
+        )
+    }
 }

@@ -130,6 +130,13 @@ impl Gauges {
             .iter()
             .find(|it| it.end > progress.history_end)
             .map(|it| it.start.max(progress.history_end));
+        let has_iceberg = is_on && partition.config().strandline_table_iceberg_enable;
+        let unregistered = self.first_unregistered(progress).filter(|_| has_iceberg);
+        let first = first.into_iter().chain(unregistered).min();
+        // A new leader knows only that these rows wait since it leads.
+        if let Some(offset) = unregistered.filter(|_| self.marks.is_empty()) {
+            self.marks.push_back((offset, now_ms));
+        }
         let passed = first.map_or(self.marks.len(), |first| {
             self.marks
                 .partition_point(|it| it.0 <= first)
@@ -141,6 +148,29 @@ impl Gauges {
                 .front()
                 .map_or(0, |it| (now_ms - it.1).max(0) / 1000),
         );
+    }
+
+    /// Returns the first new offset that has a row, but is not known to be in the Iceberg table.
+    fn first_unregistered(&self, progress: &TableState) -> Option<Offset> {
+        let done = self
+            .exchange
+            .lock()
+            .registered
+            .get(&self.partition.identity().1)
+            .cloned()
+            .unwrap_or_default();
+        let start = progress
+            .history_end
+            .max(self.partition.log().stored_start_offset());
+        Some(
+            TableState {
+                done,
+                ..TableState::default()
+            }
+            .missing(start..progress.done.last()?.end)
+            .first()?
+            .start,
+        )
     }
 
     fn set_seconds(&self, seconds: i64) {

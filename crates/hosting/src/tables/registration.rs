@@ -66,15 +66,23 @@ impl Registration {
                 (settled, backoff) = (None, Backoff::new(BACKOFF));
             }
             let versions: Vec<_> = states.iter().map(|(at, s)| (*at, s.version)).collect();
+            let name = self.name();
+            name.iter().for_each(|it| table.set_name(it));
             let (inputs, mut wait) = (
-                Some((versions, settings, self.topic.round())),
+                Some((versions, settings, name, self.topic.round())),
                 self.interval(),
             );
             idle += 1;
             if inputs != settled || idle >= IDLE_INTERVALS {
                 let (is_deleted, now_ms) = (|id| self.is_deleted(id), self.host.clock.now_ms());
                 table.keep_files_of(self.kept());
-                match table.update(&states, settings, is_deleted, now_ms).await {
+                let began = self.host.clock.instant();
+                let updated = table.update(&states, settings, is_deleted, now_ms).await;
+                wait = wait
+                    .saturating_sub(self.host.clock.since(began))
+                    .max(wait / 4);
+                self.note_registered(&table, &states);
+                match updated {
                     Ok(registered) => {
                         settled = inputs.filter(|_| !registered.has_more_work);
                         (backoff, idle) = (Backoff::new(BACKOFF), 0);
@@ -95,6 +103,29 @@ impl Registration {
             table.keep_files_of(self.kept());
             self.unregister(&table).await;
         }
+    }
+
+    /// Returns `strandline.table.iceberg.name`, unless the topic is deleted.
+    fn name(&self) -> Option<String> {
+        let image = self.metadata.image();
+        let own = image
+            .configs()
+            .topic(image.topics().by_id(self.keys.topic_id)?.name().as_str())?;
+        Some(
+            own.get("strandline.table.iceberg.name")
+                .map_or("", |it| it.trim())
+                .to_owned(),
+        )
+    }
+
+    fn note_registered(&self, table: &IcebergTable, states: &BTreeMap<i32, Arc<TableState>>) {
+        let registered = states
+            .iter()
+            .filter(|(index, it)| table.has_registered(**index, it.version));
+        self.exchange
+            .lock()
+            .registered
+            .extend(registered.map(|(index, it)| (*index, it.done.clone())));
     }
 
     fn inputs(&self) -> Option<Inputs> {

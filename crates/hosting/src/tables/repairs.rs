@@ -29,6 +29,8 @@ pub struct RepairStatus {
     pub open_files: usize,
     /// The files that were written again.
     pub repaired_files: u64,
+    /// The files that the log cannot provide again.
+    pub final_files: usize,
     /// The lost files with their keys.
     pub lost: Vec<(String, TableFile)>,
     /// A repeated failure.

@@ -2,11 +2,12 @@
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
+use std::sync::atomic::AtomicI64;
 
 use parking_lot::Mutex;
 use strandline_env::Shutdown;
 use strandline_lake::{Catalog, Lake};
-use strandline_metadata::{HISTORY_LEVEL, METADATA_VERSION, Metadata};
+use strandline_metadata::{METADATA_VERSION, Metadata};
 use strandline_partition::work::Key;
 use strandline_tiering::TopicLabel;
 use strandline_types::{Allowance, Rate, TopicId};
@@ -28,6 +29,8 @@ pub(super) struct Shared {
     pub(super) catalog: Option<Arc<Catalog>>,
     /// Limits the rate at which history is converted.
     pub(super) history: Mutex<Allowance>,
+    /// Until this monotonic time, uploads wait for no conversion.
+    pub(super) slow_until_ms: AtomicI64,
     pub(super) topics: Mutex<HashMap<TopicId, Topic>>,
 }
 
@@ -76,9 +79,9 @@ impl Shared {
         all.collect()
     }
 
-    /// Returns `true` if no broker can return to release 0.3.3.
-    pub(super) fn has_format_2(&self) -> bool {
-        self.metadata.image().features().level(METADATA_VERSION) >= HISTORY_LEVEL
+    /// Returns the feature level, which decides the tables' format.
+    pub(super) fn level(&self) -> i16 {
+        self.metadata.image().features().level(METADATA_VERSION)
     }
 
     /// Counts converted history, and returns the bytes that a step may convert now.

@@ -19,10 +19,10 @@ use crate::partition::Partition;
 pub(super) struct Table {
     pub(super) partition: LedPartition,
     pub(super) exchange: Arc<Mutex<Exchange>>,
-    shared: Arc<Shared>,
+    pub(super) shared: Arc<Shared>,
     gauges: Arc<Mutex<Gauges>>,
     /// Locked during a step. Each leader epoch has its own worker.
-    worker: tokio::sync::Mutex<Worker>,
+    pub(super) worker: Arc<tokio::sync::Mutex<Worker>>,
     /// Stays set if a step panics, which can leave the worker half changed.
     is_in_step: AtomicBool,
     /// Ends last, so that the next table of this partition finds no state of this one.
@@ -44,7 +44,7 @@ impl Table {
             );
             let gauges = Arc::new(Mutex::new(gauges));
             Some(Self {
-                worker: Worker::new(shared, partition.clone(), &exchange, &gauges).into(),
+                worker: Arc::new(Worker::new(shared, partition.clone(), &exchange, &gauges).into()),
                 partition: partition.clone(),
                 shared: Arc::clone(shared),
                 exchange,
@@ -64,6 +64,11 @@ impl Table {
         };
         // This runs in the scheduler's task, where a panic would end the broker.
         catch_unwind(AssertUnwindSafe(check)).unwrap_or(true)
+    }
+
+    /// Returns `true` if the next steps may convert history or repair files.
+    pub(super) fn has_backlog(&self) -> bool {
+        self.worker.try_lock().is_ok_and(|it| it.has_backlog)
     }
 
     pub(super) async fn step(&self, partition: &Arc<Partition>) -> Outcome {

@@ -1,13 +1,16 @@
 //! Takes the steps of one partition's table.
 
+use std::ops::Range;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use parking_lot::Mutex;
 use strandline_lake::{
     IcebergSettings, LakeError, PartitionTable, Progress, Situation, TopicTable, lasting_log_start,
 };
 use strandline_partition::Periodic;
-use strandline_tiering::{RemotePartition, TableKeys, TableState};
+use strandline_tiering::{RemotePartition, TableState};
+use strandline_types::Offset;
 
 use super::exchange::Exchange;
 use super::gauges::Gauges;
@@ -38,6 +41,8 @@ pub(super) struct Worker {
     request_id: Option<u64>,
     /// Whether the Iceberg table may list files that a repair has replaced.
     has_repaired: bool,
+    /// Whether history or repairs were left after the last step.
+    pub(super) has_backlog: bool,
 }
 
 /// What follows a step.
@@ -66,6 +71,7 @@ impl Worker {
             gauges: Arc::clone(gauges),
             request_id: None,
             has_repaired: false,
+            has_backlog: false,
         }
     }
 
@@ -75,7 +81,7 @@ impl Worker {
 
     /// Decides without I/O whether a step is needed. Answers a request that needs none.
     pub(super) fn is_due(&mut self) -> bool {
-        let is_converting = table_settings(&self.partition.config(), false).is_converting;
+        let is_converting = table_settings(&self.partition.config(), 0).is_converting;
         self.take_request();
         if self.partition.log().log_end_offset() == 0 {
             self.table.note_nothing_tiered(is_converting);
@@ -98,12 +104,10 @@ impl Worker {
     }
 
     fn topic(&self, remote: &RemotePartition) -> Arc<TopicTable> {
-        let new = |keys: &TableKeys| TopicTable::new(self.shared.lake.clone(), keys.clone());
-        let mut exchange = self.exchange.lock();
-        let topic = exchange
-            .tables
-            .entry(remote.table_keys())
-            .or_insert_with_key(new);
+        let topic = self
+            .exchange
+            .lock()
+            .table(&self.shared.lake, remote.table_keys());
         topic.schedule_checks(
             self.shared
                 .host
@@ -112,7 +116,32 @@ impl Worker {
                 .strandline
                 .table_check_interval_ms,
         );
-        Arc::clone(topic)
+        topic
+    }
+
+    /// Converts the batches of an upload that is about to start.
+    pub(super) async fn convert_ahead(
+        &mut self,
+        remote: &RemotePartition,
+        offsets: Range<Offset>,
+        batches: Bytes,
+    ) -> Result<(), LakeError> {
+        let (topic, host) = (self.topic(remote), &self.shared.host);
+        let (situation, log) = (
+            self.inputs(remote, &topic).0,
+            LoggedTransactions(&self.partition, &host.io),
+        );
+        self.idle = None;
+        self.table
+            .convert_ahead(
+                &topic,
+                remote,
+                &log,
+                &situation,
+                (offsets, batches),
+                host.clock.now_ms(),
+            )
+            .await
     }
 
     pub(super) async fn step(&mut self) -> Result<Next, LakeError> {
@@ -138,6 +167,10 @@ impl Worker {
         let state = remote.table()?.map(Arc::new);
         self.register(&remote, &topic, state.clone());
         let state = state.unwrap_or_default();
+        self.has_backlog = self.table.open_files() != Some(0)
+            || !state
+                .missing(situation.log_start_offset..state.history_end)
+                .is_empty();
         self.measure(&remote, &state, &situation).await;
         let (progress, is_over) = (
             progress?,
@@ -211,6 +244,15 @@ impl Worker {
             );
             status.repaired_files += progress.repaired_files;
             if open_files == Some(0) && !state.is_publishing {
+                let start = remote
+                    .view()
+                    .log_start_offset()
+                    .max(remote.view().manifest().cleaned_end());
+                status.final_files = state
+                    .files
+                    .iter()
+                    .filter(|it| !it.is_lost && it.first_offset < start)
+                    .count();
                 let lost = state.files.iter().filter(|it| it.is_lost);
                 status.lost = lost
                     .map(|it| (remote.table_keys().data(index, it), it.clone()))
@@ -229,7 +271,7 @@ impl Worker {
     }
 
     fn iceberg_settings(&self) -> Option<IcebergSettings> {
-        iceberg_settings(&self.partition.config(), self.shared.has_format_2())
+        iceberg_settings(&self.partition.config(), self.shared.level())
     }
 
     /// Passes a published state to the topic's registration, and starts that if needed.
@@ -243,6 +285,7 @@ impl Worker {
         let (shared, index) = (&self.shared, remote.id().partition);
         let mut exchange = self.exchange.lock();
         let (Some(settings), Some(catalog)) = (self.iceberg, shared.catalog.clone()) else {
+            exchange.registered.remove(&index);
             exchange.states.remove(&index);
             return;
         };
@@ -311,7 +354,7 @@ impl Worker {
         let tiered_end = view.end_offset().unwrap_or(0);
         let tiered = view.log_start_offset()..tiered_end;
         let situation = Situation {
-            settings: table_settings(&partition.config(), self.shared.has_format_2()),
+            settings: table_settings(&partition.config(), self.shared.level()),
             epoch: self.partition.epoch(),
             log_start_offset: lasting_log_start(partition.log().stored_start_offset(), tiered),
             // A new leader may not know yet how the tiered transactions have ended.
@@ -330,5 +373,6 @@ impl Drop for Worker {
         let mut exchange = self.exchange.lock();
         exchange.states.remove(&index);
         exchange.repairs.forget(index);
+        exchange.registered.remove(&index);
     }
 }

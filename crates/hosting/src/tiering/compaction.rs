@@ -49,6 +49,7 @@ impl Work for Compaction {
     async fn scan(&mut self) -> Scan {
         let led = self.host.replicas.led_matching(round::applies_to);
         let (checked, mut due, mut status) = (led.len(), Vec::new(), CleanerStatus::default());
+        let mut held = 0;
         for partition in led {
             let Some(Round {
                 partition, plan, ..
@@ -58,6 +59,7 @@ impl Work for Compaction {
             };
             status.max_dirty_ratio = status.max_dirty_ratio.max(plan.dirty_ratio);
             status.max_compaction_delay_ms = status.max_compaction_delay_ms.max(plan.overdue_ms);
+            held += i64::from(plan.is_held);
             if plan.due_end.is_none() {
                 continue;
             }
@@ -69,6 +71,7 @@ impl Work for Compaction {
             due.push((partition, Need { rank, is_heavy }));
         }
         *self.status.lock() = status;
+        self.metrics.held_partitions.set(held);
         Scan { due, checked }
     }
 
@@ -118,8 +121,8 @@ impl Compaction {
 
 /// Warns once per term.
 fn warn_of_remains(round: &Round, report: &CompactionReport) {
-    let why = if round.has_table_files() {
-        "the files of the topic's former table still have them"
+    let why = if round.has_unwanted_table_files() {
+        "the files of the topic's table still have them"
     } else if report.opaque_batches > 0 {
         "a batch is malformed or too large to decompress, so it stays, and so do all later tombstones"
     } else {

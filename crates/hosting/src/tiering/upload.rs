@@ -15,6 +15,7 @@ use strandline_types::{LeaderEpoch, Offset, size_or_zero};
 
 use crate::healing::{disk, report};
 use crate::partition::Partition;
+use crate::tables::ahead;
 use crate::tiering::{entry, gaps, snapshot};
 
 /// A smaller upload mostly waits for the store. It is never delayed, and needs no further connections.
@@ -187,6 +188,11 @@ impl Uploader<'_> {
         limit: Offset,
         expiry: Option<ExpireWithUpload>,
     ) -> Result<(), TieringError> {
+        // The table takes no step until the upload has ended.
+        let _table = match ranges {
+            [only] => ahead::convert(self.partition, self.remote, only).await,
+            _ => None,
+        };
         let sources: Vec<_> = ranges.iter().map(|it| self.source(it.clone())).collect();
         let last = self
             .remote

@@ -5,10 +5,9 @@ use std::borrow::Cow;
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use chrono::{DateTime, FixedOffset, NaiveDate, NaiveDateTime};
-use strandline_schemas::Datum;
+use strandline_schemas::{Datum, json};
 use strandline_types::Scalar;
 
-use super::json;
 use super::numbers::{self, MAX_EXACT};
 
 /// The days of the years 1 to 9999, which all readers support.

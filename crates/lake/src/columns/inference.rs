@@ -1,10 +1,16 @@
-//! Chooses the types of JSON fields that have no declared one.
+//! Chooses the types of JSON fields that have no declared one, and further columns for values that fit none.
 
+use std::collections::BTreeSet;
+
+use strandline_schemas::Datum;
 use strandline_types::{DataField, DataType, MAX_COLUMNS, Scalar};
 
 use super::numbers::MAX_EXACT;
-use crate::schema::evolve::{Cause, ColumnRequest, MAX_NAME_BYTES};
-use crate::schema::{Column, Kind, Role};
+use crate::schema::evolve::{Cause, ColumnRequest, MAX_NAME_BYTES, SPARE_COLUMNS};
+use crate::schema::{Column, Kind, REST, Role};
+
+/// The type of integers that need 64 bits without a sign.
+const UNSIGNED: Scalar = Scalar::Decimal(20, 0);
 
 /// The columns that some rows need.
 #[derive(Debug)]
@@ -14,6 +20,8 @@ pub(super) struct Inference {
     /// How many of them the earlier rows need.
     accepted: usize,
     room: usize,
+    /// The structs that have fields without columns, and no column for these.
+    rests: BTreeSet<i32>,
 }
 
 impl Inference {
@@ -21,6 +29,7 @@ impl Inference {
         Self {
             wanted: Vec::new(),
             accepted: 0,
+            rests: BTreeSet::new(),
             room: MAX_COLUMNS.saturating_sub(leaves),
         }
     }
@@ -30,38 +39,62 @@ impl Inference {
         self.want(parent, field, scalar_of(text), Cause::FirstValue);
     }
 
-    /// Notes a value that the only column of its field cannot hold. A number gets a second column.
-    pub(super) fn misfit(&mut self, parent: i32, column: &Column, text: &str) {
-        let scalar = scalar_of(text);
-        if !column.is_declared
-            && matches!(
-                (column.kind, scalar),
-                (Kind::Scalar(Scalar::Long), Scalar::Double)
-                    | (Kind::Scalar(Scalar::Double), Scalar::Long)
-            )
-        {
-            self.want(parent, &column.field, scalar, Cause::Values);
+    /// Notes a value that a column cannot hold. A number gets a further column.
+    pub(super) fn misfit(&mut self, parent: i32, column: &Column, value: &Datum<'_>) {
+        use Scalar::{Decimal, Double, Long};
+        match (column.kind, value) {
+            (Kind::Scalar(ours), Datum::Json(text)) => {
+                let scalar = scalar_of(text);
+                if matches!(
+                    (ours, scalar, column.is_declared),
+                    (Long | UNSIGNED, Double, false)
+                        | (Double, Long | UNSIGNED, false)
+                        | (Long, UNSIGNED, _)
+                ) {
+                    self.want(parent, &column.field, scalar, Cause::Values);
+                }
+            }
+            // A database's numbers can have more digits than any decimal column.
+            (Kind::Scalar(Decimal(..)), Datum::Decimal(_)) => {
+                self.want(parent, &column.field, Scalar::String, Cause::Declared)
+            }
+            _ => {}
         }
+    }
+
+    pub(super) fn lacks_rest(&mut self, parent: i32) {
+        self.rests.insert(parent);
+    }
+
+    pub(super) fn rests(&self) -> Vec<ColumnRequest> {
+        let request = |&parent| ColumnRequest {
+            parent,
+            ..ColumnRequest::declared(DataField::new(REST, DataType::JSON))
+        };
+        self.rests.iter().map(request).collect()
     }
 
     /// One very wide value must not use up the columns.
     pub(super) fn end_row(&mut self) {
         if self.wanted.len() > self.room {
-            self.wanted.truncate(self.accepted);
+            self.wanted
+                .truncate(self.accepted.max(self.room.saturating_sub(SPARE_COLUMNS)));
         }
         self.accepted = self.wanted.len();
     }
 
-    pub(super) fn requests(&self) -> impl Iterator<Item = ColumnRequest> {
+    pub(super) fn requests(&self, has_format_2: bool) -> impl Iterator<Item = ColumnRequest> {
         self.wanted
             .iter()
-            .map(|&(parent, ref field, scalar, cause)| {
+            .map(move |&(parent, ref field, scalar, cause)| {
                 // JavaScript and Go write 10.0 as 10, so any number may have a fraction later.
-                let kind = DataType::Scalar(if scalar == Scalar::Int {
-                    Scalar::Double
-                } else {
-                    scalar
-                });
+                let kind = DataType::Scalar(
+                    if scalar == Scalar::Int || scalar == UNSIGNED && !has_format_2 {
+                        Scalar::Double
+                    } else {
+                        scalar
+                    },
+                );
                 ColumnRequest {
                     parent,
                     role: Role::Field,
@@ -72,16 +105,14 @@ impl Inference {
     }
 
     fn want(&mut self, parent: i32, field: &str, scalar: Scalar, cause: Cause) {
-        if field.len() > MAX_NAME_BYTES || self.wanted.len() > self.room {
+        if field.len() > MAX_NAME_BYTES || field == REST || self.wanted.len() > self.room {
             return;
         }
-        match self
-            .wanted
-            .iter_mut()
-            .find(|it| it.0 == parent && it.1 == field)
-        {
+        match self.wanted.iter_mut().find(|it| {
+            it.0 == parent && it.1 == field && (cause == Cause::FirstValue || it.2 == scalar)
+        }) {
             Some((_, _, known @ (Scalar::Int | Scalar::Long), _))
-                if matches!(scalar, Scalar::Long | Scalar::Double) =>
+                if matches!(scalar, Scalar::Long | Scalar::Double | UNSIGNED) =>
             {
                 *known = scalar
             }
@@ -98,6 +129,7 @@ fn scalar_of(text: &str) -> Scalar {
         (Some(b'{' | b'[' | b'n'), _) => Scalar::Json,
         (_, Ok(..=MAX_EXACT)) => Scalar::Int,
         (_, Ok(_)) => Scalar::Long,
+        _ if text.parse::<u64>().is_ok() => UNSIGNED,
         _ => Scalar::Double,
     }
 }

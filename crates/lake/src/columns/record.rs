@@ -1,18 +1,20 @@
 //! Turns whole records into rows, and collects the columns that they still need.
 
-use std::collections::BTreeMap;
-
 use strandline_records::Record;
-use strandline_schemas::{Datum, Frame, Part, Resolved, SchemaId, Undecodable, without_bom};
-use strandline_types::{DataField, DataType, Scalar, parse_declaration};
+use strandline_schemas::{Datum, Part, Resolved};
+use strandline_types::{DataType, Scalar, parse_declaration};
 
+use super::described::Described;
 use super::inference::Inference;
-use super::rows::{Level, Row, Rows};
+use super::rows::{Row, Rows};
 use super::shred::Shredder;
 use super::tree::Parts;
 use crate::schema::evolve::{self, ColumnRequest};
 use crate::schema::physical::FIXED_LEAVES;
 use crate::schema::{Role, Schema};
+
+/// Maximum number of schemas in one row group.
+const MAX_TYPES: usize = 1000;
 
 /// How a table stores values.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -58,34 +60,22 @@ pub(crate) struct RowWriter<'a> {
     decoding: &'a Decoding,
     table: Parts<'a>,
     inference: Inference,
-    registered: Registered<'a>,
+    described: Described<'a>,
     /// The rows whose columns do not hold the whole key or value.
     pub(crate) misfits: u64,
     has_value_errors: bool,
-    /// How many of the registered requests the schema is known to fulfil.
+    /// How many of the described requests the schema is known to fulfil.
     checked: usize,
-}
-
-/// The types that the records have named so far.
-#[derive(Debug)]
-struct Registered<'a> {
-    schemas: &'a Resolved,
-    declared: Vec<DataField>,
-    /// Whether each type of a key or of a value can have fields.
-    seen: BTreeMap<(bool, SchemaId, &'a [u8]), bool>,
-    requests: Vec<ColumnRequest>,
 }
 
 impl<'a> RowWriter<'a> {
     pub(crate) fn new(schema: &'a Schema, decoding: &'a Decoding, schemas: &'a Resolved) -> Self {
         // The settings reject an invalid declaration.
-        let declared = parse_declaration(&decoding.declared).unwrap_or_default();
-        let requests = declared
-            .iter()
+        let declared = parse_declaration(&decoding.declared)
+            .ok()
             .filter(|_| decoding.value != ValueFormat::Bytes)
-            .cloned()
-            .map(ColumnRequest::declared)
-            .collect();
+            .unwrap_or_default();
+
         let mut table = Parts::new(0, &schema.columns, FIXED_LEAVES);
         table.declare(&declared);
         Self {
@@ -93,12 +83,7 @@ impl<'a> RowWriter<'a> {
             decoding,
             table,
             inference: Inference::new(schema.leaves()),
-            registered: Registered {
-                schemas,
-                declared,
-                seen: BTreeMap::new(),
-                requests,
-            },
+            described: Described::new(schemas, declared),
             misfits: 0,
             checked: 0,
             has_value_errors: decoding.value == ValueFormat::Registry,
@@ -122,17 +107,26 @@ impl<'a> RowWriter<'a> {
 
     /// Returns `true` if the last row has shown that a type from the registry lacks columns. Further rows would be written in vain.
     pub(crate) fn lacks_columns(&mut self) -> bool {
-        let known = self.registered.requests.len();
-        let new = &self.registered.requests[std::mem::replace(&mut self.checked, known)..];
+        let known = self.described.requests.len();
+        let new = &self.described.requests[std::mem::replace(&mut self.checked, known)..];
         !new.is_empty()
-            && !self.registered.seen.is_empty()
+            && self.described.types() > 0
             && evolve::next(self.schema, new, self.decoding.has_format_2).is_some()
+    }
+
+    /// Returns `true` if further types would make the rows slow to write.
+    pub(crate) fn is_full(&self) -> bool {
+        self.described.types() >= MAX_TYPES
     }
 
     /// Returns the requests that would change the schema. The rows must then be written again.
     pub(crate) fn requests(self) -> Option<Vec<ColumnRequest>> {
-        let mut fields = self.registered.requests;
-        fields.extend(self.inference.requests());
+        let mut fields = self.described.requests;
+        let inferred = self
+            .inference
+            .requests(self.decoding.has_format_2)
+            .collect();
+        fields.extend(self.table.distinctions());
         let roles = [
             (Role::KeyError, self.decoding.has_key_schemas),
             (Role::ValueError, self.has_value_errors),
@@ -145,7 +139,7 @@ impl<'a> RowWriter<'a> {
             fields.extend(errors.clone());
         }
         // The misfits may be gone once the fields have their columns.
-        [fields, errors.collect()]
+        [fields, inferred, self.inference.rests(), errors.collect()]
             .into_iter()
             .find(|it| evolve::next(self.schema, it, self.decoding.has_format_2).is_some())
     }
@@ -154,12 +148,13 @@ impl<'a> RowWriter<'a> {
     fn part(&mut self, rows: &mut Rows, record: &'a Record, part: Part) -> bool {
         let mut out = Shredder::new(rows, &mut self.inference);
         let decoded = match (part, self.decoding.value) {
-            (Part::Value, ValueFormat::Json) => json(
+            (Part::Value, ValueFormat::Json) => self.described.write_json(
                 &mut out,
                 &self.table,
                 record.value.as_deref().unwrap_or_default(),
+                self.decoding.has_format_2,
             ),
-            _ => self.registered.write(&mut out, &self.table, record, part),
+            _ => self.described.write(&mut out, &self.table, record, part),
         };
         let Some(why) = decoded.err().map(|it| it.to_string()).or(out.misfit.take()) else {
             return false;
@@ -174,85 +169,5 @@ impl<'a> RowWriter<'a> {
             &Datum::Text(why),
         );
         true
-    }
-}
-
-fn json(out: &mut Shredder<'_>, table: &Parts<'_>, bytes: &[u8]) -> Result<(), Undecodable> {
-    let frame = Frame::prefixed(bytes);
-    let invalid = |why: &dyn std::fmt::Display| match frame {
-        Some(_) => Undecodable::new(
-            "it is not JSON, but may name a schema: set strandline.table.value=registry",
-        ),
-        None => Undecodable::new(format!("it is not a JSON object: {why}")),
-    };
-    let text = str::from_utf8(without_bom(frame.map_or(bytes, |it| it.payload)))
-        .map_err(|it| invalid(&it))?;
-    out.object(table, text, Level::default())
-        .map_err(|it| invalid(&it))
-}
-
-impl<'a> Registered<'a> {
-    fn write(
-        &mut self,
-        out: &mut Shredder<'_>,
-        table: &Parts<'_>,
-        record: &'a Record,
-        part: Part,
-    ) -> Result<(), Undecodable> {
-        let frame = Frame::of(record, part)
-            .ok_or_else(|| Undecodable::new("it does not start with a schema's id"))?;
-        let schema = self.schemas.get(frame.id)?;
-        let (decoded, selector) = (schema.decode(frame)?, schema.selector(frame));
-        let (key, role) = (
-            (part == Part::Key, frame.id, selector),
-            if part == Part::Key {
-                Role::Key
-            } else {
-                Role::Value
-            },
-        );
-        let has_fields = match self.seen.get(&key) {
-            Some(known) => *known,
-            None => {
-                let has_fields = self.request(role, schema.data_type(selector)?, &decoded.datum);
-                *self.seen.entry(key).or_insert(has_fields)
-            }
-        };
-        match &decoded.datum {
-            value if value.is_null() => {}
-            Datum::Record(shape, values) if has_fields => {
-                out.record(table, shape, values, Level::default())
-            }
-            Datum::Json(text) if has_fields => json(out, table, text.as_bytes())?,
-            value => out.whole(table, role, value),
-        }
-        if decoded.has_unknown_fields {
-            out.note(format_args!(
-                "it has extensions, or fields that schema {} lacks",
-                frame.id
-            ));
-        }
-        Ok(())
-    }
-
-    /// Returns `true` if the type's fields are columns of the table itself.
-    fn request(&mut self, role: Role, kind: DataType, sample: &Datum<'_>) -> bool {
-        match (role, kind, sample) {
-            (Role::Value, DataType::Struct(mut fields), _) => {
-                fields.retain(|field| self.declared.iter().all(|it| it.name != field.name));
-                self.requests
-                    .extend(fields.into_iter().map(ColumnRequest::declared));
-                true
-            }
-            (Role::Value, DataType::Scalar(Scalar::Json), Datum::Json(text))
-                if text.starts_with('{') =>
-            {
-                true
-            }
-            (_, kind, _) => {
-                self.requests.push(ColumnRequest::of_role(role, kind));
-                false
-            }
-        }
     }
 }

@@ -5,12 +5,13 @@
 use std::collections::HashSet;
 use std::fmt::Arguments;
 
-use strandline_schemas::{Datum, FieldName, MAX_EXPANDED_BYTES, Shape};
+use strandline_schemas::json::{for_each_element, for_each_field};
+use strandline_schemas::{Datum, Envelope, FieldName, MAX_EXPANDED_BYTES, Shape};
 use strandline_types::{MAX_COLUMNS, Scalar};
 
 use super::cell::{Cell, cell};
 use super::inference::Inference;
-use super::json::{for_each_element, for_each_field};
+
 use super::rows::{LEVEL_BYTES, Level, Rows};
 use super::tree::{Node, Parts};
 use crate::schema::evolve::MAX_NAME_BYTES;
@@ -18,6 +19,7 @@ use crate::schema::{Kind, Role};
 
 /// What an element of a list or a map needs beside its levels.
 const ELEMENT_BYTES: usize = 32;
+const MAX_REST_FIELDS: usize = 100_000;
 const MAX_ELEMENTS: usize = MAX_EXPANDED_BYTES / ELEMENT_BYTES;
 
 /// Writes a part of the current row.
@@ -27,6 +29,8 @@ pub(super) struct Shredder<'a> {
     inference: &'a mut Inference,
     /// The memory that further lists and maps may use.
     room: usize,
+    /// Whether the columns of Connect's envelope have their values.
+    has_envelope: bool,
     /// The first thing that the columns do not hold.
     pub(super) misfit: Option<String>,
 }
@@ -38,6 +42,7 @@ impl<'a> Shredder<'a> {
             inference,
             room: MAX_EXPANDED_BYTES,
             misfit: None,
+            has_envelope: false,
         }
     }
 
@@ -60,6 +65,19 @@ impl<'a> Shredder<'a> {
         nodes.for_each(|it| self.write(it, value, Level::default()));
     }
 
+    /// Fills the columns `schema` and `payload`, if the table has them as plain JSON.
+    pub(super) fn envelope(&mut self, table: &Parts<'_>, envelope: Envelope<'_>) {
+        for node in table.nodes.iter().filter(|it| is_of_envelope(it)) {
+            let text = if node.column.field == "schema" {
+                envelope.schema
+            } else {
+                envelope.payload
+            };
+            self.field(node, &Datum::Json(text), Level::default());
+            self.has_envelope = true;
+        }
+    }
+
     pub(super) fn record(
         &mut self,
         parts: &Parts<'_>,
@@ -74,6 +92,11 @@ impl<'a> Shredder<'a> {
             _ => None,
         };
         for (position, (node, field)) in parts.nodes.iter().zip(&binding.fields).enumerate() {
+            if parts.rest == Some(position)
+                || self.has_envelope && parts.id == 0 && is_of_envelope(node)
+            {
+                continue;
+            }
             let value = match (field, &inner) {
                 (Some(field), _) => &values[*field],
                 (None, Some((binding, values))) if !FieldName::is_branch(&node.column.aliases) => {
@@ -81,10 +104,29 @@ impl<'a> Shredder<'a> {
                 }
                 _ => &Datum::Null,
             };
-            self.field(node, value, at);
+            if node.has_siblings && is_outgrown(parts, node, value) {
+                self.rows.push_nulls(&node.leaves, at);
+            } else {
+                self.field(node, value, at);
+            }
         }
-        if let Some(field) = binding.unbound.iter().find(|it| !values[**it].is_null()) {
-            self.note_without_column(&shape[*field].name);
+        let mut rest = Vec::new();
+        for field in binding.unbound.iter().filter(|it| !values[**it].is_null()) {
+            self.note_without_column(parts, &shape[*field].name);
+            rest.push((shape[*field].name.clone(), values[*field].explained()));
+        }
+        self.rest(parts, rest, at);
+    }
+
+    #[inline]
+    fn rest(&mut self, parts: &Parts<'_>, fields: Vec<(String, Datum<'_>)>, at: Level) {
+        if let Some(position) = parts.rest {
+            let value = if fields.is_empty() {
+                Datum::Null
+            } else {
+                Datum::Map(fields)
+            };
+            self.write(&parts.nodes[position], &value, at);
         }
     }
 
@@ -104,19 +146,31 @@ impl<'a> Shredder<'a> {
                     repeated = Some(name);
                 }
             }
-            None if text != "null" && unknown.len() <= MAX_COLUMNS => unknown.push((name, text)),
+            None if text != "null" && unknown.len() <= MAX_REST_FIELDS => {
+                unknown.push((name.into_owned(), Datum::Json(text)))
+            }
             None => {}
         })?;
         if let Some(name) = repeated {
             self.note(format_args!("the field '{name}' appears twice"));
         }
-        for (name, text) in unknown {
-            self.inference.unknown(parts.id, &name, text);
-            self.note_without_column(&name);
+        for (name, value) in unknown.iter().take(MAX_COLUMNS + 1) {
+            if let Datum::Json(text) = value {
+                self.inference.unknown(parts.id, name, text);
+            }
+            self.note_without_column(parts, name);
         }
+        if unknown.len() > MAX_REST_FIELDS {
+            self.note(format_args!(
+                "it has more than {MAX_REST_FIELDS} fields without columns"
+            ));
+            unknown.clear();
+        }
+        self.rest(parts, unknown, at);
         for node in &parts.nodes {
             match slots[node.slot] {
                 Some(text) => self.field(node, &Datum::Json(text), at),
+                None if parts.rest == Some(node.slot) => {}
                 None => self.rows.push_nulls(&node.leaves, at),
             }
         }
@@ -141,6 +195,13 @@ impl<'a> Shredder<'a> {
             {
                 self.scalar(node, Scalar::Json, value, inside)
             }
+            (_, Datum::Logical(pair)) => return self.logical(node, pair, at),
+            (Kind::Scalar(Scalar::Decimal(_, scale)), Datum::Json(text))
+                if node.is_in_change && may_be_base64(text, scale) =>
+            {
+                self.note(format_args!("the column '{}' may get base64 without its scale: set the converter's schemas.enable=true, or decimal.format=numeric", column.name));
+                None
+            }
             (Kind::Scalar(scalar), _) => self.scalar(node, scalar, value, inside),
             (Kind::Struct, Datum::Record(shape, values)) => {
                 return self.record(&node.parts, shape, values, inside);
@@ -158,6 +219,23 @@ impl<'a> Shredder<'a> {
         };
         if written.is_none() {
             self.refuse(node, value, at);
+        }
+    }
+
+    /// A column of the stored type keeps getting the stored values.
+    #[inline(never)]
+    fn logical(&mut self, node: &Node<'_>, (stored, meaning): &(Datum<'_>, Datum<'_>), at: Level) {
+        use Scalar::{Date, Decimal, Json, Timestamp, TimestampNtz};
+        let value = match node.column.kind {
+            Kind::Scalar(Decimal(..) | Date | Timestamp | TimestampNtz) => meaning,
+            Kind::Scalar(Scalar::String) if !node.column.is_declared => stored,
+            Kind::Scalar(scalar) if scalar != Json && cell(scalar, meaning).is_some() => meaning,
+            _ => stored,
+        };
+        if value.is_null() {
+            self.refuse(node, value, at)
+        } else {
+            self.write(node, value, at)
         }
     }
 
@@ -189,8 +267,8 @@ impl<'a> Shredder<'a> {
             column.name,
             column.signature()
         ));
-        if let (Some(parent), Datum::Json(text)) = (node.alone_in, value) {
-            self.inference.misfit(parent, column, text);
+        if let Some(parent) = node.may_grow_in {
+            self.inference.misfit(parent, column, value);
         }
     }
 
@@ -262,9 +340,50 @@ impl<'a> Shredder<'a> {
         Some(())
     }
 
-    fn note_without_column(&mut self, field: &str) {
+    fn note_without_column(&mut self, parts: &Parts<'_>, field: &str) {
+        if parts.rest.is_some() {
+            return;
+        }
+        self.inference.lacks_rest(parts.id);
+
         self.note(format_args!("the field '{field:.MAX_NAME_BYTES$}' has no column: the limits are {MAX_COLUMNS} columns, and {MAX_NAME_BYTES} bytes per name"));
     }
+}
+
+fn is_of_envelope(node: &Node<'_>) -> bool {
+    let column = node.column;
+    matches!(&*column.field, "schema" | "payload")
+        && (!column.is_declared || column.kind == Kind::Scalar(Scalar::Json))
+}
+
+/// Returns `true` if a database has widened the field, and another of its columns holds the value.
+fn is_outgrown(parts: &Parts<'_>, node: &Node<'_>, value: &Datum<'_>) -> bool {
+    let (stored, meaning) = match value {
+        Datum::Logical(pair) => (&pair.0, &pair.1),
+        _ => (value, value),
+    };
+    let fit = |it: &Node<'_>, value| match it.column.kind {
+        Kind::Scalar(scalar) => cell(scalar, value).map(|it| it.1),
+        _ => Some(false),
+    };
+    let is_decimal = matches!(node.column.kind, Kind::Scalar(Scalar::Decimal(..)));
+    let mut siblings = parts
+        .nodes
+        .iter()
+        .filter(|it| it.slot == node.slot && it.column.is_declared);
+    (node.is_in_change || matches!(meaning, Datum::Decimal(_)))
+        && node.may_grow_in.is_some()
+        && fit(node, meaning).is_none()
+        && (is_decimal || fit(node, stored).is_none())
+        && siblings.any(|it| fit(it, meaning) == Some(true))
+}
+
+/// Debezium's decimals are base64 by default. As strings, they have a point if they have a scale, and no exponent.
+fn may_be_base64(text: &str, scale: u8) -> bool {
+    text.starts_with('"')
+        && text.len() % 4 == 2
+        && !text.contains(['.', '-'])
+        && (scale > 0 || text.contains(|c: char| c != '"' && !c.is_ascii_digit()))
 }
 
 /// Returns the value of a union.

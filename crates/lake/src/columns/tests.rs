@@ -1,5 +1,7 @@
 //! Converts values to files, and reads them with the library's row reader.
 
+mod changes;
+
 use std::sync::Arc;
 
 use parquet::file::reader::{FileReader, SerializedFileReader};
@@ -169,10 +171,10 @@ fn value_keeps_its_bytes_unless_its_column_holds_it_exactly() {
 #[test]
 fn only_whole_objects_get_columns_also_after_a_bom_or_a_schema_id() {
     let mut table = MemoryTable::of_json("");
-    let wide = Value::from_iter((0..2000).map(|n| (n.to_string(), 1))).to_string();
+
     let deep = format!(r#"{{"j":{}{}}}"#, "[".repeat(100_000), "]".repeat(100_000));
     let values = [
-        &wide,
+        "null",
         r#"{"cut":1,"#,
         r#"{"a":1}{"a":1}"#,
         "[1]",

@@ -9,7 +9,8 @@ use std::sync::Arc;
 use strandline_schemas::{FieldName, Shape};
 use strandline_types::{DataField, DataType};
 
-use crate::schema::{Column, Kind};
+use crate::schema::evolve::{Cause, ColumnRequest};
+use crate::schema::{Column, Kind, REST};
 
 /// A column with the positions of its leaves.
 #[derive(Debug)]
@@ -19,8 +20,12 @@ pub(super) struct Node<'s> {
     pub(super) parts: Parts<'s>,
     /// The position of the first sibling with the same field.
     pub(super) slot: usize,
-    /// The id of the parent, if the field has no other column.
-    pub(super) alone_in: Option<i32>,
+    /// The id of the parent, unless the topic's settings declare the field's type.
+    pub(super) may_grow_in: Option<i32>,
+    /// Whether the field has other columns.
+    pub(super) has_siblings: bool,
+    /// Whether it is a field of the row in a change event.
+    pub(super) is_in_change: bool,
     /// Whether another column has the type that is now declared for the field. Only that one must hold its values.
     pub(super) is_superseded: bool,
 }
@@ -31,6 +36,8 @@ pub(super) struct Parts<'s> {
     /// The column's id, or 0.
     pub(super) id: i32,
     pub(super) nodes: Vec<Node<'s>>,
+    /// The position of the column for the fields without columns.
+    pub(super) rest: Option<usize>,
     slots: HashMap<&'s str, usize>,
     bindings: RefCell<Vec<Rc<Binding>>>,
 }
@@ -43,6 +50,8 @@ pub(super) struct Binding {
     pub(super) fields: Vec<Option<usize>>,
     /// The fields without a column.
     pub(super) unbound: Vec<usize>,
+    /// The columns that this type shows to be distinct, which the schema does not say yet.
+    distinct: Vec<usize>,
 }
 
 impl Node<'_> {
@@ -68,13 +77,13 @@ impl<'s> Parts<'s> {
     pub(super) fn new(id: i32, columns: &'s [Column], mut leaf: usize) -> Self {
         let (mut nodes, mut slots) = (Vec::<Node<'s>>::new(), HashMap::new());
         for (at, column) in columns.iter().enumerate() {
-            let slot = if column.role.is_field() {
+            let slot = if column.role.is_field() && column.field != REST {
                 *slots.entry(&*column.field).or_insert(at)
             } else {
                 at
             };
             if let Some(first) = nodes.get_mut(slot) {
-                first.alone_in = None;
+                first.has_siblings = true;
             }
             let (leaves, parts) = (
                 leaf..leaf + column.leaves(),
@@ -87,13 +96,23 @@ impl<'s> Parts<'s> {
                 parts,
                 slot,
                 is_superseded: false,
-                alone_in: (slot == at).then_some(id),
+                may_grow_in: Some(id),
+                has_siblings: slot != at,
+                is_in_change: false,
             });
+        }
+        if ["op", "source"].iter().all(|it| slots.contains_key(it)) {
+            let rows = nodes
+                .iter_mut()
+                .filter(|it| matches!(&*it.column.field, "before" | "after"));
+            rows.flat_map(|it| &mut it.parts.nodes)
+                .for_each(|it| it.is_in_change = true);
         }
         Self {
             id,
             nodes,
             slots,
+            rest: columns.iter().position(|it| it.field == REST),
             bindings: RefCell::default(),
         }
     }
@@ -105,6 +124,7 @@ impl<'s> Parts<'s> {
                     .iter_mut()
                     .filter(|it| it.column.role.is_field() && it.column.field == field.name),
             );
+            same.iter_mut().for_each(|it| it.may_grow_in = None);
             if let Some(declared) = same.iter_mut().position(|it| it.declare(&field.kind)) {
                 same.remove(declared);
                 same.into_iter().for_each(|it| it.is_superseded = true);
@@ -116,7 +136,11 @@ impl<'s> Parts<'s> {
     #[inline]
     pub(super) fn slot(&self, field: &str, guess: usize) -> Option<usize> {
         match self.nodes.get(guess) {
-            Some(node) if node.column.field == field && node.column.role.is_field() => {
+            Some(node)
+                if node.column.field == field
+                    && node.column.role.is_field()
+                    && self.rest != Some(guess) =>
+            {
                 Some(node.slot)
             }
             _ => self.slots.get(field).copied(),
@@ -128,7 +152,17 @@ impl<'s> Parts<'s> {
         if let Some(known) = bindings.iter().find(|it| Arc::ptr_eq(&it.shape, shape)) {
             return Rc::clone(known);
         }
-        let fields = Vec::from_iter(self.nodes.iter().map(|it| field_of(it.column, shape)));
+        let own = Vec::from_iter(
+            shape
+                .iter()
+                .map(|it| self.slots.get(&*it.name).map(|at| self.nodes[*at].column)),
+        );
+        let sources = Vec::from_iter(
+            self.nodes
+                .iter()
+                .map(|it| source_of(it.column, shape, &own)),
+        );
+        let fields = Vec::from_iter(sources.iter().map(|it| it.0));
         let unbound = (0..shape.len())
             .filter(|it| !fields.contains(&Some(*it)))
             .collect();
@@ -136,23 +170,66 @@ impl<'s> Parts<'s> {
             shape: Arc::clone(shape),
             fields,
             unbound,
+            distinct: (0..sources.len()).filter(|at| sources[*at].1).collect(),
         });
         bindings.push(Rc::clone(&binding));
         binding
     }
+
+    /// Returns the requests that record which columns have proved distinct.
+    pub(super) fn distinctions(&self) -> Vec<ColumnRequest> {
+        let request = |at: &usize| ColumnRequest {
+            parent: self.id,
+            cause: Cause::Distinct,
+            ..ColumnRequest::declared(DataField::new(
+                &self.nodes[*at].column.field,
+                DataType::JSON,
+            ))
+        };
+        let mut all = Vec::from_iter(
+            self.bindings
+                .borrow()
+                .iter()
+                .flat_map(|it| &it.distinct)
+                .map(request),
+        );
+        all.extend(self.nodes.iter().flat_map(|it| it.parts.distinctions()));
+        all
+    }
 }
 
-/// A renamed field also fills the columns of its other names, unless another field has such a name.
-fn field_of(column: &Column, shape: &[FieldName]) -> Option<usize> {
-    let is_renamed = |it: &FieldName| {
-        column.aliases.contains(&it.name)
-            || it
-                .aliases
+/// Returns the position of the field that fills a column, and whether the column proves distinct. `own` has each field's first column.
+///
+/// A renamed field also fills the columns of its other names. It is another field if a type has both names, or if it had its
+/// own column before it got the number or the alias.
+fn source_of(
+    column: &Column,
+    shape: &[FieldName],
+    own: &[Option<&Column>],
+) -> (Option<usize>, bool) {
+    let named = shape.iter().position(|it| it.name == column.field);
+    let is_field = column.role.is_field() && column.field != REST;
+    if !is_field || column.is_distinct {
+        return (named.filter(|_| is_field), false);
+    }
+    let is_related = |name: &String, aliases: &[String]| {
+        column.aliases.contains(name)
+            || aliases
                 .iter()
                 .any(|it| *it == column.field || column.aliases.contains(it))
     };
-    let named = shape.iter().position(|it| it.name == column.field);
-    named
-        .or_else(|| shape.iter().position(is_renamed))
-        .filter(|_| column.role.is_field())
+    let mut renamed = None;
+    for (at, field) in shape.iter().enumerate().filter(|it| Some(it.0) != named) {
+        let was_related = own[at].map(|it| is_related(&it.field, &it.aliases));
+        match (is_related(&field.name, &field.aliases), was_related, named) {
+            (true, _, Some(_)) | (_, Some(true), Some(_)) | (true, Some(false), _) => {
+                return (named, true);
+            }
+            (true, ..) if !own[at].is_some_and(|it| it.is_distinct) => {
+                renamed = renamed.or(Some(at))
+            }
+            _ => {}
+        }
+    }
+    (named.or(renamed), false)
 }

@@ -62,3 +62,9 @@ pub(super) fn read_file<T: DeserializeOwned>(file: &[u8]) -> Option<Vec<T>> {
     let reader = Reader::new(file).ok().filter(|_| file.ends_with(&SYNC))?;
     reader.into_deser_iter().collect::<AvroResult<_>>().ok()
 }
+
+/// Returns an entry of a file's metadata.
+pub(super) fn header_of(file: &[u8], key: &str) -> Option<Vec<u8>> {
+    configure_avro();
+    Reader::new(file).ok()?.user_metadata().get(key).cloned()
+}

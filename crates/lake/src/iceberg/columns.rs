@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::{Value, json};
 use strandline_types::Scalar;
 
-use crate::schema::{Column, Kind, Schema};
+use crate::schema::{Column, Kind, REST, Schema};
 
 /// A catalogue renumbers the fields of a new table: first the columns, then the nested fields. The
 /// fixed columns already have these numbers, so a table starts without further columns.
@@ -56,7 +56,9 @@ pub(super) fn leaves(kind: &Value) -> BTreeSet<String> {
 fn column(column: &Column) -> Value {
     let mut field =
         json!({"id": column.id, "name": column.name, "required": false, "type": kind(column)});
-    if column.role.is_field() && column.name != column.field {
+    if column.field == REST {
+        field["doc"] = "the fields without columns, as JSON".into();
+    } else if column.role.is_field() && column.name != column.field {
         field["doc"] = format!("the field {:?}", column.field).into();
     }
     field

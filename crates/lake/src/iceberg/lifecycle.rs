@@ -26,6 +26,10 @@ pub(super) struct Lifecycle {
     catalog: Arc<Catalog>,
     locations: Locations,
     name: String,
+    /// The name under which this broker has last used the table.
+    used_name: Option<String>,
+    /// The last round of checks in which the schemas were listed.
+    round: u64,
     /// The deleted topics that can still return.
     pub(super) kept: Vec<TopicId>,
     pub(super) must_recreate: bool,
@@ -35,9 +39,10 @@ pub(super) struct Lifecycle {
 
 impl Lifecycle {
     pub(super) fn new(topic: Arc<TopicTable>, catalog: Arc<Catalog>, locations: Locations) -> Self {
-        // In SQL, a dot separates a table from its namespace.
         Self {
-            name: topic.keys.topic.replace('.', "_"),
+            name: iceberg_name(&topic.keys, ""),
+            used_name: None,
+            round: 0,
             topic,
             catalog,
             locations,
@@ -45,6 +50,22 @@ impl Lifecycle {
             must_recreate: false,
             known: None,
         }
+    }
+
+    pub(super) fn set_name(&mut self, name: &str) {
+        self.name = iceberg_name(&self.topic.keys, name);
+    }
+
+    /// Returns the table's newest metadata, or `None` if it was dropped or replaced.
+    pub(super) async fn reload(
+        &self,
+        table: &TableMetadata,
+    ) -> Result<Option<TableMetadata>, LakeError> {
+        Ok(self
+            .catalog
+            .load(&self.name)
+            .await?
+            .filter(|it| it.table_uuid == table.table_uuid))
     }
 
     /// Returns the table with all columns. It replaces the table of an earlier topic if `is_deleted` accepts its id.
@@ -60,7 +81,7 @@ impl Lifecycle {
             self.drop_table(earlier).await?;
             found = None;
         } else if found.is_some() && owner != Some(self.locations.keys.topic_id) {
-            let fix = "rename it in the catalogue, or change strandline.table.catalog.namespace"
+            let fix = "set strandline.table.iceberg.name, rename it in the catalogue, or change strandline.table.catalog.namespace"
                 .to_owned();
             return Err(LakeError::ForeignTable {
                 table: self.name.clone(),
@@ -68,8 +89,16 @@ impl Lifecycle {
                 fix,
             });
         }
+        self.drop_former().await?;
         // The schema is read last, so it has all columns of the states and of the table.
-        let schema = self.topic.newest_schema().await?;
+        let (mut schema, round) = (self.topic.recent_schema().await?, self.topic.round());
+        if self.round != round
+            || !found
+                .as_ref()
+                .is_some_and(|it| it.has_structure_of(&schema))
+        {
+            (schema, self.round) = (self.topic.newest_schema().await?, round);
+        }
         let is_here =
             |it: &TableMetadata| it.properties.get(LOCATION) == Some(&self.locations.table_url());
         if self.must_recreate
@@ -85,6 +114,7 @@ impl Lifecycle {
             Some(_) => return Err(self.foreign("its files are in another bucket")),
             None => self.create(format_version).await?,
         };
+        self.used_name = Some(self.name.clone());
         if !table.has_structure_of(&schema) {
             return Err(self.foreign("another writer has changed its columns or partitioning"));
         }
@@ -129,6 +159,23 @@ impl Lifecycle {
         );
         if table.and_then(|table| self.topic_of(&table)) == Some(topic_id) {
             self.drop_table(topic_id).await?;
+        }
+        Ok(())
+    }
+
+    /// A table with the former name would get no more rows, and then lose its files.
+    async fn drop_former(&mut self) -> Result<(), LakeError> {
+        if let Some(former) = self.used_name.as_ref().filter(|it| **it != self.name) {
+            let table = self.catalog.load(former).await?;
+            if table.and_then(|it| self.topic_of(&it)) == Some(self.locations.keys.topic_id) {
+                self.catalog.drop_table(former).await?;
+                tracing::info!(
+                    former,
+                    table = self.name,
+                    "dropped the Iceberg table with the former name"
+                );
+            }
+            self.used_name = None;
         }
         Ok(())
     }
@@ -227,6 +274,7 @@ impl Lifecycle {
         let (keys, location) = (&self.locations.keys, self.locations.table_url());
         let mut request = json!({
             "name": self.name,
+            "stage-create": false,
             "location": location,
             "schema": to_iceberg(&Schema::default(), 0),
             "partition-spec": {"spec-id": 0, "fields": partition_fields()},
@@ -248,7 +296,19 @@ impl Lifecycle {
             ) => {
                 request.as_object_mut().and_then(|it| it.remove("location"));
                 let created = self.catalog.create(&request).await;
-                created.map_err(|second| LakeError::Catalog(format!("it creates the table neither at {location} ({first}) nor at a location of its own ({second})")))?
+                if created.is_ok() {
+                    tracing::info!(table = self.name, reason = %first, "the catalogue has rejected the table's location");
+                }
+                let is_plain = self
+                    .name
+                    .bytes()
+                    .all(|it| matches!(it, b'a'..=b'z' | b'0'..=b'9' | b'_'));
+                let hint = if is_plain {
+                    ""
+                } else {
+                    ". If it takes only names of a-z, 0-9 and _, set strandline.table.iceberg.name"
+                };
+                created.map_err(|second| LakeError::Catalog(format!("it creates the table neither at {location} ({first}) nor at a location of its own ({second}){hint}")))?
             }
             created => created?,
         };
@@ -258,5 +318,14 @@ impl Lifecycle {
             "created an Iceberg table"
         );
         Ok(table)
+    }
+}
+
+/// Returns a table's name, given `strandline.table.iceberg.name`. In SQL, a dot separates a table from its namespace.
+pub fn iceberg_name(keys: &TableKeys, own: &str) -> String {
+    if own.is_empty() {
+        keys.topic.replace('.', "_")
+    } else {
+        own.to_owned()
     }
 }

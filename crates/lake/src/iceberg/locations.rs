@@ -1,7 +1,7 @@
 //! The keys of a table's Iceberg objects, and the URLs under which readers find them.
 //!
-//! A manifest is `<sequence number>-<snapshot id>-<partition>-<state version>.avro`, and a manifest
-//! list is `<sequence number>-<snapshot id>-list.avro`.
+//! A manifest is `<sequence number>-<snapshot id>-<partition>-<state version>.avro`, or ends with `shared<number>.avro`.
+//! A manifest list is `<sequence number>-<snapshot id>-list.avro`.
 
 use strandline_tiering::{TableFile, TableKeys};
 

@@ -1,6 +1,6 @@
 //! The parts of Iceberg's table metadata that the broker uses, and the decisions about them.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -114,7 +114,7 @@ impl TableMetadata {
         let transforms = |fields: &Value| select(fields, &["field-id", "source-id", "transform"]);
         let mut specs = self.partition_specs.iter();
         let spec = specs.find(|spec| spec["spec-id"] == self.default_spec_id);
-        leaves(&to_iceberg(schema, 0)).is_superset(&leaves(self.current_schema()))
+        folded(&to_iceberg(schema, 0)).is_superset(&folded(self.current_schema()))
             && self.last_column_id <= schema.last_id()
             && spec.is_some_and(|s| transforms(&s["fields"]) == transforms(&partition_fields()))
     }
@@ -122,7 +122,7 @@ impl TableMetadata {
     /// Returns `true` if a broker has set columns that `schema` lacks. They were lost with all their files.
     pub(super) fn has_lost_columns(&self, schema: &Schema) -> bool {
         self.properties.get(COLUMNS) == Some(&checksum(self.current_schema()))
-            && !leaves(&to_iceberg(schema, 0)).is_superset(&leaves(self.current_schema()))
+            && !folded(&to_iceberg(schema, 0)).is_superset(&folded(self.current_schema()))
     }
 
     /// Returns the id of the partitioning for files of mixed days.
@@ -168,7 +168,7 @@ impl TableMetadata {
             to_iceberg(schema, ids.max().unwrap_or(0) + 1),
         );
         updates.extend(self.setting(COLUMNS, &checksum(&schema)));
-        if leaves(&schema) != leaves(self.current_schema()) {
+        if folded(&schema) != folded(self.current_schema()) {
             updates.extend([
                 json!({"action": "add-schema", "schema": schema, "last-column-id": last_id}),
                 json!({"action": "set-current-schema", "schema-id": -1}),
@@ -187,6 +187,11 @@ fn select(fields: &Value, names: &[&str]) -> Vec<Value> {
 
 pub(super) fn partition_fields() -> Value {
     json!([{"source-id": 3, "field-id": 1000, "name": "timestamp_day", "transform": "day"}])
+}
+
+/// Glue can return the names in lower case.
+fn folded(schema: &Value) -> BTreeSet<String> {
+    leaves(schema).iter().map(|it| it.to_lowercase()).collect()
 }
 
 fn checksum(schema: &Value) -> String {

@@ -11,11 +11,11 @@ use futures::{StreamExt, TryStreamExt, stream};
 use strandline_bucket::Bucket;
 use strandline_tiering::{TableFile, TableState};
 
-use super::columns::leaves;
-use super::locations::{Locations, sequence_of, state_of};
-use super::manifest::{Listed, decode_list, decode_manifest};
+use super::groups::{Group, Groups};
+use super::locations::{Locations, sequence_of};
+use super::manifest::decode_manifest;
 use super::metadata::{Snapshot, TableMetadata};
-use super::snapshot::{Manifests, Object, Share};
+use super::snapshot::{Change, Entries, Object, Share};
 use super::statistics::{self, Statistics};
 use crate::error::LakeError;
 use crate::footer;
@@ -23,20 +23,13 @@ use crate::footer;
 const PARALLEL_REQUESTS: usize = 8;
 /// Each commit rewrites a partition's manifest, so its older files lose their column statistics beyond this many.
 const MAX_STATISTICS: usize = 100_000;
-/// A slow commit would always conflict with those of other brokers, so further footers wait for the next one.
+/// Further footers of a partition wait for the next update, so that they delay no new rows.
 const MAX_FOOTERS: usize = 128;
 
 #[derive(Debug)]
 pub(super) struct Objects {
     pub(super) bucket: Arc<Bucket>,
     pub(super) locations: Locations,
-}
-
-/// What the footers of a partition have shown.
-#[derive(Debug, Default)]
-pub(super) struct Footers {
-    pub(super) has_more: bool,
-    pub(super) has_delta_encoding: bool,
 }
 
 impl Objects {
@@ -51,61 +44,55 @@ impl Objects {
         &self,
         table: &TableMetadata,
         of: &Snapshot,
-    ) -> Result<Option<Manifests>, LakeError> {
-        let decode = |file: &[u8]| {
-            let mut manifests = Manifests::new();
-            for listed in decode_list(file)? {
-                let (partition, version) = state_of(&listed.url)?;
-                manifests
-                    .entry(partition)
-                    .or_insert((version, Vec::new()))
-                    .1
-                    .push(listed);
-            }
-            Some(manifests)
-        };
-        self.get(table, &of.manifest_list, decode).await
+    ) -> Result<Option<Groups>, LakeError> {
+        self.get(table, &of.manifest_list, Groups::decode).await
     }
 
-    /// Reads the manifests of a partition.
-    pub(super) async fn share<'s>(
+    /// Reads the manifests of a group.
+    pub(super) async fn open<'s>(
         &self,
         table: &TableMetadata,
-        partition: i32,
-        state: &'s TableState,
-        manifests: &[Listed],
-    ) -> Result<Share<'s>, LakeError> {
-        let mut share = Share {
-            partition,
-            state,
-            entries: HashMap::new(),
-            statistics: HashMap::new(),
-            is_damaged: false,
-        };
-        for listed in manifests {
-            let entries = self
+        group: Group,
+    ) -> Result<Change<'s>, LakeError> {
+        let (mut entries, mut is_damaged) = (HashMap::<i32, Entries>::new(), false);
+        for listed in &group.listed {
+            let found = self
                 .get(table, &listed.url, |file| decode_manifest(file, listed))
                 .await?;
-            share.is_damaged |= entries.is_none();
-            share
-                .entries
-                .extend(entries.into_iter().flatten().map(|it| (it.url.clone(), it)));
+            is_damaged |= found.is_none();
+            for entry in found.into_iter().flatten() {
+                match entry
+                    .statistics
+                    .partition()
+                    .filter(|it| group.versions.contains_key(it))
+                {
+                    Some(partition) => drop(
+                        entries
+                            .entry(partition)
+                            .or_default()
+                            .insert(entry.url.clone(), entry),
+                    ),
+                    None => is_damaged = true,
+                }
+            }
         }
-        Ok(share)
+        Ok(Change {
+            group,
+            entries,
+            is_damaged,
+            shares: Default::default(),
+        })
     }
 
     /// Gives the newest files their column statistics.
     pub(super) async fn read_footers(
         &self,
-        table: &TableMetadata,
+        columns: usize,
+        (partition, entries): (i32, &Entries),
         share: &mut Share<'_>,
-    ) -> Result<Footers, LakeError> {
-        let limit = MAX_STATISTICS
-            / leaves(table.current_schema())
-                .len()
-                .clamp(1, statistics::MAX_COLUMNS);
-        let (partition, mut files, mut wanted) = (
-            share.partition,
+    ) -> Result<(), LakeError> {
+        let limit = MAX_STATISTICS / columns.clamp(1, statistics::MAX_COLUMNS);
+        let (mut files, mut wanted) = (
             Vec::from_iter(share.state.files.iter().filter(|it| !it.is_lost)),
             Vec::new(),
         );
@@ -113,8 +100,7 @@ impl Objects {
         // The oldest file shows whether an earlier release has written any.
         let oldest = files.iter().min_by_key(|it| it.version).map(|it| it.id);
         for (rank, file) in files.into_iter().enumerate() {
-            let is_described = share
-                .entries
+            let is_described = entries
                 .get(&self.locations.data_url(partition, file))
                 .is_some_and(|it| it.statistics.has_columns());
             match (rank < limit || Some(file.id) == oldest, is_described) {
@@ -142,38 +128,40 @@ impl Objects {
                 )
             }))
         };
-        let (reads, mut footers) = (
-            Vec::from_iter(wanted.iter().copied().take(MAX_FOOTERS).map(&read)),
-            Footers::default(),
-        );
+        let reads = Vec::from_iter(wanted.iter().copied().take(MAX_FOOTERS).map(&read));
         let found: Vec<_> = stream::iter(reads)
             .buffer_unordered(PARALLEL_REQUESTS)
             .try_collect()
             .await?;
-        for (id, statistics, has_delta_encoding) in found.into_iter().flatten() {
+        for (id, statistics, has_delta_encoding) in found
+            .into_iter()
+            .flatten()
+            .filter(|it| it.1.partition() == Some(partition))
+        {
             share.statistics.insert(id, statistics);
-            footers.has_delta_encoding |= has_delta_encoding;
-            footers.has_more = wanted.len() > MAX_FOOTERS;
+            share.has_delta_encoding |= has_delta_encoding;
+            share.has_more = wanted.len() > MAX_FOOTERS;
         }
-        Ok(footers)
+        Ok(())
     }
 
     /// A merge deletes small files at once, but a snapshot must stay readable. A check also replaces
     /// lost copies, and with `must_verify` damaged ones.
     pub(super) async fn copy_small_files(
         &self,
-        share: &Share<'_>,
+        (index, entries): (i32, &Entries),
+        state: &TableState,
         is_checking: bool,
         must_verify: bool,
     ) -> Result<(), LakeError> {
-        let (bucket, keys, index) = (&self.bucket, &self.locations.keys, share.partition);
+        let (bucket, keys) = (&self.bucket, &self.locations.keys);
         let copy = async |file: &TableFile| {
             let (from, to) = (keys.data(index, file), keys.snapshot_copy(index, file));
-            let is_listed = share.entries.contains_key(&self.locations.url(&to));
+            let is_listed = entries.contains_key(&self.locations.url(&to));
             let is_intact = match (is_checking, must_verify) {
                 (_, true) => file.read(bucket, &to, |_| ()).await.is_ok(),
                 (true, _) => bucket.head(&to).await.is_ok_and(|it| it.size == file.bytes),
-                _ => is_listed,
+                _ => is_listed || file.stays_staged && !file.is_reopened,
             };
             if is_intact {
                 return Ok(());
@@ -185,8 +173,7 @@ impl Objects {
             }
         };
         let copies = Vec::from_iter(
-            share
-                .state
+            state
                 .files
                 .iter()
                 .filter(|it| it.is_small && !it.is_lost)
@@ -198,11 +185,12 @@ impl Objects {
             .await?)
     }
 
-    /// Deletes the manifests and lists that no snapshot has or can get. Returns the versions that the
+    /// With `must_delete`, deletes the manifests and lists that no snapshot has or can get. Returns the versions that the
     /// snapshots have released, or `None` while one of the oldest is unreadable.
     pub(super) async fn clean_up(
         &self,
         table: &TableMetadata,
+        must_delete: bool,
     ) -> Result<Option<HashMap<i32, u64>>, LakeError> {
         let oldest = table.oldest_snapshots();
         let (mut needed, mut released) = (HashSet::new(), None::<HashMap<i32, u64>>);
@@ -210,18 +198,17 @@ impl Objects {
             let Some(manifests) = self.manifests(table, snapshot).await? else {
                 return Ok(None);
             };
-            let version = |partition: &i32| manifests.get(partition).map_or(0, |(at, _)| *at);
-            let all = || manifests.keys().map(|index| (*index, u64::MAX)).collect();
+            let versions = manifests.versions();
+            let version = |partition: &i32| versions.get(partition).map_or(0, |at| *at);
+            let all = || versions.keys().map(|index| (*index, u64::MAX)).collect();
             for (partition, lowest) in released.get_or_insert_with(all) {
                 *lowest = version(partition).min(*lowest);
             }
             needed.insert(snapshot.manifest_list.clone());
-            needed.extend(
-                manifests
-                    .into_values()
-                    .flat_map(|it| it.1)
-                    .map(|listed| listed.url),
-            );
+            needed.extend(manifests.listed().map(|it| it.url.clone()));
+        }
+        if !must_delete {
+            return Ok(Some(released.unwrap_or_default()));
         }
         // A commit that is still in flight has a greater sequence number, or it will fail.
         let limit = oldest.first().map_or(0, |first| first.sequence_number);

@@ -20,7 +20,9 @@ use crate::error::LakeError;
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 const MAX_RESPONSE_BYTES: usize = 64 << 20;
-const MAX_MESSAGE_CHARS: usize = 300;
+/// A shorter secret would match ordinary words.
+const MIN_SECRET_BYTES: usize = 4;
+const MAX_MESSAGE_CHARS: usize = 1000;
 
 /// How the broker logs in to the catalogue.
 #[derive(Clone)]
@@ -180,6 +182,19 @@ impl RestClient {
             }
             response => parse(&response?)?,
         };
+        let creates_tables = |all: &Vec<Value>| {
+            all.iter()
+                .filter_map(Value::as_str)
+                .any(|it| it.starts_with("POST") && it.contains("/tables"))
+        };
+        if config["endpoints"]
+            .as_array()
+            .is_some_and(|it| !it.is_empty() && !creates_tables(it))
+        {
+            return Err(invalid(
+                "it is read-only: its configuration lists no endpoint that changes tables",
+            ));
+        }
         let prefix = |layer: &str| config[layer]["prefix"].as_str();
         // The prefix is already encoded for a URL.
         let url = match prefix("overrides").or(prefix("defaults")) {
@@ -221,14 +236,48 @@ impl RestClient {
             .finish();
         let request = client.post(url).body(form);
         let request = request.header(CONTENT_TYPE, "application/x-www-form-urlencoded");
-        // The response could repeat the secret or contain the token, so errors omit it.
         let response = self.send(request).await.map_err(|error| match error {
-            LakeError::Rejected { status, .. } => invalid(format!("the login got status {status}")),
+            LakeError::Rejected { status, message } => {
+                let hint = if message.contains("invalid_scope") {
+                    format!(
+                        ": it does not grant '{scope}', so set strandline.table.catalog.oauth.scope"
+                    )
+                } else {
+                    String::new()
+                };
+                invalid(format!("the login got status {status}: {message}{hint}"))
+            }
             other => other,
         });
         let granted: Granted = parse(&response?).map_err(|_| invalid("the login got no token"))?;
         let lifetime_s = granted.expires_in.unwrap_or(i64::MAX);
         Ok((Some(granted.access_token), lifetime_s))
+    }
+
+    /// A response can repeat these.
+    fn secrets_in(&self, request: &reqwest::Request) -> Vec<String> {
+        let header = |name: &&str| {
+            request
+                .headers()
+                .get(*name)?
+                .to_str()
+                .ok()?
+                .rsplit(' ')
+                .next()
+                .map(str::to_owned)
+        };
+        let mut secrets = Vec::from_iter(
+            ["authorization", "x-amz-security-token"]
+                .iter()
+                .filter_map(header),
+        );
+        if let CatalogLogin::Client { secret, .. } = &self.options.login {
+            secrets.extend([
+                secret.clone(),
+                url::form_urlencoded::byte_serialize(secret.as_bytes()).collect(),
+            ]);
+        }
+        secrets
     }
 
     async fn send(&self, request: RequestBuilder) -> Result<Vec<u8>, LakeError> {
@@ -245,6 +294,7 @@ impl RestClient {
                     .await;
                 request.headers_mut().extend(headers.map_err(invalid)?);
             }
+            let secrets = self.secrets_in(&request);
             let mut response = client.execute(request).await.map_err(unreachable)?;
             let mut body = Vec::new();
             while let Some(chunk) = response.chunk().await.map_err(unreachable)? {
@@ -253,7 +303,7 @@ impl RestClient {
                     return Err(invalid("the response is too large"));
                 }
             }
-            check(response.status(), body)
+            check(response.status(), body, &secrets)
         };
         let finished = self.clock.timeout(TIMEOUT, exchange).await;
         finished.map_err(|_| invalid("the request timed out"))?
@@ -270,16 +320,34 @@ impl Session {
     }
 }
 
-fn check(status: StatusCode, body: Vec<u8>) -> Result<Vec<u8>, LakeError> {
+fn check(status: StatusCode, body: Vec<u8>, secrets: &[String]) -> Result<Vec<u8>, LakeError> {
     if status.is_success() {
         return Ok(body);
     }
-    let body: Value = serde_json::from_slice(&body).unwrap_or_default();
-    // AWS rejects a signature in a form of its own.
-    let message = body["error"]["message"]
-        .as_str()
-        .or(body["message"].as_str())
-        .unwrap_or_default();
+    let json: Value = serde_json::from_slice(&body).unwrap_or_default();
+    // Iceberg, OAuth and AWS each have their own form. A proxy may send plain text.
+    let places = [
+        "/error/type",
+        "/error/message",
+        "/error",
+        "/error_description",
+        "/__type",
+        "/error_code",
+        "/message",
+        "/Message",
+        "/detail",
+    ];
+    let message = match json {
+        Value::Object(_) => {
+            Vec::from_iter(places.iter().filter_map(|it| json.pointer(it)?.as_str())).join(": ")
+        }
+        _ => String::from_utf8_lossy(&body).trim().to_owned(),
+    };
+    let message = secrets
+        .iter()
+        .filter(|it| it.len() >= MIN_SECRET_BYTES)
+        .fold(message, |text, it| text.replace(it, "[hidden]"));
+    let message = message.replace(char::is_control, " ");
     Err(LakeError::Rejected {
         status: status.as_u16(),
         message: message.chars().take(MAX_MESSAGE_CHARS).collect(),

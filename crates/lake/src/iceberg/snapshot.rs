@@ -1,5 +1,4 @@
-//! Builds a snapshot, without any I/O. It has one Iceberg manifest for each Kafka partition,
-//! and a second one if the partition has files of mixed days.
+//! Builds a snapshot, without any I/O.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -8,28 +7,48 @@ use serde_json::{Value, json};
 use strandline_tiering::{TableFile, TableState};
 
 use super::avro::Binary;
+use super::groups::{Group, Groups, MAX_SHARED_FILES, Versions};
 use super::locations::Locations;
 use super::manifest::{Entry, Listed, Status, encode_list, encode_manifest};
 use super::metadata::{TableMetadata, partition_fields};
+use super::settings::IcebergSettings;
 use super::statistics::Statistics;
-
-/// The manifests of each partition, and the version of the state that they show.
-pub(super) type Manifests = BTreeMap<i32, (u64, Vec<Listed>)>;
 
 /// The key and the content of an object to write.
 pub(super) type Object = (String, Vec<u8>);
 
-/// What a snapshot needs to know about one partition.
+/// The files of one partition in the parent snapshot, by their URLs.
+pub(super) type Entries = HashMap<String, Entry>;
+
+/// A group of the parent snapshot, and what changes in it.
+#[derive(Debug)]
+pub(super) struct Change<'s> {
+    pub(super) group: Group,
+    pub(super) entries: HashMap<i32, Entries>,
+    /// Whether the group's manifests are missing or damaged.
+    pub(super) is_damaged: bool,
+    /// The group's other partitions keep their files.
+    pub(super) shares: BTreeMap<i32, Share<'s>>,
+}
+
+/// The files that one partition gets.
 #[derive(Debug)]
 pub(super) struct Share<'s> {
-    pub(super) partition: i32,
     pub(super) state: &'s TableState,
-    /// The files in the parent snapshot, by their URLs.
-    pub(super) entries: HashMap<String, Entry>,
     /// New statistics, by the ids of the files.
     pub(super) statistics: HashMap<u64, Statistics>,
-    /// Whether the parent's manifests are missing or damaged.
-    pub(super) is_damaged: bool,
+    /// Whether further files await their statistics.
+    pub(super) has_more: bool,
+    pub(super) has_delta_encoding: bool,
+}
+
+/// A partition in a new manifest.
+struct Member {
+    partition: i32,
+    version: u64,
+    entries: Vec<Entry>,
+    /// Whether it only keeps its files. Another broker probably leads it.
+    is_carried: bool,
 }
 
 /// A snapshot that is not committed yet.
@@ -39,76 +58,134 @@ pub(super) struct NewSnapshot<'a> {
     locations: &'a Locations,
     id: i64,
     sequence: i64,
-    manifests: Manifests,
+    pub(super) groups: Groups,
     /// Whether an added file has rows that are new to the table.
     has_conversions: bool,
     /// Whether it must replace a snapshot that is damaged or that another writer has made.
     pub(super) is_repair: bool,
-    has_format_2: bool,
+    settings: IcebergSettings,
 }
 
 impl<'a> NewSnapshot<'a> {
-    /// Starts from the table's current `manifests`. `id` must be random and positive.
+    /// Starts from the table's current `groups`. `id` must be random and positive.
     pub(super) fn new(
         table: &'a TableMetadata,
         locations: &'a Locations,
-        manifests: Manifests,
+        groups: Groups,
         id: i64,
-        has_format_2: bool,
+        settings: IcebergSettings,
     ) -> Self {
         Self {
             table,
             locations,
             id,
             sequence: table.last_sequence_number + 1,
-            manifests,
+            groups,
             has_conversions: false,
             is_repair: false,
-            has_format_2,
+            settings,
         }
     }
 
-    /// Gives a partition the files of its state. Returns the new manifests, or none if the table would not change.
-    pub(super) fn replace(&mut self, mut share: Share<'_>) -> AvroResult<Vec<Object>> {
-        let (partition, state, mut entries) = (share.partition, share.state, Vec::new());
-        let (version, listed) = self.manifests.get(&partition).cloned().unwrap_or_default();
-        // Retired files wait for a snapshot with their version, even if no snapshot had them.
-        let is_stale = share.is_damaged
-            || !share.statistics.is_empty()
-            || state.retired.iter().any(|old| old.version > version)
-            || self.has_format_2 && listed.iter().any(|it| it.partitions.is_none());
-        for file in state.files.iter().filter(|it| !it.is_lost) {
-            let known = share
-                .entries
-                .remove(&self.locations.data_url(partition, file));
-            self.has_conversions |= known.is_none() && file.merges == 0;
-            let mut entry = known.map_or_else(
-                || self.entry(partition, file),
-                |it| Entry {
-                    status: Status::Existing,
-                    ..it
-                },
+    /// Applies the changes, and returns the new manifests.
+    pub(super) fn apply(&mut self, changes: &[Change<'_>]) -> AvroResult<Vec<Object>> {
+        let mut members = Vec::from_iter(changes.iter().flat_map(|it| self.dissolve(it)));
+        members.sort_by_key(|it| (it.is_carried, it.partition));
+        let (mut members, mut objects) = (members.into_iter().peekable(), Vec::new());
+        while let Some(first) = members.next() {
+            let (mut versions, mut entries) = (
+                Versions::from([(first.partition, first.version)]),
+                first.entries,
             );
+            while self.settings.has_format_3
+                && let Some(next) = members.next_if(|it| {
+                    it.is_carried == first.is_carried
+                        && entries.len() + it.entries.len() <= MAX_SHARED_FILES
+                })
+            {
+                versions.insert(next.partition, next.version);
+                entries.extend(next.entries);
+            }
+            let name = match versions.len() {
+                1 => format!("{}-{}", first.partition, first.version),
+                _ => format!("shared{}", first.partition),
+            };
+            objects.extend(self.add_group(&name, versions, entries)?);
+        }
+        Ok(objects)
+    }
+
+    /// Removes a group and returns its partitions, unless the table would not change.
+    fn dissolve(&mut self, change: &Change<'_>) -> Vec<Member> {
+        let (group, mut members) = (&change.group, Vec::new());
+        let mut is_stale = change.is_damaged
+            || self.settings.has_format_2 && group.listed.iter().any(|it| it.partitions.is_none());
+        for (&partition, &version) in &group.versions {
+            let mut known = change.entries.get(&partition).cloned().unwrap_or_default();
+            known
+                .values_mut()
+                .for_each(|it| it.status = Status::Existing);
+            let Some(share) = change.shares.get(&partition) else {
+                // A leader registers its partition again if the snapshot lacks it.
+                members.extend((!change.is_damaged).then(|| Member {
+                    partition,
+                    version,
+                    entries: known.into_values().collect(),
+                    is_carried: true,
+                }));
+                continue;
+            };
+            let entries = self.entries(partition, share, known);
+            // Retired files wait for a snapshot with their version, even if no snapshot had them.
+            is_stale |= !share.statistics.is_empty()
+                || share.state.retired.iter().any(|old| old.version > version)
+                || entries.iter().any(|it| it.status != Status::Existing);
+            members.push(Member {
+                partition,
+                version: share.state.version,
+                entries,
+                is_carried: false,
+            });
+        }
+        if !is_stale || change.shares.is_empty() {
+            return Vec::new();
+        }
+        self.is_repair |= change.is_damaged;
+        self.groups.0.retain(|it| it.versions != group.versions);
+        members
+    }
+
+    fn entries(&mut self, partition: i32, share: &Share<'_>, mut known: Entries) -> Vec<Entry> {
+        let mut entries = Vec::new();
+        for file in share.state.files.iter().filter(|it| !it.is_lost) {
+            let old = known.remove(&self.locations.data_url(partition, file));
+            self.has_conversions |= old.is_none() && file.merges == 0;
+            let mut entry = old.unwrap_or_else(|| self.entry(partition, file));
             entry.statistics = share
                 .statistics
-                .remove(&file.id)
+                .get(&file.id)
+                .cloned()
                 .unwrap_or(entry.statistics);
             entries.push(entry);
         }
-        entries.extend(share.entries.into_values().map(|it| Entry {
+        entries.extend(known.into_values().map(|it| Entry {
             status: Status::Deleted,
             snapshot_id: self.id,
             ..it
         }));
-        if !is_stale && entries.iter().all(|it| it.status == Status::Existing) {
-            return Ok(Vec::new());
-        }
-        self.is_repair |= share.is_damaged;
+        entries
+    }
+
+    fn add_group(
+        &mut self,
+        name: &str,
+        versions: Versions,
+        entries: Vec<Entry>,
+    ) -> AvroResult<Vec<Object>> {
         let (mixed, daily): (Vec<_>, Vec<_>) = entries
             .into_iter()
             .partition(|it| it.day == TableFile::MIXED_DAYS);
-        let name = format!("{partition}-{}", state.version);
-        let mut manifests = vec![self.manifest(&name, self.table.default_spec_id, &daily)?];
+        let mut manifests = vec![self.manifest(name, self.table.default_spec_id, &daily)?];
         if let Some(spec_id) = self
             .table
             .unpartitioned_spec()
@@ -117,7 +194,7 @@ impl<'a> NewSnapshot<'a> {
             manifests.push(self.manifest(&format!("mixed-{name}"), spec_id, &mixed)?);
         }
         let (listed, objects) = manifests.into_iter().unzip();
-        self.manifests.insert(partition, (state.version, listed));
+        self.groups.0.push(Group { versions, listed });
         Ok(objects)
     }
 
@@ -161,7 +238,7 @@ impl<'a> NewSnapshot<'a> {
             ("format-version", table.format_version.to_string()),
             ("content", "data".to_owned()),
         ];
-        let content = encode_manifest(entries, &header, self.has_format_2)?;
+        let content = encode_manifest(entries, &header, self.settings.has_format_2)?;
         let key = self.locations.avro(table, self.sequence, self.id, name);
         let statuses = [Status::Added, Status::Existing, Status::Deleted];
         let having = |status| entries.iter().filter(move |entry| entry.status == status);
@@ -187,13 +264,9 @@ impl<'a> NewSnapshot<'a> {
     }
 
     /// Returns the manifest list and the updates for the catalogue, or `None` if nothing changed.
-    pub(super) fn finish(self, now_ms: i64) -> AvroResult<Option<(Object, [Value; 2])>> {
+    pub(super) fn finish(&self, now_ms: i64) -> AvroResult<Option<(Object, [Value; 2])>> {
         let (table, id) = (self.table, self.id);
-        let mut list: Vec<_> = self
-            .manifests
-            .values()
-            .flat_map(|(_, m)| m.clone())
-            .collect();
+        let mut list: Vec<_> = self.groups.listed().cloned().collect();
         if !self.is_repair && list.iter().all(|listed| listed.snapshot_id != id) {
             return Ok(None);
         }
@@ -211,6 +284,7 @@ impl<'a> NewSnapshot<'a> {
             ("sequence-number", self.sequence.to_string()),
             ("format-version", table.format_version.to_string()),
         ];
+        header.extend(self.groups.header());
         if let Some(parent) = table.current() {
             snapshot["parent-snapshot-id"] = parent.snapshot_id.into();
             header.push(("parent-snapshot-id", parent.snapshot_id.to_string()));
@@ -231,7 +305,10 @@ impl<'a> NewSnapshot<'a> {
             json!({"action": "set-snapshot-ref", "ref-name": "main", "type": "branch", "snapshot-id": id}),
         ];
         Ok(Some((
-            (key, encode_list(&list, &header, self.has_format_2)?),
+            (
+                key,
+                encode_list(&list, &header, self.settings.has_format_2)?,
+            ),
             updates,
         )))
     }

@@ -83,6 +83,12 @@ impl Statistics {
         all
     }
 
+    /// Returns the partition of the file's rows.
+    pub(super) fn partition(&self) -> Option<i32> {
+        let (_, Binary(bytes)) = self.lower.iter().find(|it| it.0 == 1)?;
+        bytes[..].try_into().ok().map(i32::from_le_bytes)
+    }
+
     pub(super) fn has_columns(&self) -> bool {
         !self.sizes.is_empty()
     }

@@ -42,6 +42,8 @@ pub struct RepairOptions {
     pub must_rewrite: bool,
     /// Forgets the lost files.
     pub accepts_loss: bool,
+    /// Deletes all files, and converts what the log has now.
+    pub must_start_over: bool,
 }
 
 /// The open work, by the ids of the files.
@@ -101,9 +103,7 @@ impl Findings {
                 (true, false) => self
                     .faults
                     .extend(options.accepts_loss.then_some((file.id, Fault::Abandoned))),
-                _ if options.must_rewrite
-                    && file.first_offset >= turn.situation.log_start_offset =>
-                {
+                _ if options.must_rewrite && file.first_offset >= turn.repeatable_start() => {
                     self.faults.extend([(file.id, Fault::Outdated)])
                 }
                 _ if requested.is_some() => self.suspect(file, Depth::Content),
@@ -125,6 +125,9 @@ impl Findings {
             .filter_map(|it| Some((it, *self.suspects.get(&it.id)?)));
         let (chosen, mut bytes) = (Vec::from_iter(suspects.take(MAX_FILES)), 0);
         for (file, depth) in chosen {
+            if depth == Depth::Content {
+                turn.reserve().await;
+            }
             let fault = match (examine(turn, file, depth).await?, file.is_lost) {
                 (None, true) => Some(Fault::Returned),
                 (Some(Fault::Missing | Fault::Damaged), true) => None,

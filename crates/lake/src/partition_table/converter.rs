@@ -2,7 +2,8 @@
 
 use std::ops::Range;
 
-use strandline_schemas::{RegistryUnavailable, Resolved, Undecodable, Wanted};
+use strandline_schemas::{Resolved, Undecodable};
+use strandline_tiering::TableState;
 use strandline_types::Offset;
 
 use super::turn::Turn;
@@ -22,6 +23,33 @@ pub(super) struct Converter {
     has_reported_crowding: bool,
 }
 
+/// Staged files, and the state that adds them.
+#[derive(Debug)]
+pub(super) struct Converted {
+    pub(super) next: TableState,
+    rows: u64,
+    covered: Covered,
+}
+
+impl Converted {
+    /// Updates the metrics after the commit. Returns the size of the batches.
+    pub(super) fn count(&self, turn: &Turn<'_>) -> u64 {
+        let (metrics, covered) = (&turn.topic.lake.metrics, &self.covered);
+        for (counters, count) in [
+            (&metrics.rows, self.rows),
+            (&metrics.misfits, covered.misfits),
+            (&metrics.source_bytes, covered.source_bytes),
+        ] {
+            counters.get_or_create(&turn.label).inc_by(count);
+        }
+        turn.note_skipped(
+            covered.unreadable,
+            "their batches are malformed or too large",
+        );
+        covered.source_bytes
+    }
+}
+
 impl Converter {
     /// Converts and commits the first part of `offsets`. Returns the size of its batches.
     pub(super) async fn convert(
@@ -31,17 +59,26 @@ impl Converter {
         source_bytes: u64,
         log: &impl Transactions,
     ) -> Result<u64, LakeError> {
+        let converted = self.stage(turn, offsets, source_bytes, None, log).await?;
+        turn.commit(&converted.next).await?;
+        Ok(converted.count(turn))
+    }
+
+    /// Converts and stages the first part of `offsets`. `local` has all their records if they are not tiered yet.
+    pub(super) async fn stage(
+        &mut self,
+        turn: &Turn<'_>,
+        offsets: Range<Offset>,
+        source_bytes: u64,
+        local: Option<(Committed, u64)>,
+        log: &impl Transactions,
+    ) -> Result<Converted, LakeError> {
         let placement = turn.situation.placement(&turn.state, turn.now_ms)?;
-        let (files, covered) = self
-            .encode(
-                turn,
-                Task {
-                    source_bytes,
-                    ..task(turn, offsets, placement)
-                },
-                log,
-            )
-            .await?;
+        let task = Task {
+            source_bytes,
+            ..task(turn, offsets, placement)
+        };
+        let (files, covered) = self.encode(turn, task, local, log).await?;
         if files.iter().any(|it| it.0.is_mixed())
             && !std::mem::replace(&mut self.has_reported_crowding, true)
         {
@@ -53,36 +90,35 @@ impl Converter {
         }
         let rows = files.iter().map(|(file, _)| file.rows).sum();
         let mut next = turn.state.successor();
-        next.mark_done(covered.offsets);
-        next.add(turn.stage(files).await?);
-        turn.commit(&next).await?;
-        let metrics = &turn.topic.lake.metrics;
-        for (counters, count) in [
-            (&metrics.rows, rows),
-            (&metrics.misfits, covered.misfits),
-            (&metrics.source_bytes, covered.source_bytes),
-        ] {
-            counters.get_or_create(&turn.label).inc_by(count);
-        }
-        turn.note_skipped(
-            covered.unreadable,
-            "their batches are malformed or too large",
+        next.mark_done(covered.offsets.clone());
+        next.add(
+            turn.stage_as(files, turn.situation.settings.keeps_staged)
+                .await?,
         );
-        Ok(covered.source_bytes)
+        Ok(Converted {
+            next,
+            rows,
+            covered,
+        })
     }
 
     pub(super) async fn encode(
         &mut self,
         turn: &Turn<'_>,
         task: Task,
+        local: Option<(Committed, u64)>,
         log: &impl Transactions,
     ) -> Result<(Vec<Encoded>, Covered), LakeError> {
         let (topic, offsets, has_format_2) =
             (turn.topic, task.offsets.clone(), task.decoding.has_format_2);
         // A rewrite must not replace decoded rows with undecoded ones.
-        let may_give_up = !matches!(task.placement, Placement::Again { .. });
+        let may_give_up = local.is_none() && !matches!(task.placement, Placement::Again { .. });
         let mut has_given_up = false;
         let mut conversion = Conversion::new(task, topic.schema().await?);
+        if let Some((input, bytes)) = local {
+            conversion.set_input(input, bytes);
+        }
+        turn.reserve().await;
         loop {
             let need;
             (need, conversion) = topic
@@ -98,7 +134,7 @@ impl Converter {
                 Need::Columns(requests) => {
                     conversion.set_schema(topic.extend(&requests, has_format_2).await?)
                 }
-                Need::Schemas(wanted) => match resolve(turn, &wanted).await {
+                Need::Schemas(wanted) => match topic.resolve(&wanted).await {
                     Ok(resolved) => conversion.set_resolved(resolved),
                     // The rows before the missing schema need not wait.
                     Err(_) if conversion.has_files() => break,
@@ -154,16 +190,4 @@ pub(super) fn task(turn: &Turn<'_>, offsets: Range<Offset>, placement: Placement
         file_bytes: settings.file_bytes,
         source_bytes: u64::MAX,
     }
-}
-
-async fn resolve(turn: &Turn<'_>, wanted: &Wanted) -> Result<Resolved, RegistryUnavailable> {
-    let missing =
-        || RegistryUnavailable("this broker has no strandline.schema.registry.url".to_owned());
-    turn.topic
-        .lake
-        .registry
-        .as_ref()
-        .ok_or_else(missing)?
-        .resolve(wanted)
-        .await
 }

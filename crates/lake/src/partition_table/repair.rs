@@ -5,7 +5,7 @@
 //! if the log lacks any of its records.
 
 use bytes::Bytes;
-use strandline_tiering::{TableFile, TableState};
+use strandline_tiering::{TableFile, TableState, TieringError};
 
 use super::check::{Depth, Fault, Findings, examine};
 use super::converter::{Converter, task};
@@ -19,13 +19,11 @@ const MAX_FILES: usize = 100;
 
 /// Returns the files that one step repairs. They have the same fault, and their offsets overlap.
 pub(super) fn choose(turn: &Turn<'_>, findings: &Findings) -> Option<(Fault, Vec<TableFile>)> {
-    let ready = turn.state.files.iter().filter(|it| {
-        it.last_offset
-            < turn
-                .situation
-                .stable_end
-                .max(turn.situation.log_start_offset)
-    });
+    let ready = turn
+        .state
+        .files
+        .iter()
+        .filter(|it| it.last_offset < turn.situation.stable_end.max(turn.repeatable_start()));
     let mut faulty =
         Vec::from_iter(ready.filter_map(|it| Some((*findings.faults.get(&it.id)?, it))));
     // The oldest records leave the log first.
@@ -33,7 +31,7 @@ pub(super) fn choose(turn: &Turn<'_>, findings: &Findings) -> Option<(Fault, Vec
     let (&(fault, first), mut bytes) = (faulty.first()?, 0);
     let mut files = Vec::new();
     for (_, file) in faulty.iter().filter(|it| it.0 == fault).take(MAX_FILES) {
-        let is_apart = file.first_offset > first.last_offset.max(turn.situation.log_start_offset);
+        let is_apart = file.first_offset > first.last_offset.max(turn.repeatable_start());
         if is_apart || bytes >= turn.situation.settings.file_bytes {
             break;
         }
@@ -71,11 +69,27 @@ impl<'a> Repair<'a> {
     ) -> Result<u64, LakeError> {
         let (turn, mut from_log) = (self.turn, Vec::new());
         for file in files {
+            turn.reserve().await;
             if self.repair_without_log(fault, file).await?.is_none() {
                 from_log.push(file.clone());
             }
         }
-        let mut new = convert(turn, &from_log, converter, log).await?;
+        // A partly compacted file stays lost as a whole, so that an operator can still restore it.
+        let has_compacted = |it: &&TableFile| {
+            it.first_offset.max(turn.situation.log_start_offset) < turn.cleaned_end
+        };
+        let wanted = Vec::from_iter(
+            from_log
+                .iter()
+                .filter(|it| fault == Fault::Abandoned || !has_compacted(it))
+                .cloned(),
+        );
+        let mut new = convert(turn, &wanted, converter, log).await?;
+        let cleaned_end = turn.remote.view().manifest().cleaned_end();
+        if cleaned_end > turn.cleaned_end && new.iter().any(|it| it.first_offset < cleaned_end) {
+            // Compaction has overtaken the conversion.
+            return Err(TieringError::SegmentsChanged.into());
+        }
         for old in &from_log {
             let parts = new
                 .extract_if(.., |it| {
@@ -104,7 +118,7 @@ impl<'a> Repair<'a> {
                 rows = self.lost_rows,
                 ?fault,
                 first_offset,
-                "the table has lost rows whose records have left the log: `strandline topics repair-table` lists their files"
+                "the table has lost rows whose records have left the log or were compacted: `strandline topics repair-table` lists their files"
             );
         }
         if self.repaired_files > 0 && fault != Fault::Outdated {
@@ -128,7 +142,7 @@ impl<'a> Repair<'a> {
         let turn = self.turn;
         let content = match fault {
             Fault::Outdated => {
-                return Ok((file.first_offset < turn.situation.log_start_offset).then_some(()));
+                return Ok((file.first_offset < turn.repeatable_start()).then_some(()));
             }
             Fault::Returned => {
                 turn.topic
@@ -139,6 +153,9 @@ impl<'a> Repair<'a> {
                 self.set_lost(file, false);
                 self.repaired_files += 1;
                 None
+            }
+            Fault::Abandoned if file.bytes > 0 && file.last_offset >= turn.repeatable_start() => {
+                return Ok(None);
             }
             Fault::Abandoned => {
                 self.next.retire(|it| it.id == file.id);
@@ -187,11 +204,12 @@ impl<'a> Repair<'a> {
             // The old file would now repeat rows, so the entry of its lost part has another name.
             (lost.id, lost.bytes, lost.is_small) = (strandline_env::random(), 0, false);
             lost.last_offset = first_offset
-                .min(turn.situation.log_start_offset)
+                .min(turn.repeatable_start())
                 .max(old.first_offset + 1)
                 - 1;
         }
-        let is_lost = rows > 0 && !turn.situation.is_expired(&lost, turn.now_ms);
+        let is_lost =
+            rows > 0 && fault != Fault::Abandoned && !turn.situation.is_expired(&lost, turn.now_ms);
         if is_lost && fault == Fault::Damaged {
             let (bucket, key) = (&turn.topic.lake.bucket, turn.key(old));
             bucket
@@ -256,7 +274,7 @@ async fn convert(
     let mut open = Vec::from_iter(
         files
             .iter()
-            .filter(|it| it.last_offset >= turn.situation.log_start_offset)
+            .filter(|it| it.last_offset >= turn.repeatable_start())
             .cloned(),
     );
     let mut staged = Vec::new();
@@ -269,7 +287,7 @@ async fn convert(
             .map(|it| it.first_offset)
             .min()
             .unwrap_or(0)
-            .max(turn.situation.log_start_offset);
+            .max(turn.repeatable_start());
         let end = files.iter().map(|it| it.last_offset + 1).max().unwrap_or(0);
         let placement = Placement::Again {
             files,
@@ -283,7 +301,7 @@ async fn convert(
         };
         while start < end {
             let (encoded, covered) = converter
-                .encode(turn, task(turn, start..end, placement.clone()), log)
+                .encode(turn, task(turn, start..end, placement.clone()), None, log)
                 .await?;
             staged.extend(turn.stage(encoded).await?);
             start = covered.offsets.end;

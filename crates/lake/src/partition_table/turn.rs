@@ -4,8 +4,10 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
+use parking_lot::Mutex;
 use strandline_tiering::{RemotePartition, TableFile, TableState, TopicLabel};
 use strandline_types::Offset;
+use tokio::sync::OwnedSemaphorePermit;
 
 use crate::columns::file::Encoded;
 use crate::columns::merge;
@@ -14,6 +16,8 @@ use crate::plan::Situation;
 use crate::topic_table::TopicTable;
 
 const PARALLEL_PUTS: usize = 4;
+/// A step may hold this many bytes of files without a permit.
+pub(super) const LIGHT_BYTES: u64 = 1 << 20;
 
 pub(super) struct Turn<'a> {
     pub(super) topic: &'a TopicTable,
@@ -22,9 +26,44 @@ pub(super) struct Turn<'a> {
     pub(super) state: TableState,
     pub(super) label: TopicLabel,
     pub(super) now_ms: i64,
+    permit: Mutex<Option<OwnedSemaphorePermit>>,
+    /// Below this offset, the chain lacks records that compaction has removed.
+    pub(super) cleaned_end: Offset,
 }
 
-impl Turn<'_> {
+impl<'a> Turn<'a> {
+    pub(super) fn new(
+        topic: &'a TopicTable,
+        remote: &'a RemotePartition,
+        situation: &'a Situation,
+        state: TableState,
+        now_ms: i64,
+    ) -> Self {
+        Self {
+            topic,
+            remote,
+            situation,
+            state,
+            label: TopicLabel::of(&remote.id().topic),
+            now_ms,
+            permit: Mutex::default(),
+            cleaned_end: remote.view().manifest().cleaned_end(),
+        }
+    }
+
+    /// Returns the offset from which the log can provide the table's rows again.
+    pub(super) fn repeatable_start(&self) -> Offset {
+        self.situation.log_start_offset.max(self.cleaned_end)
+    }
+
+    /// Waits until the step may use a worker's memory. That lasts until it ends, or stages only a few bytes.
+    pub(super) async fn reserve(&self) {
+        if self.permit.lock().is_none() {
+            let permit = self.topic.lake.workers.clone().acquire_owned().await;
+            *self.permit.lock() = permit.ok();
+        }
+    }
+
     pub(super) fn partition(&self) -> i32 {
         self.remote.id().partition
     }
@@ -34,6 +73,21 @@ impl Turn<'_> {
     }
 
     pub(super) async fn stage(&self, files: Vec<Encoded>) -> Result<Vec<TableFile>, LakeError> {
+        self.stage_as(files, false).await
+    }
+
+    /// With `may_stay`, small files stay staged. Their commit must then retire no file.
+    pub(super) async fn stage_as(
+        &self,
+        mut files: Vec<Encoded>,
+        may_stay: bool,
+    ) -> Result<Vec<TableFile>, LakeError> {
+        files
+            .iter_mut()
+            .for_each(|(it, _)| it.stays_staged = may_stay && it.is_small);
+        if files.iter().map(|it| it.1.len() as u64).sum::<u64>() <= LIGHT_BYTES {
+            *self.permit.lock() = None;
+        }
         let puts = Vec::from_iter(files.into_iter().map(|(file, content)| {
             self.remote
                 .stage_table_file(file, content, self.situation.epoch)
@@ -71,6 +125,7 @@ impl Turn<'_> {
         contents: Vec<Bytes>,
     ) -> Result<Encoded, LakeError> {
         let (topic, settings) = (self.topic, &self.situation.settings);
+        self.reserve().await;
         let requests = async |schema: std::sync::Arc<_>| {
             let contents = contents.clone();
             topic

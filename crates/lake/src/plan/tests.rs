@@ -17,6 +17,7 @@ const SITUATION: Situation = Situation {
         file_bytes: 2000,
         merge_delay_ms: 100,
         retention_ms: None,
+        keeps_staged: false,
     },
     epoch: 0,
     log_start_offset: 0,
@@ -214,4 +215,17 @@ fn many_tiny_files_make_old_days_share_files_instead_of_stopping_the_table() {
         Some([TableFile::MIXED_DAYS, 93, 101, TableFile::MIXED_DAYS])
     );
     assert_eq!(days(MAX_FILES, 2000), None);
+}
+
+#[test]
+fn tiny_files_wait_longer_for_their_first_merge() {
+    let mut situation = SITUATION;
+    situation.settings.file_bytes = 64 << 20;
+    let merges = |file, count| {
+        situation
+            .next_step(&state_with(&vec![file; count]), |_| true, 0)
+            .is_some()
+    };
+    assert!(!merges((5000, 0), 31) && merges((5000, 0), 32));
+    assert!(merges((5000, 1), 8) && merges((500_000, 0), 8));
 }

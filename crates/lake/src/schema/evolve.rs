@@ -2,10 +2,15 @@
 
 use strandline_types::{DataField, DataType, MAX_COLUMNS, Scalar};
 
-use super::{Column, Kind, Role, Schema, names};
+use super::{Column, Kind, REST, Role, Schema, breadth, names};
 
 /// A field with a longer name gets no column.
 pub(crate) const MAX_NAME_BYTES: usize = 128;
+
+/// A very wide JSON value, and the old row of a change event, leave this many columns for later fields.
+pub(crate) const SPARE_COLUMNS: usize = 100;
+/// The columns named `_rest` may exceed the table's limit by this many.
+const MAX_RESTS: usize = 100;
 
 /// A request for a column.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -25,6 +30,8 @@ pub(crate) enum Cause {
     Values,
     /// A declaration or a registry gives the type.
     Declared,
+    /// The field needs no new column, but its columns must follow no renames.
+    Distinct,
 }
 
 impl ColumnRequest {
@@ -66,33 +73,27 @@ pub(crate) fn next(
     requests: &[ColumnRequest],
     has_format_2: bool,
 ) -> Option<Schema> {
-    let mut columns = schema.columns.clone();
-    let mut growth = Growth {
-        last_id: schema.last_id(),
-        leaves: schema.leaves(),
+    let begin = || {
+        (
+            schema.columns.clone(),
+            Growth {
+                last_id: schema.last_id(),
+                leaves: schema.leaves(),
+                limit: MAX_COLUMNS,
+                is_short: false,
+                has_format_2,
+            },
+        )
     };
-    for request in requests {
-        let Some(siblings) = parts_of(&mut columns, request.parent) else {
-            continue;
-        };
-        let is_known = siblings
-            .iter()
-            .any(|it| (it.role, &it.field) == (request.role, &request.field.name));
-        let is_wanted = match request.cause {
-            Cause::FirstValue => !is_known,
-            Cause::Values => has_format_2 || !is_known,
-            Cause::Declared => has_format_2,
-        };
-        if is_wanted {
-            growth.provide(
-                siblings,
-                request.role,
-                &request.field,
-                request.cause == Cause::Declared,
-            );
-        }
+    let (mut columns, mut growth) = begin();
+    requests
+        .iter()
+        .for_each(|it| growth.fulfil(&mut columns, it, &it.field));
+    if growth.is_short && schema.leaves() < MAX_COLUMNS {
+        (columns, growth) = begin();
+        growth.fulfil_by_breadth(&mut columns, requests);
     }
-    (growth.last_id > schema.last_id()).then(|| {
+    (columns != schema.columns).then(|| {
         names::assign(&mut columns, true);
         Schema {
             number: schema.number.saturating_add(1),
@@ -120,9 +121,58 @@ fn parts_of(columns: &mut Vec<Column>, parent: i32) -> Option<&mut Vec<Column>> 
 struct Growth {
     last_id: i32,
     leaves: usize,
+    limit: usize,
+    /// Whether a field has found no room.
+    is_short: bool,
+    has_format_2: bool,
 }
 
 impl Growth {
+    fn fulfil_by_breadth(&mut self, columns: &mut Vec<Column>, requests: &[ColumnRequest]) {
+        let mut wanted = 0;
+        for rank in 0..2 * breadth::OLD_ROW {
+            if rank == breadth::OLD_ROW {
+                self.limit -= SPARE_COLUMNS;
+            }
+            let mut parts = Vec::from_iter(
+                requests
+                    .iter()
+                    .filter_map(|it| Some((it, breadth::up_to(&it.field, rank)?))),
+            );
+            let count = parts.iter().map(|it| it.1.kind.columns()).sum();
+            if std::mem::replace(&mut wanted, count) < count {
+                parts.sort_by_cached_key(|it| it.1.kind.columns());
+                parts
+                    .iter()
+                    .for_each(|(request, part)| self.fulfil(columns, request, part));
+            }
+        }
+    }
+
+    /// `field` is the request's, or a part of it.
+    fn fulfil(&mut self, columns: &mut Vec<Column>, request: &ColumnRequest, field: &DataField) {
+        let Some(siblings) = parts_of(columns, request.parent) else {
+            return;
+        };
+        let mut known = siblings
+            .iter_mut()
+            .filter(|it| (it.role, &it.field) == (request.role, &field.name));
+        let is_wanted = match request.cause {
+            Cause::FirstValue => known.next().is_none(),
+            Cause::Values => self.has_format_2 || known.next().is_none(),
+            Cause::Declared => self.has_format_2,
+            Cause::Distinct => return known.for_each(|it| it.is_distinct = true),
+        };
+        if is_wanted {
+            self.provide(
+                siblings,
+                request.role,
+                field,
+                request.cause == Cause::Declared,
+            );
+        }
+    }
+
     fn provide(
         &mut self,
         siblings: &mut Vec<Column>,
@@ -141,6 +191,9 @@ impl Growth {
             Role::KeyError | Role::ValueError => {
                 Some(self.column(Kind::Scalar(Scalar::String), Vec::new()))
             }
+            _ if field.name == REST => (field.kind == DataType::JSON
+                && self.leaves < MAX_COLUMNS + MAX_RESTS)
+                .then(|| self.column(Kind::Scalar(Scalar::Json), Vec::new())),
             _ => self.build(&field.kind),
         };
         siblings.extend(column.map(|it| Column {
@@ -178,7 +231,10 @@ impl Growth {
             ..column
         };
         let (kind, parts) = match kind {
-            _ if self.leaves >= MAX_COLUMNS => return None,
+            _ if self.leaves >= self.limit => {
+                self.is_short = true;
+                return None;
+            }
             DataType::Scalar(scalar) => (Kind::Scalar(*scalar), Vec::new()),
             DataType::List(element) => (Kind::List, vec![named("element", self.build(element)?)]),
             DataType::Map(value) => {

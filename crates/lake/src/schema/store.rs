@@ -39,6 +39,19 @@ pub(crate) async fn newest(bucket: &Bucket, keys: &TableKeys) -> Result<(Schema,
     Ok((Schema::default(), last_number))
 }
 
+/// Returns `true` if the schema with this number exists, and its successor does not.
+pub(crate) async fn is_last(
+    bucket: &Bucket,
+    keys: &TableKeys,
+    number: u32,
+) -> Result<bool, LakeError> {
+    let exists = async |number| match bucket.head(&key(keys, number)).await {
+        Err(error) if error.is_not_found() => Ok(false),
+        found => found.map(|_| true),
+    };
+    Ok((number == 0 || exists(number).await?) && !exists(number.saturating_add(1)).await?)
+}
+
 /// Returns `false` if another schema has the number.
 pub(crate) async fn put(
     bucket: &Bucket,

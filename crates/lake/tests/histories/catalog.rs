@@ -88,6 +88,28 @@ impl ChaoticCatalog {
         rows
     }
 
+    /// Returns the keys of the files in each manifest of the current snapshot.
+    pub(crate) fn manifests(&self) -> Vec<Vec<String>> {
+        let read = |url: &str| self.store.peek(&url[BUCKET_URL.len()..]).unwrap();
+        let list = read(
+            self.table.lock().metadata["snapshots"]
+                .as_array()
+                .unwrap()
+                .last()
+                .unwrap()["manifest-list"]
+                .as_str()
+                .unwrap(),
+        );
+        let keys = |url: &String| {
+            files_in(&read(url))
+                .unwrap()
+                .iter()
+                .map(|it| it.replace(BUCKET_URL, ""))
+                .collect()
+        };
+        manifests_in(&list).unwrap().iter().map(keys).collect()
+    }
+
     /// Returns the keys that the snapshots need.
     pub(crate) fn needed(&self) -> BTreeSet<String> {
         let table = self.table.lock();

@@ -85,6 +85,7 @@ impl World {
         Lake {
             bucket: Arc::clone(&self.bucket),
             cpu: Background::default(),
+            workers: Arc::new(tokio::sync::Semaphore::new(1)),
             registry: None,
             metrics: LakeMetrics::default(),
         }
@@ -124,6 +125,18 @@ impl World {
         Ok(before == released && !registered.has_more_work)
     }
 
+    fn situation(&self, remote: &RemotePartition, epoch: i32, released_version: u64) -> Situation {
+        Situation {
+            settings: self.settings.lock().clone(),
+            epoch,
+            log_start_offset: remote.view().log_start_offset(),
+            stable_end: remote.view().end_offset().unwrap_or(0),
+            history_bytes: *self.history_bytes.lock(),
+            released_version: self.iceberg.map_or(u64::MAX, |_| released_version),
+            is_store_full: false,
+        }
+    }
+
     /// Returns `true` if the table is idle.
     pub(crate) async fn step(
         &self,
@@ -132,16 +145,7 @@ impl World {
         epoch: i32,
         exchange: &Mutex<Exchange>,
     ) -> Result<bool, LakeError> {
-        let released_version = exchange.lock().released_version;
-        let situation = Situation {
-            settings: self.settings.lock().clone(),
-            epoch,
-            log_start_offset: remote.view().log_start_offset(),
-            stable_end: remote.view().end_offset().unwrap_or(0),
-            history_bytes: *self.history_bytes.lock(),
-            released_version: self.iceberg.map_or(u64::MAX, |_| released_version),
-            is_store_full: false,
-        };
+        let situation = self.situation(remote, epoch, exchange.lock().released_version);
         table.topic.schedule_checks(5_000);
         let progress = table
             .partition
@@ -166,6 +170,7 @@ pub(crate) struct Leader {
     pub(crate) remote: Arc<RemotePartition>,
     epoch: i32,
     worker: AbortHandle,
+    pub(crate) table: Arc<tokio::sync::Mutex<Table>>,
 }
 
 impl Leader {
@@ -188,12 +193,15 @@ impl Leader {
             }
         };
         let (shared, chain) = (Arc::clone(world), Arc::clone(&remote));
-        let worker = tokio::spawn(async move { work(&shared, &chain, epoch).await });
+        let table = Arc::new(tokio::sync::Mutex::new(world.table()));
+        let own = Arc::clone(&table);
+        let worker = tokio::spawn(async move { work(&shared, &own, &chain, epoch).await });
         Self {
             world: Arc::clone(world),
             remote,
             epoch,
             worker: worker.abort_handle(),
+            table,
         }
     }
 
@@ -209,6 +217,22 @@ impl Leader {
                 return;
             };
             let (limit, now_ms) = (segment.next, self.world.now_ms());
+            let mut table = self.table.try_lock();
+            if let Ok(Table { topic, partition }) = table.as_deref_mut() {
+                let (situation, batches) = (
+                    self.world.situation(&self.remote, self.epoch, 0),
+                    (from..limit, segment.bytes.clone()),
+                );
+                let ahead = partition.convert_ahead(
+                    topic,
+                    &self.remote,
+                    &*self.world,
+                    &situation,
+                    batches,
+                    now_ms,
+                );
+                let _ = tokio::time::timeout(Duration::from_secs(1), ahead).await;
+            }
             let upload = self
                 .remote
                 .upload(Arc::new(segment), limit, self.epoch, now_ms);
@@ -280,13 +304,20 @@ impl Leader {
 }
 
 /// Converts until the chain is fenced. The registration continues with the stale state.
-async fn work(world: &World, remote: &RemotePartition, epoch: i32) {
+async fn work(
+    world: &World,
+    table: &tokio::sync::Mutex<Table>,
+    remote: &RemotePartition,
+    epoch: i32,
+) {
     let exchange = Mutex::default();
-    let mut table = world.table();
-    let mut iceberg = world.iceberg_table(&table);
+    let mut iceberg = world.iceberg_table(&*table.lock().await);
     let convert = async {
         loop {
-            match world.step(&mut table, remote, epoch, &exchange).await {
+            let step = world
+                .step(&mut *table.lock().await, remote, epoch, &exchange)
+                .await;
+            match step {
                 Ok(false) => {}
                 Err(LakeError::Tiering(TieringError::Fenced { .. })) => return,
                 _ => sleep(Duration::from_millis(200)).await,

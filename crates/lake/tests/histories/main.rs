@@ -11,6 +11,7 @@
     reason = "this is a test"
 )]
 
+mod brokers;
 mod catalog;
 mod leader;
 mod log;
@@ -47,9 +48,11 @@ fn t14_t15_random_histories_have_each_committed_record_exactly_once() {
 
 fn random_world(seed: u64, rng: &mut StdRng) -> std::sync::Arc<World> {
     let has_format_2 = rng.random_bool(0.8);
+    let has_format_3 = has_format_2 && !seed.is_multiple_of(8);
     let store = ChaoticStore::new(rng.random());
     let settings = TableSettings {
         is_converting: rng.random(),
+        keeps_staged: has_format_3 && seed.is_multiple_of(2),
         decoding: Decoding {
             value: if rng.random_bool(0.7) {
                 ValueFormat::Json
@@ -68,6 +71,7 @@ fn random_world(seed: u64, rng: &mut StdRng) -> std::sync::Arc<World> {
     };
     let iceberg = IcebergSettings {
         has_format_2,
+        has_format_3,
         format_version: rng.random_range(2..=3),
         snapshot_retention_ms: [0, 1_000][rng.random_range(0..2)],
     };
@@ -126,6 +130,7 @@ async fn history(seed: u64) -> usize {
     last.finish().await;
     if is_tampered && seed.is_multiple_of(3) {
         last.finish_with(Some(RepairOptions {
+            must_start_over: false,
             accepts_loss: true,
             must_rewrite: false,
         }))

@@ -31,6 +31,7 @@ pub(crate) async fn start_with(iceberg: Option<IcebergSettings>) -> (Arc<World>,
         file_bytes: 40_000,
         merge_delay_ms: i64::MAX,
         retention_ms: None,
+        keeps_staged: iceberg.is_some(),
     };
     let world = World::new(&store, settings, iceberg);
     world.log.lock().append(&mut rng);
@@ -82,6 +83,7 @@ async fn missing_small_file_of_one_partition_does_not_delay_the_others() {
     let states = [(0, Arc::clone(&state)), (PARTITION, state)].into();
     let settings = IcebergSettings {
         format_version: 2,
+        has_format_3: true,
         has_format_2: true,
         snapshot_retention_ms: 0,
     };
@@ -130,6 +132,7 @@ async fn no_merge_spans_history_that_is_not_converted_yet() {
 async fn two_brokers_never_commit_on_the_same_snapshot() {
     let settings = IcebergSettings {
         format_version: 2,
+        has_format_3: true,
         has_format_2: true,
         snapshot_retention_ms: i64::MAX,
     };
@@ -150,4 +153,27 @@ async fn two_brokers_never_commit_on_the_same_snapshot() {
     assert_eq!(world.store.rows(), world.log.lock().committed(false));
     assert!(conflicts > 0, "the brokers did not race");
     assert_eq!(world.catalog.rows(), world.log.lock().committed(false));
+}
+
+#[tokio::test(start_paused = true)]
+async fn upload_and_its_rows_share_one_commit() {
+    let (world, leader) = start().await;
+    let mut rng = StdRng::seed_from_u64(0);
+    convert(&world, &leader, &mut *leader.table.lock().await, &mut rng).await;
+    let before = leader.remote.view().manifest().number;
+    world.log.lock().append(&mut rng);
+    world.log.lock().end_transactions(&mut rng);
+    leader.upload().await;
+    while !world
+        .step(
+            &mut *leader.table.lock().await,
+            &leader.remote,
+            0,
+            &Mutex::default(),
+        )
+        .await
+        .unwrap()
+    {}
+    assert_eq!(world.store.rows(), world.log.lock().committed(false));
+    assert_eq!(leader.remote.view().manifest().number, before + 1);
 }

@@ -11,10 +11,12 @@ use crate::leader::{Leader, PARTITION, World};
 use crate::races::{convert, start_with};
 
 const CHECK: Option<RepairOptions> = Some(RepairOptions {
+    must_start_over: false,
     must_rewrite: false,
     accepts_loss: false,
 });
 const REWRITE: Option<RepairOptions> = Some(RepairOptions {
+    must_start_over: false,
     must_rewrite: true,
     accepts_loss: false,
 });
@@ -23,6 +25,7 @@ const REWRITE: Option<RepairOptions> = Some(RepairOptions {
 async fn filled() -> (Arc<World>, Leader) {
     let (world, leader) = start_with(Some(IcebergSettings {
         format_version: 2,
+        has_format_3: true,
         snapshot_retention_ms: 0,
         has_format_2: true,
     }))
@@ -127,6 +130,7 @@ async fn rows_that_cannot_return_are_counted_and_a_restored_file_is_taken_back()
     );
     leader
         .finish_with(Some(RepairOptions {
+            must_start_over: false,
             accepts_loss: true,
             must_rewrite: false,
         }))
@@ -149,4 +153,17 @@ async fn files_that_contradict_the_schema_get_its_ids_without_the_log() {
     leader.finish().await;
     assert_rows_from(&world, 0);
     assert!(before.iter().all(|it| !files(&leader).contains(it)));
+}
+
+#[tokio::test(start_paused = true)]
+async fn table_that_starts_over_has_each_record_of_the_log_once() {
+    let (world, leader) = filled().await;
+    leader.delete_below(150).await;
+    leader
+        .finish_with(Some(RepairOptions {
+            must_start_over: true,
+            ..RepairOptions::default()
+        }))
+        .await;
+    assert_rows_from(&world, 150);
 }

@@ -7,7 +7,7 @@ use strandline_types::BrokerId;
 
 use crate::history_messages::{KeptCut, Rewinds, TakenCut, Undoable, Upload, Uploading, Waiting};
 use crate::import_messages;
-use crate::table_messages::{RepairTable, Repairing};
+use crate::table_messages::{RepairTable, Repairing, StateQuery, StateRequest, TableCost};
 
 crate::calls! {
     /// Lists what can be undone, of one topic or of all.
@@ -40,6 +40,10 @@ crate::calls! {
     pub StartRepair(RepairTable) -> Vec<Repairing>, Command "repair_table";
     /// Asks the leader for the progress of such a repair.
     pub DescribeRepair(RepairTable) -> Vec<Repairing>, Command "describe_repair";
+    /// Asks the leader for the query of a table's current state.
+    pub CurrentState(StateRequest) -> Vec<StateQuery>, Command "current_state";
+    /// Estimates the fees of a topic's table, if it has one.
+    pub EstimateTable(String) -> Option<TableCost>, Command "estimate_table";
     /// Executes a subcommand of `strandline import`.
     pub Import(Box<import_messages::Command>) -> import_messages::Report, Command "import";
 

@@ -38,6 +38,14 @@ enum Form {
 }
 
 impl Template {
+    /// Returns whether it shows the key, and whether it shows the value.
+    pub fn shows(&self) -> [bool; 2] {
+        [
+            self.0.iter().any(|it| matches!(it, Part::Key(_))),
+            self.0.iter().any(|it| matches!(it, Part::Value(_))),
+        ]
+    }
+
     /// Prints the value on a line, and with a separator also the key.
     pub fn line(key_separator: Option<&str>) -> Self {
         let mut parts = Vec::from_iter(key_separator.map(|_| Part::Key(Form::Plain)));

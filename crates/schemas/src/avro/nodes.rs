@@ -4,15 +4,13 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use apache_avro::Schema;
-use apache_avro::schema::{Name, RecordSchema, UuidSchema};
+use apache_avro::schema::{Name, RecordField, RecordSchema, UuidSchema};
 use strandline_types::{DataField, DataType, Scalar};
 
+use super::normal::CONNECT_TYPE;
 use crate::datum::{FieldName, Shape, Undecodable};
 use crate::limits::{Unfolding, record_bytes};
-
-const MILLIS: i64 = 1000;
-const MICROS: i64 = 1_000_000;
-pub(super) const NANOS: i64 = 1_000_000_000;
+use crate::logical::{Logical, MICROS, MILLIS, NANOS};
 
 /// A type. It refers to others by their positions in [`Nodes`].
 #[derive(Debug)]
@@ -34,6 +32,8 @@ pub(super) enum Node {
         per_second: i64,
         is_utc: bool,
     },
+    /// One of Connect's or Debezium's types, and the type that stores it.
+    Logical(Logical, usize),
     List(usize),
     Map(usize),
     /// A union of this type and at most null.
@@ -60,7 +60,7 @@ impl Nodes {
         let mut nodes = Self::default();
         if let Schema::Record(record) = all {
             for field in &record.fields {
-                nodes.root = nodes.add(&field.schema)?;
+                nodes.root = nodes.field(field)?;
             }
         }
         Ok(nodes)
@@ -113,7 +113,41 @@ impl Nodes {
             Schema::Union(it) => self.union(it.variants())?,
             Schema::Record(it) => self.record(it)?,
         };
+        if let Some(logical) = schema
+            .name()
+            .and_then(|it| Logical::of(&it.fullname(None), &serde_json::Value::Null))
+        {
+            self.wrap(at, logical);
+        }
         Ok(at)
+    }
+
+    fn field(&mut self, field: &RecordField) -> Result<usize, Undecodable> {
+        let (first_new, outer) = (self.all.len(), self.add(&field.schema)?);
+        let mut at = outer;
+        while let Node::Optional(inner) | Node::List(inner) | Node::Map(inner) = self.all[at] {
+            at = inner;
+        }
+        // Avro's own types need no help, but converters give a decimal without a precision 64 digits.
+        let is_plain = matches!(
+            self.all[at],
+            Node::Plain(Scalar::Long | Scalar::String | Scalar::Binary)
+                | Node::Decimal { precision: 64, .. }
+        );
+        let named = field
+            .custom_attributes
+            .get(CONNECT_TYPE)
+            .filter(|_| is_plain && at >= first_new);
+        if let Some(logical) = named.and_then(|it| Logical::of(it[0].as_str()?, &it[1])) {
+            self.wrap(at, logical);
+        }
+        Ok(outer)
+    }
+
+    fn wrap(&mut self, at: usize, logical: Logical) {
+        let stored = self.all.len();
+        self.all.push(Node::Logical(logical, stored));
+        self.all.swap(at, stored);
     }
 
     fn record(&mut self, record: &RecordSchema) -> Result<Node, Undecodable> {
@@ -124,7 +158,7 @@ impl Nodes {
         let fields = record
             .fields
             .iter()
-            .map(|it| self.add(&it.schema))
+            .map(|it| self.field(it))
             .collect::<Result<_, _>>()?;
         Ok(Node::Record {
             bytes: record_bytes(&shape),
@@ -174,6 +208,7 @@ impl Nodes {
         };
         match &self.all[at] {
             Node::Null => DataType::JSON,
+            Node::Logical(logical, _) => logical.data_type(),
             Node::Plain(scalar) => DataType::Scalar(*scalar),
             // The widest precision lets the schema raise its own.
             Node::Decimal {

@@ -13,9 +13,10 @@ use strandline_records::read_varlong;
 use strandline_types::Scalar;
 use uuid::Uuid;
 
-use super::nodes::{NANOS, Node, Nodes};
+use super::nodes::{Node, Nodes};
 use crate::datum::{Datum, Undecodable};
 use crate::limits::{Budget, DATUM_BYTES, deeper};
+use crate::logical::{Logical, split};
 
 thread_local! {
     /// The library takes no seed, so `read` passes the nodes to `Root` here.
@@ -84,6 +85,19 @@ impl Builder<'_> {
         self.budget.spend(bytes).map_err(E::custom)
     }
 
+    #[inline(never)]
+    fn logical<'de, D: Deserializer<'de>>(
+        &mut self,
+        logical: Logical,
+        stored: usize,
+        input: D,
+    ) -> Result<(), D::Error> {
+        input.deserialize_any(self.at(stored))?;
+        let datum = logical.apply(self.pop());
+        self.spend::<D::Error>(datum.logical_bytes())?;
+        self.push(datum)
+    }
+
     /// Returns the values that `read` appends one level deeper.
     fn nested<E: Error>(
         &mut self,
@@ -104,7 +118,11 @@ impl<'de> DeserializeSeed<'de> for &mut Builder<'_> {
     #[inline]
     fn deserialize<D: Deserializer<'de>>(self, input: D) -> Result<(), D::Error> {
         match self.node {
-            Node::Optional(inner) => input.deserialize_any(self.at(*inner)),
+            Node::Optional(inner) => match *self.at(*inner).node {
+                Node::Logical(logical, stored) => self.logical(logical, stored, input),
+                _ => input.deserialize_any(self),
+            },
+            Node::Logical(logical, stored) => self.logical(*logical, *stored, input),
             Node::Union(_) => input.deserialize_enum("", &[], self),
             _ => input.deserialize_any(self),
         }
@@ -131,7 +149,7 @@ impl<'de> Visitor<'de> for &mut Builder<'_> {
     }
 
     fn visit_i64<E: Error>(self, value: i64) -> Result<(), E> {
-        let nanos = |per_second: i64| (value.rem_euclid(per_second) * (NANOS / per_second)) as u32;
+        let nanos = |per_second: i64| split(value, per_second).1;
         match *self.node {
             Node::Plain(Scalar::Date) => {
                 self.push(Datum::Date(value.try_into().map_err(E::custom)?))

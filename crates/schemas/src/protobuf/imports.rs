@@ -1,24 +1,30 @@
 //! Provides the files that a Protobuf schema imports. It never reads the disk.
 
+use std::cell::RefCell;
+use std::rc::Rc;
+
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
-use prost_reflect::prost::Message;
 use prost_reflect::prost_types::FileDescriptorProto;
+use prost_reflect::{DynamicMessage, ReflectMessage};
 use protox::Error;
 use protox::file::{File, FileResolver, GoogleFileResolver};
 
+use super::editions;
+use super::options::Notes;
 use crate::source::Source;
 
 /// The name of the schema's own file.
 pub(super) const ROOT: &str = "registered-schema.proto";
 
 /// The registry knows these files, so serializers register no references for them.
-const KNOWN: [(&str, &str); 19] = [
+const KNOWN: [(&str, &str); 20] = [
     ("confluent/meta", "import 'google/protobuf/descriptor.proto'; message Meta { string doc = 1; map<string, string> params = 2; repeated string tags = 3; }
         extend google.protobuf.FileOptions { Meta file_meta = 1088; } extend google.protobuf.MessageOptions { Meta message_meta = 1088; }
         extend google.protobuf.FieldOptions { Meta field_meta = 1088; } extend google.protobuf.EnumOptions { Meta enum_meta = 1088; }
         extend google.protobuf.EnumValueOptions { Meta enum_value_meta = 1088; }"),
     ("confluent/type/decimal", "message Decimal { bytes value = 1; uint32 precision = 2; int32 scale = 3; }"),
+    ("confluent/type/variant", "message Variant { bytes metadata = 1; bytes value = 2; }"),
     ("google/type/calendar_period", "enum CalendarPeriod { CALENDAR_PERIOD_UNSPECIFIED = 0; DAY = 1; WEEK = 2; FORTNIGHT = 3; MONTH = 4; QUARTER = 5; HALF = 6; YEAR = 7; }"),
     ("google/type/color", "import 'google/protobuf/wrappers.proto'; message Color { float red = 1; float green = 2; float blue = 3; google.protobuf.FloatValue alpha = 4; }"),
     ("google/type/date", "message Date { int32 year = 1; int32 month = 2; int32 day = 3; }"),
@@ -44,18 +50,23 @@ const KNOWN: [(&str, &str); 19] = [
     ("google/type/timeofday", "message TimeOfDay { int32 hours = 1; int32 minutes = 2; int32 seconds = 3; int32 nanos = 4; }"),
 ];
 
-pub(super) struct Imports(pub(super) Source);
+pub(super) struct Imports(pub(super) Source, pub(super) Rc<RefCell<Notes>>);
 
 impl FileResolver for Imports {
     fn open_file(&self, name: &str) -> Result<File, Error> {
+        let registered = |text| {
+            let mut file = parse(name, text)?;
+            self.1.borrow_mut().take(&mut file);
+            Ok(File::from_file_descriptor_proto(file))
+        };
         if name == ROOT {
-            return parse(name, &self.0.text);
+            return registered(&self.0.text);
         }
         if let Ok(file) = GoogleFileResolver::new().open_file(name) {
             return Ok(file);
         }
         if let Some((_, text)) = self.0.references.iter().find(|it| it.0 == name) {
-            return parse(name, text);
+            return registered(text);
         }
         // The Python client has the decimal in `types`.
         let path = name
@@ -78,13 +89,19 @@ impl FileResolver for Imports {
 }
 
 /// Clients register text or a descriptor, and some registries return it as it came.
-fn parse(name: &str, text: &str) -> Result<File, Error> {
+fn parse(name: &str, text: &str) -> Result<FileDescriptorProto, Error> {
     let Ok(bytes) = BASE64_STANDARD.decode(text) else {
-        return File::from_source(name, text);
+        let file = File::from_source(name, text)
+            .or_else(|error| File::from_source(name, &editions::as_proto2(text).ok_or(error)?));
+        return Ok(file?.file_descriptor_proto().clone());
     };
-    let mut file = FileDescriptorProto::decode(&*bytes).map_err(Error::new)?;
+    let mut stored = DynamicMessage::decode(FileDescriptorProto::default().descriptor(), &*bytes)
+        .map_err(Error::new)?;
+    editions::spell_out_features(&mut stored);
+    let mut file: FileDescriptorProto = stored.transcode_to().map_err(Error::new)?;
     file.name = Some(name.to_owned());
-    Ok(File::from_file_descriptor_proto(file))
+    file.syntax.take_if(|it| it == "editions");
+    Ok(file)
 }
 
 #[cfg(test)]
@@ -100,7 +117,7 @@ mod tests {
                 text,
                 references: Vec::new(),
             };
-            protox::Compiler::with_file_resolver(Imports(source))
+            protox::Compiler::with_file_resolver(Imports(source, Rc::default()))
                 .open_file(ROOT)
                 .map(drop)
         };

@@ -3,7 +3,9 @@
 use prost_reflect::{FieldDescriptor, Kind, MessageDescriptor};
 use strandline_types::{DataField, DataType, Scalar};
 
+use super::options::Notes;
 use crate::limits::Unfolding;
+use crate::logical::ANY_DECIMAL;
 
 /// A message that stands for a simpler value.
 #[derive(Debug, Clone, Copy)]
@@ -36,34 +38,28 @@ impl WellKnown {
     }
 }
 
-/// A field keeps its number when it gets another name.
-pub(super) fn aliases(field: &FieldDescriptor) -> Vec<String> {
-    vec![format!(
-        "{}#{}",
-        field.parent_message().full_name(),
-        field.number()
-    )]
-}
-
-pub(super) fn of_message(message: &MessageDescriptor, tree: &mut Unfolding<String>) -> DataType {
+pub(super) fn of_message(
+    message: &MessageDescriptor,
+    notes: &Notes,
+    tree: &mut Unfolding<String>,
+) -> DataType {
     match WellKnown::of(message) {
         Some(WellKnown::Timestamp) => DataType::Scalar(Scalar::Timestamp),
         Some(WellKnown::Date) => DataType::Scalar(Scalar::Date),
         Some(WellKnown::Time) => DataType::Scalar(Scalar::String),
-        // Each value has a scale of its own.
-        Some(WellKnown::Decimal) => DataType::Scalar(Scalar::Decimal(38, 18)),
+        Some(WellKnown::Decimal) => DataType::Scalar(ANY_DECIMAL),
         Some(WellKnown::Json) => DataType::JSON,
         Some(WellKnown::Wrapper) => message
             .get_field(1)
-            .map_or(DataType::JSON, |it| of_field(&it, tree)),
+            .map_or(DataType::JSON, |it| of_field(&it, notes, tree)),
         None => tree.nest(
             message.full_name().to_owned(),
             message.fields().len(),
             |tree| {
                 let field = |it: FieldDescriptor| DataField {
                     name: it.name().to_owned(),
-                    aliases: aliases(&it),
-                    kind: of_field(&it, tree),
+                    aliases: notes.aliases(&it),
+                    kind: of_field(&it, notes, tree),
                 };
                 DataType::of_fields(message.fields().map(field).collect())
             },
@@ -71,22 +67,26 @@ pub(super) fn of_message(message: &MessageDescriptor, tree: &mut Unfolding<Strin
     }
 }
 
-fn of_field(field: &FieldDescriptor, tree: &mut Unfolding<String>) -> DataType {
+fn of_field(field: &FieldDescriptor, notes: &Notes, tree: &mut Unfolding<String>) -> DataType {
     let key = field.full_name().to_owned();
+    let one = |kind, tree: &mut _| {
+        notes
+            .of(field)
+            .logical
+            .map_or_else(|| of_kind(kind, notes, tree), |it| it.data_type())
+    };
     match field.kind() {
         Kind::Message(entry) if field.is_map() => tree.nest(key, 1, |tree| {
-            DataType::Map(of_field(&entry.map_entry_value_field(), tree).into())
+            DataType::Map(of_field(&entry.map_entry_value_field(), notes, tree).into())
         }),
-        kind if field.is_list() => {
-            tree.nest(key, 1, |tree| DataType::List(of_kind(kind, tree).into()))
-        }
-        kind => of_kind(kind, tree),
+        kind if field.is_list() => tree.nest(key, 1, |tree| DataType::List(one(kind, tree).into())),
+        kind => one(kind, tree),
     }
 }
 
-fn of_kind(kind: Kind, tree: &mut Unfolding<String>) -> DataType {
+fn of_kind(kind: Kind, notes: &Notes, tree: &mut Unfolding<String>) -> DataType {
     DataType::Scalar(match kind {
-        Kind::Message(message) => return of_message(&message, tree),
+        Kind::Message(message) => return of_message(&message, notes, tree),
         Kind::Bool => Scalar::Boolean,
         Kind::Float | Kind::Double => Scalar::Double,
         Kind::Uint64 | Kind::Fixed64 => Scalar::Decimal(20, 0),

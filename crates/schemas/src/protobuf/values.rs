@@ -8,27 +8,31 @@ use prost_reflect::{
     DescriptorPool, DynamicMessage, FieldDescriptor, Kind, MapKey, ReflectMessage, Value,
 };
 
-use super::types::{WellKnown, aliases};
+use super::options::{Note, Notes};
+use super::types::WellKnown;
 use crate::datum::{Datum, Decoded, FieldName, Shape, Undecodable};
 use crate::limits::{Budget, DATUM_BYTES, deeper, record_bytes};
 
 type Converted = Result<Datum<'static>, Undecodable>;
 
-/// The shape of each message, by its full name.
-pub(super) struct Shapes(HashMap<String, Shape>);
+/// The shape of each message and the notes on its fields, by its full name.
+pub(super) struct Shapes(HashMap<String, (Shape, Vec<Note>)>);
 
 impl Shapes {
-    pub(super) fn of(pool: &DescriptorPool) -> Self {
+    pub(super) fn of(pool: &DescriptorPool, notes: &Notes) -> Self {
         let name = |it: FieldDescriptor| FieldName {
             name: it.name().to_owned(),
-            aliases: aliases(&it),
+            aliases: notes.aliases(&it),
         };
         Self(
             pool.all_messages()
                 .map(|it| {
                     (
                         it.full_name().to_owned(),
-                        Arc::new(it.fields().map(name).collect()),
+                        (
+                            Arc::new(it.fields().map(name).collect()),
+                            it.fields().map(|it| notes.of(&it)).collect(),
+                        ),
                     )
                 })
                 .collect(),
@@ -62,22 +66,23 @@ impl Walk<'_> {
         let (descriptor, depth) = (message.descriptor(), deeper(depth)?);
         self.has_unknown_fields |=
             message.unknown_fields().next().is_some() || message.extensions().next().is_some();
-        let shape = self
+        let (shape, notes) = self
             .shapes
             .0
             .get(descriptor.full_name())
-            .cloned()
-            .unwrap_or_default();
-        self.budget.spend(record_bytes(&shape))?;
+            .ok_or_else(|| Undecodable::new("a message is not defined"))?;
+        self.budget.spend(record_bytes(shape))?;
         let mut values = Vec::with_capacity(shape.len());
-        for field in descriptor.fields() {
+        for (field, note) in descriptor.fields().zip(notes) {
             let is_null = field.supports_presence()
+                && !note.is_implicit
                 && !message.has_field(&field)
                 && field.field_descriptor_proto().default_value.is_none();
             values.push(if is_null {
                 Datum::Null
             } else {
-                self.value(&message.get_field(&field), &field.kind(), depth)?
+                let stored = self.value(&message.get_field(&field), &field.kind(), depth)?;
+                self.logical(*note, stored)?
             });
         }
         Ok(match WellKnown::of(&descriptor) {
@@ -87,8 +92,23 @@ impl Walk<'_> {
                 .unwrap_or(Datum::Null),
             known => known
                 .and_then(|it| simple(it, &values))
-                .unwrap_or(Datum::Record(shape, values)),
+                .unwrap_or(Datum::Record(Arc::clone(shape), values)),
         })
+    }
+
+    fn logical(&self, note: Note, stored: Datum<'static>) -> Converted {
+        match (note.logical, stored) {
+            (None, stored) => Ok(stored),
+            (_, Datum::List(items)) => items
+                .into_iter()
+                .map(|it| self.logical(note, it))
+                .collect::<Result<_, _>>()
+                .map(Datum::List),
+            (Some(logical), stored) => {
+                let datum = logical.apply(stored);
+                self.budget.spend(datum.logical_bytes()).map(|()| datum)
+            }
+        }
     }
 
     fn value(&mut self, value: &Value, kind: &Kind, depth: usize) -> Converted {

@@ -6,12 +6,13 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use reqwest::{Client, RequestBuilder, Url, redirect};
-use serde::Deserialize;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 use strandline_env::{Clock, USER_AGENT};
 
-/// Maximum size of a schema with its references.
-pub(super) const MAX_SOURCE_BYTES: usize = 2 << 20;
+use crate::limits::MAX_SOURCE_BYTES;
+
+const NO_SCHEMA: &str = "its response is no schema: check its URL";
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// A server that does not respond is left alone for this long, so that it cannot occupy the callers.
 const PAUSE_MS: i64 = 30_000;
@@ -33,23 +34,19 @@ pub enum RegistryLogin {
 pub struct RegistryUnavailable(pub String);
 
 pub(super) enum Failure {
+    /// The registry itself says that it has no such schema.
+    Missing,
     Lasting(String),
+    /// The server rejects the login or the path, or its response has another form.
+    Refused(RegistryUnavailable),
     Outage(RegistryUnavailable),
 }
 
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub(super) struct Stored {
-    pub(super) schema: String,
-    pub(super) schema_type: Option<String>,
-    pub(super) references: Option<Vec<Reference>>,
-}
-
-#[derive(Deserialize)]
-pub(super) struct Reference {
-    pub(super) name: String,
-    pub(super) subject: String,
-    pub(super) version: i64,
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Api {
+    Confluent,
+    /// It is beside Apicurio's compatible API, which has other ids.
+    Apicurio,
 }
 
 pub(super) struct Http {
@@ -74,7 +71,21 @@ impl Http {
         }
     }
 
-    pub(super) async fn get(&self, path: &[&str], query: Option<&str>) -> Result<Stored, Failure> {
+    pub(super) async fn json<T: DeserializeOwned>(
+        &self,
+        api: Api,
+        path: &[&str],
+        query: &[(&str, &str)],
+    ) -> Result<T, Failure> {
+        serde_json::from_slice(&self.get(api, path, query).await?).map_err(|_| refused(NO_SCHEMA))
+    }
+
+    pub(super) async fn get(
+        &self,
+        api: Api,
+        path: &[&str],
+        query: &[(&str, &str)],
+    ) -> Result<Vec<u8>, Failure> {
         let mut failure = outage("the request timed out");
         for (base, paused_until_ms) in &self.servers {
             if self.clock.monotonic_ms() < *paused_until_ms.lock() {
@@ -82,10 +93,10 @@ impl Http {
             }
             match self
                 .clock
-                .timeout(TIMEOUT, send(self.request(base, path, query)?))
+                .timeout(TIMEOUT, send(self.request(&api.url(base)?, path, query)?))
                 .await
             {
-                Ok(Err(error @ Failure::Outage(_))) => failure = error,
+                Ok(Err(error @ (Failure::Outage(_) | Failure::Refused(_)))) => failure = error,
                 Ok(response) => return response,
                 Err(_) => *paused_until_ms.lock() = self.clock.monotonic_ms() + PAUSE_MS,
             }
@@ -97,7 +108,7 @@ impl Http {
         &self,
         base: &str,
         path: &[&str],
-        query: Option<&str>,
+        query: &[(&str, &str)],
     ) -> Result<RequestBuilder, Failure> {
         let invalid = || outage("its URL must start with http:// or https://");
         let mut url = Url::parse(base).map_err(|_| invalid())?;
@@ -105,7 +116,10 @@ impl Http {
             .map_err(|()| invalid())?
             .pop_if_empty()
             .extend(path);
-        url.set_query(query);
+        url.set_query(None);
+        if !query.is_empty() {
+            url.query_pairs_mut().extend_pairs(query);
+        }
         // A redirect must not pass the credentials to another server.
         let build = || {
             Client::builder()
@@ -131,7 +145,19 @@ impl Http {
     }
 }
 
-async fn send(request: RequestBuilder) -> Result<Stored, Failure> {
+impl Api {
+    fn url(self, base: &str) -> Result<String, Failure> {
+        match (self, base.rsplit_once("/ccompat/")) {
+            (Self::Confluent, _) => Ok(base.to_owned()),
+            (Self::Apicurio, Some((apis, _))) => Ok(format!("{apis}/registry/v2")),
+            (Self::Apicurio, None) => Err(Failure::Lasting(
+                "the registry's URL does not end with Apicurio's /apis/ccompat/v7".to_owned(),
+            )),
+        }
+    }
+}
+
+async fn send(request: RequestBuilder) -> Result<Vec<u8>, Failure> {
     let mut response = request.send().await.map_err(|it| outage(causes(it)))?;
     let (status, mut body) = (response.status(), Vec::new());
     while body.len() <= MAX_SOURCE_BYTES
@@ -139,21 +165,29 @@ async fn send(request: RequestBuilder) -> Result<Stored, Failure> {
     {
         body.extend_from_slice(&chunk);
     }
-    let code = || serde_json::from_slice::<Value>(&body).ok()?["error_code"].as_i64();
+    let is_missing = || {
+        let error = serde_json::from_slice::<Value>(&body).unwrap_or_default();
+        let kind = error["name"]
+            .as_str()
+            .and_then(|it| it.strip_suffix("NotFoundException"));
+        matches!(error["error_code"].as_i64(), Some(40_401..=40_403))
+            || matches!(kind, Some("Artifact" | "Content" | "Version"))
+    };
     match status.as_u16() {
-        200 if body.len() > MAX_SOURCE_BYTES && body.starts_with(b"{") => Err(Failure::Lasting(
-            format!("it exceeds {} MiB", MAX_SOURCE_BYTES >> 20),
-        )),
-        200 => serde_json::from_slice(&body)
-            .map_err(|_| outage("its response is no schema: check its URL")),
+        200 if body.trim_ascii_start().starts_with(b"<") => Err(refused(NO_SCHEMA)),
+        200 if body.len() > MAX_SOURCE_BYTES => Err(Failure::Lasting(format!(
+            "it exceeds {} MiB",
+            MAX_SOURCE_BYTES >> 20
+        ))),
+        200 => Ok(body),
         // A proxy or a wrong path also responds with 404, but without these codes.
-        404 if matches!(code(), Some(40_401..=40_403)) => Err(Failure::Lasting(
-            "the registry lacks it or one of its references".to_owned(),
-        )),
-        401 | 403 => Err(outage(format!(
+        404 if is_missing() => Err(Failure::Missing),
+        401 | 403 => Err(refused(format!(
             "it responded with {status}: check the login"
         ))),
-        300..=404 => Err(outage(format!("it responded with {status}: check its URL"))),
+        300..=405 | 422 | 501 => Err(refused(format!(
+            "it responded with {status}: check its URL"
+        ))),
         _ => Err(outage(format!("it responded with {status}"))),
     }
 }
@@ -162,6 +196,10 @@ fn causes(error: reqwest::Error) -> String {
     let error = error.without_url();
     let chain = std::iter::successors(Some(&error as &dyn Error), |it| (*it).source());
     Vec::from_iter(chain.map(ToString::to_string)).join(": ")
+}
+
+fn refused(why: impl ToString) -> Failure {
+    Failure::Refused(RegistryUnavailable(why.to_string()))
 }
 
 fn outage(why: impl ToString) -> Failure {

@@ -10,6 +10,13 @@ const ID: SchemaId = SchemaId::Number(7);
 
 /// Returns the URL of a server with these responses, and the heads of its requests.
 async fn serve(responses: Vec<(u16, Value)>) -> (String, Arc<Mutex<Vec<String>>>) {
+    let mut responses = responses.into_iter();
+    serve_with(move |_| responses.next().unwrap()).await
+}
+
+async fn serve_with(
+    mut respond: impl FnMut(&str) -> (u16, Value) + Send + 'static,
+) -> (String, Arc<Mutex<Vec<String>>>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let (url, heads) = (
         format!("http://{}/api/", listener.local_addr().unwrap()),
@@ -17,11 +24,12 @@ async fn serve(responses: Vec<(u16, Value)>) -> (String, Arc<Mutex<Vec<String>>>
     );
     let seen = Arc::clone(&heads);
     tokio::spawn(async move {
-        for (status, body) in responses {
+        loop {
             let (mut socket, mut head) = (listener.accept().await.unwrap().0, String::new());
             while !head.ends_with("\r\n\r\n") {
                 head.push(socket.read_u8().await.unwrap().into());
             }
+            let (status, body) = respond(head.split(' ').nth(1).unwrap());
             seen.lock().push(head);
             socket
                 .write_all(format!("HTTP/1.1 {status} X\r\n\r\n{body}").as_bytes())
@@ -51,15 +59,21 @@ async fn only_the_registrys_own_not_found_is_final() {
         (302, 0),
         (200, 0),
     ];
-    let responses = outages
-        .iter()
-        .chain(&[(404, 40_403)])
-        .map(|it| (it.0, json!({"error_code": it.1})));
-    let registry = client(&serve(responses.collect()).await.0);
-    for outage in outages {
-        assert!(registry.find(ID).await.is_err(), "{outage:?}");
+    for (status, code) in outages.into_iter().chain([(404, 40_403)]) {
+        let registry = client(
+            &serve_with(move |_| (status, json!({"error_code": code})))
+                .await
+                .0,
+        );
+        assert_eq!(
+            registry
+                .find("t-value", ID)
+                .await
+                .is_ok_and(|it| it.is_err()),
+            code == 40_403,
+            "{status}"
+        );
     }
-    assert!(registry.find(ID).await.unwrap().is_err());
 }
 
 #[tokio::test]
@@ -67,13 +81,17 @@ async fn schema_is_loaded_once_from_any_server_and_outlasts_an_outage() {
     let references = json!([{"name": "E", "subject": "a/b", "version": 2}]);
     let symbols = json!({"type": "enum", "name": "E", "symbols": ["X"]}).to_string();
     // The reference refers to itself.
-    let responses = [r#"["null","E"]"#, &symbols]
-        .map(|it| (200, json!({"schema": it, "references": references})));
+    let responses = [r#"["null","E"]"#, &symbols].map(|it| {
+        (
+            200,
+            json!({"subject": "s", "schema": it, "references": references}),
+        )
+    });
     let down = (503, Value::Null);
     let (url, heads) = serve([&responses[..], std::slice::from_ref(&down)].concat()).await;
     let registry = client(&format!("{}, {url}", serve(vec![down; 3]).await.0));
     for _ in 0..2 {
-        registry.find(ID).await.unwrap().unwrap();
+        registry.find("t-value", ID).await.unwrap().unwrap();
     }
     assert_eq!(heads.lock().len(), 2);
     let head = heads.lock()[1].clone();
@@ -83,6 +101,84 @@ async fn schema_is_loaded_once_from_any_server_and_outlasts_an_outage() {
         "{head}"
     );
     registry.forget();
-    registry.find(ID).await.unwrap().unwrap();
+    registry.find("t-value", ID).await.unwrap().unwrap();
     assert_eq!(heads.lock().len(), 3);
+}
+
+fn missing() -> (u16, Value) {
+    (404, json!({"error_code": 40_403}))
+}
+
+#[tokio::test]
+async fn subject_selects_the_context_of_a_schema_and_of_its_references() {
+    let symbol =
+        |it| json!({"schema": json!({"type": "enum", "name": "E", "symbols": [it]}).to_string()});
+    let (url, _) = serve_with(move |path| (200, match path {
+        "/api/schemas/ids/7?subject=t-value" => json!({"schema": r#""E""#, "references": [{"name": "E", "subject": "e", "version": 1}]}),
+        "/api/schemas/ids/7/versions?subject=t-value&deleted=true" => json!([{"subject": ":.eu:t-value"}]),
+        "/api/subjects/:.eu:e/versions/1?deleted=true" => symbol("EU"),
+        "/api/schemas/ids/7" | "/api/subjects/e/versions/1?deleted=true" => symbol("DEFAULT"),
+        _ => return missing(),
+    })).await;
+    let (registry, bytes) = (client(&url), Some(vec![0, 0, 0, 0, 7, 0].into()));
+    let record = Record {
+        offset: 0,
+        timestamp: 0,
+        key: bytes.clone(),
+        value: bytes,
+        headers: Vec::new(),
+    };
+    for (topic, value) in [("t", r#""EU""#), ("u", r#""DEFAULT""#)] {
+        let texts = registry
+            .texts(
+                topic,
+                &record,
+                &[Part::Key, Part::Value],
+                &mut Resolved::default(),
+            )
+            .await
+            .unwrap();
+        assert_eq!(
+            texts.map(|it| it.unwrap().unwrap()),
+            [r#""DEFAULT""#, value]
+        );
+    }
+}
+
+#[tokio::test]
+async fn false_ids_cause_few_requests_and_hide_no_version_of_the_subject() {
+    let (url, heads) = serve_with(|path| match path.split('?').next().unwrap() {
+        "/api/subjects/t-value/versions/latest" => {
+            (200, json!({"schema": "", "version": 2, "id": 90_000}))
+        }
+        "/api/subjects/t-value/versions/1" | "/api/schemas/ids/50000" => {
+            (200, json!({"schema": r#""int""#, "id": 50_000}))
+        }
+        _ => missing(),
+    })
+    .await;
+    let registry = client(&url);
+    for id in 0..5000 {
+        assert!(
+            registry
+                .find("t-value", SchemaId::Number(id))
+                .await
+                .unwrap()
+                .is_err()
+        );
+    }
+    assert_eq!(
+        heads
+            .lock()
+            .iter()
+            .filter(|it| it.contains("?subject="))
+            .count(),
+        2 * MAX_MISSES
+    );
+    assert!(heads.lock().len() < 100);
+    registry
+        .find("t-value", SchemaId::Number(50_000))
+        .await
+        .unwrap()
+        .unwrap();
 }

@@ -61,7 +61,7 @@ def resume_tiering(turn: Turn) -> None:
 @action(TOPICS)
 def compact_in_bucket(turn: Turn) -> None:
     """Turns compaction on, and then undoes that or lets it begin."""
-    if topic := turn.topic(lambda it: it.is_uploading and not it.is_compacted and it.name != ROWS):
+    if topic := turn.topic(lambda it: it.is_uploading and not it.is_compacted):
         also_deletes, is_undone = turn.chance.random() < 0.5, turn.chance.random() < 0.3
         turn.did(topic, "undone" * is_undone)
         topic.is_compacted = not is_undone

@@ -8,7 +8,7 @@ from life.audit import copies, logs, stored
 from life.audit.logs import Views
 from life.clients import fleet, librdkafka, reading
 from life.clients.protocol import RETRIABLE
-from life.mix import DAY, HOUR, ROWS
+from life.mix import CHANGES, DAY, HOUR, ROWS
 from life.oracle import records
 from life.oracle.facts import NEVER, Finding, Place, View
 from life.stage import Stage
@@ -30,7 +30,7 @@ def audit(stage: Stage) -> Views:
     for place, end in tiered.items():
         for write in stage.ledger.below(place, end):
             write.is_tiered = True
-        if place.topic == ROWS:
+        if place.topic in (ROWS, CHANGES):
             stored.check_table(stage, views[place], end)
     logs.check_consumers(stage, views)
     for node in stage.site.brokers:

@@ -169,14 +169,16 @@ def judge_transactions(ledger: Ledger, views: Iterable[View]) -> list[Finding]:
 
 
 def judge_table(ledger: Ledger, log: View, rows: list[tuple[int, Content]], converted_end: int, now: float) -> list[Finding]:
-    """The table must have each committed record of the log below `converted_end`, and no offset twice."""
+    """The table must have each committed record of the log below `converted_end`, also a compacted one, and no offset twice."""
     end = max((offset + 1 for offset, _ in rows), default=0)
     table = View("the table", log.place, log.as_of_at, log.time, log.start, end, end, dict(rows))
     ordered = sorted(offset for offset, _ in rows)
     twice = [offset for offset, following in zip(ordered, ordered[1:], strict=False) if offset == following]
     oldest_ms = 1000 * (now - ledger.topics[log.place.topic].retention_s)
     due = (offset for offset, content in log.committed().items() if offset < converted_end and content.timestamp_ms > oldest_ms)
-    lacking = [offset for offset in due if offset not in table.records]
+    removed = (it for it in Absences(ledger, log).sure() if not it.may_go and it.content.timestamp_ms > oldest_ms)
+    compacted = (offset for offset in offsets(removed) if log.start <= offset < converted_end)
+    lacking = [offset for offset in (*due, *compacted) if offset not in table.records]
     found = table.finding("moved", "offsets have two rows", twice) + table.finding("lost", "rows are missing", lacking)
     return [each._replace(rule=f"table_{each.rule}") for each in found + judge_present(ledger, table)]
 

@@ -1,5 +1,9 @@
 //! What a user must know after changing a topic's settings.
 
+use strandline_client::Router;
+use strandline_node::call::commands::EstimateTable;
+
+use crate::admin::requests::ask;
 use crate::exit::print_error;
 
 const BUCKET_PATH: &str = "\
@@ -16,5 +20,20 @@ pub(super) fn print_for(settings: &[(String, String)]) {
     };
     if settings.iter().any(is_bucket_path) {
         BUCKET_PATH.lines().for_each(print_error);
+    }
+}
+
+/// Prints the cost of the topic's table, if these new settings affect it.
+pub(crate) async fn print_table_cost(router: &Router, topic: &str, settings: &[(String, String)]) {
+    const NAMES: [&str; 3] = [
+        "strandline.table.format",
+        "strandline.table.iceberg.enable",
+        "strandline.tier.max.delay.ms",
+    ];
+    // The change has succeeded, even if an older broker or a missing permission prevents the estimate.
+    if settings.iter().any(|it| NAMES.contains(&&*it.0))
+        && let Ok(Some(cost)) = ask(router, EstimateTable(topic.to_owned())).await
+    {
+        print_error(&format!("topic {topic}: {cost}"));
     }
 }

@@ -133,6 +133,9 @@ pub(crate) fn configs(options: &ConfigsOptions) -> Result<Output, AdminError> {
                     print_error(COMPACTION_WARNING);
                 }
                 let changed = alter(router, resource, changes, *dry_run).await;
+                if let (Ok(_), Some(topic), false) = (&changed, &target.topic, dry_run) {
+                    advice::print_table_cost(router, topic, settings).await;
+                }
                 changed.inspect(|_| advice::print_for(settings))
             }
             Action::Unset { names, dry_run, .. } => {

@@ -29,6 +29,9 @@ pub(super) struct RepairOptions {
     /// Forgets the lost files that an earlier check has reported. This is final.
     #[arg(long)]
     accept_loss: bool,
+    /// Deletes all files of the table, and converts what the log has now. Rows that have expired or were compacted are lost for good.
+    #[arg(long, requires = "accept_loss", conflicts_with = "rewrite")]
+    start_over: bool,
     #[command(flatten)]
     wait: WaitOptions,
 }
@@ -52,6 +55,7 @@ pub(super) async fn repair(
         must_rewrite: options.rewrite,
         must_recreate: options.recreate,
         accepts_loss: options.accept_loss,
+        must_start_over: options.start_over,
         ..only_catalog.clone()
     };
     let mut progress = run(router, &request, &options.wait).await?;
@@ -61,6 +65,12 @@ pub(super) async fn repair(
         )));
     }
     let repaired = progress.sum(|it| it.repaired_files);
+    if let unchanged @ 1.. = progress.sum(|it| it.unchanged_files.unwrap_or(0)) {
+        crate::exit::print_error(&format!(
+            "{} cannot be converted again, because records have left the log or were compacted",
+            count(unchanged, "file")
+        ));
+    }
     if options.recreate && progress.is_done() {
         // Each leader has replaced the table, so all but the last must register their files again.
         progress = run(router, &only_catalog, &options.wait).await?;
@@ -128,7 +138,7 @@ impl Progress {
             }
         });
         if lost_rows > 0 {
-            listing = listing.line(&format!("the table lacks {}, whose records have left the log: restore the files that have a key here and repeat the command, or use --accept-loss", count(lost_rows, "row")));
+            listing = listing.line(&format!("the table lacks {}, whose records have left the log or were compacted: restore the files that have a key here and repeat the command, or use --accept-loss", count(lost_rows, "row")));
         }
         listing
             .table(

@@ -16,7 +16,7 @@ use crate::admin::connect::with_change;
 use crate::admin::error::AdminError;
 use crate::admin::manage::advice;
 use crate::admin::manage::listing::{Listing, sorted};
-use crate::admin::manage::{configs, repair_table, trim, upload};
+use crate::admin::manage::{configs, current_state, repair_table, trim, upload};
 use crate::admin::options::{ConnectOptions, WaitOptions};
 use crate::admin::requests;
 use crate::admin::user_text::note_units;
@@ -86,6 +86,8 @@ enum Action {
         #[command(flatten)]
         options: repair_table::RepairOptions,
     },
+    /// Prints the SQL for the newest row of each key in a topic's table. Needs READ on the topic.
+    CurrentState(current_state::StateOptions),
 }
 
 #[derive(Debug, Args)]
@@ -116,7 +118,10 @@ struct Create {
 }
 
 pub(crate) fn topics(options: &TopicsOptions) -> Result<Output, AdminError> {
-    let is_change = !matches!(options.action, Action::List { .. } | Action::Describe(_));
+    let is_change = !matches!(
+        options.action,
+        Action::List { .. } | Action::Describe(_) | Action::CurrentState(_)
+    );
     with_change(&options.connect, is_change, async |router| {
         let listing = match &options.action {
             Action::List { all } => list(router, *all).await,
@@ -130,6 +135,9 @@ pub(crate) fn topics(options: &TopicsOptions) -> Result<Output, AdminError> {
             Action::Delete { named, dry_run } => delete(router, &named.topic, *dry_run).await,
             Action::RepairTable { named, options } => {
                 repair_table::repair(router, &named.topic, options).await
+            }
+            Action::CurrentState(state) => {
+                return current_state::print(router, state, &options.connect).await;
             }
             Action::Trim(options) => trim::trim(router, options).await,
             Action::Upload { named, wait } => upload::upload(router, &named.topic, wait).await,
@@ -243,6 +251,7 @@ async fn create(router: &Router, options: &Create) -> Result<Listing, AdminError
     }
     if !options.dry_run {
         await_spread(router, name, &|partitions| partitions > 0).await;
+        advice::print_table_cost(router, name, &options.set).await;
     }
     advice::print_for(&options.set);
     Ok(listing.outcome(options.dry_run, &format!("created {title}")))

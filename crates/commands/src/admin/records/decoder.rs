@@ -21,7 +21,7 @@ const MAX_REPORTS: u64 = 10;
 
 pub(super) struct Decoder {
     registry: Registry,
-    known: Resolved,
+
     queue: Vec<Record>,
     queued_bytes: usize,
     /// The keys and values that name a schema, but cannot be decoded.
@@ -45,7 +45,7 @@ impl Decoder {
         );
         Ok(Self {
             registry: Registry::new(url, login, Clock::system()),
-            known: Resolved::default(),
+
             queue: Vec::new(),
             queued_bytes: 0,
             failures: 0,
@@ -77,7 +77,7 @@ impl Decoder {
         cursor: &mut Cursor,
         printer: &mut Printer,
     ) -> Result<(), Error> {
-        let end = cursor.next;
+        let (end, parts, mut known) = (cursor.next, printer.shown_parts(), Resolved::default());
         self.queued_bytes = 0;
         for record in self.queue.drain(..) {
             if !printer.wants_more() {
@@ -86,7 +86,7 @@ impl Decoder {
             cursor.next = record.offset;
             let texts = self
                 .registry
-                .texts(&record, &mut self.known)
+                .texts(topic, &record, &parts, &mut known)
                 .await
                 .map_err(|it| Error::Unavailable(it.to_string()))?;
             for (part, why) in ["key", "value"]

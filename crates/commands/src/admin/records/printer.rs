@@ -8,7 +8,7 @@ use strandline_client::Error;
 use strandline_node::text::json_line;
 use strandline_node::text::template::Template;
 use strandline_records::Record;
-use strandline_schemas::Texts;
+use strandline_schemas::{Part, Texts};
 
 pub(super) struct Printer {
     out: BufWriter<Stdout>,
@@ -30,6 +30,15 @@ impl Printer {
             max_records,
             failure: None,
         }
+    }
+
+    pub(super) fn shown_parts(&self) -> Vec<Part> {
+        let shown = self.format.as_ref().map_or([true; 2], Template::shows);
+        [Part::Key, Part::Value]
+            .into_iter()
+            .zip(shown)
+            .filter_map(|it| it.1.then_some(it.0))
+            .collect()
     }
 
     pub(super) fn wants_more(&self) -> bool {

@@ -8,7 +8,7 @@ use strandline_tiering::{
     ChainFacts, CompactionOptions, CompactionPlan, CompactionPolicy, CompactionReport, MergeLimits,
     RemotePartition, TieringError,
 };
-use strandline_types::{LeaderEpoch, size_or_zero};
+use strandline_types::{LeaderEpoch, Offset, size_or_zero};
 
 use crate::host::Host;
 use crate::partition::Partition;
@@ -37,6 +37,18 @@ fn has_rate_limit(broker: &BrokerConfig) -> bool {
 /// Returns `true` if a partition with these settings is compacted in the bucket.
 pub(super) fn applies_to(config: &TopicConfig) -> bool {
     config.cleanup_policy.compact && config.remote_storage_enable
+}
+
+/// Returns the first offset that the topic's table lacks, if it has one (T-18).
+fn converted_end(config: &TopicConfig, remote: &RemotePartition) -> Offset {
+    if !config.has_compacted_table() {
+        return Offset::MAX;
+    }
+    let state = remote.table().ok().flatten().unwrap_or_default();
+    state
+        .missing(remote.view().log_start_offset()..Offset::MAX)
+        .first()
+        .map_or(0, |it| it.start)
 }
 
 #[derive(Clone)]
@@ -86,6 +98,7 @@ impl Round {
             },
             min_lag_ms: config.min_compaction_lag_ms,
             max_wait_ms: config.max_compaction_wait_ms(),
+            limit: converted_end(&config, &remote),
         };
         let confirmed_ms = partition
             .neighbours
@@ -107,13 +120,16 @@ impl Round {
         let now = self.partition.config();
         applies_to(&now)
             && self.partition.may_have_cleaned_chain()
+            && (!now.has_compacted_table() || self.config.has_compacted_table())
             && now.min_compaction_lag_ms <= self.config.min_compaction_lag_ms
             && now.delete_retention_ms <= self.config.delete_retention_ms
             && self.partition.term_epoch() == Some(self.epoch)
     }
 
-    pub(super) fn has_table_files(&self) -> bool {
-        matches!(self.remote.table(), Ok(Some(state)) if state.has_files())
+    /// Returns `true` if files keep old values although the table is disabled, or a broker's file sets a deadline for erasure.
+    pub(super) fn has_unwanted_table_files(&self) -> bool {
+        (!self.config.has_compacted_table() || self.config.max_compaction_lag_ms < i64::MAX)
+            && matches!(self.remote.table(), Ok(Some(state)) if state.has_files())
     }
 
     /// Runs the round on threads that yield to the clients' requests.

@@ -34,7 +34,9 @@ async fn catalog(statuses: Vec<u16>) -> (Catalog, Arc<Mutex<Vec<String>>>) {
                 head.push(socket.read_u8().await.unwrap().into());
             }
             seen.lock().push(head);
-            let response = format!("HTTP/1.1 {status} X\r\n\r\n{{\"access_token\":\"t\"}}");
+            let body =
+                r#"{"access_token":"t","error":"invalid_scope","error_description":"no\nsecret"}"#;
+            let response = format!("HTTP/1.1 {status} X\r\n\r\n{body}");
             socket.write_all(response.as_bytes()).await.unwrap();
             socket.shutdown().await.unwrap();
             // Closing the socket with an unread body would reset the connection.
@@ -64,4 +66,13 @@ async fn a_failed_login_or_configuration_is_an_outage_and_no_missing_table() {
         assert!(catalog.drop_table("t").await.is_err(), "{failure:?}");
         assert!(catalog.load("t").await.unwrap().is_none());
     }
+}
+
+#[tokio::test]
+async fn failed_login_has_its_reason_without_the_secret() {
+    let error = catalog(vec![400]).await.0.load("t").await.unwrap_err();
+    assert_eq!(
+        error.to_string(),
+        "cannot use the catalogue: the login got status 400: invalid_scope: no [hidden]: it does not grant 'scope', so set strandline.table.catalog.oauth.scope"
+    );
 }

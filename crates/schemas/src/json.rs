@@ -11,7 +11,7 @@ use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
 
 /// Calls `visit` with the name and the text of each field. Fails unless `text` is exactly one valid object.
-pub(super) fn for_each_field<'v>(
+pub fn for_each_field<'v>(
     text: &'v str,
     visit: impl FnMut(Cow<'v, str>, &'v str),
 ) -> serde_json::Result<()> {
@@ -21,7 +21,7 @@ pub(super) fn for_each_field<'v>(
 }
 
 /// Calls `visit` with the text of each element.
-pub(super) fn for_each_element<'v>(
+pub fn for_each_element<'v>(
     text: &'v str,
     mut visit: impl FnMut(&'v str),
 ) -> serde_json::Result<()> {
@@ -30,7 +30,7 @@ pub(super) fn for_each_element<'v>(
 
 /// Returns the content of a string. `text` must be valid JSON.
 #[inline]
-pub(super) fn string(text: &str) -> Option<Cow<'_, str>> {
+pub fn string(text: &str) -> Option<Cow<'_, str>> {
     let content = text.strip_prefix('"')?.strip_suffix('"')?;
     if content.as_bytes().contains(&b'\\') {
         serde_json::from_str(text).ok().map(Cow::Owned)

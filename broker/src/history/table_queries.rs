@@ -1,0 +1,143 @@
+//! Answers the commands' questions about a table: the query of its current state, and its cost.
+
+use std::collections::HashSet;
+
+use strandline_config::{TableFormat, TopicConfig, TopicKind};
+use strandline_lake::{Dialect, Origin, Query, iceberg_name, monthly_requests};
+use strandline_node::call::{Refusal, unavailable};
+use strandline_node::table_messages::{StateQuery, StateRequest, TableCost};
+use strandline_tiering::TableKeys;
+
+use super::repair_table::{partitions, tables};
+use crate::broker::Broker;
+
+pub(crate) async fn current_state(
+    broker: &Broker,
+    request: &StateRequest,
+) -> Result<Vec<StateQuery>, Refusal> {
+    let (tables, mut all) = (tables(broker)?, Vec::new());
+    for led in partitions(broker, &request.topic, &request.partitions)? {
+        let partition = broker
+            .replicas
+            .by_name(&request.topic, led.identity().1)
+            .map_err(unavailable)?;
+        let config = partition.config();
+        if config.strandline_table_format == TableFormat::None {
+            return Err(Refusal::Invalid(format!(
+                "topic {} has no table: its strandline.table.format is none",
+                request.topic
+            )));
+        }
+        if partition.log.log_end_offset() == 0 {
+            continue;
+        }
+        let remote = partition.chain().open().await.map_err(unavailable)?;
+        let state = remote.table().map_err(unavailable)?.unwrap_or_default();
+        let (lost, present): (Vec<_>, Vec<_>) = state.files.iter().partition(|it| it.is_lost);
+        let history = state.missing(
+            0..state
+                .history_end
+                .min(remote.view().end_offset().unwrap_or(0)),
+        );
+        let part = StateQuery {
+            newest_ms: present.iter().map(|it| it.max_timestamp).max(),
+            sql: None,
+            lost_rows: lost.iter().map(|it| it.rows).sum(),
+            history_offsets: history.iter().map(|it| it.end.abs_diff(it.start)).sum(),
+        };
+        all.push((part, led, remote, config));
+    }
+    if let Some((part, led, remote, config)) = all
+        .iter_mut()
+        .filter(|it| it.0.newest_ms.is_some())
+        .max_by_key(|it| it.0.newest_ms)
+    {
+        let query = Query {
+            dialect: if request.is_spark {
+                Dialect::Spark
+            } else {
+                Dialect::DuckDb
+            },
+            origin: origin(
+                broker,
+                config,
+                &remote.table_keys(),
+                request.catalog.as_deref(),
+            )?,
+            allows_misfits: request.allows_misfits,
+        };
+        let sql = Box::pin(tables.current_state(led, remote, &query)).await;
+        part.sql = Some(
+            sql.ok_or_else(|| unavailable("the leader has changed"))?
+                .map_err(unavailable)?,
+        );
+    }
+    Ok(all.into_iter().map(|it| it.0).collect())
+}
+
+/// Like [`cost`], for a change that another broker may just have confirmed.
+pub(crate) async fn newest_cost(broker: &Broker, topic: &str) -> Option<TableCost> {
+    broker.controller.has_newest_metadata().await;
+    cost(broker, topic)
+}
+
+/// Returns `None` unless the topic has a table.
+fn cost(broker: &Broker, topic: &str) -> Option<TableCost> {
+    let (image, ours) = (broker.metadata.image(), broker.config.get());
+    let (config, _) =
+        TopicConfig::resolve_stored(image.configs().topic(topic)?, &ours, TopicKind::User);
+    let all = image
+        .topics()
+        .by_name(topic)
+        .filter(|_| config.strandline_table_format != TableFormat::None)?
+        .partitions();
+    let leaders: HashSet<_> = all.iter().map(|it| it.replicas.first()).collect();
+    let iceberg = (
+        leaders.len(),
+        ours.strandline.table_catalog_commit_interval_ms,
+        ours.dynamic().may_compact_tables,
+    );
+    let delay_ms = Some(config.strandline_tier_max_delay_ms)
+        .filter(|it| *it > 0)
+        .unwrap_or(i64::MAX)
+        .min(config.segment_ms);
+    let requests = monthly_requests(
+        all.len(),
+        delay_ms,
+        config.strandline_table_iceberg_enable.then_some(iceberg),
+    );
+    Some(TableCost {
+        fees: broker.replicas.tier()?.prices().requests(requests),
+        partitions: all.len(),
+        delay_ms,
+    })
+}
+
+fn origin(
+    broker: &Broker,
+    topic: &TopicConfig,
+    keys: &TableKeys,
+    catalog: Option<&str>,
+) -> Result<Origin, Refusal> {
+    let config = broker.config.get();
+    let Some(catalog) = catalog else {
+        let bucket = config
+            .strandline
+            .table_catalog_bucket_url
+            .as_ref()
+            .unwrap_or(&config.store_url);
+        return Ok(Origin::Files(format!(
+            "{}/{}",
+            bucket.trim_end_matches('/'),
+            keys.prefix()
+        )));
+    };
+    if !topic.strandline_table_iceberg_enable {
+        return Err(Refusal::Invalid("the table is in no catalogue: omit --catalog, or set strandline.table.iceberg.enable=true".to_owned()));
+    }
+    Ok(Origin::Catalog([
+        catalog.to_owned(),
+        config.strandline.table_catalog_namespace.clone(),
+        iceberg_name(keys, &topic.strandline_table_iceberg_name),
+    ]))
+}

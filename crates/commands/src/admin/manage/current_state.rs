@@ -1,0 +1,82 @@
+//! The `strandline topics current-state` command.
+
+use clap::{Args, ValueEnum};
+use serde_json::json;
+use strandline_client::Router;
+use strandline_client::partitions::Lookup;
+use strandline_node::call::commands::CurrentState;
+use strandline_node::table_messages::{StateQuery, StateRequest};
+
+use crate::admin::error::AdminError;
+use crate::admin::offsets;
+use crate::admin::options::ConnectOptions;
+use crate::admin::requests::ask_leaders;
+use crate::admin::session::output;
+use crate::exit::{Output, print_error};
+use crate::progress::count;
+
+#[derive(Debug, Args)]
+pub(super) struct StateOptions {
+    /// The topic's name.
+    topic: String,
+    /// The engine that runs the query.
+    #[arg(long, value_enum, default_value_t = Engine::Duckdb)]
+    engine: Engine,
+    /// Reads the Iceberg table through the catalogue that has this name in the engine. The default is to read the files.
+    #[arg(long, value_name = "NAME")]
+    catalog: Option<String>,
+    /// Marks a database's rows that lack a value in the column _is_misfit. By default, the query fails on them.
+    #[arg(long)]
+    allow_misfits: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum Engine {
+    Duckdb,
+    Spark,
+}
+
+pub(super) async fn print(
+    router: &Router,
+    options: &StateOptions,
+    connect: &ConnectOptions,
+) -> Result<Output, AdminError> {
+    let topic = &options.topic;
+    let partitions = offsets::partitions(router, topic, &[]).await?;
+    let request = |partitions| {
+        CurrentState(StateRequest {
+            topic: topic.clone(),
+            partitions,
+            is_spark: options.engine == Engine::Spark,
+            catalog: options.catalog.clone(),
+            allows_misfits: options.allow_misfits,
+        })
+    };
+    let all = ask_leaders(&Lookup::new(router, topic, &partitions), request).await?;
+    let Some((_, sql)) = all
+        .iter()
+        .filter_map(|it| Some((it.newest_ms, it.sql.as_ref()?)))
+        .max()
+    else {
+        return Err(AdminError::Refused(format!(
+            "the table of topic {topic} has no rows yet: `strandline topics upload {topic}` ends the wait of its records"
+        )));
+    };
+    let sum = |part: fn(&StateQuery) -> u64| all.iter().map(part).fold(0, u64::saturating_add);
+    let (lost_rows, history) = (sum(|it| it.lost_rows), sum(|it| it.history_offsets));
+    if lost_rows > 0 {
+        print_error(&format!(
+            "the table has lost {}, so the result may be wrong: see `strandline topics repair-table {topic}`",
+            count(lost_rows, "row")
+        ));
+    }
+    if history > 0 {
+        print_error(&format!(
+            "the result is incomplete until the brokers have converted {} of the history",
+            count(history, "more offset")
+        ));
+    }
+    let result =
+        json!({"topic": topic, "sql": sql, "lost_rows": lost_rows, "history_offsets": history});
+    output(connect, &result, format!("{sql};"), lost_rows > 0)
+}

@@ -1,0 +1,61 @@
+//! Converts the records of a small upload before it starts, which saves the table its own commit.
+//!
+//! The upload waits only briefly, and never fails for the table. The table otherwise converts them from the bucket.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+use strandline_log::LogRange;
+use strandline_partition::work::Kind;
+use strandline_tiering::{RemotePartition, SegmentSource};
+
+use super::table::Table;
+use crate::partition::Partition;
+
+const MAX_BYTES: usize = 1 << 20;
+const MAX_WAIT: Duration = Duration::from_secs(1);
+/// After a timeout, the broker's uploads wait for no table during this time.
+const PAUSE_MS: i64 = 20_000;
+
+/// Returns a guard that keeps the table from its next step.
+pub(crate) async fn convert(
+    partition: &Partition,
+    remote: &RemotePartition,
+    range: &LogRange,
+) -> Option<impl Send + use<>> {
+    let table: Arc<Table> = partition.memory(Kind::Table)?.downcast().ok()?;
+    let (shared, clock) = (&table.shared, &table.shared.host.clock);
+    let is_paused = clock.monotonic_ms() < shared.slow_until_ms.load(Relaxed);
+    if range.slice.len > MAX_BYTES || is_paused || partition.failure(Kind::Table).is_some() {
+        return None;
+    }
+    let mut worker = Arc::clone(&table.worker)
+        .try_lock_owned()
+        .ok()
+        .filter(|it| it.is_leader())?;
+    let (source, mut batches) = (range.clone(), vec![0; range.slice.len]);
+    let batches = shared
+        .host
+        .io
+        .run(move || source.read_at(0, &mut batches).map(|()| batches))
+        .await
+        .ok()?
+        .ok()?;
+    let work = Box::pin(worker.convert_ahead(
+        remote,
+        range.base_offset..range.next_offset,
+        batches.into(),
+    ));
+    match clock.timeout(MAX_WAIT, work).await {
+        Ok(Ok(())) => {}
+        Ok(Err(error)) => {
+            tracing::debug!(partition = %partition.id, %error, "the table converts these records after their upload")
+        }
+        Err(_) => shared
+            .slow_until_ms
+            .store(clock.monotonic_ms() + PAUSE_MS, Relaxed),
+    }
+    // The worker must end before the table does.
+    Some((worker, table))
+}

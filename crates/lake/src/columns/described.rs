@@ -1,0 +1,236 @@
+//! Decodes keys and values with the schemas that they name or carry, and collects the columns of their types.
+
+use std::collections::{BTreeMap, HashMap};
+use std::rc::Rc;
+use std::sync::Arc;
+
+use strandline_records::Record;
+use strandline_schemas::{
+    ConnectSchema, Datum, Envelope, FieldName, Frame, Part, Resolved, SchemaId, Shape, Undecodable,
+    without_bom,
+};
+use strandline_types::{DataField, DataType, Scalar};
+
+use super::rows::Level;
+use super::shred::Shredder;
+use super::tree::Parts;
+use crate::schema::Role;
+use crate::schema::evolve::ColumnRequest;
+
+/// The types that the records have had so far.
+#[derive(Debug)]
+pub(super) struct Described<'a> {
+    schemas: &'a Resolved,
+    declared: Vec<DataField>,
+    /// Whether each registered type has its fields as columns of the table.
+    registered: BTreeMap<(Part, SchemaId, &'a [u8]), bool>,
+    carried: HashMap<&'a str, Rc<Carried<'a>>>,
+    last: Option<Rc<Carried<'a>>>,
+    pub(super) requests: Vec<ColumnRequest>,
+}
+
+/// A schema in Connect's JSON.
+#[derive(Debug)]
+struct Carried<'a> {
+    text: &'a str,
+    schema: ConnectSchema,
+    has_fields: bool,
+    /// Set if the topic declares the column `payload`, in which the value then stays.
+    wrapper: Option<Shape>,
+}
+
+impl<'a> Described<'a> {
+    pub(super) fn new(schemas: &'a Resolved, declared: Vec<DataField>) -> Self {
+        let requests = declared
+            .iter()
+            .cloned()
+            .map(ColumnRequest::declared)
+            .collect();
+        Self {
+            schemas,
+            declared,
+            registered: BTreeMap::new(),
+            carried: HashMap::new(),
+            last: None,
+            requests,
+        }
+    }
+
+    pub(super) fn types(&self) -> usize {
+        self.registered.len() + self.carried.len()
+    }
+
+    /// Writes a part whose schema is in the registry.
+    pub(super) fn write(
+        &mut self,
+        out: &mut Shredder<'_>,
+        table: &Parts<'_>,
+        record: &'a Record,
+        part: Part,
+    ) -> Result<(), Undecodable> {
+        let frame = Frame::of(record, part)
+            .ok_or_else(|| Undecodable::new("it does not start with a schema's id"))?;
+        let schema = self.schemas.get(part, frame.id)?;
+        let (decoded, key) = (
+            schema.decode(frame)?,
+            (part, frame.id, schema.selector(frame)),
+        );
+        let role = if part == Part::Key {
+            Role::Key
+        } else {
+            Role::Value
+        };
+        let has_fields = match self.registered.get(&key) {
+            Some(known) => *known,
+            None => {
+                let has_fields = self.request(role, schema.data_type(frame)?, &decoded.datum);
+                *self.registered.entry(key).or_insert(has_fields)
+            }
+        };
+        write(out, table, (role, has_fields), &decoded.datum)?;
+        if decoded.has_unknown_fields {
+            out.note(format_args!(
+                "it has extensions, or fields that schema {} lacks",
+                frame.id
+            ));
+        }
+        Ok(())
+    }
+
+    pub(super) fn write_json(
+        &mut self,
+        out: &mut Shredder<'_>,
+        table: &Parts<'_>,
+        bytes: &'a [u8],
+        has_format_2: bool,
+    ) -> Result<(), Undecodable> {
+        let frame = Frame::prefixed(bytes);
+        let invalid = |why: &dyn std::fmt::Display| match frame {
+            Some(_) => Undecodable::new(
+                "it is not JSON, but may name a schema: set strandline.table.value=registry",
+            ),
+            None => no_object(why),
+        };
+        let text = str::from_utf8(without_bom(frame.map_or(bytes, |it| it.payload)))
+            .map_err(|it| invalid(&it))?;
+        let envelope =
+            Envelope::of(text, self.last.as_ref().map(|it| it.text)).filter(|_| has_format_2);
+        let Some((envelope, carried)) =
+            envelope.and_then(|it| Some((it, self.carried(it.schema)?)))
+        else {
+            return out
+                .object(table, text, Level::default())
+                .map_err(|it| invalid(&it));
+        };
+        out.envelope(table, envelope);
+        let decoded = carried.schema.decode(envelope.payload)?;
+        let value = match (&carried.wrapper, decoded.datum) {
+            (Some(shape), value) => Datum::Record(Arc::clone(shape), vec![value]),
+            (None, Datum::Json(_)) if carried.has_fields => {
+                return Err(no_object("its payload contradicts its schema"));
+            }
+            (None, value) => value,
+        };
+        if decoded.has_unknown_fields {
+            out.note(format_args!(
+                "its payload repeats a field, or has one that its schema lacks"
+            ));
+        }
+        write(out, table, (Role::Value, carried.has_fields), &value)
+    }
+
+    fn carried(&mut self, text: &'a str) -> Option<Rc<Carried<'a>>> {
+        if self.last.as_ref().is_none_or(|it| it.text != text) {
+            self.last = Some(
+                self.carried
+                    .get(text)
+                    .cloned()
+                    .or_else(|| self.add_carried(text))?,
+            );
+        }
+        self.last.clone()
+    }
+
+    fn add_carried(&mut self, text: &'a str) -> Option<Rc<Carried<'a>>> {
+        let schema = ConnectSchema::compile(text)?;
+        let (mut kind, mut wrapper) = (schema.data_type(), None);
+        if let Some(declared) = self.declared.iter().find(|it| it.name == "payload") {
+            kind = DataType::Struct(vec![DataField::new(&declared.name, kind)]);
+            wrapper = Some(Arc::new(vec![FieldName {
+                name: declared.name.clone(),
+                aliases: Vec::new(),
+            }]));
+        }
+        let has_fields = self.request(Role::Value, kind, &Datum::Null);
+        let carried = Rc::new(Carried {
+            text,
+            schema,
+            has_fields,
+            wrapper,
+        });
+        Some(Rc::clone(self.carried.entry(text).or_insert(carried)))
+    }
+
+    /// Returns `true` if the type's fields are columns of the table itself.
+    fn request(&mut self, role: Role, kind: DataType, sample: &Datum<'_>) -> bool {
+        match (role, kind, sample) {
+            (Role::Value, DataType::Struct(mut fields), _) => {
+                apply_declared(&mut fields, &self.declared);
+                self.requests
+                    .extend(fields.into_iter().map(ColumnRequest::declared));
+                true
+            }
+            (Role::Value, DataType::Scalar(Scalar::Json), Datum::Json(text))
+                if text.starts_with('{') =>
+            {
+                true
+            }
+            (_, kind, _) => {
+                self.requests.push(ColumnRequest::of_role(role, kind));
+                false
+            }
+        }
+    }
+}
+
+#[inline]
+fn write(
+    out: &mut Shredder<'_>,
+    table: &Parts<'_>,
+    (role, has_fields): (Role, bool),
+    value: &Datum<'_>,
+) -> Result<(), Undecodable> {
+    match value {
+        _ if value.is_null() => {}
+        Datum::Record(shape, values) if has_fields => {
+            out.record(table, shape, values, Level::default())
+        }
+        Datum::Json(text) if has_fields => out
+            .object(table, text, Level::default())
+            .map_err(no_object)?,
+        _ => out.whole(table, role, value),
+    }
+    Ok(())
+}
+
+/// A declared type replaces the schema's. A struct keeps the fields that its declaration omits.
+fn apply_declared(fields: &mut [DataField], declared: &[DataField]) {
+    for field in fields {
+        if let Some(same) = declared.iter().find(|it| it.name == field.name) {
+            replace(&mut field.kind, &same.kind);
+        }
+    }
+}
+
+fn replace(kind: &mut DataType, declared: &DataType) {
+    match (kind, declared) {
+        (DataType::Struct(ours), DataType::Struct(theirs)) => apply_declared(ours, theirs),
+        (DataType::List(ours), DataType::List(theirs))
+        | (DataType::Map(ours), DataType::Map(theirs)) => replace(ours, theirs),
+        (kind, _) => *kind = declared.clone(),
+    }
+}
+
+fn no_object(why: impl std::fmt::Display) -> Undecodable {
+    Undecodable::new(format!("it is not a JSON object: {why}"))
+}

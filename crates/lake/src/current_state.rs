@@ -1,0 +1,92 @@
+//! Provides the query for the newest row of each key in a table.
+
+mod fields;
+mod sql;
+mod syntax;
+
+use strandline_records::Record;
+use strandline_schemas::{ConnectSchema, Envelope, Frame, Part, Wanted};
+use strandline_tiering::RemotePartition;
+use strandline_types::DataType;
+
+use crate::columns::record::ValueFormat;
+use crate::committed::{Committed, Transactions};
+use crate::error::LakeError;
+use crate::topic_table::TopicTable;
+pub use sql::{Origin, Query};
+pub use syntax::Dialect;
+
+/// How many offsets are searched for the newest value, at first and at most.
+const SEARCHED_OFFSETS: [i64; 2] = [16, 10_000];
+
+/// Returns the SQL. The newest converted value of this partition shows which columns a database still has.
+pub async fn current_state(
+    topic: &TopicTable,
+    remote: &RemotePartition,
+    log: &impl Transactions,
+    format: ValueFormat,
+    query: &Query,
+) -> Result<String, LakeError> {
+    let mut newest = None;
+    if fields::Changes::of(&*topic.newest_schema().await?).is_some()
+        && let Some(record) = newest_value(topic, remote, log).await?
+    {
+        newest = type_of(topic, &record, format).await?;
+    }
+    Ok(query.text(&*topic.schema().await?, newest.as_ref()))
+}
+
+async fn newest_value(
+    topic: &TopicTable,
+    remote: &RemotePartition,
+    log: &impl Transactions,
+) -> Result<Option<Record>, LakeError> {
+    let files = remote.table()?.unwrap_or_default().files;
+    let (end, mut newest) = (
+        files.iter().map(|it| it.last_offset + 1).max().unwrap_or(0),
+        None,
+    );
+    let _memory = topic.lake.workers.acquire().await;
+    for count in SEARCHED_OFFSETS {
+        let mut start = (end - count).max(remote.view().log_start_offset());
+        while start < end {
+            let (mut input, _) = Committed::read(remote, log, start..end).await?;
+            start = input.offsets.end;
+            let last = move || {
+                std::iter::from_fn(|| input.next())
+                    .map(|it| it.record)
+                    .filter(|it| it.value.is_some())
+                    .last()
+            };
+            newest = topic.lake.compute(last).await?.or(newest);
+        }
+        if newest.is_some() {
+            break;
+        }
+    }
+    Ok(newest)
+}
+
+async fn type_of(
+    topic: &TopicTable,
+    record: &Record,
+    format: ValueFormat,
+) -> Result<Option<DataType>, LakeError> {
+    let Some(frame) = Frame::of(record, Part::Value).filter(|_| format == ValueFormat::Registry)
+    else {
+        let envelope = record
+            .value
+            .as_deref()
+            .and_then(|it| Envelope::of(str::from_utf8(it).ok()?, None));
+        return Ok(envelope
+            .and_then(|it| ConnectSchema::compile(it.schema))
+            .map(|it| it.data_type()));
+    };
+    let mut wanted = Wanted::default();
+    wanted.add(record, &[Part::Value]);
+    let resolved = topic.resolve(&wanted).await?;
+    Ok(resolved
+        .get(Part::Value, frame.id)
+        .and_then(|it| it.data_type(frame))
+        .ok())
+}

@@ -1,0 +1,161 @@
+//! Finds a database's columns among those of its change events.
+
+use strandline_types::{DataField, DataType, Scalar};
+
+use super::syntax::Dialect;
+use crate::schema::{Column, Kind, REST, Schema};
+
+const TEXT: Kind = Kind::Scalar(Scalar::String);
+
+/// The columns of Debezium's events.
+pub(super) struct Changes<'s> {
+    payload: Option<&'s Column>,
+    op: &'s Column,
+    after: &'s Column,
+}
+
+/// One column of the database, as SQL.
+pub(super) struct Field {
+    pub(super) name: String,
+    pub(super) kind: Kind,
+    pub(super) value: String,
+    /// The condition that only a column of an unrelated type has the value.
+    pub(super) mismatch: Option<String>,
+}
+
+impl<'s> Changes<'s> {
+    pub(super) fn of(schema: &'s Schema) -> Option<Self> {
+        let within = |columns: &'s [Column], payload| {
+            let all = |name: &'static str| columns.iter().filter(move |it| it.field == name);
+            let after = all("after")
+                .max_by_key(|it| it.kind == Kind::Struct)
+                .filter(|_| all("source").chain(all("before")).next().is_some())?;
+            Some(Self {
+                payload,
+                op: all("op").find(|it| it.kind == TEXT)?,
+                after,
+            })
+        };
+        let mut payloads = schema.columns.iter().filter(|it| it.field == "payload");
+        within(&schema.columns, None)
+            .or_else(|| payloads.find_map(|it| within(&it.parts, Some(it))))
+    }
+
+    pub(super) fn op(&self, dialect: Dialect) -> String {
+        self.path(&[self.op], dialect)
+    }
+
+    /// Returns the fields of the `newest` event, or all.
+    pub(super) fn fields(&self, newest: Option<&DataType>, dialect: Dialect) -> Vec<Field> {
+        let parts = &self.after.parts;
+        if self.after.kind != Kind::Struct {
+            return vec![Field {
+                name: self.after.name.clone(),
+                kind: self.after.kind,
+                value: self.path(&[self.after], dialect),
+                mismatch: None,
+            }];
+        }
+        let live = newest
+            .and_then(|it| fields_of(&fields_of(it)?.iter().find(|it| it.name == "after")?.kind));
+        let mut names = Vec::from_iter(
+            live.into_iter()
+                .flatten()
+                .map(|it| (&it.name, Some(&it.kind))),
+        );
+        for column in parts.iter().filter(|it| live.is_none() || it.field == REST) {
+            names.extend(
+                names
+                    .iter()
+                    .all(|it| *it.0 != column.field)
+                    .then_some((&column.field, None)),
+            );
+        }
+        let field = |(name, kind): (&String, _)| {
+            self.field(
+                &Vec::from_iter(parts.iter().filter(|it| it.field == *name)),
+                kind,
+                dialect,
+            )
+        };
+        names.into_iter().filter_map(field).collect()
+    }
+
+    /// Joins the columns that a field has had.
+    fn field(
+        &self,
+        columns: &[&Column],
+        newest: Option<&DataType>,
+        dialect: Dialect,
+    ) -> Option<Field> {
+        let typed = columns
+            .iter()
+            .position(|it| Some(&it.to_field().kind) == newest)
+            .unwrap_or(columns.len().checked_sub(1)?);
+        // A later string column has the numbers that the decimal cannot hold.
+        let is_decimal = matches!(columns[typed].kind, Kind::Scalar(Scalar::Decimal(..)));
+        let main = columns[typed..]
+            .iter()
+            .find(|it| is_decimal && it.kind == TEXT && it.is_declared)
+            .unwrap_or(&columns[typed]);
+        let path = |it: &Column| self.path(&[self.after, it], dialect);
+        let (mut values, mut present) = (vec![path(main)], Vec::new());
+        for other in columns.iter().rev().filter(|it| it.id != main.id) {
+            present.push(format!("{} IS NOT NULL", path(other)));
+            if let (Kind::Scalar(from), Kind::Scalar(to)) = (other.kind, main.kind)
+                && is_convertible(from, to)
+            {
+                values.push(format!(
+                    "try_cast({} AS {})",
+                    path(other),
+                    dialect.type_name(to)
+                ));
+            }
+        }
+        let value = if values.len() == 1 {
+            values.concat()
+        } else {
+            format!("coalesce({})", values.join(", "))
+        };
+        let mismatch = (!present.is_empty())
+            .then(|| format!("{value} IS NULL AND ({})", present.join(" OR ")));
+        Some(Field {
+            name: columns[0].name.clone(),
+            kind: main.kind,
+            value,
+            mismatch,
+        })
+    }
+
+    fn path(&self, columns: &[&Column], dialect: Dialect) -> String {
+        Vec::from_iter(
+            self.payload
+                .iter()
+                .chain(columns)
+                .map(|it| dialect.name(&it.name)),
+        )
+        .join(".")
+    }
+}
+
+fn fields_of(kind: &DataType) -> Option<&[DataField]> {
+    match kind {
+        DataType::Struct(fields) => Some(fields),
+        _ => None,
+    }
+}
+
+/// A string may be base64, and a number may count any unit of time.
+fn is_convertible(from: Scalar, to: Scalar) -> bool {
+    use Scalar::{Boolean, Date, Decimal, Double, Int, Long, String, Timestamp, TimestampNtz};
+    matches!(
+        (from, to),
+        (
+            Boolean | Int | Long | Double | Decimal(..),
+            Int | Long | Double | Decimal(..) | String
+        ) | (
+            Date | Timestamp | TimestampNtz,
+            Date | Timestamp | TimestampNtz | String
+        )
+    )
+}

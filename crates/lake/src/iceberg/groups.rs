@@ -1,0 +1,109 @@
+//! Says which partitions share a manifest, and which of them one commit changes. It does no I/O.
+//!
+//! The name of a partition's own manifest has the version of its state. For shared manifests, the header of the list has them.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+
+use super::avro::header_of;
+use super::locations::state_of;
+use super::manifest::{Listed, decode_list};
+
+const SHARED_KEY: &str = "strandline.partitions";
+/// Partitions share a manifest up to this many files, because a change of one rewrites them all.
+pub(super) const MAX_SHARED_FILES: usize = 4096;
+/// A long commit would always lose against those of other brokers, so one has only about this many files and manifests.
+const MAX_COMMIT_FILES: usize = 4 * MAX_SHARED_FILES;
+const MAX_COMMIT_MANIFESTS: usize = 128;
+
+/// The version of each partition's state.
+pub(super) type Versions = BTreeMap<i32, u64>;
+
+/// Some partitions, and the manifests with all their files: one, and a second one for files of mixed days.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(super) struct Group {
+    pub(super) versions: Versions,
+    /// Empty if the snapshot lacks the group's only partition.
+    pub(super) listed: Vec<Listed>,
+}
+
+/// The content of a manifest list.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Groups(pub(super) Vec<Group>);
+
+impl Groups {
+    /// Returns `None` if the list is damaged, or from another writer.
+    pub(super) fn decode(file: &[u8]) -> Option<Self> {
+        let mut shared: HashMap<String, Versions> =
+            serde_json::from_slice(header_of(file, SHARED_KEY).as_deref().unwrap_or(b"{}")).ok()?;
+        let mut groups = BTreeMap::<Versions, Vec<Listed>>::new();
+        for listed in decode_list(file)? {
+            let versions = shared
+                .remove(name_of(&listed))
+                .or_else(|| Some([state_of(&listed.url)?].into()))?;
+            groups.entry(versions).or_default().push(listed);
+        }
+        Some(Self(
+            groups
+                .into_iter()
+                .map(|(versions, listed)| Group { versions, listed })
+                .collect(),
+        ))
+    }
+
+    /// Returns the entry of the list's header, if any manifest is shared.
+    pub(super) fn header(&self) -> Option<(&'static str, String)> {
+        let shared = self.0.iter().filter(|it| it.versions.len() > 1);
+        let shared = BTreeMap::from_iter(
+            shared.flat_map(|group| group.listed.iter().map(|it| (name_of(it), &group.versions))),
+        );
+        Some((SHARED_KEY, serde_json::to_string(&shared).ok()?)).filter(|_| !shared.is_empty())
+    }
+
+    pub(super) fn versions(&self) -> Versions {
+        self.0.iter().flat_map(|it| it.versions.clone()).collect()
+    }
+
+    pub(super) fn listed(&self) -> impl Iterator<Item = &Listed> {
+        self.0.iter().flat_map(|it| &it.listed)
+    }
+
+    /// Returns the groups of these partitions.
+    pub(super) fn of(&self, partitions: &BTreeSet<i32>) -> Vec<Group> {
+        let known = self.versions();
+        let old = self
+            .0
+            .iter()
+            .filter(|it| it.versions.keys().any(|it| partitions.contains(it)));
+        let new = partitions.iter().filter(|it| !known.contains_key(it));
+        let new = new.map(|it| Group {
+            versions: [(*it, 0)].into(),
+            listed: Vec::new(),
+        });
+        let mut all = Vec::from_iter(old.cloned().chain(new));
+        all.sort_by(|a, b| a.versions.cmp(&b.versions));
+        all
+    }
+
+    /// Returns the groups for the next commit. `due` has the number of files of each partition that needs one.
+    pub(super) fn next_commit(&self, due: &BTreeMap<i32, usize>, may_share: bool) -> Vec<Group> {
+        let (mut groups, mut files, mut manifests) =
+            (self.of(&due.keys().copied().collect()), 0, 0);
+        groups.retain(|group| {
+            let has_room = files < MAX_COMMIT_FILES && manifests < MAX_COMMIT_MANIFESTS;
+            let listed: i64 = group.listed.iter().flat_map(|it| it.files).sum();
+            files += group
+                .versions
+                .keys()
+                .filter_map(|it| due.get(it))
+                .sum::<usize>()
+                .max(listed.try_into().unwrap_or(0));
+            manifests += usize::from(!may_share);
+            has_room
+        });
+        groups
+    }
+}
+
+fn name_of(listed: &Listed) -> &str {
+    listed.url.rsplit('/').next().unwrap_or_default()
+}

@@ -1,0 +1,126 @@
+//! Several brokers commit many partitions to one Iceberg table. Their files have no objects.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use rand::rngs::StdRng;
+use rand::{RngExt, SeedableRng};
+use strandline_lake::IcebergSettings;
+use strandline_tiering::{TableFile, TableState};
+
+use crate::leader::{Leader, World};
+use crate::races::start_with;
+
+type States = BTreeMap<i32, Arc<TableState>>;
+
+fn settings(has_format_3: bool) -> IcebergSettings {
+    IcebergSettings {
+        format_version: 2,
+        snapshot_retention_ms: 0,
+        has_format_2: true,
+        has_format_3,
+    }
+}
+
+/// Gives a partition another file. It keeps three, and every fourth has mixed days.
+fn advance(states: &mut States, partition: i32) {
+    let state = states.entry(partition).or_default();
+    let mut next = state.successor();
+    let (id, day) = (
+        next.version,
+        if next.version % 4 == 0 {
+            TableFile::MIXED_DAYS
+        } else {
+            0
+        },
+    );
+    next.retire(|it| it.id + 3 == id);
+    next.add(vec![TableFile {
+        id,
+        day,
+        rows: 1,
+        bytes: 1,
+        ..TableFile::default()
+    }]);
+    *state = Arc::new(next);
+}
+
+fn assert_files(world: &World, leader: &Leader, states: &States) {
+    let keys = &leader.remote.table_keys();
+    let mut expected = Vec::from_iter(
+        states
+            .iter()
+            .flat_map(|(at, state)| state.files.iter().map(|it| keys.data(*at, it))),
+    );
+    let mut found = world.catalog.manifests().concat();
+    expected.sort();
+    found.sort();
+    assert_eq!(found, expected);
+}
+
+#[tokio::test(start_paused = true)]
+async fn broker_with_many_partitions_commits_between_the_commits_of_a_busy_one() {
+    for has_format_3 in [false, true] {
+        let (world, leader) = start_with(None).await;
+        world.catalog.table.lock().is_tampered = true;
+        let [mut large, mut small] = [(); 2].map(|()| world.iceberg_table(&world.table()));
+        let (mut many, mut one, settings) = (States::new(), States::new(), settings(has_format_3));
+        (1..=300).for_each(|it| advance(&mut many, it));
+        small.update(&one, settings, |_| false, 0).await.unwrap();
+        let busy = async {
+            for _ in 0..20 {
+                advance(&mut one, 0);
+                small.update(&one, settings, |_| false, 0).await.unwrap();
+                tokio::time::sleep(Duration::from_millis(100)).await;
+            }
+        };
+        tokio::join!(large.update(&many, settings, |_| false, 0), busy)
+            .0
+            .unwrap();
+        many.extend(one);
+        assert_files(&world, &leader, &many);
+        assert_eq!(
+            world.catalog.manifests().len(),
+            if has_format_3 { 3 } else { 302 }
+        );
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn shared_manifests_keep_all_files_through_leader_changes_and_losses() {
+    let (world, leader) = start_with(None).await;
+    world.catalog.table.lock().is_tampered = true;
+    let mut brokers = [(); 3].map(|()| (world.iceberg_table(&world.table()), States::new()));
+    let (mut all, mut rng) = (States::new(), StdRng::seed_from_u64(0));
+    for round in 0..30 {
+        // A former leader keeps its stale state.
+        for _ in 0..8 {
+            let partition = rng.random_range(0..12);
+            advance(&mut all, partition);
+            brokers[rng.random_range(0..3)]
+                .1
+                .insert(partition, Arc::clone(&all[&partition]));
+        }
+        let is_lost = round % 10 == 9;
+        if is_lost {
+            world
+                .store
+                .keys("shared")
+                .iter()
+                .for_each(|it| world.store.tamper(it, None));
+            brokers.iter_mut().for_each(|it| it.0.request_repair(false));
+        }
+        for _ in 0..=u8::from(is_lost) {
+            futures::future::join_all(brokers.iter_mut().map(async |(table, states)| {
+                while table
+                    .update(states, settings(round > 3), |_| false, 0)
+                    .await
+                    .is_err()
+                {}
+            }))
+            .await;
+        }
+        assert_files(&world, &leader, &all);
+    }
+}

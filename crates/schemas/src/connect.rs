@@ -1,0 +1,258 @@
+//! Decodes the JSON of Kafka Connect's converter, in which each record carries its schema.
+
+use std::sync::Arc;
+
+use serde::Deserialize;
+use serde_json::Value;
+use serde_json::value::RawValue;
+use strandline_types::{DataField, DataType, Scalar};
+
+use crate::datum::{Datum, Decoded, FieldName, Shape, Undecodable};
+use crate::json::{for_each_element, for_each_field};
+use crate::limits::{Budget, DATUM_BYTES, MAX_SOURCE_BYTES, Unfolding, record_bytes};
+use crate::logical::Logical;
+
+/// An object with just the fields `schema` and `payload`.
+#[derive(Debug, Clone, Copy)]
+pub struct Envelope<'a> {
+    /// The text of the schema.
+    pub schema: &'a str,
+    /// The text of the value.
+    pub payload: &'a str,
+}
+
+/// Decodes the payloads of one schema.
+#[derive(Debug)]
+pub struct ConnectSchema(Node);
+
+#[derive(Debug)]
+enum Node {
+    Plain(Scalar),
+    Logical(Logical, Box<Node>),
+    List(Box<Node>),
+    Map(Box<Node>),
+    /// An entry of a map whose keys are no strings. It is an array of two values.
+    Pair(Shape, Vec<Node>),
+    Struct(Shape, Vec<Node>),
+}
+
+impl<'a> Envelope<'a> {
+    /// Returns `None` for any other text, mostly after a few bytes. `likely` is a schema that needs no second parse.
+    #[inline]
+    pub fn of(text: &'a str, likely: Option<&'a str>) -> Option<Self> {
+        let first = text
+            .trim_ascii_start()
+            .strip_prefix('{')?
+            .trim_ascii_start();
+        if !first.starts_with(r#""schema""#) && !first.starts_with(r#""payload""#) {
+            return None;
+        }
+        likely
+            .and_then(|it| Self::with_schema(first, it))
+            .or_else(|| Self::parse(text))
+    }
+
+    fn with_schema(fields: &'a str, schema: &'a str) -> Option<Self> {
+        let rest = fields.strip_prefix(r#""schema":"#)?.strip_prefix(schema)?;
+        let payload = rest.strip_prefix(r#","payload":"#)?.strip_suffix('}')?;
+        let payload = serde_json::from_str::<&RawValue>(payload).ok()?.get();
+        Some(Self { schema, payload })
+    }
+
+    fn parse(text: &'a str) -> Option<Self> {
+        #[derive(Deserialize)]
+        #[serde(deny_unknown_fields)]
+        struct Fields<'a> {
+            #[serde(borrow)]
+            schema: &'a RawValue,
+            payload: &'a RawValue,
+        }
+        let fields: Fields<'a> = serde_json::from_str(text).ok()?;
+        let (schema, payload) = (fields.schema.get(), fields.payload.get());
+        (schema.starts_with('{') && schema.len() <= MAX_SOURCE_BYTES)
+            .then_some(Self { schema, payload })
+    }
+}
+
+impl ConnectSchema {
+    /// Returns `None` if the text is no schema of Connect.
+    pub fn compile(text: &str) -> Option<Self> {
+        Node::of(&serde_json::from_str(text).ok()?).map(Self)
+    }
+
+    /// Returns the type of all payloads.
+    pub fn data_type(&self) -> DataType {
+        self.0.data_type(&mut Unfolding::new())
+    }
+
+    /// Decodes valid JSON. A part that contradicts the schema stays JSON.
+    pub fn decode<'a>(&self, payload: &'a str) -> Result<Decoded<'a>, Undecodable> {
+        let mut walk = Walk {
+            budget: Budget::new(),
+            failure: None,
+            has_unknown_fields: false,
+        };
+        let datum = walk.value(&self.0, payload);
+        walk.failure.map_or(
+            Ok(Decoded {
+                datum,
+                has_unknown_fields: walk.has_unknown_fields,
+            }),
+            Err,
+        )
+    }
+}
+
+impl Node {
+    /// The JSON parser has limited the depth.
+    fn of(schema: &Value) -> Option<Self> {
+        let name = |it: &str| FieldName {
+            name: it.to_owned(),
+            aliases: Vec::new(),
+        };
+        let stored = match schema["type"].as_str()? {
+            "boolean" => Self::Plain(Scalar::Boolean),
+            "int8" | "int16" | "int32" | "int64" => Self::Plain(Scalar::Long),
+            "float" | "double" | "float32" | "float64" => Self::Plain(Scalar::Double),
+            "string" => Self::Plain(Scalar::String),
+            "bytes" => Self::Plain(Scalar::Binary),
+            "array" => Self::List(Self::of(&schema["items"])?.into()),
+            "map" if schema["keys"]["type"] == "string" => {
+                Self::Map(Self::of(&schema["values"])?.into())
+            }
+            "map" => {
+                let parts = vec![Self::of(&schema["keys"])?, Self::of(&schema["values"])?];
+                Self::List(Self::Pair(Arc::new(vec![name("key"), name("value")]), parts).into())
+            }
+            "struct" => {
+                let field = |it: &Value| Some((name(it["field"].as_str()?), Self::of(it)?));
+                let (shape, parts) = schema["fields"]
+                    .as_array()?
+                    .iter()
+                    .map(field)
+                    .collect::<Option<_>>()?;
+                Self::Struct(Arc::new(shape), parts)
+            }
+            _ => return None,
+        };
+        Some(
+            match schema["name"]
+                .as_str()
+                .and_then(|it| Logical::of(it, &schema["parameters"]))
+            {
+                Some(logical) => Self::Logical(logical, stored.into()),
+                None => stored,
+            },
+        )
+    }
+
+    fn data_type(&self, tree: &mut Unfolding<*const Self>) -> DataType {
+        match self {
+            Self::Plain(scalar) => DataType::Scalar(*scalar),
+            Self::Logical(logical, _) => logical.data_type(),
+            Self::List(it) => tree.nest(self, 1, |tree| DataType::List(it.data_type(tree).into())),
+            Self::Map(it) => tree.nest(self, 1, |tree| DataType::Map(it.data_type(tree).into())),
+            Self::Pair(shape, parts) | Self::Struct(shape, parts) => {
+                tree.nest(self, parts.len(), |tree| {
+                    let fields = shape.iter().zip(parts);
+                    DataType::of_fields(
+                        fields
+                            .map(|(it, part)| DataField::new(&it.name, part.data_type(tree)))
+                            .collect(),
+                    )
+                })
+            }
+        }
+    }
+}
+
+struct Walk {
+    budget: Budget,
+    failure: Option<Undecodable>,
+    has_unknown_fields: bool,
+}
+
+impl Walk {
+    fn value<'a>(&mut self, node: &Node, text: &'a str) -> Datum<'a> {
+        self.typed(node, text).unwrap_or(Datum::Json(text))
+    }
+
+    fn typed<'a>(&mut self, node: &Node, text: &'a str) -> Option<Datum<'a>> {
+        Some(match (node, text) {
+            (_, "null") => Datum::Null,
+            (Node::Plain(Scalar::Double), r#""NaN""# | r#""Infinity""# | r#""-Infinity""#) => {
+                Datum::Double(text.trim_matches('"').parse().ok()?)
+            }
+            (Node::Plain(_), _) => return None,
+            (Node::Logical(logical, stored), _) => {
+                let datum = logical.apply(self.value(stored, text));
+                self.spend(datum.logical_bytes())?;
+                datum
+            }
+            (Node::List(element), _) => {
+                Datum::List(self.elements(std::slice::from_ref(element), text)?)
+            }
+            (Node::Pair(shape, parts), _) => Datum::Record(
+                Arc::clone(shape),
+                self.elements(parts, text).filter(|it| it.len() == 2)?,
+            ),
+            (Node::Map(value), _) => {
+                let mut entries = Vec::new();
+                for_each_field(text, |key, it| {
+                    if self.spend(2 * DATUM_BYTES + key.len()).is_some() {
+                        entries.push((key.into_owned(), self.value(value, it)));
+                    }
+                })
+                .ok()?;
+                Datum::Map(entries)
+            }
+            (Node::Struct(shape, parts), _) => {
+                Datum::Record(Arc::clone(shape), self.fields(shape, parts, text)?)
+            }
+        })
+    }
+
+    /// The elements have the `types` in turn.
+    fn elements<'a>(&mut self, types: &[Node], text: &'a str) -> Option<Vec<Datum<'a>>> {
+        let mut items = Vec::new();
+        for_each_element(text, |it| {
+            if self.spend(DATUM_BYTES).is_some() {
+                items.push(self.value(&types[items.len() % types.len()], it));
+            }
+        })
+        .ok()?;
+        Some(items)
+    }
+
+    fn fields<'a>(
+        &mut self,
+        shape: &Shape,
+        parts: &[Node],
+        text: &'a str,
+    ) -> Option<Vec<Datum<'a>>> {
+        self.spend(record_bytes(shape))?;
+        let (mut values, mut next) = (vec![Datum::Null; parts.len()], 0);
+        for_each_field(text, |name, it| {
+            // The converter keeps the schema's order. A search counts against the budget.
+            let found = match shape.get(next) {
+                Some(field) if field.name == name => Some(next),
+                _ => self
+                    .spend(shape.len())
+                    .and_then(|()| shape.iter().position(|it| it.name == name)),
+            };
+            self.has_unknown_fields |= found.map_or(it != "null", |at| !values[at].is_null());
+            if let Some(at) = found {
+                (values[at], next) = (self.value(&parts[at], it), at + 1);
+            }
+        })
+        .ok()?;
+        Some(values)
+    }
+
+    fn spend(&mut self, bytes: usize) -> Option<()> {
+        if self.failure.is_none() {
+            self.failure = self.budget.spend(bytes).err();
+        }
+        self.failure.is_none().then_some(())
+    }
+}

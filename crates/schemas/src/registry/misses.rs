@@ -1,0 +1,54 @@
+//! Limits the look-ups for bytes that only look like a schema's id, without I/O.
+//!
+//! The ids of the subject's own versions are never refused, so such bytes cannot keep its records from their schemas.
+
+use std::collections::BTreeSet;
+
+/// The failed look-ups of a subject per window, for likely ids and for the others.
+pub(super) const MAX_MISSES: usize = 10;
+const WINDOW_MS: i64 = 60_000;
+/// Registries count upwards, so a new id is near a known one or their first. Confluent Cloud starts at 100,001.
+const NEAR: u32 = 1000;
+const FIRST_IDS: [u32; 2] = [0, 100_000];
+const MAX_KNOWN: usize = 10_000;
+
+/// What is known about the ids in one subject's records.
+#[derive(Debug, Default)]
+pub(super) struct Misses {
+    window_end_ms: Option<i64>,
+    counts: [usize; 2],
+    known: BTreeSet<u32>,
+    /// The newest version whose id is known, and the monotonic time of the question.
+    pub(super) listed: Option<(i64, i64)>,
+}
+
+impl Misses {
+    pub(super) fn allows(&self, id: u32, now_ms: i64) -> bool {
+        self.is_over(now_ms) || self.counts[self.class(id)] < MAX_MISSES || self.known.contains(&id)
+    }
+
+    pub(super) fn is_over(&self, now_ms: i64) -> bool {
+        self.window_end_ms <= Some(now_ms)
+    }
+
+    pub(super) fn add_known(&mut self, id: u32) {
+        if self.known.len() >= MAX_KNOWN {
+            self.known.pop_first();
+        }
+        self.known.insert(id);
+    }
+
+    pub(super) fn add_miss(&mut self, id: u32, now_ms: i64) {
+        if self.is_over(now_ms) {
+            (self.window_end_ms, self.counts) = (Some(now_ms + WINDOW_MS), [0; 2]);
+        }
+        self.counts[self.class(id)] += 1;
+    }
+
+    fn class(&self, id: u32) -> usize {
+        let near = id.saturating_sub(NEAR)..=id.saturating_add(NEAR);
+        usize::from(
+            FIRST_IDS.iter().any(|it| near.contains(it)) || self.known.range(near).next().is_some(),
+        )
+    }
+}
