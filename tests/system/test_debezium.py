@@ -16,10 +16,11 @@ from table_topic import TableTopic, catalog_settings
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
 
 START = """
-CREATE TABLE orders (id int PRIMARY KEY, discount numeric(5,2), total numeric(12,2), ratio numeric, huge numeric(50,10), count smallint,
-    code int, big bigint, weight float8, paid boolean, day date, clock time, made timestamp, coarse timestamp(3), sent timestamptz,
-    token uuid, note text, photo bytea, prices numeric(8,3)[]);
-INSERT INTO orders SELECT n, n / 7.0, (n - 150) * 5368.38, n / 8.0, 1e39 + n / 3.0, n, n, 9223372036854775807 - n, n / 3.0, n % 2 = 0,
+CREATE TABLE orders (id int PRIMARY KEY, discount numeric(5,2), total numeric(12,2), ratio numeric, huge numeric(50,10),
+    count smallint, code int, big bigint, weight float8, paid boolean, day date, clock time, made timestamp,
+    coarse timestamp(3), sent timestamptz, token uuid, note text, photo bytea, prices numeric(8,3)[]);
+INSERT INTO orders
+    SELECT n, n / 7.0, (n - 150) * 5368.38, n / 8.0, 1e39 + n / 3.0, n, n, 9223372036854775807 - n, n / 3.0, n % 2 = 0,
     date '1969-12-01' + n, time '23:00' + n * interval '1.000001 s', timestamp '1969-12-31' + n * interval '1 h 0.000001 s',
     timestamp '2026-01-01' + n * interval '1.001 s', timestamptz '2026-03-01 12:00+05:30' + n * interval '0.000007 s',
     md5(n::text)::uuid, 'größe "' || n, decode(md5(n::text), 'hex'), ARRAY[n / 3.0, NULL, -1] FROM generate_series(1, 300) n;

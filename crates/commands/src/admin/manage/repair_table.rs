@@ -59,7 +59,8 @@ pub(super) async fn repair(
         ..only_catalog.clone()
     };
     let mut progress = run(router, &request, &options.wait).await?;
-    if progress.0.iter().all(|it| !it.has_table) {
+    // A disabled table ends with its files.
+if progress.0.iter().all(|it| !it.has_table) && !options.start_over {
         return Err(AdminError::Refused(format!(
             "topic {topic} has no table: its strandline.table.format is none"
         )));
