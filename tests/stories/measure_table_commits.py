@@ -32,7 +32,7 @@ TOPIC_MS = {"strandline.tier.max.delay.ms": 120_000, "strandline.table.iceberg.s
 
 
 def run(cluster: Any, catalog: Any, partitions: int, minutes: int, scale: int) -> None:
-    producer, began, lag_s, behind_s = load.producer(cluster.bootstrap), time.monotonic(), 0, 0.0
+    producer, began, lag_s, late_s = load.producer(cluster.bootstrap), time.monotonic(), 0, 0.0
     sent: list[tuple[int, float]] = []
     fees: list[tuple[float, float]] = []
     while (now := (time.monotonic() - began) * scale) < minutes * 60:
@@ -42,13 +42,13 @@ def run(cluster: Any, catalog: Any, partitions: int, minutes: int, scale: int) -
         sent.append((partitions * (len(sent) + 1), now))
         snapshot = "t" in catalog.tables and catalog.tables["t"].current_snapshot()
         rows = int(snapshot.summary["total-records"]) if snapshot else 0
-        behind_s = max(behind_s, now - sent[min(bisect.bisect(sent, (rows + 1,)), len(sent) - 1)][1])
+        late_s = max(late_s, now - sent[min(bisect.bisect(sent, (rows + 1,)), len(sent) - 1)][1])
         if not fees or now - fees[-1][0] >= max(PAUSE_S, scale):
             lag_s = max(lag_s, *(it.metric("strandline_table_lag_seconds") * scale for it in cluster.live()))
             fees.append((now, cluster.metric("strandline_topic_store_cost_total", topic="t")))
         time.sleep(PAUSE_S / scale)
     (first_s, first), (last_s, last) = fees[len(fees) // 5], fees[-1]
-    print(f"greatest lag of a partition {lag_s:.0f} s, and of the catalogue's count of rows {behind_s:.0f} s")
+    print(f"greatest lag of a partition {lag_s:.0f} s, and of the catalogue's count of rows {late_s:.0f} s")
     print(f"${(last - first) / (last_s - first_s) * MONTH_S / partitions:.2f} per partition and month")
 
 

@@ -110,7 +110,7 @@ def test_a_cold_topic_changes_its_policy_and_returns_after_mistakes(operate):
     site.write(TOPIC, numbered("key") * 3, 3 * DAY_MS)
     log.state.update(numbered("key"))
     site.await_cold(TOPIC)
-    assert "cannot have a table" in site.try_alter(TOPIC, {**EAGER, "strandline.table.format": "parquet"})
+    assert "needs its uploads" in site.try_alter(TOPIC, {**EAGER, "remote.log.copy.disable": "true"})
     start_compaction(site, EAGER)
     log.await_clean()
     site.alter(TOPIC, {"cleanup.policy": "compact,delete", "retention.ms": DAY_MS})
@@ -191,7 +191,7 @@ def test_the_files_of_a_former_table_rule_out_a_deadline(operate):
     change = {**COMPACTED, "strandline.table.format": None}
     assert "would keep erased values" in site.try_alter(TOPIC, {**change, "max.compaction.lag.ms": DAY_MS})
     start_compaction(site, change)
-    site.await_line("former table")
+    site.await_line("table still have them")
 
 
 def disturb(site, chance):

@@ -117,6 +117,22 @@ mod tests {
 
     use super::*;
 
+    #[test]
+    fn sample_of_format_3_has_a_file_that_stays_staged() {
+        let bytes = Bytes::from_static(include_bytes!(
+            "../../../crates/lake/tests/samples/3/chain.manifest"
+        ));
+        let state = TableState::of(&crate::manifest::Manifest::decode(&bytes).unwrap(), "")
+            .unwrap()
+            .unwrap();
+        assert!(
+            state
+                .staged()
+                .map(|it| (it.rows, it.stays_staged))
+                .eq([(1, true)])
+        );
+    }
+
     proptest! {
         #[test]
         fn state_round_trips_and_damage_does_not_panic(

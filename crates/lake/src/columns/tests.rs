@@ -354,8 +354,12 @@ fn declaration_gets_its_name_and_can_be_corrected() {
 
 /// A broker has written each sample. Format 1 is from release 0.3.3.
 #[test]
-fn samples_of_both_formats_stay_readable() {
-    for (format, deep) in [(1, json!(r#"{"l":[1.5]}"#)), (2, json!({"l": ["1.50"]}))] {
+fn samples_of_all_formats_stay_readable() {
+    for (format, deep) in [
+        (1, json!(r#"{"l":[1.5]}"#)),
+        (2, json!({"l": ["1.50"]})),
+        (3, json!({"l": ["1.50"]})),
+    ] {
         let sample = |name| {
             std::fs::read(format!(
                 "{}/tests/samples/{format}/{name}",

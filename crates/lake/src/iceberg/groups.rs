@@ -107,3 +107,17 @@ impl Groups {
 fn name_of(listed: &Listed) -> &str {
     listed.url.rsplit('/').next().unwrap_or_default()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn sample_of_format_3_has_a_shared_manifest() {
+        let groups = Groups::decode(include_bytes!("../../tests/samples/3/list.avro")).unwrap();
+        assert_eq!(
+            (groups.listed().count(), groups.versions()),
+            (1, [(0, 2), (1, 2)].into())
+        );
+    }
+}

@@ -60,7 +60,7 @@ pub(super) async fn repair(
     };
     let mut progress = run(router, &request, &options.wait).await?;
     // A disabled table ends with its files.
-if progress.0.iter().all(|it| !it.has_table) && !options.start_over {
+    if progress.0.iter().all(|it| !it.has_table) && !options.start_over {
         return Err(AdminError::Refused(format!(
             "topic {topic} has no table: its strandline.table.format is none"
         )));

@@ -39,7 +39,7 @@ pub(super) fn applies_to(config: &TopicConfig) -> bool {
     config.cleanup_policy.compact && config.remote_storage_enable
 }
 
-/// Returns the first offset that the topic's table lacks, if it has one (T-18).
+/// Returns the first offset that the topic's table lacks, if it has one.
 fn converted_end(config: &TopicConfig, remote: &RemotePartition) -> Offset {
     if !config.has_compacted_table() {
         return Offset::MAX;
