@@ -228,6 +228,8 @@ impl PartitionTable {
         }
         state.mark_done(0..situation.log_start_offset);
         remote.commit_table(&state, situation.epoch, now_ms).await?;
+        // No leader stages a file before the first state.
+        self.is_swept = true;
         let (topic, partition) = (&remote.id().topic, remote.id().partition);
         let prefix = remote.table_keys().prefix();
         tracing::info!(

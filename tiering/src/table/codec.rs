@@ -122,7 +122,7 @@ mod tests {
         let bytes = Bytes::from_static(include_bytes!(
             "../../../crates/lake/tests/samples/3/chain.manifest"
         ));
-        let state = TableState::of(&crate::manifest::Manifest::decode(&bytes).unwrap(), "")
+        let state = TableState::of(&crate::manifest::Manifest::decode("", &bytes).unwrap(), "")
             .unwrap()
             .unwrap();
         assert!(
