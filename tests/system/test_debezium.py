@@ -18,7 +18,7 @@ pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
 START = """
 CREATE TABLE orders (id int PRIMARY KEY, discount numeric(5,2), total numeric(12,2), ratio numeric, huge numeric(50,10),
     count smallint, code int, big bigint, weight float8, paid boolean, day date, clock time, made timestamp,
-    coarse timestamp(3), sent timestamptz, token uuid, note text, photo bytea, prices numeric(8,3)[]);
+    coarse timestamp(3), sent timestamptz, token uuid, note text, photo bytea, prices numeric(8,3)[], tags text[], sizes int[]);
 INSERT INTO orders
     SELECT n, n / 7.0, (n - 150) * 5368.38, n / 8.0, 1e39 + n / 3.0, n, n, 9223372036854775807 - n, n / 3.0, n % 2 = 0,
     date '1969-12-01' + n, time '23:00' + n * interval '1.000001 s', timestamp '1969-12-31' + n * interval '1 h 0.000001 s',
@@ -26,6 +26,8 @@ INSERT INTO orders
     md5(n::text)::uuid, 'größe "' || n, decode(md5(n::text), 'hex'), ARRAY[n / 3.0, NULL, -1] FROM generate_series(1, 300) n;
 INSERT INTO orders (id) VALUES (0);
 UPDATE orders SET note = (SELECT string_agg(md5(n::text), '') FROM generate_series(1, 500) n) WHERE id = 6;
+UPDATE orders SET (tags, sizes) = (SELECT array_agg(md5(n::text)), array_agg(hashint4(n)) FROM generate_series(1, 2000) n)
+    WHERE id = 9;
 """
 CHANGES = [
     """UPDATE orders SET total = total + 0.01, ratio = 1 / 3.0 WHERE id % 3 = 0; DELETE FROM orders WHERE id % 10 = 1;

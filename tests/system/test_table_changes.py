@@ -75,6 +75,7 @@ def test_table_and_a_deadline_for_erasure_exclude_each_other(operate):
     assert "the table of topic t" in site.try_alter(None, {f"log.cleaner.{LAG}": 60_000})
     assert "would keep erased values" in site.try_alter("t", {LAG: 60_000, FORMAT: "none"})
     site.alter("t", {FORMAT: "none", "min.cleanable.dirty.ratio": 1})
+    assert "the table of topic t" in site.try_alter(None, {f"log.cleaner.{LAG}": 60_000})
     topic.repair("--start-over --accept-loss")
     eventually(lambda: not site.try_alter("t", {LAG: 60_000}), "the deadline")
     assert topic.files.files() == []
@@ -113,6 +114,26 @@ def test_state_of_change_events_follows_the_columns_and_fails_on_a_missing_value
     with pytest.raises(duckdb.Error, match="offset 7 lacks a value"):
         topic.current_state()
     assert {row["id"]: row["_is_misfit"] for row in topic.current_state("--allow-misfits")} == {1: True, 2: False}
+
+
+def test_state_matches_keys_of_another_type_and_partition_and_says_when_rows_have_expired(operate):
+    site = operate(1, FAST_TIERING).start()
+    topic = TableTopic(site.cluster, "t", partitions=2)
+
+    def change(op, kind, partition, before, after):
+        fields = [{"field": "id", "type": kind}, {"field": "tags", "type": "array", "items": {"type": "string"}}]
+        parts = [{"field": name, "type": "struct", "fields": fields} for name in ("before", "after", "source")]
+        event = described([*parts, {"field": "op", "type": "string"}], {"op": op, "before": before, "after": after})
+        topic.send(event, key=json.dumps(described(fields[:1], {"id": (after or before)["id"]})), partition=partition)
+
+    for number in (1, 2):
+        change("c", "int32", 0, None, {"id": number, "tags": ["large"]})
+    change("u", "string", 1, {"id": "1", "tags": "a misfit"}, {"id": "1", "tags": ["__debezium_unavailable_value"]})
+    change("d", "string", 1, {"id": "2"}, None)
+    topic.rows()
+    assert topic.current_state() == [{"id": "1", "tags": ["large"]}]
+    site.delete_records("t", 2)
+    eventually(lambda: "have left the table" in topic.commands.error("topics current-state t"), "the warning")
 
 
 @pytest.mark.expected_lines("the Iceberg table cannot be updated")

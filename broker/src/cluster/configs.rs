@@ -74,29 +74,6 @@ fn has_compacted_table(overrides: &ConfigMap, broker: &BrokerConfig) -> bool {
             .has_compacted_table()
 }
 
-/// Rejects a new deadline for erasure that a topic with a table would inherit.
-fn check_default_lag(
-    resource: &ConfigResource,
-    wanted: &ConfigMap,
-    configs: &ConfigsImage,
-    broker: &BrokerConfig,
-) -> Result<(), RequestError> {
-    const NAME: &str = "log.cleaner.max.compaction.lag.ms";
-    let previous = configs.get(resource).and_then(|it| it.get(NAME));
-    if wanted
-        .get(NAME)
-        .is_none_or(|it| Some(it) == previous || it.trim().parse() == Ok(i64::MAX))
-    {
-        return Ok(());
-    }
-    let mut inheriting = configs
-        .iter()
-        .filter(|it| !it.1.contains_key("max.compaction.lag.ms"));
-    inheriting.find(|it| has_compacted_table(it.1, broker)).map_or(Ok(()), |(topic, _)| {
-        Err(RequestError::InvalidConfig(format!("the table of topic {} would keep erased values beyond {NAME}: first exempt that topic with max.compaction.lag.ms={}", topic.name, i64::MAX)))
-    })
-}
-
 fn join_errors(errors: &ConfigErrors) -> String {
     errors
         .iter()
@@ -198,7 +175,7 @@ impl ConfigValidator for Validator {
                 };
                 let valid = validate_broker_dynamic(overrides, &broker, target)
                     .map_err(|e| RequestError::InvalidRequest(join_errors(&e)))?;
-                check_default_lag(resource, &valid, configs, &broker)?;
+
                 match target {
                     DynamicFor::Broker => without_own_min_in_sync(valid, &broker),
                     DynamicFor::Cluster | DynamicFor::OtherBroker => Ok(valid),

@@ -1,6 +1,7 @@
-//! Finds a `max.compaction.lag.ms` that the files of a topic's former table would break.
+//! Finds a `max.compaction.lag.ms` that the files of a topic's table would break.
 
-use strandline_config::{Overrides, TopicConfig, TopicKind};
+use strandline_config::{BrokerConfig, Overrides, TopicConfig, TopicKind};
+use strandline_metadata::{ConfigMap, ConfigResource, ConfigsImage};
 use strandline_types::TopicId;
 
 use crate::broker::Broker;
@@ -20,4 +21,31 @@ pub(crate) fn has_table_files(broker: &Broker, topic_id: TopicId) -> bool {
         .filter(|it| it.log.topic_id() == topic_id)
         .filter_map(|it| it.chain().get());
     chains.any(|it| matches!(it.table(), Ok(Some(state)) if state.has_files()))
+}
+
+/// Returns the topics that would get a new deadline if this resource of brokers had the `wanted` settings.
+pub(crate) fn inheriting(
+    resource: &ConfigResource,
+    wanted: &ConfigMap,
+    configs: &ConfigsImage,
+    broker: &BrokerConfig,
+) -> Vec<(String, TopicConfig)> {
+    const NAME: &str = "log.cleaner.max.compaction.lag.ms";
+    let previous = configs.get(resource).and_then(|it| it.get(NAME));
+    if wanted
+        .get(NAME)
+        .is_none_or(|it| Some(it) == previous || it.trim().parse() == Ok(i64::MAX))
+    {
+        return Vec::new();
+    }
+    let topics = configs.iter().filter(|it| {
+        TopicConfig::compacts_in_bucket(it.1) && !it.1.contains_key("max.compaction.lag.ms")
+    });
+    let resolved = topics.map(|(it, own)| {
+        (
+            it.name.clone(),
+            TopicConfig::resolve_stored(own, broker, TopicKind::User).0,
+        )
+    });
+    resolved.filter(|it| it.1.cleanup_policy.compact).collect()
 }

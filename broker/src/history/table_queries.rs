@@ -7,6 +7,7 @@ use strandline_lake::{Dialect, Origin, Query, iceberg_name, monthly_requests};
 use strandline_node::call::{Refusal, unavailable};
 use strandline_node::table_messages::{StateQuery, StateRequest, TableCost};
 use strandline_tiering::TableKeys;
+use strandline_types::Retention;
 
 use super::repair_table::{partitions, tables};
 use crate::broker::Broker;
@@ -42,16 +43,22 @@ pub(crate) async fn current_state(
         let part = StateQuery {
             newest_ms: present.iter().map(|it| it.max_timestamp).max(),
             sql: None,
+            has_expired: remote.view().log_start_offset() > 0
+                && state.files.iter().all(|it| it.first_offset > 0),
+            may_expire: config.retention() != Retention::UNLIMITED
+                && config.strandline_table_retention_ms != -1,
             lost_rows: lost.iter().map(|it| it.rows).sum(),
             history_offsets: history.iter().map(|it| it.end.abs_diff(it.start)).sum(),
         };
         all.push((part, led, remote, config));
     }
-    if let Some((part, led, remote, config)) = all
-        .iter_mut()
-        .filter(|it| it.0.newest_ms.is_some())
-        .max_by_key(|it| it.0.newest_ms)
-    {
+    // Compaction may have removed a partition's newest values.
+    all.sort_by_key(|it| std::cmp::Reverse(it.0.newest_ms));
+    let mut found_ms = None;
+    for (part, led, remote, config) in &mut all {
+        if part.newest_ms <= found_ms {
+            break;
+        }
         let query = Query {
             dialect: if request.is_spark {
                 Dialect::Spark
@@ -67,10 +74,10 @@ pub(crate) async fn current_state(
             allows_misfits: request.allows_misfits,
         };
         let sql = Box::pin(tables.current_state(led, remote, &query)).await;
-        part.sql = Some(
-            sql.ok_or_else(|| unavailable("the leader has changed"))?
-                .map_err(unavailable)?,
-        );
+        let (at_ms, sql) = sql
+            .ok_or_else(|| unavailable("the leader has changed"))?
+            .map_err(unavailable)?;
+        (part.newest_ms, part.sql, found_ms) = (Some(at_ms), Some(sql), found_ms.max(Some(at_ms)));
     }
     Ok(all.into_iter().map(|it| it.0).collect())
 }

@@ -97,13 +97,13 @@ impl Tables {
             .status(partition.identity().1, id)
     }
 
-    /// Returns the query for the newest row of each key, or `None` if the partition has no open table.
+    /// Returns the result of [`current_state`], or `None` if the partition has no open table.
     pub async fn current_state(
         &self,
         partition: &LedPartition,
         remote: &RemotePartition,
         query: &Query,
-    ) -> Option<Result<String, LakeError>> {
+    ) -> Option<Result<(i64, String), LakeError>> {
         let topic = Table::of(partition, &self.0)?
             .exchange
             .lock()

@@ -20,20 +20,27 @@ pub use syntax::Dialect;
 const SEARCHED_OFFSETS: [i64; 2] = [16, 10_000];
 
 /// Returns the SQL. The newest converted value of this partition shows which columns a database still has.
+/// Also returns its timestamp, which is `i64::MAX` if the query does not depend on it.
 pub async fn current_state(
     topic: &TopicTable,
     remote: &RemotePartition,
     log: &impl Transactions,
     format: ValueFormat,
     query: &Query,
-) -> Result<String, LakeError> {
-    let mut newest = None;
-    if fields::Changes::of(&*topic.newest_schema().await?).is_some()
-        && let Some(record) = newest_value(topic, remote, log).await?
-    {
-        newest = type_of(topic, &record, format).await?;
+) -> Result<(i64, String), LakeError> {
+    let schema = topic.recent_schema().await?;
+    if fields::Changes::of(&schema).is_none() {
+        return Ok((i64::MAX, query.text(&schema, [None; 2])));
     }
-    Ok(query.text(&*topic.schema().await?, newest.as_ref()))
+    let Some(record) = newest_value(topic, remote, log).await? else {
+        return Ok((i64::MIN, query.text(&schema, [None; 2])));
+    };
+    let key = type_of(topic, &record, Part::Key, format).await?;
+    let value = type_of(topic, &record, Part::Value, format).await?;
+    Ok((
+        record.timestamp,
+        query.text(&schema, [key.as_ref(), value.as_ref()]),
+    ))
 }
 
 async fn newest_value(
@@ -55,7 +62,7 @@ async fn newest_value(
             let last = move || {
                 std::iter::from_fn(|| input.next())
                     .map(|it| it.record)
-                    .filter(|it| it.value.is_some())
+                    .filter(|it| it.value.is_some() && it.key.is_some())
                     .last()
             };
             newest = topic.lake.compute(last).await?.or(newest);
@@ -70,12 +77,16 @@ async fn newest_value(
 async fn type_of(
     topic: &TopicTable,
     record: &Record,
+    part: Part,
     format: ValueFormat,
 ) -> Result<Option<DataType>, LakeError> {
-    let Some(frame) = Frame::of(record, Part::Value).filter(|_| format == ValueFormat::Registry)
-    else {
-        let envelope = record
-            .value
+    let Some(frame) = Frame::of(record, part).filter(|_| format == ValueFormat::Registry) else {
+        let bytes = if part == Part::Key {
+            &record.key
+        } else {
+            &record.value
+        };
+        let envelope = bytes
             .as_deref()
             .and_then(|it| Envelope::of(str::from_utf8(it).ok()?, None));
         return Ok(envelope
@@ -83,10 +94,10 @@ async fn type_of(
             .map(|it| it.data_type()));
     };
     let mut wanted = Wanted::default();
-    wanted.add(record, &[Part::Value]);
+    wanted.add(record, &[part]);
     let resolved = topic.resolve(&wanted).await?;
     Ok(resolved
-        .get(Part::Value, frame.id)
+        .get(part, frame.id)
         .and_then(|it| it.data_type(frame))
         .ok())
 }

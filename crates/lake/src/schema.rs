@@ -20,6 +20,9 @@ pub(crate) const FIRST_COLUMN_ID: i32 = 11;
 /// The `field` of the column that holds the fields without columns, as one JSON object. Its name is `_rest`.
 pub(crate) const REST: &str = "\0rest";
 
+/// The start of `value_error` if only a change event's `before` does not fit.
+pub(crate) const IN_OLD_ROW: &str = "in the old row, ";
+
 /// The type of a column, without its parts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, Default)]
 #[serde(rename_all = "lowercase")]

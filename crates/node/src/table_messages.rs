@@ -86,14 +86,18 @@ pub struct StateRequest {
 /// What one partition contributes to the current state.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct StateQuery {
-    /// The greatest timestamp of its rows.
+    /// The greatest timestamp of its rows, or with a query that of the value whose columns it has.
     pub newest_ms: Option<i64>,
-    /// The query. Only the partition with a leader's newest row has it.
+    /// The query. Only the partitions with a leader's newest rows have one.
     pub sql: Option<String>,
     /// The rows of lost files.
     pub lost_rows: u64,
     /// The offsets of the history that await their conversion.
     pub history_offsets: u64,
+    /// Whether the first records have left both the log and the table.
+    pub has_expired: bool,
+    /// Whether the retention will remove rows.
+    pub may_expire: bool,
 }
 
 /// The monthly fees for a table's requests, if each partition gets a few records all the time.

@@ -66,8 +66,12 @@ impl Registry {
         wanted: &Wanted,
     ) -> Result<Resolved, RegistryUnavailable> {
         let (mut resolved, mut bytes) = (Resolved::default(), 0);
+        let subject = |part: Part| format!("{topic}-{}", part.name());
+        for part in [Part::Key, Part::Value] {
+            self.with_misses(&subject(part), |it, _| it.repeated = wanted.repeated(part));
+        }
         for (number, id) in wanted.ids.iter().enumerate() {
-            let found = match self.find(&format!("{topic}-{}", id.0.name()), id.1).await {
+            let found = match self.find(&subject(id.0), id.1).await {
                 Err(_) if number >= 2 => break,
                 found => found?,
             };

@@ -21,17 +21,31 @@ pub type Texts = [Option<Result<String, Undecodable>>; 2];
 #[derive(Debug, Default)]
 pub struct Wanted {
     pub(crate) ids: Vec<(Part, SchemaId)>,
-    known: BTreeSet<(Part, SchemaId)>,
+    /// Whether several records have each id.
+    known: BTreeMap<(Part, SchemaId), bool>,
 }
 
 impl Wanted {
     /// Adds the schemas of these parts of a record.
     pub fn add(&mut self, record: &Record, parts: &[Part]) {
         for id in ids(record, parts) {
-            if self.ids.len() < MAX_WANTED && self.known.insert(id) {
+            if let Some(is_repeated) = self.known.get_mut(&id) {
+                *is_repeated = true;
+            } else if self.ids.len() < MAX_WANTED {
+                self.known.insert(id, false);
                 self.ids.push(id);
             }
         }
+    }
+
+    pub(crate) fn repeated(&self, part: Part) -> BTreeSet<u32> {
+        self.known
+            .iter()
+            .filter_map(|it| match it {
+                ((of, SchemaId::Number(id)), true) if *of == part => Some(*id),
+                _ => None,
+            })
+            .collect()
     }
 }
 

@@ -141,6 +141,9 @@ async fn validate_locally(context: &RequestContext, change: Change) -> Change {
     if resource.kind == ConfigResourceType::Topic {
         check_bucket(context, &resource, &alteration).await?;
     }
+    if resource.kind == ConfigResourceType::Broker {
+        check_default_deadline(context, &resource, &alteration).await?;
+    }
     if resource.kind != ConfigResourceType::Broker || resource.name.is_empty() {
         return Ok(Some((resource, alteration)));
     }
@@ -158,6 +161,46 @@ async fn validate_locally(context: &RequestContext, change: Change) -> Change {
         }
     }
     Ok(Some((resource, alteration)))
+}
+
+/// Refuses a new default deadline for erasure while a topic that would inherit it has files of a table.
+async fn check_default_deadline(
+    context: &RequestContext,
+    resource: &ConfigResource,
+    alteration: &ConfigAlteration,
+) -> Result<(), Failure> {
+    let (broker, image) = (&context.broker, context.broker.metadata.image());
+    let wanted = altered(
+        &image,
+        resource,
+        alteration,
+        &Validator::new(Arc::clone(&broker.config)),
+    )
+    .unwrap_or_default();
+    for (name, config) in
+        erasure::inheriting(resource, &wanted, image.configs(), &broker.config.get())
+    {
+        let Some(topic) = image.topics().by_name(&name) else {
+            continue;
+        };
+        if config.has_compacted_table()
+            || broker
+                .ask_all(HasTableFiles(topic.id()))
+                .await
+                .into_iter()
+                .flatten()
+                .any(|it| it)
+        {
+            return Err((
+                ErrorCode::InvalidConfig,
+                format!(
+                    "the table of topic {name} would keep erased values beyond this lag: first exempt that topic with max.compaction.lag.ms={}",
+                    i64::MAX
+                ),
+            ));
+        }
+    }
+    Ok(())
 }
 
 /// Refuses to end a topic's tiering without a confirmation while only the bucket has some of its

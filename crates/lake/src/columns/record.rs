@@ -156,7 +156,7 @@ impl<'a> RowWriter<'a> {
             ),
             _ => self.described.write(&mut out, &self.table, record, part),
         };
-        let Some(why) = decoded.err().map(|it| it.to_string()).or(out.misfit.take()) else {
+        let Some(why) = decoded.err().map(|it| it.to_string()).or(out.take_misfit()) else {
             return false;
         };
         out.whole(

@@ -15,7 +15,7 @@ use super::inference::Inference;
 use super::rows::{LEVEL_BYTES, Level, Rows};
 use super::tree::{Node, Parts};
 use crate::schema::evolve::MAX_NAME_BYTES;
-use crate::schema::{Kind, Role};
+use crate::schema::{IN_OLD_ROW, Kind, Role};
 
 /// What an element of a list or a map needs beside its levels.
 const ELEMENT_BYTES: usize = 32;
@@ -32,7 +32,9 @@ pub(super) struct Shredder<'a> {
     /// Whether the columns of Connect's envelope have their values.
     has_envelope: bool,
     /// The first thing that the columns do not hold.
-    pub(super) misfit: Option<String>,
+    misfit: Option<String>,
+    /// The same for a change event's `before`, which matters less.
+    old_misfit: Option<String>,
 }
 
 impl<'a> Shredder<'a> {
@@ -42,8 +44,13 @@ impl<'a> Shredder<'a> {
             inference,
             room: MAX_EXPANDED_BYTES,
             misfit: None,
+            old_misfit: None,
             has_envelope: false,
         }
+    }
+
+    pub(super) fn take_misfit(&mut self) -> Option<String> {
+        self.misfit.take().or(self.old_misfit.take())
     }
 
     pub(super) fn note(&mut self, why: Arguments<'_>) {
@@ -67,7 +74,7 @@ impl<'a> Shredder<'a> {
 
     /// Fills the columns `schema` and `payload`, if the table has them as plain JSON.
     pub(super) fn envelope(&mut self, table: &Parts<'_>, envelope: Envelope<'_>) {
-        for node in table.nodes.iter().filter(|it| is_of_envelope(it)) {
+        for node in table.nodes.iter().filter(|it| is_of_envelope(table, it)) {
             let text = if node.column.field == "schema" {
                 envelope.schema
             } else {
@@ -93,7 +100,7 @@ impl<'a> Shredder<'a> {
         };
         for (position, (node, field)) in parts.nodes.iter().zip(&binding.fields).enumerate() {
             if parts.rest == Some(position)
-                || self.has_envelope && parts.id == 0 && is_of_envelope(node)
+                || self.has_envelope && parts.id == 0 && is_of_envelope(parts, node)
             {
                 continue;
             }
@@ -179,10 +186,10 @@ impl<'a> Shredder<'a> {
 
     #[inline]
     fn field(&mut self, node: &Node<'_>, value: &Datum<'_>, at: Level) {
-        let is_excused = node.is_superseded && self.misfit.is_none();
+        let is_excused = (node.is_superseded || node.is_old_row) && self.misfit.is_none();
         self.write(node, value, at);
-        if is_excused {
-            self.misfit = None;
+        if is_excused && let Some(why) = self.misfit.take().filter(|_| !node.is_superseded) {
+            self.old_misfit = Some(format!("{IN_OLD_ROW}{why}"));
         }
     }
 
@@ -197,7 +204,9 @@ impl<'a> Shredder<'a> {
             }
             (_, Datum::Logical(pair)) => return self.logical(node, pair, at),
             (Kind::Scalar(Scalar::Decimal(_, scale)), Datum::Json(text))
-                if node.is_in_change && may_be_base64(text, scale) =>
+                if node.is_in_change
+                    && node.may_grow_in.is_none()
+                    && may_be_base64(text, scale) =>
             {
                 self.note(format_args!("the column '{}' may get base64 without its scale: set the converter's schemas.enable=true, or decimal.format=numeric", column.name));
                 None
@@ -350,10 +359,16 @@ impl<'a> Shredder<'a> {
     }
 }
 
-fn is_of_envelope(node: &Node<'_>) -> bool {
-    let column = node.column;
-    matches!(&*column.field, "schema" | "payload")
-        && (!column.is_declared || column.kind == Kind::Scalar(Scalar::Json))
+/// An outbox table has a field `payload` of its own.
+fn is_of_envelope(table: &Parts<'_>, node: &Node<'_>) -> bool {
+    let is_json = |it: &Node<'_>| it.column.kind == Kind::Scalar(Scalar::Json);
+    match &*node.column.field {
+        "payload" if !node.column.is_declared => table
+            .slot("schema", 0)
+            .is_some_and(|at| is_json(&table.nodes[at])),
+        "schema" | "payload" => is_json(node),
+        _ => false,
+    }
 }
 
 /// Returns `true` if a database has widened the field, and another of its columns holds the value.

@@ -26,6 +26,8 @@ pub(super) struct Node<'s> {
     pub(super) has_siblings: bool,
     /// Whether it is a field of the row in a change event.
     pub(super) is_in_change: bool,
+    /// Whether it is a change event's `before`.
+    pub(super) is_old_row: bool,
     /// Whether another column has the type that is now declared for the field. Only that one must hold its values.
     pub(super) is_superseded: bool,
 }
@@ -99,14 +101,20 @@ impl<'s> Parts<'s> {
                 may_grow_in: Some(id),
                 has_siblings: slot != at,
                 is_in_change: false,
+                is_old_row: false,
             });
         }
         if ["op", "source"].iter().all(|it| slots.contains_key(it)) {
             let rows = nodes
                 .iter_mut()
                 .filter(|it| matches!(&*it.column.field, "before" | "after"));
-            rows.flat_map(|it| &mut it.parts.nodes)
-                .for_each(|it| it.is_in_change = true);
+            for row in rows {
+                row.is_old_row = row.column.field == "before";
+                row.parts
+                    .nodes
+                    .iter_mut()
+                    .for_each(|it| it.is_in_change = true);
+            }
         }
         Self {
             id,

@@ -12,12 +12,13 @@ pub(super) struct Changes<'s> {
     payload: Option<&'s Column>,
     op: &'s Column,
     after: &'s Column,
+    before: Option<&'s Column>,
 }
 
 /// One column of the database, as SQL.
 pub(super) struct Field {
     pub(super) name: String,
-    pub(super) kind: Kind,
+    pub(super) kind: DataType,
     pub(super) value: String,
     /// The condition that only a column of an unrelated type has the value.
     pub(super) mismatch: Option<String>,
@@ -34,6 +35,7 @@ impl<'s> Changes<'s> {
                 payload,
                 op: all("op").find(|it| it.kind == TEXT)?,
                 after,
+                before: all("before").find(|it| it.kind == Kind::Struct),
             })
         };
         let mut payloads = schema.columns.iter().filter(|it| it.field == "payload");
@@ -51,7 +53,7 @@ impl<'s> Changes<'s> {
         if self.after.kind != Kind::Struct {
             return vec![Field {
                 name: self.after.name.clone(),
-                kind: self.after.kind,
+                kind: self.after.to_field().kind,
                 value: self.path(&[self.after], dialect),
                 mismatch: None,
             }];
@@ -79,6 +81,34 @@ impl<'s> Changes<'s> {
             )
         };
         names.into_iter().filter_map(field).collect()
+    }
+
+    /// Returns the text of the row's columns that the newest `key` has, in their newest types.
+    pub(super) fn key(&self, key: &DataType, dialect: Dialect) -> Option<String> {
+        let of_row = |after: &'s Column| {
+            let part = |field: &DataField| {
+                let columns =
+                    Vec::from_iter(after.parts.iter().filter(|it| it.field == field.name));
+                Some(format!(
+                    "hex(CAST({} AS string))",
+                    Self { after, ..*self }
+                        .field(&columns, Some(&field.kind), dialect)?
+                        .value
+                ))
+            };
+            Some(
+                fields_of(key)?
+                    .iter()
+                    .map(part)
+                    .collect::<Option<Vec<_>>>()?
+                    .join(" || ',' || "),
+            )
+        };
+        Some(format!(
+            "':' || coalesce({}, {})",
+            of_row(self.after)?,
+            self.before.and_then(of_row).as_deref().unwrap_or("NULL")
+        ))
     }
 
     /// Joins the columns that a field has had.
@@ -117,11 +147,23 @@ impl<'s> Changes<'s> {
         } else {
             format!("coalesce({})", values.join(", "))
         };
-        let mismatch = (!present.is_empty())
+        let mut mismatch = (!present.is_empty())
             .then(|| format!("{value} IS NULL AND ({})", present.join(" OR ")));
+        // If rows have both, the number is the stored form of a time, and no earlier type of the text.
+        if let (Some(condition), Some(number)) = (
+            &mut mismatch,
+            columns.iter().find(|it| {
+                it.kind == Kind::Scalar(Scalar::Long) && main.kind == TEXT && !is_decimal
+            }),
+        ) {
+            let (text, number) = (path(main), path(number));
+            *condition += &format!(
+                " OR {text} IS NULL AND {number} IS NOT NULL AND (SELECT count(*) FROM changes WHERE {text} LIKE '%:%' AND {number} IS NOT NULL) > 0"
+            );
+        }
         Some(Field {
             name: columns[0].name.clone(),
-            kind: main.kind,
+            kind: main.to_field().kind,
             value,
             mismatch,
         })

@@ -2,9 +2,9 @@
 
 use strandline_types::{DataType, Scalar};
 
-use super::fields::Changes;
+use super::fields::{Changes, Field};
 use super::syntax::Dialect;
-use crate::schema::{Kind, Role, Schema};
+use crate::schema::{IN_OLD_ROW, Role, Schema};
 
 /// `{"schema":` up to `,"payload":` in hex. Connect's JSON repeats the key's schema there, which changes with its type.
 const KEY_SCHEMA: &str = "^7B22736368656D61223A7B.*?7D2C227061796C6F6164223A";
@@ -35,6 +35,8 @@ pub struct Query {
 #[derive(Default)]
 struct Parts {
     selected: Vec<String>,
+    /// What joins the keys that differ only in their types.
+    row_key: Option<String>,
     /// Further columns over all changes of a key.
     windows: String,
     /// The condition for the changes that count.
@@ -44,8 +46,8 @@ struct Parts {
 }
 
 impl Query {
-    /// `newest` is the type of the newest value.
-    pub(super) fn text(&self, schema: &Schema, newest: Option<&DataType>) -> String {
+    /// `newest` has the types of the newest key and value.
+    pub(super) fn text(&self, schema: &Schema, newest: [Option<&DataType>; 2]) -> String {
         let [partition, offset, timestamp, id, age, rank] =
             self.names(["partition", "offset", "timestamp", "#key", "#age", "#rank"]);
         let of_value = schema
@@ -60,6 +62,7 @@ impl Query {
         .join(" AND ");
         let Parts {
             selected,
+            row_key,
             windows,
             relevant,
             branches,
@@ -69,10 +72,17 @@ impl Query {
         };
         let (selected, identity, (set_up, origin)) =
             (selected.join(",\n  "), self.identity(schema), self.origin());
+        let bytes = self.dialect.name("#bytes");
+        let joined = row_key.map_or_else(
+            || bytes.clone(),
+            |it| format!("coalesce(max({it}) OVER (PARTITION BY {bytes}), {bytes})"),
+        );
         // A key is in two partitions if partitions were added. Only the timestamps order these.
-        format!("{set_up}WITH changes AS (
-  SELECT *, {identity} AS {id}
+        format!("{set_up}WITH keyed AS (
+  SELECT *, {identity} AS {bytes}
   FROM {origin}
+), changes AS (
+  SELECT *, {joined} AS {id} FROM keyed
 ), aged AS (
   SELECT *, row_number() OVER (PARTITION BY {id}, {partition} ORDER BY {offset} DESC) AS {age}{windows}
   FROM changes c WHERE {relevant}
@@ -103,38 +113,25 @@ WHERE CASE
         &self,
         schema: &Schema,
         changes: &Changes<'_>,
-        newest: Option<&DataType>,
+        newest: [Option<&DataType>; 2],
     ) -> Parts {
-        let [partition, offset, timestamp, key, id] =
-            self.names(["partition", "offset", "timestamp", "key", "#key"]);
+        let [partition, offset, timestamp, key] =
+            self.names(["partition", "offset", "timestamp", "key"]);
         let (dialect, mut parts) = (self.dialect, Parts::default());
         let op = changes.op(dialect);
         let mut misfits = vec![format!("{op} IS NULL")];
         misfits.extend(
             self.of_role(schema, Role::ValueError)
-                .map(|it| format!("{it} IS NOT NULL")),
+                .map(|it| format!("{it} NOT LIKE '{IN_OLD_ROW}%'")),
         );
-        for field in changes.fields(newest, dialect) {
-            let ([name, earlier], mut value) = (
-                self.names([&field.name, &format!("##{}", field.name)]),
-                field.value,
-            );
-            if let Kind::Scalar(scalar @ (Scalar::String | Scalar::Binary)) = field.kind {
-                let unchanged = if scalar == Scalar::String {
-                    format!("'{UNCHANGED}'")
-                } else {
-                    format!("CAST('{UNCHANGED}' AS binary)")
-                };
-                parts.windows += &format!(
-                    ",\n    max_by({value}, CASE WHEN {value} <> {unchanged} THEN {offset} END) OVER (PARTITION BY {id}, {partition}) AS {earlier}"
-                );
-                misfits.push(format!(
-                    "{value} = {unchanged} AND ({earlier} IS NULL OR {op} <> 'u')"
-                ));
-                value = format!("CASE WHEN {value} = {unchanged} THEN {earlier} ELSE {value} END");
-            }
+        parts.row_key = newest[0].and_then(|it| changes.key(it, dialect));
+        misfits.extend(parts.row_key.iter().map(|it| format!("({it}) IS NULL")));
+        for field in changes.fields(newest[1], dialect) {
+            let value = self.complete(&field, &op, &mut parts.windows, &mut misfits);
             misfits.extend(field.mismatch);
-            parts.selected.push(format!("{value} AS {name}"));
+            parts
+                .selected
+                .push(format!("{value} AS {}", dialect.name(&field.name)));
         }
         parts.relevant = format!("NOT EXISTS (SELECT 1 FROM (SELECT {partition} AS p, {offset} AS o, {timestamp} AS t FROM changes WHERE {op} = 't') truncation
     WHERE CASE WHEN truncation.p = c.{partition} THEN truncation.o >= c.{offset} ELSE truncation.t > c.{timestamp} END)");
@@ -153,6 +150,57 @@ WHERE CASE
             parts.branches += &format!("\n  WHEN {misfit}\n    THEN {failure}");
         }
         parts
+    }
+
+    /// Returns the field's value, or its earlier one if an update has omitted it.
+    fn complete(
+        &self,
+        field: &Field,
+        op: &str,
+        windows: &mut String,
+        misfits: &mut Vec<String>,
+    ) -> String {
+        let [partition, offset, timestamp, id, earlier] = self.names([
+            "partition",
+            "offset",
+            "timestamp",
+            "#key",
+            &format!("##{}", field.name),
+        ]);
+        let value = &field.value;
+        let placeholder = |kind: &DataType| match kind {
+            DataType::Scalar(Scalar::String) => Some(format!("'{UNCHANGED}'")),
+            DataType::Scalar(Scalar::Binary) => Some(format!("CAST('{UNCHANGED}' AS binary)")),
+            _ => None,
+        };
+        let is_omitted = match &field.kind {
+            // An array of integers gets the text's bytes.
+            DataType::List(it) if **it == DataType::Scalar(Scalar::Long) => Some(format!(
+                "CAST({value} AS string) = '{:?}'",
+                UNCHANGED.as_bytes()
+            )),
+            DataType::List(it) => {
+                placeholder(it).map(|it| format!("coalesce(array_contains({value}, {it}), false)"))
+            }
+            kind => placeholder(kind).map(|it| format!("{value} = {it}")),
+        };
+        let Some(is_omitted) = is_omitted else {
+            return value.clone();
+        };
+        let last = |order: &str, more: &str| {
+            format!(
+                "max_by({value}, CASE WHEN NOT ({is_omitted}) THEN {order} END) OVER (PARTITION BY {id}{more})"
+            )
+        };
+        *windows += &format!(
+            ",\n    coalesce({},\n      {}) AS {earlier}",
+            last(&offset, &format!(", {partition}")),
+            last(&timestamp, "")
+        );
+        misfits.push(format!(
+            "{is_omitted} AND ({earlier} IS NULL OR {op} <> 'u')"
+        ));
+        format!("CASE WHEN {is_omitted} THEN {earlier} ELSE {value} END")
     }
 
     /// Returns what identifies a key, also after a change of its schema.

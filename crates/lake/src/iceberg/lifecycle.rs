@@ -26,7 +26,7 @@ pub(super) struct Lifecycle {
     catalog: Arc<Catalog>,
     locations: Locations,
     name: String,
-    /// The name under which this broker has last used the table.
+    /// The last name of the table, once it is read from the bucket.
     used_name: Option<String>,
     /// The last round of checks in which the schemas were listed.
     round: u64,
@@ -114,7 +114,7 @@ impl Lifecycle {
             Some(_) => return Err(self.foreign("its files are in another bucket")),
             None => self.create(format_version).await?,
         };
-        self.used_name = Some(self.name.clone());
+
         if !table.has_structure_of(&schema) {
             return Err(self.foreign("another writer has changed its columns or partitioning"));
         }
@@ -165,8 +165,25 @@ impl Lifecycle {
 
     /// A table with the former name would get no more rows, and then lose its files.
     async fn drop_former(&mut self) -> Result<(), LakeError> {
+        let (bucket, key) = (
+            &self.topic.lake.bucket,
+            format!("{}/iceberg/name", self.topic.keys.prefix()),
+        );
+        if self.used_name.is_none() {
+            self.used_name = Some(match bucket.get(&key).await {
+                Err(error) if error.is_not_found() => iceberg_name(&self.topic.keys, ""),
+                stored => String::from_utf8_lossy(&stored?).into_owned(),
+            });
+        }
         if let Some(former) = self.used_name.as_ref().filter(|it| **it != self.name) {
-            let table = self.catalog.load(former).await?;
+            let table = match self.catalog.load(former).await {
+                // The catalogue may not allow the former name at all.
+                Err(LakeError::Rejected {
+                    status: 400 | 403 | 422,
+                    ..
+                }) => None,
+                table => table?,
+            };
             if table.and_then(|it| self.topic_of(&it)) == Some(self.locations.keys.topic_id) {
                 self.catalog.drop_table(former).await?;
                 tracing::info!(
@@ -175,7 +192,10 @@ impl Lifecycle {
                     "dropped the Iceberg table with the former name"
                 );
             }
-            self.used_name = None;
+            bucket
+                .put(&key, bytes::Bytes::from(self.name.clone()))
+                .await?;
+            self.used_name = Some(self.name.clone());
         }
         Ok(())
     }

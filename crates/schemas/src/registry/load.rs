@@ -123,7 +123,14 @@ async fn by_id(http: &Http, subject: &str, id: SchemaId) -> Result<Stored, Failu
     let path = ["schemas", kind, &text, places];
     let mut stored: Stored = match http.json(Api::Confluent, &path[..3], &query).await {
         // The subject may be named after the record. Only Confluent's registry then tries the bare id by itself.
-        Err(Failure::Missing | Failure::Refused(_)) => {
+        Err(Failure::Missing) => return http.json(Api::Confluent, &path[..3], &[]).await,
+        // Without contexts, an id has one meaning.
+        Err(Failure::Refused(_))
+            if http
+                .json::<[String; 1]>(Api::Confluent, &["contexts"], &[])
+                .await
+                .is_ok_and(|it| it == ["."]) =>
+        {
             return http.json(Api::Confluent, &path[..3], &[]).await;
         }
         stored => stored?,

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-/// The failed look-ups of a subject per window, for likely ids and for the others.
+/// The failed look-ups of a subject per window, each for repeated ids, likely ids and the others.
 pub(super) const MAX_MISSES: usize = 10;
 const WINDOW_MS: i64 = 60_000;
 /// Registries count upwards, so a new id is near a known one or their first. Confluent Cloud starts at 100,001.
@@ -16,7 +16,9 @@ const MAX_KNOWN: usize = 10_000;
 #[derive(Debug, Default)]
 pub(super) struct Misses {
     window_end_ms: Option<i64>,
-    counts: [usize; 2],
+    counts: [usize; 3],
+    /// The ids that several of the current records have.
+    pub(super) repeated: BTreeSet<u32>,
     known: BTreeSet<u32>,
     /// The newest version whose id is known, and the monotonic time of the question.
     pub(super) listed: Option<(i64, i64)>,
@@ -40,12 +42,15 @@ impl Misses {
 
     pub(super) fn add_miss(&mut self, id: u32, now_ms: i64) {
         if self.is_over(now_ms) {
-            (self.window_end_ms, self.counts) = (Some(now_ms + WINDOW_MS), [0; 2]);
+            (self.window_end_ms, self.counts) = (Some(now_ms + WINDOW_MS), [0; 3]);
         }
         self.counts[self.class(id)] += 1;
     }
 
     fn class(&self, id: u32) -> usize {
+        if self.repeated.contains(&id) {
+            return 2;
+        }
         let near = id.saturating_sub(NEAR)..=id.saturating_add(NEAR);
         usize::from(
             FIRST_IDS.iter().any(|it| near.contains(it)) || self.known.range(near).next().is_some(),

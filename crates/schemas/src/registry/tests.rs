@@ -118,7 +118,8 @@ async fn subject_selects_the_context_of_a_schema_and_of_its_references() {
         "/api/schemas/ids/7/versions?subject=t-value&deleted=true" => json!([{"subject": ":.eu:t-value"}]),
         "/api/subjects/:.eu:e/versions/1?deleted=true" => symbol("EU"),
         "/api/schemas/ids/7" | "/api/subjects/e/versions/1?deleted=true" => symbol("DEFAULT"),
-        _ => return missing(),
+        "/api/schemas/ids/7?subject=denied" => return (403, Value::Null),
+_ => return missing(),
     })).await;
     let (registry, bytes) = (client(&url), Some(vec![0, 0, 0, 0, 7, 0].into()));
     let record = Record {
@@ -128,6 +129,7 @@ async fn subject_selects_the_context_of_a_schema_and_of_its_references() {
         value: bytes,
         headers: Vec::new(),
     };
+    assert!(registry.find("denied", ID).await.is_err());
     for (topic, value) in [("t", r#""EU""#), ("u", r#""DEFAULT""#)] {
         let texts = registry
             .texts(
@@ -151,9 +153,9 @@ async fn false_ids_cause_few_requests_and_hide_no_version_of_the_subject() {
         "/api/subjects/t-value/versions/latest" => {
             (200, json!({"schema": "", "version": 2, "id": 90_000}))
         }
-        "/api/subjects/t-value/versions/1" | "/api/schemas/ids/50000" => {
-            (200, json!({"schema": r#""int""#, "id": 50_000}))
-        }
+        "/api/subjects/t-value/versions/1"
+        | "/api/schemas/ids/50000"
+        | "/api/schemas/ids/60000" => (200, json!({"schema": r#""int""#, "id": 50_000})),
         _ => missing(),
     })
     .await;
@@ -176,6 +178,12 @@ async fn false_ids_cause_few_requests_and_hide_no_version_of_the_subject() {
         2 * MAX_MISSES
     );
     assert!(heads.lock().len() < 100);
+    registry.with_misses("t-value", |it, _| it.repeated.insert(60_000));
+    registry
+        .find("t-value", SchemaId::Number(60_000))
+        .await
+        .unwrap()
+        .unwrap();
     registry
         .find("t-value", SchemaId::Number(50_000))
         .await

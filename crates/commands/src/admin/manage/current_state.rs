@@ -76,7 +76,21 @@ pub(super) async fn print(
             count(history, "more offset")
         ));
     }
-    let result =
-        json!({"topic": topic, "sql": sql, "lost_rows": lost_rows, "history_offsets": history});
-    output(connect, &result, format!("{sql};"), lost_rows > 0)
+    let has_expired = all.iter().any(|it| it.has_expired);
+    if has_expired {
+        print_error(
+            "the topic's first records have left the table, so the result lacks each key without a later record",
+        );
+    } else if all.iter().any(|it| it.may_expire) {
+        print_error(
+            "an unchanged key will leave the result when its record expires: set cleanup.policy=compact, or strandline.table.retention.ms=-1",
+        );
+    }
+    let result = json!({"topic": topic, "sql": sql, "lost_rows": lost_rows, "history_offsets": history, "expired": has_expired});
+    output(
+        connect,
+        &result,
+        format!("{sql};"),
+        lost_rows > 0 || history > 0 || has_expired,
+    )
 }

@@ -251,3 +251,11 @@ fn fields_that_have_coexisted_are_no_rename_in_any_order() {
         }
     }
 }
+
+#[test]
+fn field_named_payload_is_no_envelope() {
+    let mut table = MemoryTable::of_json("");
+    let own = envelope(json!({"type": "string"}), json!("b")).replace(r#""f""#, r#""payload""#);
+    table.convert(&[r#"{"payload":"a"}"#]);
+    assert_eq!(read(&table.convert(&[own])), [json!({"payload": "b"})]);
+}
