@@ -1,8 +1,10 @@
 //! The security settings of a command that connects to a broker, under the names of Java's client or of librdkafka.
 
+pub(crate) mod file;
+
 use strandline_types::SecurityProtocol;
 
-use crate::client_file::{ClientFile, java_syntax};
+use crate::client::file::{ClientFile, java_syntax};
 use crate::error::{ConfigError, ConfigErrors, Origin};
 use crate::listeners::supported;
 use crate::meaning::Meaning;

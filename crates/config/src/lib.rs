@@ -13,7 +13,6 @@
 mod alter;
 mod broker;
 mod client;
-mod client_file;
 mod client_metrics;
 mod connection_limits;
 mod def;
@@ -57,8 +56,7 @@ pub use alter::validate_broker_dynamic;
 pub use broker::names::may_be_secret;
 pub use broker::settings::BrokerSettings;
 pub use broker::{BrokerConfig, HTTP_LISTENER, Loaded, Machine};
-pub use client::ClientConfig;
-pub use client_file::ClientFile;
+pub use client::{ClientConfig, file::ClientFile};
 pub use client_metrics::{CLIENT_MATCH_KEYS, validate_client_metrics};
 pub use connection_limits::ConnectionLimits;
 pub use def::{Allowed, DefaultValue, Scope, Setting, Synonym};

@@ -68,6 +68,37 @@ impl Position {
         Ok(Self::Time(ms.max(0)))
     }
 
+    /// Parses the value of `-o` in rpk or kcat, such as `10:20`, `@2026-01-01:1h` or `e@1767225600000`.
+    pub fn range_at(text: &str, now_ms: i64) -> Result<(Self, Self), &'static str> {
+        let error = match Self::at(text, now_ms) {
+            Ok(to) if text.starts_with("e@") => return Ok((Self::Start, to)),
+            Ok(from) => return Ok((from, Self::End)),
+            Err(error) => error,
+        };
+        let (mark, text) = text.split_at(text.starts_with('@').into());
+        let side = |text: &str, open| {
+            if text.is_empty() {
+                Some(open)
+            } else {
+                Self::at(&format!("{mark}{text}"), now_ms).ok()
+            }
+        };
+        // A time has colons of its own, so the longest start wins.
+        let found = text.rmatch_indices(':').find_map(|(at, _)| {
+            let (from, end) = (side(&text[..at], Self::Start)?, &text[at + 1..]);
+            let base_ms = from
+                .time_ms()
+                .filter(|_| !text.starts_with('-'))
+                .unwrap_or(now_ms);
+            let to = match duration_ms(end) {
+                Ok(ms) if !mark.is_empty() => Self::Time(base_ms.saturating_add(ms)),
+                _ => side(end, Self::End)?,
+            };
+            Some((from, to))
+        });
+        found.ok_or(error)
+    }
+
     /// Returns the time, if the position is one.
     pub fn time_ms(self) -> Option<i64> {
         match self {
@@ -147,6 +178,30 @@ mod tests {
             ("@1767225600ms", 1_767_225_600),
         ] {
             assert_eq!(parse(text), Ok(Position::Time(ms)));
+        }
+    }
+
+    #[test]
+    fn a_range_is_split_outside_its_times() {
+        use Position::{End, Offset, Start, Time};
+        let (first, second) = (Time(NEW_YEAR_MS), Time(NEW_YEAR_MS + 1000));
+        for (text, range) in [
+            ("3:5", (Offset(3), Offset(5))),
+            (":end", (Start, End)),
+            ("@2026-01-01:1s", (first, second)),
+            ("@-9s:-8s", (first, second)),
+            (
+                "@2026-01-01T00:00:00Z:2026-01-01T00:00:01Z",
+                (first, second),
+            ),
+            ("@2026-01-01T00:00:01", (second, End)),
+            ("e@1767225600000", (Start, first)),
+        ] {
+            assert_eq!(
+                Position::range_at(text, NEW_YEAR_MS + 9000),
+                Ok(range),
+                "{text}"
+            );
         }
     }
 

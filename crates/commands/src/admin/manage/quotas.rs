@@ -13,6 +13,14 @@ use crate::admin::options::ConnectOptions;
 use crate::admin::user_text::{note, note_units};
 use crate::exit::Output;
 
+const KEYS: [&str; 5] = [
+    "producer_byte_rate",
+    "consumer_byte_rate",
+    "request_percentage",
+    "controller_mutation_rate",
+    "connection_creation_rate",
+];
+
 /// The arguments of `strandline quotas`.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
@@ -46,7 +54,7 @@ enum Action {
         #[command(flatten)]
         change: Change,
         /// The keys to remove.
-        #[arg(required = true)]
+        #[arg(required = true, value_parser = known_key)]
         keys: Vec<String>,
     },
 }
@@ -194,6 +202,13 @@ async fn alter(
 
 fn quota(text: &str) -> Result<(String, f64), String> {
     let (key, value) = setting::split(text)?;
+    let key = known_key(&key)?;
     let value = quotas::parse_value(&key, &value)?;
     Ok((key, value))
+}
+
+fn known_key(text: &str) -> Result<String, String> {
+    KEYS.contains(&text)
+        .then(|| text.to_owned())
+        .ok_or_else(|| format!("the keys are {}", KEYS.join(", ")))
 }

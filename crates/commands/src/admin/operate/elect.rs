@@ -97,14 +97,19 @@ async fn elect(
     check("the election", response.error_code, None)?;
     for topic in response.replica_election_results {
         for it in topic.partition_result {
-            if let Err(error) = check("not elected", it.error_code, it.error_message.as_deref())
-                && error.code() != Some(ErrorCode::ElectionNotNeeded)
-            {
-                failures.insert(
-                    (topic.topic.to_string(), it.partition_id),
-                    error.to_string(),
-                );
-            }
+            let place = (topic.topic.to_string(), it.partition_id);
+            let is_offline = due.get(&place).is_some_and(|it| it.leader_id.0 < 0);
+            let why = match check("not elected", it.error_code, it.error_message.as_deref()) {
+                Err(error) if error.code() != Some(ErrorCode::ElectionNotNeeded) => {
+                    error.to_string()
+                }
+                // The controller keeps a leader that is down, unless another replica can replace it.
+                Err(_) if is_offline && !is_unclean => {
+                    "not elected: the preferred leader is down".to_owned()
+                }
+                _ => continue,
+            };
+            failures.insert(place, why);
         }
     }
     Ok(failures)

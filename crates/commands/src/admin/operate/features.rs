@@ -113,6 +113,12 @@ async fn read(router: &Router) -> Result<Vec<Feature>, Error> {
         check("the features", it.error_code, None)?;
         all.push(it);
     }
+    if all
+        .array_windows()
+        .any(|[a, b]| a.supported_features != b.supported_features)
+    {
+        note("the brokers support different levels, so some still have an older release");
+    }
     let oldest = all
         .iter()
         .min_by_key(|it| it.finalized_features_epoch)

@@ -348,7 +348,9 @@ async fn end_throttle(router: &Router, throttle: Throttle, states: &States) -> R
     )
     .await?;
     if moving.is_working() || !ongoing(router).await?.is_empty() {
-        note("the brokers keep the throttle's rates, because moves are in progress");
+        note(
+            "moves are in progress, so the throttle stays, also for later drains: remove it with 'strandline partitions unthrottle'",
+        );
         return Ok(());
     }
     throttle.restore_rates(router).await

@@ -2,7 +2,7 @@
 
 use clap::{Args, Subcommand, value_parser};
 use serde_json::{Value, json};
-use strandline_client::{Client, Error, Router, To, check, only, string};
+use strandline_client::{Client, Error, Router, To, check, metadata_request, only, string};
 use strandline_types::TopicId;
 use strandline_wire::messages::describe_quorum_request::{PartitionData, TopicData};
 use strandline_wire::messages::describe_quorum_response::{PartitionData as Quorum, ReplicaState};
@@ -90,7 +90,12 @@ pub(crate) fn quorum(options: &QuorumOptions) -> Result<Output, AdminError> {
 pub(crate) fn unregister(options: &UnregisterOptions) -> Result<Output, AdminError> {
     with_change(&options.connect, true, async |router| {
         let id = options.broker;
-        if router.brokers().contains(&id) {
+        // The metadata still lists a broker that has just stopped.
+        if router
+            .send(To::Broker(id), &metadata_request(Some(&[])))
+            .await
+            .is_ok()
+        {
             return Err(AdminError::Refused(format!(
                 "broker {id} is running: drain it and stop it first"
             )));

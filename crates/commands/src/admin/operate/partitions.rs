@@ -11,7 +11,7 @@ use crate::admin::connect::with_change;
 use crate::admin::error::AdminError;
 use crate::admin::manage::listing::Listing;
 use crate::admin::operate::selection::{Selection, by_topic, ids};
-use crate::admin::operate::{elect, log_dirs, moves};
+use crate::admin::operate::{elect, log_dirs, moves, throttle};
 use crate::admin::options::ConnectOptions;
 use crate::exit::Output;
 
@@ -44,6 +44,8 @@ enum Action {
     Moves(Selection),
     /// Cancels moves, so that the partitions keep their original replicas.
     Cancel(moves::Cancel),
+    /// Removes the rates that --throttle has left on the running brokers. The cluster's own rates stay.
+    Unthrottle,
     /// Makes the first replica of each partition its leader, in one topic or in all.
     Elect(elect::Elect),
 }
@@ -75,6 +77,11 @@ pub(crate) fn partitions(options: &PartitionsOptions) -> Result<Output, AdminErr
             Action::Move(it) => moves::run(router, it).await,
             Action::Moves(it) => moves::list(router, it).await,
             Action::Cancel(it) => moves::cancel(router, it).await,
+            Action::Unthrottle => {
+                let brokers = throttle::remove_rates(router).await?;
+                Ok(Listing::new(json!({"brokers": brokers}))
+                    .line(&format!("removed the rates of brokers {brokers:?}")))
+            }
             Action::Elect(it) => elect::run(router, it).await,
         };
         listing?.output(&options.connect)

@@ -1,7 +1,7 @@
 //! Limits the speed of replica moves with Kafka's settings.
 //!
-//! **Cancellation**: the brokers keep their rates. Those between brokers have no effect once the
-//! controller has removed the finished partitions from their topics' lists.
+//! **Cancellation**: the brokers keep their rates until [`remove_rates`]. The controller removes the
+//! finished partitions from their topics' lists.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -95,6 +95,21 @@ impl Throttle {
         }
         Ok(())
     }
+}
+
+/// Returns the live brokers, which then follow the cluster's rates.
+pub(super) async fn remove_rates(router: &Router) -> Result<Vec<i32>> {
+    let names = || RATES.into_iter().chain([DISK_RATE]);
+    let brokers = router.brokers();
+    for &id in &brokers {
+        alter(
+            router,
+            Resource::Broker(id),
+            names().map(|it| (it.to_owned(), None)).collect(),
+        )
+        .await?;
+    }
+    Ok(brokers)
 }
 
 /// Removes partitions from their topics' lists, where they would slow down a returning replica.

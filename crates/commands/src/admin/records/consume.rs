@@ -6,6 +6,7 @@ use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 use strandline_client::partitions::{LATEST, Lookup};
 use strandline_client::{Client, Error, Router};
+use strandline_env::Clock;
 use strandline_node::cursor::Cursor;
 use strandline_node::text::position::Position;
 use strandline_node::text::template::Template;
@@ -41,6 +42,9 @@ pub struct ConsumeOptions {
     /// The exclusive end, in the same forms. Records that arrive after the command's start are left out.
     #[arg(long, value_name = "POSITION", allow_hyphen_values = true, value_parser = Position::from_argument, default_value = "end")]
     to: Position,
+    /// Replaces --from and --to with a range as in rpk or kcat, such as 100:200, @2026-01-01:1h or s@1767225600000.
+    #[arg(long, short, value_name = "RANGE", allow_hyphen_values = true, value_parser = parse_range, conflicts_with_all = ["from", "to"])]
+    offset: Option<(Position, Position)>,
     /// Ends a partition at its first record that is this much after the time in --to, such as 10m.
     /// Otherwise the command reads to the end, because any later record may have an older timestamp.
     #[arg(long, value_name = "DURATION", value_parser = duration_ms)]
@@ -89,8 +93,9 @@ pub(crate) fn consume(options: &ConsumeOptions) -> Result<Output, AdminError> {
             .transpose()?;
         let mut omissions = Vec::new();
         for topic in &options.topics {
-            omissions
-                .extend(add_partitions(router, options, topic, options.from, &mut fetcher).await?);
+            omissions.extend(
+                add_partitions(router, options, topic, options.range().0, &mut fetcher).await?,
+            );
         }
         if options.follow {
             omissions.drain(..).for_each(|it| print_error(&it));
@@ -126,8 +131,18 @@ pub(crate) fn consume(options: &ConsumeOptions) -> Result<Output, AdminError> {
     })
 }
 
+impl ConsumeOptions {
+    fn range(&self) -> (Position, Position) {
+        self.offset.unwrap_or((self.from, self.to))
+    }
+}
+
+fn parse_range(text: &str) -> Result<(Position, Position), &'static str> {
+    Position::range_at(text, Clock::system().now_ms())
+}
+
 fn check_range(options: &ConsumeOptions) -> Result<(), &'static str> {
-    match (options.from, options.to) {
+    match options.range() {
         (Position::Time(from), Position::Time(to))
         | (Position::Offset(from), Position::Offset(to))
             if from > to =>
@@ -136,6 +151,9 @@ fn check_range(options: &ConsumeOptions) -> Result<(), &'static str> {
         }
         (_, to) if options.max_lateness.is_some() && to.time_ms().is_none() => {
             Err("--max-lateness needs a time in --to")
+        }
+        (_, to) if options.follow && to != Position::End => {
+            Err("--follow needs a range without an end")
         }
         _ => Ok(()),
     }
@@ -156,13 +174,13 @@ async fn add_partitions<'a>(
         return Ok(Vec::new());
     }
     let mut lookup = Lookup::new(router, topic, &partitions);
-    let to = match (options.to, options.max_lateness) {
+    let to = match (options.range().1, options.max_lateness) {
         (Position::Time(ms), Some(lateness_ms)) => Position::Time(ms.saturating_add(lateness_ms)),
         (Position::Time(_), None) => Position::End,
         (to, _) => to,
     };
-    let first_ms = options.from.time_ms().unwrap_or(i64::MIN);
-    let last_ms = options.to.time_ms().map_or(i64::MAX, |it| it - 1);
+    let first_ms = options.range().0.time_ms().unwrap_or(i64::MIN);
+    let last_ms = options.range().1.time_ms().map_or(i64::MAX, |it| it - 1);
     // The wanted ends come first, so that only an open transaction can make the visible ones lower.
     let wanted = resolve(&lookup, to).await?.into_values();
     lookup.is_committed = !options.uncommitted;
