@@ -43,6 +43,12 @@ _strandline() {
             strandline,drain)
                 cmd="strandline__subcmd__drain"
                 ;;
+            strandline,dump-log)
+                cmd="strandline__subcmd__dump__subcmd__log"
+                ;;
+            strandline,features)
+                cmd="strandline__subcmd__features"
+                ;;
             strandline,format)
                 cmd="strandline__subcmd__format"
                 ;;
@@ -58,8 +64,20 @@ _strandline() {
             strandline,metadata)
                 cmd="strandline__subcmd__metadata"
                 ;;
+            strandline,partitions)
+                cmd="strandline__subcmd__partitions"
+                ;;
             strandline,produce)
                 cmd="strandline__subcmd__produce"
+                ;;
+            strandline,profile)
+                cmd="strandline__subcmd__profile"
+                ;;
+            strandline,quorum)
+                cmd="strandline__subcmd__quorum"
+                ;;
+            strandline,quotas)
+                cmd="strandline__subcmd__quotas"
                 ;;
             strandline,rebuild)
                 cmd="strandline__subcmd__rebuild"
@@ -82,11 +100,17 @@ _strandline() {
             strandline,topics)
                 cmd="strandline__subcmd__topics"
                 ;;
+            strandline,transactions)
+                cmd="strandline__subcmd__transactions"
+                ;;
             strandline,undelete)
                 cmd="strandline__subcmd__undelete"
                 ;;
             strandline,undrain)
                 cmd="strandline__subcmd__undrain"
+                ;;
+            strandline,unregister)
+                cmd="strandline__subcmd__unregister"
                 ;;
             strandline,users)
                 cmd="strandline__subcmd__users"
@@ -142,14 +166,44 @@ _strandline() {
             strandline__subcmd__configs__subcmd__help,unset)
                 cmd="strandline__subcmd__configs__subcmd__help__subcmd__unset"
                 ;;
+            strandline__subcmd__features,downgrade)
+                cmd="strandline__subcmd__features__subcmd__downgrade"
+                ;;
+            strandline__subcmd__features,help)
+                cmd="strandline__subcmd__features__subcmd__help"
+                ;;
+            strandline__subcmd__features,list)
+                cmd="strandline__subcmd__features__subcmd__list"
+                ;;
+            strandline__subcmd__features,upgrade)
+                cmd="strandline__subcmd__features__subcmd__upgrade"
+                ;;
+            strandline__subcmd__features__subcmd__help,downgrade)
+                cmd="strandline__subcmd__features__subcmd__help__subcmd__downgrade"
+                ;;
+            strandline__subcmd__features__subcmd__help,help)
+                cmd="strandline__subcmd__features__subcmd__help__subcmd__help"
+                ;;
+            strandline__subcmd__features__subcmd__help,list)
+                cmd="strandline__subcmd__features__subcmd__help__subcmd__list"
+                ;;
+            strandline__subcmd__features__subcmd__help,upgrade)
+                cmd="strandline__subcmd__features__subcmd__help__subcmd__upgrade"
+                ;;
             strandline__subcmd__groups,delete)
                 cmd="strandline__subcmd__groups__subcmd__delete"
                 ;;
             strandline__subcmd__groups,describe)
                 cmd="strandline__subcmd__groups__subcmd__describe"
                 ;;
+            strandline__subcmd__groups,export)
+                cmd="strandline__subcmd__groups__subcmd__export"
+                ;;
             strandline__subcmd__groups,help)
                 cmd="strandline__subcmd__groups__subcmd__help"
+                ;;
+            strandline__subcmd__groups,import)
+                cmd="strandline__subcmd__groups__subcmd__import"
                 ;;
             strandline__subcmd__groups,list)
                 cmd="strandline__subcmd__groups__subcmd__list"
@@ -163,8 +217,14 @@ _strandline() {
             strandline__subcmd__groups__subcmd__help,describe)
                 cmd="strandline__subcmd__groups__subcmd__help__subcmd__describe"
                 ;;
+            strandline__subcmd__groups__subcmd__help,export)
+                cmd="strandline__subcmd__groups__subcmd__help__subcmd__export"
+                ;;
             strandline__subcmd__groups__subcmd__help,help)
                 cmd="strandline__subcmd__groups__subcmd__help__subcmd__help"
+                ;;
+            strandline__subcmd__groups__subcmd__help,import)
+                cmd="strandline__subcmd__groups__subcmd__help__subcmd__import"
                 ;;
             strandline__subcmd__groups__subcmd__help,list)
                 cmd="strandline__subcmd__groups__subcmd__help__subcmd__list"
@@ -199,6 +259,12 @@ _strandline() {
             strandline__subcmd__help,drain)
                 cmd="strandline__subcmd__help__subcmd__drain"
                 ;;
+            strandline__subcmd__help,dump-log)
+                cmd="strandline__subcmd__help__subcmd__dump__subcmd__log"
+                ;;
+            strandline__subcmd__help,features)
+                cmd="strandline__subcmd__help__subcmd__features"
+                ;;
             strandline__subcmd__help,format)
                 cmd="strandline__subcmd__help__subcmd__format"
                 ;;
@@ -214,8 +280,20 @@ _strandline() {
             strandline__subcmd__help,metadata)
                 cmd="strandline__subcmd__help__subcmd__metadata"
                 ;;
+            strandline__subcmd__help,partitions)
+                cmd="strandline__subcmd__help__subcmd__partitions"
+                ;;
             strandline__subcmd__help,produce)
                 cmd="strandline__subcmd__help__subcmd__produce"
+                ;;
+            strandline__subcmd__help,profile)
+                cmd="strandline__subcmd__help__subcmd__profile"
+                ;;
+            strandline__subcmd__help,quorum)
+                cmd="strandline__subcmd__help__subcmd__quorum"
+                ;;
+            strandline__subcmd__help,quotas)
+                cmd="strandline__subcmd__help__subcmd__quotas"
                 ;;
             strandline__subcmd__help,rebuild)
                 cmd="strandline__subcmd__help__subcmd__rebuild"
@@ -238,11 +316,17 @@ _strandline() {
             strandline__subcmd__help,topics)
                 cmd="strandline__subcmd__help__subcmd__topics"
                 ;;
+            strandline__subcmd__help,transactions)
+                cmd="strandline__subcmd__help__subcmd__transactions"
+                ;;
             strandline__subcmd__help,undelete)
                 cmd="strandline__subcmd__help__subcmd__undelete"
                 ;;
             strandline__subcmd__help,undrain)
                 cmd="strandline__subcmd__help__subcmd__undrain"
+                ;;
+            strandline__subcmd__help,unregister)
+                cmd="strandline__subcmd__help__subcmd__unregister"
                 ;;
             strandline__subcmd__help,users)
                 cmd="strandline__subcmd__help__subcmd__users"
@@ -268,11 +352,26 @@ _strandline() {
             strandline__subcmd__help__subcmd__configs,unset)
                 cmd="strandline__subcmd__help__subcmd__configs__subcmd__unset"
                 ;;
+            strandline__subcmd__help__subcmd__features,downgrade)
+                cmd="strandline__subcmd__help__subcmd__features__subcmd__downgrade"
+                ;;
+            strandline__subcmd__help__subcmd__features,list)
+                cmd="strandline__subcmd__help__subcmd__features__subcmd__list"
+                ;;
+            strandline__subcmd__help__subcmd__features,upgrade)
+                cmd="strandline__subcmd__help__subcmd__features__subcmd__upgrade"
+                ;;
             strandline__subcmd__help__subcmd__groups,delete)
                 cmd="strandline__subcmd__help__subcmd__groups__subcmd__delete"
                 ;;
             strandline__subcmd__help__subcmd__groups,describe)
                 cmd="strandline__subcmd__help__subcmd__groups__subcmd__describe"
+                ;;
+            strandline__subcmd__help__subcmd__groups,export)
+                cmd="strandline__subcmd__help__subcmd__groups__subcmd__export"
+                ;;
+            strandline__subcmd__help__subcmd__groups,import)
+                cmd="strandline__subcmd__help__subcmd__groups__subcmd__import"
                 ;;
             strandline__subcmd__help__subcmd__groups,list)
                 cmd="strandline__subcmd__help__subcmd__groups__subcmd__list"
@@ -304,6 +403,63 @@ _strandline() {
             strandline__subcmd__help__subcmd__metadata,recover)
                 cmd="strandline__subcmd__help__subcmd__metadata__subcmd__recover"
                 ;;
+            strandline__subcmd__help__subcmd__partitions,cancel)
+                cmd="strandline__subcmd__help__subcmd__partitions__subcmd__cancel"
+                ;;
+            strandline__subcmd__help__subcmd__partitions,dirs)
+                cmd="strandline__subcmd__help__subcmd__partitions__subcmd__dirs"
+                ;;
+            strandline__subcmd__help__subcmd__partitions,elect)
+                cmd="strandline__subcmd__help__subcmd__partitions__subcmd__elect"
+                ;;
+            strandline__subcmd__help__subcmd__partitions,list)
+                cmd="strandline__subcmd__help__subcmd__partitions__subcmd__list"
+                ;;
+            strandline__subcmd__help__subcmd__partitions,move)
+                cmd="strandline__subcmd__help__subcmd__partitions__subcmd__move"
+                ;;
+            strandline__subcmd__help__subcmd__partitions,moves)
+                cmd="strandline__subcmd__help__subcmd__partitions__subcmd__moves"
+                ;;
+            strandline__subcmd__help__subcmd__partitions,unthrottle)
+                cmd="strandline__subcmd__help__subcmd__partitions__subcmd__unthrottle"
+                ;;
+            strandline__subcmd__help__subcmd__profile,create)
+                cmd="strandline__subcmd__help__subcmd__profile__subcmd__create"
+                ;;
+            strandline__subcmd__help__subcmd__profile,current)
+                cmd="strandline__subcmd__help__subcmd__profile__subcmd__current"
+                ;;
+            strandline__subcmd__help__subcmd__profile,delete)
+                cmd="strandline__subcmd__help__subcmd__profile__subcmd__delete"
+                ;;
+            strandline__subcmd__help__subcmd__profile,list)
+                cmd="strandline__subcmd__help__subcmd__profile__subcmd__list"
+                ;;
+            strandline__subcmd__help__subcmd__profile,set)
+                cmd="strandline__subcmd__help__subcmd__profile__subcmd__set"
+                ;;
+            strandline__subcmd__help__subcmd__profile,show)
+                cmd="strandline__subcmd__help__subcmd__profile__subcmd__show"
+                ;;
+            strandline__subcmd__help__subcmd__profile,use)
+                cmd="strandline__subcmd__help__subcmd__profile__subcmd__use"
+                ;;
+            strandline__subcmd__help__subcmd__quorum,describe)
+                cmd="strandline__subcmd__help__subcmd__quorum__subcmd__describe"
+                ;;
+            strandline__subcmd__help__subcmd__quorum,remove)
+                cmd="strandline__subcmd__help__subcmd__quorum__subcmd__remove"
+                ;;
+            strandline__subcmd__help__subcmd__quotas,list)
+                cmd="strandline__subcmd__help__subcmd__quotas__subcmd__list"
+                ;;
+            strandline__subcmd__help__subcmd__quotas,set)
+                cmd="strandline__subcmd__help__subcmd__quotas__subcmd__set"
+                ;;
+            strandline__subcmd__help__subcmd__quotas,unset)
+                cmd="strandline__subcmd__help__subcmd__quotas__subcmd__unset"
+                ;;
             strandline__subcmd__help__subcmd__topics,create)
                 cmd="strandline__subcmd__help__subcmd__topics__subcmd__create"
                 ;;
@@ -322,8 +478,23 @@ _strandline() {
             strandline__subcmd__help__subcmd__topics,repair-table)
                 cmd="strandline__subcmd__help__subcmd__topics__subcmd__repair__subcmd__table"
                 ;;
+            strandline__subcmd__help__subcmd__topics,trim)
+                cmd="strandline__subcmd__help__subcmd__topics__subcmd__trim"
+                ;;
             strandline__subcmd__help__subcmd__topics,upload)
                 cmd="strandline__subcmd__help__subcmd__topics__subcmd__upload"
+                ;;
+            strandline__subcmd__help__subcmd__transactions,abort)
+                cmd="strandline__subcmd__help__subcmd__transactions__subcmd__abort"
+                ;;
+            strandline__subcmd__help__subcmd__transactions,fence)
+                cmd="strandline__subcmd__help__subcmd__transactions__subcmd__fence"
+                ;;
+            strandline__subcmd__help__subcmd__transactions,find-hanging)
+                cmd="strandline__subcmd__help__subcmd__transactions__subcmd__find__subcmd__hanging"
+                ;;
+            strandline__subcmd__help__subcmd__transactions,list)
+                cmd="strandline__subcmd__help__subcmd__transactions__subcmd__list"
                 ;;
             strandline__subcmd__help__subcmd__users,delete)
                 cmd="strandline__subcmd__help__subcmd__users__subcmd__delete"
@@ -394,6 +565,144 @@ _strandline() {
             strandline__subcmd__metadata__subcmd__help,recover)
                 cmd="strandline__subcmd__metadata__subcmd__help__subcmd__recover"
                 ;;
+            strandline__subcmd__partitions,cancel)
+                cmd="strandline__subcmd__partitions__subcmd__cancel"
+                ;;
+            strandline__subcmd__partitions,dirs)
+                cmd="strandline__subcmd__partitions__subcmd__dirs"
+                ;;
+            strandline__subcmd__partitions,elect)
+                cmd="strandline__subcmd__partitions__subcmd__elect"
+                ;;
+            strandline__subcmd__partitions,help)
+                cmd="strandline__subcmd__partitions__subcmd__help"
+                ;;
+            strandline__subcmd__partitions,list)
+                cmd="strandline__subcmd__partitions__subcmd__list"
+                ;;
+            strandline__subcmd__partitions,move)
+                cmd="strandline__subcmd__partitions__subcmd__move"
+                ;;
+            strandline__subcmd__partitions,moves)
+                cmd="strandline__subcmd__partitions__subcmd__moves"
+                ;;
+            strandline__subcmd__partitions,unthrottle)
+                cmd="strandline__subcmd__partitions__subcmd__unthrottle"
+                ;;
+            strandline__subcmd__partitions__subcmd__help,cancel)
+                cmd="strandline__subcmd__partitions__subcmd__help__subcmd__cancel"
+                ;;
+            strandline__subcmd__partitions__subcmd__help,dirs)
+                cmd="strandline__subcmd__partitions__subcmd__help__subcmd__dirs"
+                ;;
+            strandline__subcmd__partitions__subcmd__help,elect)
+                cmd="strandline__subcmd__partitions__subcmd__help__subcmd__elect"
+                ;;
+            strandline__subcmd__partitions__subcmd__help,help)
+                cmd="strandline__subcmd__partitions__subcmd__help__subcmd__help"
+                ;;
+            strandline__subcmd__partitions__subcmd__help,list)
+                cmd="strandline__subcmd__partitions__subcmd__help__subcmd__list"
+                ;;
+            strandline__subcmd__partitions__subcmd__help,move)
+                cmd="strandline__subcmd__partitions__subcmd__help__subcmd__move"
+                ;;
+            strandline__subcmd__partitions__subcmd__help,moves)
+                cmd="strandline__subcmd__partitions__subcmd__help__subcmd__moves"
+                ;;
+            strandline__subcmd__partitions__subcmd__help,unthrottle)
+                cmd="strandline__subcmd__partitions__subcmd__help__subcmd__unthrottle"
+                ;;
+            strandline__subcmd__profile,create)
+                cmd="strandline__subcmd__profile__subcmd__create"
+                ;;
+            strandline__subcmd__profile,current)
+                cmd="strandline__subcmd__profile__subcmd__current"
+                ;;
+            strandline__subcmd__profile,delete)
+                cmd="strandline__subcmd__profile__subcmd__delete"
+                ;;
+            strandline__subcmd__profile,help)
+                cmd="strandline__subcmd__profile__subcmd__help"
+                ;;
+            strandline__subcmd__profile,list)
+                cmd="strandline__subcmd__profile__subcmd__list"
+                ;;
+            strandline__subcmd__profile,set)
+                cmd="strandline__subcmd__profile__subcmd__set"
+                ;;
+            strandline__subcmd__profile,show)
+                cmd="strandline__subcmd__profile__subcmd__show"
+                ;;
+            strandline__subcmd__profile,use)
+                cmd="strandline__subcmd__profile__subcmd__use"
+                ;;
+            strandline__subcmd__profile__subcmd__help,create)
+                cmd="strandline__subcmd__profile__subcmd__help__subcmd__create"
+                ;;
+            strandline__subcmd__profile__subcmd__help,current)
+                cmd="strandline__subcmd__profile__subcmd__help__subcmd__current"
+                ;;
+            strandline__subcmd__profile__subcmd__help,delete)
+                cmd="strandline__subcmd__profile__subcmd__help__subcmd__delete"
+                ;;
+            strandline__subcmd__profile__subcmd__help,help)
+                cmd="strandline__subcmd__profile__subcmd__help__subcmd__help"
+                ;;
+            strandline__subcmd__profile__subcmd__help,list)
+                cmd="strandline__subcmd__profile__subcmd__help__subcmd__list"
+                ;;
+            strandline__subcmd__profile__subcmd__help,set)
+                cmd="strandline__subcmd__profile__subcmd__help__subcmd__set"
+                ;;
+            strandline__subcmd__profile__subcmd__help,show)
+                cmd="strandline__subcmd__profile__subcmd__help__subcmd__show"
+                ;;
+            strandline__subcmd__profile__subcmd__help,use)
+                cmd="strandline__subcmd__profile__subcmd__help__subcmd__use"
+                ;;
+            strandline__subcmd__quorum,describe)
+                cmd="strandline__subcmd__quorum__subcmd__describe"
+                ;;
+            strandline__subcmd__quorum,help)
+                cmd="strandline__subcmd__quorum__subcmd__help"
+                ;;
+            strandline__subcmd__quorum,remove)
+                cmd="strandline__subcmd__quorum__subcmd__remove"
+                ;;
+            strandline__subcmd__quorum__subcmd__help,describe)
+                cmd="strandline__subcmd__quorum__subcmd__help__subcmd__describe"
+                ;;
+            strandline__subcmd__quorum__subcmd__help,help)
+                cmd="strandline__subcmd__quorum__subcmd__help__subcmd__help"
+                ;;
+            strandline__subcmd__quorum__subcmd__help,remove)
+                cmd="strandline__subcmd__quorum__subcmd__help__subcmd__remove"
+                ;;
+            strandline__subcmd__quotas,help)
+                cmd="strandline__subcmd__quotas__subcmd__help"
+                ;;
+            strandline__subcmd__quotas,list)
+                cmd="strandline__subcmd__quotas__subcmd__list"
+                ;;
+            strandline__subcmd__quotas,set)
+                cmd="strandline__subcmd__quotas__subcmd__set"
+                ;;
+            strandline__subcmd__quotas,unset)
+                cmd="strandline__subcmd__quotas__subcmd__unset"
+                ;;
+            strandline__subcmd__quotas__subcmd__help,help)
+                cmd="strandline__subcmd__quotas__subcmd__help__subcmd__help"
+                ;;
+            strandline__subcmd__quotas__subcmd__help,list)
+                cmd="strandline__subcmd__quotas__subcmd__help__subcmd__list"
+                ;;
+            strandline__subcmd__quotas__subcmd__help,set)
+                cmd="strandline__subcmd__quotas__subcmd__help__subcmd__set"
+                ;;
+            strandline__subcmd__quotas__subcmd__help,unset)
+                cmd="strandline__subcmd__quotas__subcmd__help__subcmd__unset"
+                ;;
             strandline__subcmd__topics,create)
                 cmd="strandline__subcmd__topics__subcmd__create"
                 ;;
@@ -414,6 +723,9 @@ _strandline() {
                 ;;
             strandline__subcmd__topics,repair-table)
                 cmd="strandline__subcmd__topics__subcmd__repair__subcmd__table"
+                ;;
+            strandline__subcmd__topics,trim)
+                cmd="strandline__subcmd__topics__subcmd__trim"
                 ;;
             strandline__subcmd__topics,upload)
                 cmd="strandline__subcmd__topics__subcmd__upload"
@@ -439,8 +751,41 @@ _strandline() {
             strandline__subcmd__topics__subcmd__help,repair-table)
                 cmd="strandline__subcmd__topics__subcmd__help__subcmd__repair__subcmd__table"
                 ;;
+            strandline__subcmd__topics__subcmd__help,trim)
+                cmd="strandline__subcmd__topics__subcmd__help__subcmd__trim"
+                ;;
             strandline__subcmd__topics__subcmd__help,upload)
                 cmd="strandline__subcmd__topics__subcmd__help__subcmd__upload"
+                ;;
+            strandline__subcmd__transactions,abort)
+                cmd="strandline__subcmd__transactions__subcmd__abort"
+                ;;
+            strandline__subcmd__transactions,fence)
+                cmd="strandline__subcmd__transactions__subcmd__fence"
+                ;;
+            strandline__subcmd__transactions,find-hanging)
+                cmd="strandline__subcmd__transactions__subcmd__find__subcmd__hanging"
+                ;;
+            strandline__subcmd__transactions,help)
+                cmd="strandline__subcmd__transactions__subcmd__help"
+                ;;
+            strandline__subcmd__transactions,list)
+                cmd="strandline__subcmd__transactions__subcmd__list"
+                ;;
+            strandline__subcmd__transactions__subcmd__help,abort)
+                cmd="strandline__subcmd__transactions__subcmd__help__subcmd__abort"
+                ;;
+            strandline__subcmd__transactions__subcmd__help,fence)
+                cmd="strandline__subcmd__transactions__subcmd__help__subcmd__fence"
+                ;;
+            strandline__subcmd__transactions__subcmd__help,find-hanging)
+                cmd="strandline__subcmd__transactions__subcmd__help__subcmd__find__subcmd__hanging"
+                ;;
+            strandline__subcmd__transactions__subcmd__help,help)
+                cmd="strandline__subcmd__transactions__subcmd__help__subcmd__help"
+                ;;
+            strandline__subcmd__transactions__subcmd__help,list)
+                cmd="strandline__subcmd__transactions__subcmd__help__subcmd__list"
                 ;;
             strandline__subcmd__users,delete)
                 cmd="strandline__subcmd__users__subcmd__delete"
@@ -473,7 +818,7 @@ _strandline() {
 
     case "${cmd}" in
         strandline)
-            opts="-h -V --config --set --help --version server replay topics groups configs acls users cluster produce consume import settings doctor copy-bucket rebuild verify tier drain undrain balance undelete restore cut format metadata help"
+            opts="-h -V --config --set --help --version server replay topics groups configs acls users cluster quotas partitions transactions features quorum unregister profile produce consume import settings doctor copy-bucket rebuild verify tier dump-log drain undrain balance undelete restore cut format metadata help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 1 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -495,7 +840,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__acls)
-            opts="-h --bootstrap-server --command-config --json --help list add delete help"
+            opts="-F -h --bootstrap-server --command-config --profile --json --help list add delete help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -509,6 +854,14 @@ _strandline() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
                 *)
                     COMPREPLY=()
                     ;;
@@ -517,7 +870,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__acls__subcmd__add)
-            opts="-h --principal --topic --group --transactional-id --cluster --prefixed --operation --host --deny --dry-run --bootstrap-server --command-config --json --help"
+            opts="-F -h --principal --topic --group --transactional-id --cluster --prefixed --operation --host --deny --dry-run --bootstrap-server --command-config --profile --json --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -552,6 +905,14 @@ _strandline() {
                     return 0
                     ;;
                 --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -563,7 +924,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__acls__subcmd__delete)
-            opts="-h --principal --topic --group --transactional-id --cluster --prefixed --operation --host --deny --dry-run --bootstrap-server --command-config --json --help"
+            opts="-F -h --principal --topic --group --transactional-id --cluster --prefixed --operation --host --deny --dry-run --bootstrap-server --command-config --profile --json --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -598,6 +959,14 @@ _strandline() {
                     return 0
                     ;;
                 --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -679,7 +1048,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__acls__subcmd__list)
-            opts="-h --principal --topic --group --transactional-id --cluster --prefixed --operation --host --deny --bootstrap-server --command-config --json --help"
+            opts="-F -h --principal --topic --group --transactional-id --cluster --prefixed --operation --host --deny --bootstrap-server --command-config --profile --json --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -717,6 +1086,14 @@ _strandline() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
                 *)
                     COMPREPLY=()
                     ;;
@@ -725,7 +1102,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__balance)
-            opts="-h --plan --cancel --no-wait --timeout --bootstrap-server --command-config --json --help"
+            opts="-F -h --plan --cancel --no-wait --timeout --bootstrap-server --command-config --profile --json --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -743,6 +1120,14 @@ _strandline() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
                 *)
                     COMPREPLY=()
                     ;;
@@ -751,7 +1136,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__cluster)
-            opts="-h --check --bootstrap-server --command-config --json --help"
+            opts="-F -h --check --bootstrap-server --command-config --profile --json --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -762,6 +1147,14 @@ _strandline() {
                     return 0
                     ;;
                 --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -773,7 +1166,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__configs)
-            opts="-h --bootstrap-server --command-config --json --help get set unset help"
+            opts="-F -h --bootstrap-server --command-config --profile --json --help get set unset help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -787,6 +1180,14 @@ _strandline() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
                 *)
                     COMPREPLY=()
                     ;;
@@ -795,7 +1196,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__configs__subcmd__get)
-            opts="-h --topic --group --broker --cluster --all --bootstrap-server --command-config --json --help"
+            opts="-F -h --topic --group --broker --cluster --all --bootstrap-server --command-config --profile --json --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -818,6 +1219,14 @@ _strandline() {
                     return 0
                     ;;
                 --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -899,7 +1308,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__configs__subcmd__set)
-            opts="-h --topic --group --broker --cluster --from-file --dry-run --bootstrap-server --command-config --json --help"
+            opts="-F -h --topic --group --broker --cluster --from-file --dry-run --bootstrap-server --command-config --profile --json --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -929,6 +1338,14 @@ _strandline() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
                 *)
                     COMPREPLY=()
                     ;;
@@ -937,7 +1354,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__configs__subcmd__unset)
-            opts="-h --topic --group --broker --cluster --dry-run --bootstrap-server --command-config --json --help"
+            opts="-F -h --topic --group --broker --cluster --dry-run --bootstrap-server --command-config --profile --json --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -963,6 +1380,14 @@ _strandline() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
                 *)
                     COMPREPLY=()
                     ;;
@@ -971,7 +1396,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__consume)
-            opts="-f -p -n -k -h --from --to --max-lateness --follow --partition --max-records --key-separator --uncommitted --schema-registry --bootstrap-server --command-config --json --help"
+            opts="-o -f -p -n -k -F -h --from --to --offset --max-lateness --follow --partition --last --max-records --key-separator --format --uncommitted --schema-registry --bootstrap-server --command-config --profile --json --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -985,6 +1410,14 @@ _strandline() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
+                --offset)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -o)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
                 --max-lateness)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
@@ -994,6 +1427,10 @@ _strandline() {
                     return 0
                     ;;
                 -p)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --last)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -1013,6 +1450,10 @@ _strandline() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
+                --format)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
                 --schema-registry)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
@@ -1022,6 +1463,14 @@ _strandline() {
                     return 0
                     ;;
                 --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -1055,7 +1504,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__cut)
-            opts="-h --list --purge --bootstrap-server --command-config --json --help"
+            opts="-F -h --list --purge --bootstrap-server --command-config --profile --json --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1070,6 +1519,14 @@ _strandline() {
                     return 0
                     ;;
                 --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -1103,7 +1560,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__drain)
-            opts="-h --check --no-wait --timeout --bootstrap-server --command-config --json --help"
+            opts="-F -h --check --no-wait --timeout --bootstrap-server --command-config --profile --json --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1118,6 +1575,222 @@ _strandline() {
                     return 0
                     ;;
                 --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__dump__subcmd__log)
+            opts="-h --format --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --format)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__features)
+            opts="-F -h --bootstrap-server --command-config --profile --json --help list upgrade downgrade help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --bootstrap-server)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__features__subcmd__downgrade)
+            opts="-F -h --dry-run --bootstrap-server --command-config --profile --json --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --bootstrap-server)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__features__subcmd__help)
+            opts="list upgrade downgrade help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__features__subcmd__help__subcmd__downgrade)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__features__subcmd__help__subcmd__help)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__features__subcmd__help__subcmd__list)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__features__subcmd__help__subcmd__upgrade)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__features__subcmd__list)
+            opts="-F -h --bootstrap-server --command-config --profile --json --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --bootstrap-server)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__features__subcmd__upgrade)
+            opts="-F -h --dry-run --all --bootstrap-server --command-config --profile --json --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --bootstrap-server)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -1159,7 +1832,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__groups)
-            opts="-h --bootstrap-server --command-config --json --help list describe reset delete help"
+            opts="-F -h --bootstrap-server --command-config --profile --json --help list describe reset export import delete help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1173,6 +1846,14 @@ _strandline() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
                 *)
                     COMPREPLY=()
                     ;;
@@ -1181,7 +1862,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__groups__subcmd__delete)
-            opts="-h --dry-run --bootstrap-server --command-config --json --help"
+            opts="-F -h --dry-run --bootstrap-server --command-config --profile --json --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1192,6 +1873,14 @@ _strandline() {
                     return 0
                     ;;
                 --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -1203,7 +1892,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__groups__subcmd__describe)
-            opts="-h --bootstrap-server --command-config --json --help"
+            opts="-F -h --bootstrap-server --command-config --profile --json --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1217,6 +1906,44 @@ _strandline() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__groups__subcmd__export)
+            opts="-F -h --bootstrap-server --command-config --profile --json --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --bootstrap-server)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
                 *)
                     COMPREPLY=()
                     ;;
@@ -1225,7 +1952,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__groups__subcmd__help)
-            opts="list describe reset delete help"
+            opts="list describe reset export import delete help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1266,7 +1993,35 @@ _strandline() {
             COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
             return 0
             ;;
+        strandline__subcmd__groups__subcmd__help__subcmd__export)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
         strandline__subcmd__groups__subcmd__help__subcmd__help)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__groups__subcmd__help__subcmd__import)
             opts=""
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
@@ -1308,8 +2063,8 @@ _strandline() {
             COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
             return 0
             ;;
-        strandline__subcmd__groups__subcmd__list)
-            opts="-h --bootstrap-server --command-config --json --help"
+        strandline__subcmd__groups__subcmd__import)
+            opts="-F -h --share --dry-run --nearest --bootstrap-server --command-config --profile --json --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1323,6 +2078,44 @@ _strandline() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__groups__subcmd__list)
+            opts="-F -h --bootstrap-server --command-config --profile --json --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --bootstrap-server)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
                 *)
                     COMPREPLY=()
                     ;;
@@ -1331,7 +2124,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__groups__subcmd__reset)
-            opts="-p -h --to --topic --partition --share --dry-run --bootstrap-server --command-config --json --help"
+            opts="-p -F -h --share --dry-run --to --topic --partition --bootstrap-server --command-config --profile --json --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1361,6 +2154,14 @@ _strandline() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
                 *)
                     COMPREPLY=()
                     ;;
@@ -1369,7 +2170,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__help)
-            opts="server replay topics groups configs acls users cluster produce consume import settings doctor copy-bucket rebuild verify tier drain undrain balance undelete restore cut format metadata help"
+            opts="server replay topics groups configs acls users cluster quotas partitions transactions features quorum unregister profile produce consume import settings doctor copy-bucket rebuild verify tier dump-log drain undrain balance undelete restore cut format metadata help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1592,6 +2393,76 @@ _strandline() {
             COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
             return 0
             ;;
+        strandline__subcmd__help__subcmd__dump__subcmd__log)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__help__subcmd__features)
+            opts="list upgrade downgrade"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__help__subcmd__features__subcmd__downgrade)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__help__subcmd__features__subcmd__list)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__help__subcmd__features__subcmd__upgrade)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
         strandline__subcmd__help__subcmd__format)
             opts=""
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
@@ -1607,7 +2478,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__help__subcmd__groups)
-            opts="list describe reset delete"
+            opts="list describe reset export import delete"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1635,6 +2506,34 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__help__subcmd__groups__subcmd__describe)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__help__subcmd__groups__subcmd__export)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__help__subcmd__groups__subcmd__import)
             opts=""
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
@@ -1830,9 +2729,331 @@ _strandline() {
             COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
             return 0
             ;;
+        strandline__subcmd__help__subcmd__partitions)
+            opts="list dirs move moves cancel unthrottle elect"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__help__subcmd__partitions__subcmd__cancel)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__help__subcmd__partitions__subcmd__dirs)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__help__subcmd__partitions__subcmd__elect)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__help__subcmd__partitions__subcmd__list)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__help__subcmd__partitions__subcmd__move)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__help__subcmd__partitions__subcmd__moves)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__help__subcmd__partitions__subcmd__unthrottle)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
         strandline__subcmd__help__subcmd__produce)
             opts=""
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__help__subcmd__profile)
+            opts="list create set use current show delete"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__help__subcmd__profile__subcmd__create)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__help__subcmd__profile__subcmd__current)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__help__subcmd__profile__subcmd__delete)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__help__subcmd__profile__subcmd__list)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__help__subcmd__profile__subcmd__set)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__help__subcmd__profile__subcmd__show)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__help__subcmd__profile__subcmd__use)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__help__subcmd__quorum)
+            opts="describe remove"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__help__subcmd__quorum__subcmd__describe)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__help__subcmd__quorum__subcmd__remove)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__help__subcmd__quotas)
+            opts="list set unset"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__help__subcmd__quotas__subcmd__list)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__help__subcmd__quotas__subcmd__set)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__help__subcmd__quotas__subcmd__unset)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
             fi
@@ -1929,7 +3150,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__help__subcmd__topics)
-            opts="list describe create grow delete upload repair-table"
+            opts="list describe create grow delete trim upload repair-table"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -2026,7 +3247,91 @@ _strandline() {
             COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
             return 0
             ;;
+        strandline__subcmd__help__subcmd__topics__subcmd__trim)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
         strandline__subcmd__help__subcmd__topics__subcmd__upload)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__help__subcmd__transactions)
+            opts="list find-hanging abort fence"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__help__subcmd__transactions__subcmd__abort)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__help__subcmd__transactions__subcmd__fence)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__help__subcmd__transactions__subcmd__find__subcmd__hanging)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__help__subcmd__transactions__subcmd__list)
             opts=""
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
@@ -2055,6 +3360,20 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__help__subcmd__undrain)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__help__subcmd__unregister)
             opts=""
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
@@ -2139,7 +3458,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__import)
-            opts="-h --bootstrap-server --command-config --json --help plan start status promote verify restart cancel help"
+            opts="-F -h --bootstrap-server --command-config --profile --json --help plan start status promote verify restart cancel help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -2153,6 +3472,14 @@ _strandline() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
                 *)
                     COMPREPLY=()
                     ;;
@@ -2161,7 +3488,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__import__subcmd__cancel)
-            opts="-h --topics --bootstrap-server --command-config --json --help"
+            opts="-F -h --topics --bootstrap-server --command-config --profile --json --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -2176,6 +3503,14 @@ _strandline() {
                     return 0
                     ;;
                 --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -2313,7 +3648,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__import__subcmd__plan)
-            opts="-h --from --topics --exclude --source-config --acls --no-groups --groups --rate --bootstrap-server --command-config --json --help"
+            opts="-F -h --from --topics --exclude --source-config --acls --no-groups --groups --rate --bootstrap-server --command-config --profile --json --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -2347,6 +3682,14 @@ _strandline() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
                 *)
                     COMPREPLY=()
                     ;;
@@ -2355,7 +3698,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__import__subcmd__promote)
-            opts="-h --topics --quiet-period --timeout --allow-consumers --force --bootstrap-server --command-config --json --help"
+            opts="-F -h --topics --quiet-period --timeout --allow-consumers --force --bootstrap-server --command-config --profile --json --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -2381,6 +3724,14 @@ _strandline() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
                 *)
                     COMPREPLY=()
                     ;;
@@ -2389,7 +3740,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__import__subcmd__restart)
-            opts="-h --partition --bootstrap-server --command-config --json --help"
+            opts="-F -h --partition --bootstrap-server --command-config --profile --json --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -2407,6 +3758,14 @@ _strandline() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
                 *)
                     COMPREPLY=()
                     ;;
@@ -2415,7 +3774,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__import__subcmd__start)
-            opts="-h --from --topics --exclude --source-config --acls --no-groups --groups --rate --bootstrap-server --command-config --json --help"
+            opts="-F -h --from --topics --exclude --source-config --acls --no-groups --groups --rate --bootstrap-server --command-config --profile --json --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -2449,6 +3808,14 @@ _strandline() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
                 *)
                     COMPREPLY=()
                     ;;
@@ -2457,7 +3824,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__import__subcmd__status)
-            opts="-h --wait --timeout --bootstrap-server --command-config --json --help"
+            opts="-F -h --wait --timeout --bootstrap-server --command-config --profile --json --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -2475,6 +3842,14 @@ _strandline() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
                 *)
                     COMPREPLY=()
                     ;;
@@ -2483,7 +3858,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__import__subcmd__verify)
-            opts="-h --from --topics --exclude --source-config --bootstrap-server --command-config --json --help"
+            opts="-F -h --from --topics --exclude --source-config --bootstrap-server --command-config --profile --json --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -2510,6 +3885,14 @@ _strandline() {
                     return 0
                     ;;
                 --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -2598,8 +3981,446 @@ _strandline() {
             COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
             return 0
             ;;
+        strandline__subcmd__partitions)
+            opts="-F -h --bootstrap-server --command-config --profile --json --help list dirs move moves cancel unthrottle elect help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --bootstrap-server)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__partitions__subcmd__cancel)
+            opts="-p -F -h --partition --all --bootstrap-server --command-config --profile --json --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --partition)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -p)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --bootstrap-server)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__partitions__subcmd__dirs)
+            opts="-p -F -h --partition --bootstrap-server --command-config --profile --json --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --partition)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -p)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --bootstrap-server)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__partitions__subcmd__elect)
+            opts="-p -F -h --partition --all --unclean --dry-run --bootstrap-server --command-config --profile --json --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --partition)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -p)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --bootstrap-server)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__partitions__subcmd__help)
+            opts="list dirs move moves cancel unthrottle elect help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__partitions__subcmd__help__subcmd__cancel)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__partitions__subcmd__help__subcmd__dirs)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__partitions__subcmd__help__subcmd__elect)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__partitions__subcmd__help__subcmd__help)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__partitions__subcmd__help__subcmd__list)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__partitions__subcmd__help__subcmd__move)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__partitions__subcmd__help__subcmd__moves)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__partitions__subcmd__help__subcmd__unthrottle)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__partitions__subcmd__list)
+            opts="-p -F -h --partition --offline --under-replicated --under-min-isr --bootstrap-server --command-config --profile --json --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --partition)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -p)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --bootstrap-server)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__partitions__subcmd__move)
+            opts="-p -r -F -h --partition --to --replication-factor --file --allow-fewer --throttle --dry-run --no-wait --timeout --bootstrap-server --command-config --profile --json --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --partition)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -p)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --to)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --replication-factor)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -r)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --file)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --throttle)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --timeout)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --bootstrap-server)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__partitions__subcmd__moves)
+            opts="-p -F -h --partition --bootstrap-server --command-config --profile --json --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --partition)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -p)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --bootstrap-server)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__partitions__subcmd__unthrottle)
+            opts="-F -h --bootstrap-server --command-config --profile --json --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --bootstrap-server)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
         strandline__subcmd__produce)
-            opts="-k -p -z -h --key-separator --partition --repartition --compression --bootstrap-server --command-config --json --help"
+            opts="-k -p -z -F -h --key-separator --text --partition --repartition --compression --bootstrap-server --command-config --profile --json --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -2634,6 +4455,780 @@ _strandline() {
                     return 0
                     ;;
                 --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__profile)
+            opts="-F -h --command-config --json --bootstrap-server --profile --help list create set use current show delete help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --bootstrap-server)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__profile__subcmd__create)
+            opts="-F -h --set --from-file --unset --use --command-config --json --bootstrap-server --profile --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --set)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --from-file)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --unset)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --bootstrap-server)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__profile__subcmd__current)
+            opts="-F -h --command-config --json --bootstrap-server --profile --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --bootstrap-server)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__profile__subcmd__delete)
+            opts="-F -h --command-config --json --bootstrap-server --profile --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --bootstrap-server)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__profile__subcmd__help)
+            opts="list create set use current show delete help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__profile__subcmd__help__subcmd__create)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__profile__subcmd__help__subcmd__current)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__profile__subcmd__help__subcmd__delete)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__profile__subcmd__help__subcmd__help)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__profile__subcmd__help__subcmd__list)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__profile__subcmd__help__subcmd__set)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__profile__subcmd__help__subcmd__show)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__profile__subcmd__help__subcmd__use)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__profile__subcmd__list)
+            opts="-F -h --command-config --json --bootstrap-server --profile --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --bootstrap-server)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__profile__subcmd__set)
+            opts="-F -h --set --from-file --unset --use --command-config --json --bootstrap-server --profile --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --set)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --from-file)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --unset)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --bootstrap-server)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__profile__subcmd__show)
+            opts="-F -h --command-config --json --bootstrap-server --profile --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --bootstrap-server)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__profile__subcmd__use)
+            opts="-F -h --none --command-config --json --bootstrap-server --profile --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --bootstrap-server)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__quorum)
+            opts="-F -h --bootstrap-server --command-config --profile --json --help describe remove help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --bootstrap-server)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__quorum__subcmd__describe)
+            opts="-F -h --bootstrap-server --command-config --profile --json --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --bootstrap-server)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__quorum__subcmd__help)
+            opts="describe remove help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__quorum__subcmd__help__subcmd__describe)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__quorum__subcmd__help__subcmd__help)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__quorum__subcmd__help__subcmd__remove)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__quorum__subcmd__remove)
+            opts="-F -h --directory-id --dry-run --bootstrap-server --command-config --profile --json --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --directory-id)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --bootstrap-server)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__quotas)
+            opts="-F -h --bootstrap-server --command-config --profile --json --help list set unset help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --bootstrap-server)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__quotas__subcmd__help)
+            opts="list set unset help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__quotas__subcmd__help__subcmd__help)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__quotas__subcmd__help__subcmd__list)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__quotas__subcmd__help__subcmd__set)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__quotas__subcmd__help__subcmd__unset)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__quotas__subcmd__list)
+            opts="-F -h --user --default-user --client-id --default-client-id --ip --default-ip --bootstrap-server --command-config --profile --json --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --user)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --client-id)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --ip)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --bootstrap-server)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__quotas__subcmd__set)
+            opts="-F -h --user --default-user --client-id --default-client-id --ip --default-ip --dry-run --bootstrap-server --command-config --profile --json --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --user)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --client-id)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --ip)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --bootstrap-server)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__quotas__subcmd__unset)
+            opts="-F -h --user --default-user --client-id --default-client-id --ip --default-ip --dry-run --bootstrap-server --command-config --profile --json --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --user)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --client-id)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --ip)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --bootstrap-server)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -2717,7 +5312,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__restore)
-            opts="-h --dry-run --gone --accept-loss --no-wait --timeout --bootstrap-server --command-config --json --help"
+            opts="-F -h --dry-run --gone --accept-loss --no-wait --timeout --bootstrap-server --command-config --profile --json --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -2736,6 +5331,14 @@ _strandline() {
                     return 0
                     ;;
                 --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -2809,7 +5412,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__topics)
-            opts="-h --bootstrap-server --command-config --json --help list describe create grow delete upload repair-table help"
+            opts="-F -h --bootstrap-server --command-config --profile --json --help list describe create grow delete trim upload repair-table help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -2823,6 +5426,14 @@ _strandline() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
                 *)
                     COMPREPLY=()
                     ;;
@@ -2831,7 +5442,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__topics__subcmd__create)
-            opts="-p -r -h --partitions --replication-factor --set --if-not-exists --dry-run --bootstrap-server --command-config --json --help"
+            opts="-p -r -F -h --partitions --replication-factor --set --if-not-exists --dry-run --bootstrap-server --command-config --profile --json --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -2865,6 +5476,14 @@ _strandline() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
                 *)
                     COMPREPLY=()
                     ;;
@@ -2873,7 +5492,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__topics__subcmd__delete)
-            opts="-h --dry-run --bootstrap-server --command-config --json --help"
+            opts="-F -h --dry-run --bootstrap-server --command-config --profile --json --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -2884,6 +5503,14 @@ _strandline() {
                     return 0
                     ;;
                 --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -2895,7 +5522,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__topics__subcmd__describe)
-            opts="-h --bootstrap-server --command-config --json --help"
+            opts="-F -h --bootstrap-server --command-config --profile --json --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -2909,6 +5536,14 @@ _strandline() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
                 *)
                     COMPREPLY=()
                     ;;
@@ -2917,7 +5552,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__topics__subcmd__grow)
-            opts="-p -h --partitions --dry-run --bootstrap-server --command-config --json --help"
+            opts="-p -F -h --partitions --dry-run --bootstrap-server --command-config --profile --json --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -2939,6 +5574,14 @@ _strandline() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
                 *)
                     COMPREPLY=()
                     ;;
@@ -2947,7 +5590,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__topics__subcmd__help)
-            opts="list describe create grow delete upload repair-table help"
+            opts="list describe create grow delete trim upload repair-table help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -3058,6 +5701,20 @@ _strandline() {
             COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
             return 0
             ;;
+        strandline__subcmd__topics__subcmd__help__subcmd__trim)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
         strandline__subcmd__topics__subcmd__help__subcmd__upload)
             opts=""
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
@@ -3073,7 +5730,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__topics__subcmd__list)
-            opts="-h --all --bootstrap-server --command-config --json --help"
+            opts="-F -h --all --bootstrap-server --command-config --profile --json --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -3084,6 +5741,14 @@ _strandline() {
                     return 0
                     ;;
                 --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -3095,7 +5760,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__topics__subcmd__repair__subcmd__table)
-            opts="-h --rewrite --recreate --accept-loss --no-wait --timeout --bootstrap-server --command-config --json --help"
+            opts="-F -h --rewrite --recreate --accept-loss --no-wait --timeout --bootstrap-server --command-config --profile --json --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -3110,6 +5775,56 @@ _strandline() {
                     return 0
                     ;;
                 --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__topics__subcmd__trim)
+            opts="-p -F -h --to --partition --dry-run --bootstrap-server --command-config --profile --json --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --to)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --partition)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -p)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --bootstrap-server)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -3121,7 +5836,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__topics__subcmd__upload)
-            opts="-h --no-wait --timeout --bootstrap-server --command-config --json --help"
+            opts="-F -h --no-wait --timeout --bootstrap-server --command-config --profile --json --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -3139,6 +5854,276 @@ _strandline() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__transactions)
+            opts="-F -h --bootstrap-server --command-config --profile --json --help list find-hanging abort fence help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --bootstrap-server)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__transactions__subcmd__abort)
+            opts="-p -F -h --partition --idle --start-offset --dry-run --bootstrap-server --command-config --profile --json --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --partition)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -p)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --idle)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --start-offset)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --bootstrap-server)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__transactions__subcmd__fence)
+            opts="-F -h --bootstrap-server --command-config --profile --json --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --bootstrap-server)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__transactions__subcmd__find__subcmd__hanging)
+            opts="-p -F -h --partition --idle --bootstrap-server --command-config --profile --json --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --partition)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -p)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --idle)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --bootstrap-server)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__transactions__subcmd__help)
+            opts="list find-hanging abort fence help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__transactions__subcmd__help__subcmd__abort)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__transactions__subcmd__help__subcmd__fence)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__transactions__subcmd__help__subcmd__find__subcmd__hanging)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__transactions__subcmd__help__subcmd__help)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__transactions__subcmd__help__subcmd__list)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__transactions__subcmd__list)
+            opts="-F -h --all --bootstrap-server --command-config --profile --json --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --bootstrap-server)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
                 *)
                     COMPREPLY=()
                     ;;
@@ -3147,7 +6132,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__undelete)
-            opts="-h --restore --replace --accept-loss --as --purge --id --bootstrap-server --command-config --json --help"
+            opts="-F -h --restore --replace --accept-loss --as --purge --id --bootstrap-server --command-config --profile --json --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -3169,6 +6154,14 @@ _strandline() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
                 *)
                     COMPREPLY=()
                     ;;
@@ -3177,7 +6170,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__undrain)
-            opts="-h --bootstrap-server --command-config --json --help"
+            opts="-F -h --bootstrap-server --command-config --profile --json --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -3188,6 +6181,44 @@ _strandline() {
                     return 0
                     ;;
                 --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__unregister)
+            opts="-F -h --bootstrap-server --command-config --profile --json --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --bootstrap-server)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -3199,7 +6230,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__users)
-            opts="-h --bootstrap-server --command-config --json --help list set delete help"
+            opts="-F -h --bootstrap-server --command-config --profile --json --help list set delete help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -3213,6 +6244,14 @@ _strandline() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
                 *)
                     COMPREPLY=()
                     ;;
@@ -3221,7 +6260,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__users__subcmd__delete)
-            opts="-h --mechanism --dry-run --bootstrap-server --command-config --json --help"
+            opts="-F -h --mechanism --dry-run --bootstrap-server --command-config --profile --json --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -3236,6 +6275,14 @@ _strandline() {
                     return 0
                     ;;
                 --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -3317,7 +6364,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__users__subcmd__list)
-            opts="-h --bootstrap-server --command-config --json --help"
+            opts="-F -h --bootstrap-server --command-config --profile --json --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -3331,6 +6378,14 @@ _strandline() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
                 *)
                     COMPREPLY=()
                     ;;
@@ -3339,7 +6394,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__users__subcmd__set)
-            opts="-h --password-file --mechanism --iterations --bootstrap-server --command-config --json --help"
+            opts="-F -h --password-file --mechanism --iterations --bootstrap-server --command-config --profile --json --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -3362,6 +6417,14 @@ _strandline() {
                     return 0
                     ;;
                 --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
