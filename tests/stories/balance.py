@@ -114,6 +114,7 @@ class Story(AdminCommands):
 
     def lost_controller(self):
         watcher = self.spawn("drain", 3)
+        require("using cluster" in (line := watcher.stdout.readline()), line)
         require("still holds" in (line := watcher.stdout.readline()), line)
         controller = wait_until(lambda: next(number for number in (1, 2, 3) if self.cluster.brokers[number].metric("strandline_active_controller")),
                                 "a controller")

@@ -3,11 +3,13 @@
 import contextlib
 import os
 import pty
+import subprocess
 
 import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 
 import access
+import messages
 import wire
 from broker import free_ports
 from certificates import Authority
@@ -17,7 +19,7 @@ from operated import DAY_MS, eventually
 from s3_server import S3Server
 from share_queue import Queue
 from share_session import Ack
-from strandline import Strandline
+from strandline import Strandline, binary
 
 SCRAM = "org.apache.kafka.common.security.scram.ScramLoginModule required"
 HOSTILE = "a\x1b[2J\x9b\u202eb"
@@ -37,11 +39,14 @@ class Site(Commands):
             "listeners": listeners + (",CONTROLLER://127.0.0.1:@CONTROLLER@" if kind is Kafka else ""),
             "advertised.listeners": listeners,
             "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,USERS:SASL_SSL",
-            "sasl.enabled.mechanisms": "SCRAM-SHA-512",
+            "sasl.enabled.mechanisms": "SCRAM-SHA-256,SCRAM-SHA-512",
+            "listener.name.users.scram-sha-256.sasl.jaas.config": f"{SCRAM};",
             "listener.name.users.scram-sha-512.sasl.jaas.config": f"{SCRAM};",
             "ssl.keystore.type": "PEM",
             "ssl.keystore.location": folder / "broker.pem",
             "num.partitions": 1,
+            # Verification would prevent a hanging transaction.
+            "transaction.partition.verification.enable": "false",
             "log.retention.ms": -1,
             "log.cleaner.backoff.ms": 200,
         }
@@ -187,7 +192,13 @@ def only_committed_records_are_printed(site):
         producer.flush(30)
         end(30)
     assert (site.values("paid"), site.values("paid --uncommitted")) == (list("bd"), list("abcde"))
-    producer.abort_transaction(30)
+    assert "paid-0 is incomplete" in site.warnings("consume paid")
+    assert site.warnings("consume paid --uncommitted") == site.warnings("consume paid --to 3") == ""
+    assert [site.values(f"paid --last {count}") for count in range(4)] == [[], ["d"], list("bd"), list("bd")]
+    assert [it["partitions"] for it in site.result("transactions list")] == [["paid-0"]]
+    assert "no such transaction hangs" in site.error("transactions abort paid --idle 0s")
+    site.run("transactions fence payer")
+    assert (site.values("paid"), site.warnings("consume paid"), site.result("transactions list")) == (list("bd"), "", [])
 
 
 def compaction_leaves_gaps(site):
@@ -294,7 +305,8 @@ def mistakes_that_the_protocol_accepts_are_named(site):
     warnings = site.warnings("produce mistaken --json", json_lines([new, old, old]))
     assert "line 2 is older than the topic's retention.ms" in warnings
     assert "line 3" not in warnings
-    assert "after the end" in site.warnings("consume mistaken --from 20261210")
+    assert "write that time as 2026-12-10" in site.error("consume mistaken --from 20261210")
+    assert "after the end" in site.warnings("consume mistaken --from 99")
     assert "after the end" not in site.warnings("consume mistaken --from 1")
     assert "has no setting retension.ms" in site.error("configs unset --topic mistaken retension.ms")
     assert "has no setting retension.ms" in site.warnings("configs unset --cluster retension.ms")
@@ -302,7 +314,7 @@ def mistakes_that_the_protocol_accepts_are_named(site):
     assert "expire up to 2 records" in site.warnings("configs set --topic aged retention.ms=1d --dry-run")
     adding = "acls add --dry-run --operation read"
     assert site.warnings(f"{adding} --principal user:a --topic a* --host localhost").count("may match nothing") == 3
-    assert site.warnings(f"{adding} --principal a --topic * --host ::1") == ""
+    assert "may match" not in site.warnings(f"{adding} --principal a --topic * --host ::1")
 
 
 def users_log_in_and_acls_limit_them(site):
@@ -339,6 +351,138 @@ def users_log_in_and_acls_limit_them(site):
     eventually(lambda: site.result("users list") == [], "no users")
 
 
+def a_hanging_transaction_is_found_and_aborted(site):
+    site.run("topics create stuck")
+    _, producer_id, epoch = eventually(lambda: not (it := wire.init_producer_id(site.bootstrap, "ghost"))[0] and it, "an id")
+    batch = wire.batch(wire.record(0, b"k", b"v"), attributes=0x10, base_timestamp=NEW_YEAR_MS, producer=(producer_id, epoch, 0))
+    topics = [{"Name": "stuck", "PartitionData": [{"Records": batch}]}]
+    with wire.Connection(site.bootstrap) as connection:
+        assert not messages.errors(
+            messages.call(connection, "Produce", 9, {"TransactionalId": "ghost", "Acks": 1, "TopicData": topics})
+        )
+    site.run("produce stuck", stdin=b"later")
+    site.run("transactions abort stuck --dry-run")
+    assert [(it["topic"], it["producer_id"]) for it in site.result("transactions find-hanging")] == [("stuck", producer_id)]
+    site.run("users set partial", stdin=b"secret")
+    site.run("acls add --principal partial --topic stuck --operation read")
+    eventually(
+        lambda: "all transactional ids" in site.login("partial", "secret").error("transactions abort stuck"), "the refusal"
+    )
+    assert site.values("stuck") == []
+    site.run("transactions abort stuck -p 0 --start-offset 0")
+    assert site.values("stuck") == ["later"]
+
+
+def a_change_names_its_cluster_and_its_units(site):
+    said = site.warnings("topics create units --set retention.ms=6m --set retention.bytes=2GB")
+    assert all(it in said for it in (site.result("cluster")["cluster_id"], site.bootstrap, "6 minutes", "2000000000 bytes")), said
+    assert "90 milliseconds" in site.warnings("configs set --topic units retention.ms=90")
+    assert "2024-01-01 00:00:00 UTC" in site.warnings(f"groups reset units --topic units --to @{NEW_YEAR_MS // 1000}")
+    assert "looks like a time" in site.error(f"groups reset units --to {NEW_YEAR_MS}")
+    assert site.warnings("topics list") == ""
+
+
+def windows_text_is_converted_or_named(site):
+    for encoding, cause in (("utf-8", "CRLF"), ("utf-8-sig", "byte order mark"), ("utf-16", "UTF-16"), ("utf-16-be", "UTF-16")):
+        site.run("topics create", encoding)
+        site.run("produce --text", encoding, stdin=(exact := "aé\r\nb".encode(encoding)))
+        site.run("produce --json", encoding, stdin='{"value":"c"}\r\n'.encode(encoding))
+        assert cause in site.warnings(f"produce {encoding}", exact)
+        assert site.run("consume", encoding) == "aé\nb\nc\n".encode() + exact + b"\n"
+
+
+def kcats_file_becomes_a_profile_that_logs_in(site):
+    def run(line, code=0, cwd="/", **variables):
+        env = {"XDG_CONFIG_HOME": site.folder, **variables}
+        done = subprocess.run([binary(), *line.split()], env=env, cwd=cwd, text=True, capture_output=True, timeout=90)
+        assert done.returncode == code, done
+        return done.stdout + done.stderr
+
+    password = 'new\\u"${file:x}'
+    site.run("users set carol --mechanism SCRAM-SHA-256", stdin=b"old")
+    eventually(lambda: b"carol" in site.run("users list"), "the user")
+    site.run("users set carol", stdin=f"{password}\r\n".encode("utf-16"))
+    site.run("acls add --principal carol --topic carols --operation create")
+    (site.folder / "kcat.conf").write_text(
+        f"metadata.broker.list={site.secure}\r\nsecurity.protocol=sasl_ssl\r\nssl.ca.location=ca.pem\r\n"
+        f"sasl.mechanisms=SCRAM-SHA-256\r\nsasl.username=carol\r\nsasl.password={password}\r\n",
+        "utf-16",
+    )
+    change = "topics create carols --dry-run"
+    run(f"profile create plain --bootstrap-server {site.bootstrap} --use")
+    eventually(lambda: f"{site.secure} (from kcat.conf)" in run(f"{change} -F kcat.conf", cwd=site.folder), "the login")
+    assert "file:x" not in run("profile create secure -F kcat.conf", cwd=site.folder)
+    assert (site.folder / "strandline/profiles/secure.properties").stat().st_mode & 0o077 == 0
+    assert "from profile plain" in run(change)
+    assert site.secure in run(change, STRANDLINE_PROFILE="secure")
+    run("profile use secure")
+    assert site.bootstrap in run(f"{change} --bootstrap-server {site.bootstrap}")
+    run("profile set secure --set sasl.password=old")
+    assert "no broker responded" in run(change, code=1)
+    assert "exists" in run("profile create secure", code=1)
+    assert "cannot name" in run("profile delete ../secure", code=2)
+    run("profile delete secure")
+    assert "does not exist" in run("profile use secure", code=2)
+    assert run("profile list").split()[3:] == ["plain", "false", site.bootstrap]
+
+
+def several_topics_are_read_in_a_format(site):
+    site.write_days("left", [1, 2, 3])
+    site.write_days("right", [4])
+    assert sorted(site.values(r"left right left --last 2 --format %t:%o:%v\n")) == ["left:1:2", "left:2:3", "right:0:4"]
+    assert site.values("left --to 2024-01-03 --last 1") == site.values("left -o @2024-01-02:24h") == ["2"]
+    with site.start("consume left right --last 1 --follow -n 3") as process:
+        assert {process.stdout.readline(), process.stdout.readline()} == {b"3\n", b"4\n"}
+        site.run("produce right", stdin=b"new")
+        assert process.stdout.read() == b"new\n"
+
+
+def a_trim_deletes_no_more_than_was_meant(site):
+    site.write_days("trimmed", [1, 2, 5, 3])
+    for position, cause in ((5, "after the end"), (NEW_YEAR_MS, "looks like a time"), ("2999-01-01", "future")):
+        assert cause in site.error("topics trim trimmed --to", position)
+    site.run("topics trim trimmed --to end --dry-run")
+    site.run("topics trim trimmed --to 2024-01-04")
+    assert site.values("trimmed") == list("53")
+    assert all("records are deleted" in site.warnings(f"consume trimmed --from {it}") for it in (1, "2024-01-01"))
+
+
+def offsets_go_to_a_file_and_back(site):
+    site.write_days("saved", [1, 2, 3])
+    site.run("groups reset saver --topic saved --to 2")
+    site.run("groups import loader -", stdin=site.run("groups export saver"))
+    site.run("groups import sharer - --share", stdin=site.run("groups export saver --json"))
+    assert "line 2: topic zero does not exist" in site.error("groups import loader -", stdin=b"saved,0,1\nzero,0,0")
+    assert "--nearest" in site.error("groups import loader -", stdin=b"saved 0 9")
+    assert site.run("groups export loader") == site.run("groups export sharer") == b"saved,0,2\n"
+    site.run("groups import loader - --nearest", stdin=b"saved 0 9")
+    assert site.run("groups export loader") == b"saved,0,3\n"
+
+
+def quotas_are_set_and_removed(site):
+    owner = "--user bob --default-client-id"
+    assert "(2 MiB) per second" in site.warnings(f"quotas set {owner} producer_byte_rate=2MiB request_percentage=12.5")
+    site.run(f"quotas set {owner} producer_byte_rate=1 --dry-run")
+    site.run(f"quotas unset {owner} request_percentage")
+    expected = [({"user": "bob", "client-id": None}, 2 << 20)]
+    eventually(lambda: [(it["entity"], it["value"]) for it in site.result("quotas list --user bob")] == expected, "one quota")
+    assert site.result("quotas list --default-user") == []
+    assert "speed" in site.error(f"quotas set {owner} speed=1", code=2)
+
+
+def feature_levels_go_down_and_up(site):
+    def level():
+        return {it["feature"]: it["level"] for it in site.result("features list")}["group.version"]
+
+    site.run("features downgrade group.version=0")
+    site.run("features upgrade group.version=1 --dry-run")
+    assert "is an upgrade" in site.error("features downgrade group.version=1")
+    assert "unknown" in site.error("features upgrade group=1")
+    assert level() == 0
+    site.run("features upgrade", "group.version=1" if isinstance(site.broker, Kafka) else "--all")
+    assert level() == 1
+
+
 # One test runs all steps, so that Kafka starts once and not in each worker.
 @pytest.mark.parametrize("kind", [Strandline, pytest.param(Kafka, marks=pytest.mark.long)])
 def test_commands(kind, tmp_path, subtests):
@@ -359,6 +503,15 @@ def test_commands(kind, tmp_path, subtests):
             a_closed_pipe_is_a_normal_end,
             mistakes_that_the_protocol_accepts_are_named,
             users_log_in_and_acls_limit_them,
+            a_hanging_transaction_is_found_and_aborted,
+            a_change_names_its_cluster_and_its_units,
+            windows_text_is_converted_or_named,
+            kcats_file_becomes_a_profile_that_logs_in,
+            several_topics_are_read_in_a_format,
+            a_trim_deletes_no_more_than_was_meant,
+            offsets_go_to_a_file_and_back,
+            quotas_are_set_and_removed,
+            feature_levels_go_down_and_up,
         ):
             with subtests.test(step.__name__):
                 step(site)

@@ -59,6 +59,17 @@ class Operator:
 
         return self.waits.until("command_fails", attempt).stdout
 
+    def change(self, *words: object, final: Collection[str]) -> bool:
+        """Returns False if the command fails with one of the texts in `final`."""
+
+        def attempt() -> Done:
+            done = self.try_command(*words)
+            said = done.stdout + done.stderr
+            require(not done.returncode or any(it in said for it in final), f"{words[0]} ends with {said[-400:]}")
+            return done
+
+        return not self.waits.until("command_fails", attempt).returncode
+
     def query(self, *words: object) -> Any:
         return json.loads(self.command(*words, "--json"))
 
@@ -114,8 +125,8 @@ class Operator:
         return not self.request(None, "IncrementalAlterConfigs", 1, {"Resources": resources}, INVALID_SETTINGS)
 
     def assign(self, place: Place, replicas: list[int]) -> None:
-        topics = [{"Name": place.topic, "Partitions": [{"PartitionIndex": place.partition, "Replicas": replicas}]}]
-        self.request(None, "AlterPartitionReassignments", 0, {"Topics": topics}, [UNKNOWN_TOPIC])
+        words = ("partitions", "move", place.topic, "-p", place.partition, "--to", ",".join(map(str, replicas)))
+        self.change(*words, "--allow-fewer", "--no-wait", final=["does not exist"])
 
     def partitions(self) -> dict[Place, wire.Partition]:
         found = self.waits.until("request_fails", lambda: wire.partitions(self.client().locate(None), 3))

@@ -1,6 +1,5 @@
 """Mistakes in the brokers' settings files. None of them may remove a record."""
 
-import wire
 from life.actions.turn import MACHINES, TOPICS, Turn, action
 from life.mix import MIN_LAG
 from life.world.site import empty, spawn
@@ -18,7 +17,7 @@ def differing_file(turn: Turn) -> None:
     for place, state in turn.operator.partitions().items():
         if place.topic in turn.ledger.topics and number in state.replicas:
             turn.operator.assign(place, sorted(state.replicas, key=lambda each: each != number))
-    turn.waits.at_most(1, lambda: [wire.elect_preferred_leaders(node.bootstrap)])
+    turn.operator.try_command("partitions", "elect")
 
 
 @action(MACHINES, TOPICS, "import_history", "burst", weight=0.5)
@@ -48,6 +47,6 @@ def without_cold_tier(turn: Turn) -> None:
         empty([turn.node], "log")
         spawn([turn.node])
         turn.stage.await_whole()
-    turn.waits.at_most(1, lambda: [wire.elect_preferred_leaders(turn.node.bootstrap)])
+    turn.operator.try_command("partitions", "elect")
     turn.hold()
     turn.restart(nodes, {name: None})

@@ -71,7 +71,7 @@ def drain(turn: Turn) -> None:
     operator.command("undrain", turn.number)
     operator.command("drain", SPARE)
     turn.stop(spare)
-    operator.request(None, "UnregisterBroker", 0, {"BrokerId": SPARE}, [102])
+    operator.change("unregister", SPARE, final=["BrokerIdNotRegistered"])
     empty([spare])
 
 
@@ -79,7 +79,8 @@ def drain(turn: Turn) -> None:
 def unclean_election(turn: Turn) -> None:
     """A partition with two replicas prefers availability, and loses its only in-sync replica."""
     place, operator, [leader, _] = Place(EVENTS, turn.chance.randrange(2)), turn.operator, turn.others
-    topic, settings = turn.ledger.topics[EVENTS], {"unclean.leader.election.enable": "true", "min.insync.replicas": 1}
+    topic, is_manual = turn.ledger.topics[EVENTS], turn.chance.random() < 0.5
+    settings = {"unclean.leader.election.enable": "false" if is_manual else "true", "min.insync.replicas": 1}
     turn.did(topic, detail=f"{turn.node.name} will lead {place}")
     operator.assign(place, [leader.settings["node.id"], turn.number])
     turn.waits.until("not_whole", lambda: len(operator.partitions()[place].replicas) == 2 and turn.stage.is_whole())
@@ -92,7 +93,13 @@ def unclean_election(turn: Turn) -> None:
             turn.stage.in_kept_cut += [write for write in turn.ledger.of(place) if write.committed_at < topic.cut_at]
         kill([leader])
         spawn([turn.node])
-        turn.waits.until("not_whole", lambda: wire.partitions(turn.node.bootstrap)[place].leader == turn.number)
+
+        def leads() -> bool:
+            if is_manual:
+                operator.try_command("partitions", "elect", EVENTS, "-p", place.partition, "--unclean")
+            return bool(wire.partitions(turn.node.bootstrap)[place].leader == turn.number)
+
+        turn.waits.until("not_whole", leads)
         operator.alter(EVENTS, dict.fromkeys(settings))
     spawn([leader])
     operator.assign(place, list(turn.site.nodes))

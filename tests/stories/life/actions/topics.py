@@ -8,7 +8,6 @@ import access
 import wire
 from checks import require
 from life.actions.turn import MACHINES, TOPICS, Turn, action
-from life.clients.protocol import OUT_OF_RANGE
 from life.mix import BRIEF, COMPACT, EVENTS, HOUR, IMPORTED, ROWS
 from life.oracle.facts import NEVER, Topic
 from life.stage import rules_of
@@ -16,7 +15,6 @@ from life.world.node import GUEST
 
 TIERING, CONFIRM, PAUSE = "remote.storage.enable", "remote.log.delete.on.disable", "remote.log.copy.disable"
 LOWERED_S = 30 * HOUR
-POLICY_VIOLATION = 44
 
 
 def alter(turn: Turn, topic: Topic, settings: dict[str, object]) -> bool:
@@ -98,9 +96,8 @@ def delete_records(turn: Turn) -> None:
             turn.did(topic, detail=f"below {offset} of {place}")
             for write in turn.ledger.below(place, offset):
                 write.may_go = True
-        topics = [{"Name": topic.name, "Partitions": [{"PartitionIndex": place.partition, "Offset": offset}]}]
-        request, sent_at = {"Topics": topics, "TimeoutMs": 2000}, time.monotonic()
-        if not turn.operator.request(place, "DeleteRecords", 2, request, [OUT_OF_RANGE, POLICY_VIOLATION]):
+        words, sent_at = ("topics", "trim", topic.name, "-p", place.partition, "--to", offset), time.monotonic()
+        if turn.operator.change(*words, final=["after the end", "OffsetOutOfRange", "PolicyViolation"]):
             if all(risk.until_at < sent_at for risk in turn.ledger.risks):
                 turn.ledger.trims[place] = offset, time.monotonic()
 
