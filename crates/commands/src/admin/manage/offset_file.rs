@@ -36,10 +36,11 @@ pub(super) fn parse(text: &str) -> Result<Vec<(String, Entry)>, String> {
         false => parse_lines(text)?,
     };
     for (place, it) in &all {
-        if TopicName::new(&it.topic).is_err() || it.partition < 0 || it.offset < 0 {
-            return Err(format!(
-                "{place} has an invalid topic name or a negative number"
-            ));
+        if TopicName::new(&it.topic).is_err() {
+            return Err(format!("{place} has an invalid topic name"));
+        }
+        if it.partition < 0 || it.offset < 0 {
+            return Err(format!("{place} has a negative number"));
         }
     }
     all.sort_by(|a, b| a.1.cmp(&b.1));
@@ -66,8 +67,11 @@ fn parse_lines(text: &str) -> Result<Vec<(String, Entry)>, String> {
         let fields = line
             .split(separator.unwrap_or(' '))
             .map(|it| it.trim().trim_matches('"'));
-        let fields = Vec::from_iter(fields.filter(|it| !it.is_empty()));
-        if fields.is_empty() || line.starts_with('#') || line.starts_with("sep=") {
+        let fields = Vec::from_iter(fields.filter(|it| separator.is_some() || !it.is_empty()));
+        if fields.iter().all(|it| it.is_empty())
+            || line.starts_with('#')
+            || line.starts_with("sep=")
+        {
             continue;
         }
         if let [Some(a), Some(b), Some(c)] =
@@ -76,7 +80,10 @@ fn parse_lines(text: &str) -> Result<Vec<(String, Entry)>, String> {
             (order, width) = ([a, b, c], fields.len());
             continue;
         }
-        if fields.len() != width {
+        if fields
+            .get(width..)
+            .is_none_or(|rest| rest.iter().any(|it| !it.is_empty()))
+        {
             return Err(format!(
                 "line {number} must have {width} fields, such as topic,partition,offset"
             ));
@@ -109,6 +116,8 @@ mod tests {
         for text in [
             "\"a\",1,20\n",
             "a  1 20",
+            "a,1,20,",
+            ",topic,partition,offset\n0,a,1,20",
             "# saved\n\na\t1\t20",
             "sep=;\nOffset;Lag;Topic;Partition\n20;0;a;1\n;;;",
             r#"[{"topic":"a","partition":1,"offset":20}]"#,
@@ -130,6 +139,7 @@ mod tests {
             "a,1,\"1,000\"",
             "a;1;1.2E+10",
             "a,1,-1",
+            "a,1,,5",
             "a b,1,1",
         ] {
             assert!(
