@@ -10,6 +10,7 @@
     allow(clippy::disallowed_methods, reason = "tests may use the real time")
 )]
 
+pub mod acls;
 mod client;
 pub mod configs;
 mod error;
@@ -17,6 +18,7 @@ pub mod group_offsets;
 pub mod groups;
 mod link;
 mod login;
+pub mod partitioner;
 pub mod partitions;
 pub mod quotas;
 mod router;

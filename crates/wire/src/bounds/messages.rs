@@ -134,6 +134,8 @@ pub(super) fn response(api: Api) -> Option<&'static Struct> {
         Api::CreatePartitions => Some(&admin_responses::CREATE_PARTITIONS),
         Api::DescribeConfigs => Some(&admin_responses::DESCRIBE_CONFIGS),
         Api::IncrementalAlterConfigs => Some(&admin_responses::INCREMENTAL_ALTER_CONFIGS),
+        Api::ListConfigResources => Some(&admin_responses::LIST_CONFIG_RESOURCES),
+        Api::DescribeCluster => Some(&admin_responses::DESCRIBE_CLUSTER),
         Api::DescribeAcls => Some(&admin_responses::DESCRIBE_ACLS),
         Api::CreateAcls => Some(&admin_responses::CREATE_ACLS),
         Api::DeleteAcls => Some(&admin_responses::DELETE_ACLS),

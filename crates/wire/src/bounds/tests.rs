@@ -402,6 +402,8 @@ fn the_responses_that_commands_read_match_the_codec() {
     check_response_schema::<m::CreatePartitionsRequest>();
     check_response_schema::<m::DescribeConfigsRequest>();
     check_response_schema::<m::IncrementalAlterConfigsRequest>();
+    check_response_schema::<m::ListConfigResourcesRequest>();
+    check_response_schema::<m::DescribeClusterRequest>();
     check_response_schema::<m::DescribeAclsRequest>();
     check_response_schema::<m::CreateAclsRequest>();
     check_response_schema::<m::DeleteAclsRequest>();

@@ -168,3 +168,35 @@ static ALTER_USER_SCRAM_CREDENTIALS_RESULT: Struct =
         field("error_code", INT16),
         field("error_message", NULLABLE_STRING),
     ]);
+
+pub(super) static LIST_CONFIG_RESOURCES: Struct = Struct::of::<m::ListConfigResourcesResponse>(&[
+    field("throttle_time_ms", INT32),
+    field("error_code", INT16),
+    field("config_resources", array(&CONFIG_RESOURCE)),
+]);
+
+static CONFIG_RESOURCE: Struct =
+    Struct::of::<m::list_config_resources_response::ConfigResource>(&[
+        field("resource_name", STRING),
+        field("resource_type", INT8).since(1),
+    ]);
+
+pub(super) static DESCRIBE_CLUSTER: Struct = Struct::of::<m::DescribeClusterResponse>(&[
+    field("throttle_time_ms", INT32),
+    field("error_code", INT16),
+    field("error_message", NULLABLE_STRING),
+    field("endpoint_type", INT8).since(1),
+    field("cluster_id", STRING),
+    field("controller_id", INT32),
+    field("brokers", array(&CLUSTER_BROKER)),
+    field("cluster_authorized_operations", INT32),
+]);
+
+static CLUSTER_BROKER: Struct =
+    Struct::of::<m::describe_cluster_response::DescribeClusterBroker>(&[
+        field("broker_id", INT32),
+        field("host", STRING),
+        field("port", INT32),
+        field("rack", NULLABLE_STRING),
+        field("is_fenced", BOOL).since(2),
+    ]);

@@ -1,0 +1,174 @@
+//! Reads, adds and deletes ACLs. Each function sends at most one request, which is safe to repeat.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
+use strandline_types::{
+    Acl, AclEntry, AclOperation, PatternType, Permission, Resource, ResourcePattern, ResourceType,
+};
+use strandline_wire::ErrorCode;
+use strandline_wire::messages::create_acls_request::AclCreation;
+use strandline_wire::messages::delete_acls_request::DeleteAclsFilter;
+use strandline_wire::messages::{CreateAclsRequest, DeleteAclsRequest, DescribeAclsRequest};
+
+use crate::client::{Client, To, string};
+use crate::error::{Error, Result, check, worst};
+
+/// Matches every value in a filter.
+pub const ANY: i8 = 1;
+const SUBJECT: &str = "the ACLs";
+const MAX_BYTES: usize = 4096;
+
+/// Returns all ACLs, or `None` if the cluster has no authorizer.
+pub async fn all(client: &impl Client) -> Result<Option<BTreeSet<Acl>>> {
+    let filter = DescribeAclsRequest::default()
+        .with_resource_type_filter(ANY)
+        .with_resource_name_filter(None)
+        .with_pattern_type_filter(ANY)
+        .with_principal_filter(None)
+        .with_host_filter(None)
+        .with_operation(ANY)
+        .with_permission_type(ANY);
+    match describe(client, &filter).await {
+        Err(Error::Code(ErrorCode::SecurityDisabled, _)) => Ok(None),
+        found => Ok(Some(BTreeSet::from_iter(found?))),
+    }
+}
+
+/// Returns the ACLs that match a filter.
+pub async fn describe(client: &impl Client, filter: &DescribeAclsRequest) -> Result<Vec<Acl>> {
+    let it = client.send(To::Controller, filter).await?;
+    check(SUBJECT, it.error_code, it.error_message.as_deref())?;
+    let each = it.resources.iter().flat_map(|resource| {
+        resource.acls.iter().map(|it| {
+            Some(Acl {
+                pattern: ResourcePattern {
+                    kind: ResourceType::from_id(resource.resource_type)?,
+                    pattern_type: PatternType::from_id(resource.pattern_type)?,
+                    name: resource.resource_name.to_string(),
+                },
+                entry: AclEntry {
+                    principal: it.principal.to_string(),
+                    host: it.host.to_string(),
+                    operation: AclOperation::from_id(it.operation)?,
+                    permission: Permission::from_id(it.permission_type)?,
+                },
+            })
+        })
+    });
+    Option::from_iter(each).ok_or_else(|| {
+        Error::Refused("the cluster has a kind of ACL that this version does not know".to_owned())
+    })
+}
+
+/// Adds the ACLs that do not exist yet.
+pub async fn create(client: &impl Client, acls: &[Acl]) -> Result<()> {
+    let each = acls.iter().map(|Acl { pattern, entry }| {
+        AclCreation::default()
+            .with_resource_type(pattern.kind.id())
+            .with_resource_name(string(&pattern.name))
+            .with_resource_pattern_type(pattern.pattern_type.id())
+            .with_principal(string(&entry.principal))
+            .with_host(string(&entry.host))
+            .with_operation(entry.operation.id())
+            .with_permission_type(entry.permission.id())
+    });
+    let request = CreateAclsRequest::default().with_creations(each.collect());
+    let results = client.send(To::Controller, &request).await?.results;
+    worst(
+        results
+            .iter()
+            .map(|it| check(SUBJECT, it.error_code, it.error_message.as_deref())),
+    )
+}
+
+/// Deletes exactly these ACLs, and returns how many of them existed.
+pub async fn delete(client: &impl Client, acls: &[Acl]) -> Result<usize> {
+    let each = acls.iter().map(|Acl { pattern, entry }| {
+        DeleteAclsFilter::default()
+            .with_resource_type_filter(pattern.kind.id())
+            .with_resource_name_filter(Some(string(&pattern.name)))
+            .with_pattern_type_filter(pattern.pattern_type.id())
+            .with_principal_filter(Some(string(&entry.principal)))
+            .with_host_filter(Some(string(&entry.host)))
+            .with_operation(entry.operation.id())
+            .with_permission_type(entry.permission.id())
+    });
+    let (request, mut count) = (DeleteAclsRequest::default().with_filters(each.collect()), 0);
+    for result in client.send(To::Controller, &request).await?.filter_results {
+        check(SUBJECT, result.error_code, result.error_message.as_deref())?;
+        for it in result.matching_acls {
+            check(SUBJECT, it.error_code, it.error_message.as_deref())?;
+            count += 1;
+        }
+    }
+    Ok(count)
+}
+
+/// Says why the cluster would refuse an ACL. Kafka's request has no dry run.
+pub fn fault(Acl { pattern, entry }: &Acl) -> Option<&'static str> {
+    if [&pattern.name, &entry.principal, &entry.host]
+        .iter()
+        .any(|it| !(1..=MAX_BYTES).contains(&it.len()))
+    {
+        Some("an ACL's name, principal and host must have 1 to 4096 bytes")
+    } else if pattern.kind == ResourceType::Cluster && pattern.name != Resource::CLUSTER.name {
+        Some("the cluster's resource name is kafka-cluster")
+    } else if !entry.principal.contains(':') {
+        Some("a principal must have the form User:name")
+    } else {
+        (entry.host.contains('/') && !is_host(&entry.host))
+            .then_some("an address range must have the form 10.0.0.0/8 or 2001:db8::/32")
+    }
+}
+
+/// Says why a valid ACL may match nothing.
+pub fn doubt(Acl { pattern, entry }: &Acl) -> Option<&'static str> {
+    if pattern.name.contains('*')
+        && (pattern.name != "*" || pattern.pattern_type == PatternType::Prefixed)
+    {
+        Some("a * within a name is no wildcard: use a prefix")
+    } else if !entry.principal.starts_with("User:") {
+        Some("a user's principal starts with User:")
+    } else {
+        (!is_host(&entry.host)).then_some("the host must be an IP address")
+    }
+}
+
+/// Parses a principal. A name without a type is a user.
+pub fn parse_principal(text: &str) -> std::result::Result<String, &'static str> {
+    match text {
+        "" => Err("must not be empty"),
+        _ if text.contains(':') => Ok(text.to_owned()),
+        _ => Ok(format!("User:{text}")),
+    }
+}
+
+/// Parses an operation such as `read` or `describe-configs`.
+pub fn parse_operation(text: &str) -> std::result::Result<AclOperation, String> {
+    let all = || (0..i8::MAX).filter_map(AclOperation::from_id);
+    let found = all().find(|it| {
+        it.name()
+            .eq_ignore_ascii_case(&text.replace(['-', '_'], ""))
+    });
+    found.ok_or_else(|| {
+        format!(
+            "must be one of {}",
+            Vec::from_iter(all().map(AclOperation::name)).join(", ")
+        )
+    })
+}
+
+fn is_host(text: &str) -> bool {
+    let (address, bits) = text.split_once('/').unwrap_or((text, "0"));
+    match (address.parse::<IpAddr>(), bits.parse::<u8>()) {
+        (Ok(address), Ok(bits)) => {
+            bits <= if address.to_canonical().is_ipv4() {
+                32
+            } else {
+                128
+            }
+        }
+        _ => text == "*",
+    }
+}

@@ -1,0 +1,26 @@
+//! Chooses a key's partition as Kafka's Java producer does.
+
+/// Returns an index below `partitions`, which must not be 0.
+pub fn of_key(key: &[u8], partitions: usize) -> usize {
+    (murmur2(key) & 0x7fff_ffff) as usize % partitions
+}
+
+/// MurmurHash2 with Kafka's seed.
+fn murmur2(key: &[u8]) -> u32 {
+    let mix = |it: u32| it.wrapping_mul(0x5bd1_e995);
+    let (words, tail) = key.as_chunks::<4>();
+    let mut hash = words
+        .iter()
+        .fold(0x9747_b28c ^ key.len() as u32, |hash, word| {
+            let word = mix(u32::from_le_bytes(*word));
+            mix(hash) ^ mix(word ^ word >> 24)
+        });
+    if !tail.is_empty() {
+        hash = mix(hash
+            ^ tail
+                .iter()
+                .rfold(0, |word, byte| word << 8 | u32::from(*byte)));
+    }
+    hash = mix(hash ^ hash >> 13);
+    hash ^ hash >> 15
+}
