@@ -19,6 +19,13 @@ FLAGS += ["--disable-lcd-text", "--font-render-hinting=none"]
 TIMEOUT_MS = 60_000
 DESKTOP: ViewportSize = {"width": 1440, "height": 900}
 PHONE: ViewportSize = {"width": 390, "height": 844}
+# What a browser leaves of a screen of 1366 by 768.
+LAPTOP: ViewportSize = {"width": 1366, "height": 625}
+# Only a dialog's body may scroll, and only downwards.
+OVERFLOWS = """[...document.querySelectorAll("dialog[open], dialog > header, dialog footer")].some((it) => {
+    const { top, bottom } = it.getBoundingClientRect();
+    return top < 0 || bottom > innerHeight || it.scrollHeight > it.clientHeight + 1 || it.scrollWidth > it.clientWidth;
+})"""
 FINDINGS = """async (options) => (await axe.run({ ...options, resultTypes: ["violations"], preload: false })).violations
     .flatMap((rule) => rule.nodes.map((node) => `${rule.id}: ${node.html} ${node.failureSummary}`))"""
 
@@ -68,7 +75,7 @@ class Tab:
         return self.page.get_by_role("link", name=name, exact=True)
 
     def field(self, label: str) -> Locator:
-        return self.page.get_by_label(label, exact=True).and_(self.page.locator("input, select"))
+        return self.page.get_by_label(label, exact=True).and_(self.page.locator("input, select, textarea"))
 
     def card(self, title: str) -> Locator:
         return self.page.get_by_role("region", name=title, exact=True)
@@ -99,6 +106,10 @@ class Tab:
             expect(page.locator("html")).to_have_css("color-scheme", theme)
             self.problems += [f"{name}, {theme}: {each}" for each in page.evaluate(FINDINGS, options)]
             self._save(f"{name}-{theme}")
+        page.set_viewport_size(LAPTOP)
+        if page.evaluate(OVERFLOWS):
+            self.problems.append(f"the dialog of {name} does not fit a laptop")
+        self._save(f"{name}-laptop")
         page.set_viewport_size(PHONE)
         if page.evaluate("document.documentElement.scrollWidth > innerWidth"):
             self.problems.append(f"{name} is wider than a phone")

@@ -5,7 +5,7 @@ import json
 import re
 
 import pytest
-from confluent_kafka import TopicPartition
+from confluent_kafka import Producer, TopicPartition
 from playwright.sync_api import expect
 
 import access
@@ -68,6 +68,17 @@ def search(tab, **fields):
     for label, text in fields.items():
         tab.field(label).fill(text)
     tab.button("Search").click()
+
+
+def fill(tab, button, fields):
+    tab.button(button).click()
+    for label, text in fields.items():
+        tab.field(label).fill(text)
+
+
+def confirm(tab, button):
+    tab.button(button).click()
+    expect(tab.dialog).to_have_count(0)
 
 
 def test_health_and_topics_describe_the_cluster(tab):
@@ -487,7 +498,7 @@ def test_a_user_signs_in_and_gets_only_what_the_acls_allow(browser):
         sign_in(access.PASSWORD)
         expect(tab.column("Topics", 1)).to_have_text(["listed", "readable"])
         tab.shows("User:alice")
-        expect(tab.link("Health")).to_have_count(0)
+        expect(tab.link("Health").or_(tab.link("Security"))).to_have_count(0)
         expect(tab.button("Create topic")).to_be_disabled()
         tab.link("listed").click()
         tab.link("Messages").click()
@@ -508,6 +519,98 @@ def test_a_user_signs_in_and_gets_only_what_the_acls_allow(browser):
         assert broker.complaints() == []
 
 
+def test_a_record_is_sent_found_by_a_field_and_sent_again(tab, data):
+    for topic in ("typed", "dlq.typed"):
+        data.run(f"topics create {topic}")
+    data.write("typed", [{"key": "other", "value": '{"id": 7}'}])
+    tab.go("topics/typed")
+    fill(tab, "Send a record", {"Key": MARKUP, "Value": '{"to": {"id": 7}}'})
+    fill(tab, "Add a header", {"Header 1": "via", "Value 1": "console"})
+    tab.audit("send")
+    confirm(tab, "Send")
+    expect(tab.column("Messages", KEY)).to_have_text([MARKUP, "other"])
+    search(tab, **{"JSON field": "to.id = 7"})
+    expect(tab.column("Messages", KEY)).to_have_text([MARKUP])
+
+    origin = {"topic": "typed", "partition": "0", "offset": "1"}
+    data.write("dlq.typed", [{"value": None, "headers": [{"key": f"__dlq.errors.{it}", "value": origin[it]} for it in origin]}])
+    tab.go("topics/dlq.typed?message=0-0")
+    tab.button("Send again").click()
+    expect(tab.dialog).to_contain_text("with 1 header")
+    tab.audit("resend")
+    confirm(tab, "Send")
+    tab.shows("Sent to typed, partition 0, offset 2.")
+
+
+def test_a_partial_download_says_so(tab, data, shared):
+    data.run("topics create partial")
+    data.run("produce partial -z zstd", stdin=b"x" * (5 << 20))
+    producer = Producer({"bootstrap.servers": shared.bootstrap, "transactional.id": "partial"})
+    producer.init_transactions(60)
+    producer.begin_transaction()
+    producer.produce("partial", "open")
+    producer.flush(30)
+    tab.go("topics/partial")
+    tab.button("Export").click()
+    expect(tab.dialog).to_contain_text("An open transaction")
+    with tab.page.expect_download() as download:
+        confirm(tab, "Export anyway")
+    assert download.value.suggested_filename == "partial.incomplete.jsonl"
+    producer.abort_transaction(30)
+    tab.button("Open offset 0 of partition 0").click()
+    tab.shows("The first 4 MiB of 5 MiB")
+    with tab.page.expect_download() as download:
+        tab.link("Export the whole message").click()
+    assert len(json.loads(download.value.path().read_text())["value"]) == 5 << 20
+
+
+def test_users_acls_and_quotas_are_managed(browser):
+    settings = {**access.authorizer("ANONYMOUS"), "strandline.console.enable": "true", "strandline.console.read.only": "false"}
+    with Strandline(settings, S3Server.environment()) as broker, open_tab(browser, broker.http) as tab:
+        tab.go("security")
+        fill(tab, "Create user", {"Name": MARKUP, "Password": "old"})
+        expect(tab.button("Create")).to_be_disabled()
+        tab.field("Repeat the password").fill("old")
+        tab.field("Mechanism").select_option("SCRAM-SHA-256")
+        tab.audit("create-user")
+        confirm(tab, "Create")
+        fill(tab, f"Change password of {MARKUP}", {"Password": "new", "Repeat the password": "new"})
+        confirm(tab, "Change")
+        tab.shows(f"Set the password of {MARKUP} for SCRAM-SHA-256.")
+        tab.button(f"Delete {MARKUP}").click()
+        confirm(tab, "Delete")
+        tab.shows("No users yet")
+
+        tab.link("ACLs").click()
+        fill(tab, "Add ACLs", {"Principal": "alice", "Name": "orders-*"})
+        tab.field("Read").check()
+        tab.field("Write").check()
+        tab.expected_failures += ["status of 409"]
+        tab.button("Add").click()
+        tab.shows("no wildcard")
+        tab.audit("add-acls")
+        tab.field("Name").fill("orders-")
+        tab.field("Match").select_option("Prefixed")
+        confirm(tab, "Add")
+        tab.button("Delete: Allow User:alice Write on Topic prefix orders-").click()
+        confirm(tab, "Delete")
+        expect(tab.column("ACLs", 3)).to_have_text(["Read"])
+        tab.audit("acls")
+
+        tab.link("Quotas").click()
+        fill(tab, "Set a quota", {"User": "alice", "Produce": "10MiB", "Request time": "25"})
+        tab.audit("set-quota")
+        confirm(tab, "Save")
+        fill(tab, "Edit User “alice”", {"Request time": ""})
+        confirm(tab, "Save")
+        expect(tab.rows("quotas")).not_to_contain_text("25%")
+        expect(tab.column("quotas", 2)).to_have_text(["10 MiB/s"])
+        tab.button("Remove User “alice”").click()
+        confirm(tab, "Remove")
+        tab.shows("No quotas yet")
+        assert broker.complaints() == []
+
+
 def test_a_read_only_console_offers_no_changes(browser):
     with (
         Strandline({"strandline.console.read.only": "true"}, S3Server.environment()) as broker,
@@ -521,6 +624,9 @@ def test_a_read_only_console_offers_no_changes(browser):
         data.commit("billing", "wide", [0])
         for route, name in (
             ("topics", "Create topic"),
+            ("security/users", "Create user"),
+            ("security/quotas", "Set a quota"),
+            ("topics/wide/partitions", "Send a record"),
             ("group?name=billing", "Replay from…"),
             ("topics/wide/partitions", "Add partitions"),
             ("topics/wide/partitions", "Delete topic"),

@@ -152,7 +152,7 @@ def test_a_group_replays_from_the_previewed_offsets(operate):
     queries = {"group": {"name": name}, "group/replay": {"name": name, "from_": "-1d"}}
     for path, methods in description["paths"].items():
         route = path.removeprefix("/api/v1/").format(topic="t", partition=1, offset=7)
-        if "get" in methods and not route.endswith(("tail", "export")):
+        if "get" in methods and not route.endswith(("tail", "export", "resend")):
             [(kind, content)] = methods["get"]["responses"]["200"]["content"].items()
             schema = content["schema"] if kind == "application/json" else {"items": content["schema"]}
             jsonschema.validate(api(route, **queries.get(route, {})), {**schema, "components": description["components"]})
@@ -231,7 +231,9 @@ def test_quotas_apply_on_the_leader_and_an_incomplete_export_fails(operate):
     with api.open("topics/t/export") as export:
         assert site.delete_records("t", 499) == set()
         quota_requests.set_quotas(site.nodes[2].bootstrap, client, consumer_byte_rate=None)
-        with pytest.raises(http.client.IncompleteRead):
+        with pytest.raises(http.client.IncompleteRead) as failure:
             export.read()
+        assert "were deleted" in json.loads(failure.value.partial.splitlines()[-1])["end"]["detail"]
+    assert {"notice": "the records before offset 499 of partition 0 were deleted"} in api("topics/t/messages", from_=7)
     api("POST topics", {"name": "first", "partitions": 3})
     assert api.refusal("POST topics", {"name": "second"}).startswith("429")

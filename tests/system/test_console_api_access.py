@@ -1,5 +1,6 @@
 """When the console is on, how people sign in, and what they may see."""
 
+import contextlib
 import http.client
 import json
 import ssl
@@ -32,8 +33,10 @@ def test_a_cluster_of_an_earlier_version_needs_the_setting(operate):
     assert api("topics")["topics"] == []
     paths = api("openapi.json")["paths"]
     changes = [f"{method.upper()} {path[8:]}" for path in paths for method in paths[path] if method != "get"]
-    refusals = [api.refusal(each.format(topic="t"), {}) for each in changes if not each.endswith("session")]
-    assert len(refusals) >= 6
+    refusals = [
+        api.refusal(each.format(topic="t", partition=0, offset=0), {}) for each in changes if not each.endswith("session")
+    ]
+    assert len(refusals) >= 13
     assert all(each.startswith("403 the console is read-only") for each in refusals)
 
 
@@ -62,6 +65,7 @@ def secured(operate, tmp_path):
         **ON,
         **access.authorizer("ANONYMOUS"),
         "strandline.console.read.only": "false",
+        "strandline.memory.bytes": 1 << 30,
         "strandline.http.password": "for-metrics",
         "strandline.audit.log.file": tmp_path / "audit",
         "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT",
@@ -155,6 +159,51 @@ def test_a_user_sees_and_changes_only_what_the_acls_allow(secured, tmp_path):
     with api.open("topics/mine/tail") as tail:
         access.revoke(secured.bootstrap, "bob")
         assert "ACLs" in next(events(tail, "end"))["detail"]
+
+
+def test_security_and_records_need_their_acls_and_users_share_the_scans(secured, tmp_path):
+    address = secured.nodes[1].http
+    bob = Api(address, basic("bob", access.PASSWORD))
+    access.grant(secured.bootstrap, "bob", "All Topic mine", "Write Topic secret", "Read Topic listed")
+    for topic, value in (("secret", None), ("listed", "copy")):
+        origin = {"topic": topic, "partition": "0", "offset": "0"}
+        headers = [{"key": f"__dlq.errors.{name}", "value": text} for name, text in origin.items()]
+        offset = bob("POST topics/mine/messages", {"value": value, "headers": headers})["offset"]
+        assert bob.refusal(f"POST topics/mine/partitions/0/messages/{offset}/resend", {}).startswith("403")
+    assert bob.refusal("POST topics/listed/messages", {"value": "v"}).startswith("403")
+    acl = {"principal": "User:eve", "resource": "Topic", "name": "mine", "pattern": "Literal", "host": "*"}
+    acl |= {"permission": "Allow", "operation": "Read"}
+    requests = [
+        *((each, None) for each in ("users", "acls", "quotas")),
+        *(("PUT users", {"name": "eve", "password": "old", "mechanism": f"SCRAM-SHA-{bits}"}) for bits in (256, 512)),
+        ("POST acls", {"acls": [acl]}),
+        ("PATCH quotas", {"entity": [{"kind": "user", "name": "eve"}], "limits": {"producer_byte_rate": "1MiB"}}),
+    ]
+    refusals = [
+        bob.refusal("DELETE users", name="eve"),
+        bob.refusal("DELETE acls", **acl),
+        *(bob.refusal(*it) for it in requests),
+    ]
+    assert {each[:3] for each in refusals} == {"403"}
+    access.grant(secured.bootstrap, "bob", "All Cluster kafka-cluster")
+    for each in requests:
+        bob(*each)
+    assert bob("PUT users", {"name": "eve", "password": "new"}) == {
+        "changed": ["SCRAM-SHA-256", "SCRAM-SHA-512"],
+        "unchanged": [],
+    }
+    assert Api(address, basic("eve", "old")).refusal("topics").startswith("401")
+    assert "already exists" in bob.refusal("PUT users", {"name": "eve", "password": "x", "must_be_new": True})
+    assert "range" in bob.refusal("POST acls", {"acls": [{**acl, "name": "other"}, {**acl, "host": "1/2"}]})
+    assert bob("acls", search="eve")["acls"] == [acl]
+    for name in ("Produce", "AlterUserScramCredentials", "AlterClientQuotas"):
+        eventually(lambda name=name: f'"{name}"' in (tmp_path / "audit").read_text(), "the audit log")
+
+    with contextlib.ExitStack() as stack:
+        tails = [stack.enter_context(bob.open("topics/mine/tail")) for _ in range(4)]
+        assert stack.enter_context(Api(address, basic("eve", "new")).open("topics/mine/tail")).status == 200
+        assert "make room" in next(events(tails[0], "end"))["detail"]
+        assert bob.refusal("topics/mine/tail").startswith("429")
 
 
 def test_a_kafka_client_cannot_ask_as_a_broker(broker):

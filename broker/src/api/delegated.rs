@@ -34,8 +34,8 @@ pub(super) fn prepare(
     UserRequest(principal, peer, frame): UserRequest,
 ) -> Result<(RequestContext, Bytes), Refusal> {
     let (header, body) = parse_header(frame).map_err(unavailable)?;
-    // One needs the state of a connection, and the other could nest delegated requests.
-    if matches!(header.api.api, Api::Produce | Api::DescribeLogDirs) {
+    // It could nest delegated requests.
+    if header.api.api == Api::DescribeLogDirs {
         return Err(unavailable("this request cannot be delegated"));
     }
     let meter = broker

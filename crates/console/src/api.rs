@@ -8,6 +8,8 @@ mod history;
 mod messages;
 mod offsets;
 mod paging;
+mod security;
+mod sending;
 pub(crate) mod session;
 mod settings;
 #[cfg(test)]
@@ -21,6 +23,7 @@ use axum::routing::MethodFilter;
 use futures::future::BoxFuture;
 
 use crate::api::call::Call;
+use crate::api::security::{acls, quotas, users};
 use crate::error::Result;
 
 pub(crate) struct Route {
@@ -72,6 +75,9 @@ routes! {
     GET "/topics/{topic}/tail" Read messages::tail_messages;
     GET "/topics/{topic}/export" Read messages::export_messages;
     GET "/topics/{topic}/partitions/{partition}/messages/{offset}" Read messages::get_message;
+    POST "/topics/{topic}/messages" Change sending::send_message;
+    GET "/topics/{topic}/partitions/{partition}/messages/{offset}/resend" Read sending::preview_resend;
+    POST "/topics/{topic}/partitions/{partition}/messages/{offset}/resend" Change sending::resend_message;
     GET "/history" Read history::get_history;
     GET "/undo" Read undo::list_undoable;
     POST "/undo" Change undo::undo_change;
@@ -79,4 +85,12 @@ routes! {
     GET "/group" Read groups::get_group;
     GET "/group/replay" Read offsets::preview_replay;
     PUT "/group/offsets" Change offsets::set_offsets;
+    GET "/users" Read users::list_users;
+    PUT "/users" Change users::set_password;
+    DELETE "/users" Change users::delete_user;
+    GET "/acls" Read acls::list_acls;
+    POST "/acls" Change acls::add_acls;
+    DELETE "/acls" Change acls::delete_acl;
+    GET "/quotas" Read quotas::list_quotas;
+    PATCH "/quotas" Change quotas::change_quotas;
 }

@@ -21,6 +21,7 @@ use crate::reports::messages::Question;
 use crate::reports::overview::Overview;
 use crate::reports::replays::Replays;
 use crate::reports::reporter::Reporter;
+use crate::slots::Slots;
 
 pub(crate) const MAX_REQUESTS: usize = 64;
 const MEMORY_PER_SCAN: u64 = 256 << 20;
@@ -34,8 +35,7 @@ pub struct Console {
     pub(crate) reporter: Arc<Reporter>,
     pub(crate) overview: Overview,
     pub(crate) requests: Arc<Semaphore>,
-    pub(crate) max_scans: usize,
-    pub(crate) scans: Arc<Semaphore>,
+    pub(crate) scans: Arc<Slots>,
     pub(crate) decoders: Arc<Semaphore>,
     pub(crate) registry: Option<Arc<Registry>>,
     pub(crate) metrics_login: Option<HttpLogin>,
@@ -64,14 +64,13 @@ impl Console {
         let console = Arc::new(Self {
             overview: Overview::new(&reporter),
             requests: Arc::new(Semaphore::new(MAX_REQUESTS)),
-            scans: Arc::new(Semaphore::new(max_scans)),
+            scans: Slots::new(max_scans),
             decoders: Arc::new(Semaphore::new(DECODERS)),
             registry: strandline_node::schema_registry(&config, &node.host.clock),
             metrics_login: HttpLogin::of(&config.strandline),
             shutdown: shutdown.clone(),
             node,
             reporter,
-            max_scans,
         });
         if let (Some(true), Err(reason)) = (config.strandline.console_enable, console.policy()) {
             tracing::warn!(

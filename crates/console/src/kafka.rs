@@ -2,3 +2,4 @@
 
 pub(crate) mod client;
 pub(crate) mod partitions;
+pub(crate) mod produce;

@@ -12,12 +12,14 @@ mod access;
 mod api;
 mod backend;
 mod console;
+mod dead_letter;
 mod error;
 mod kafka;
 mod model;
 mod reports;
 mod scan;
 mod server;
+mod slots;
 
 pub use backend::{Backend, Caller, GroupLag, Node, Recovery, TopicLag};
 pub use console::Console;

@@ -8,6 +8,8 @@ pub(crate) mod health;
 pub(crate) mod history;
 pub(crate) mod lists;
 pub(crate) mod messages;
+pub(crate) mod security;
+pub(crate) mod sending;
 pub(crate) mod session;
 pub(crate) mod storage;
 pub(crate) mod topics;

@@ -2,6 +2,7 @@
 //!
 //! **Cancellation**: a scan ends when its client disconnects. It changes nothing.
 
+mod condition;
 mod decoding;
 pub(crate) mod export;
 pub(crate) mod filter;
@@ -11,4 +12,5 @@ pub(crate) mod preview;
 pub(crate) mod range;
 pub(crate) mod reader;
 pub(crate) mod search;
+pub(crate) mod single;
 pub(crate) mod tail;

@@ -16,9 +16,9 @@ use crate::security::quotas::session::QuotaSession;
 /// Above this number, the sessions without a pause are forgotten.
 const MAX_SESSIONS: usize = 1000;
 
-/// Each user counts as two connections, so that a throttled scan blocks no other screen.
+/// Each user counts as three connections, so that a throttled scan or record blocks no other screen.
 #[derive(Debug, Default)]
-pub(crate) struct ConsoleQuotas(Mutex<HashMap<(Principal, bool), QuotaSession>>);
+pub(crate) struct ConsoleQuotas(Mutex<HashMap<(Principal, [bool; 2]), QuotaSession>>);
 
 impl ConsoleQuotas {
     /// Returns the request's meter if a quota applies, or fails with the rest of the user's pause.
@@ -60,7 +60,7 @@ impl ConsoleQuotas {
             sessions.retain(|_, it| it.muted_until().is_some());
         }
         let session = sessions
-            .entry((principal.clone(), api == Api::Fetch))
+            .entry((principal.clone(), [api == Api::Fetch, api == Api::Produce]))
             .or_default();
         (
             session.meter_of(quotas, principal, api, CLIENT_ID),

@@ -8,6 +8,7 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
+use serde_json::Value;
 use strandline_metadata::{Image, TopicImage};
 use strandline_security::short_name;
 use strandline_types::{AclOperation, Resource};
@@ -17,6 +18,10 @@ use crate::access::policy::Policy;
 use crate::console::{Console, Proof};
 use crate::error::{ErrorKind, Result};
 use crate::kafka::client::Client;
+use crate::kafka::partitions::Partitions;
+
+/// Above this, a floating-point number may have lost digits.
+const MAX_EXACT: f64 = 1e14;
 
 pub(crate) struct Call {
     pub(crate) console: Arc<Console>,
@@ -41,10 +46,24 @@ impl Call {
             .map_err(|it| ErrorKind::Invalid.with(it.body_text()))
     }
 
+    /// Returns the parameters of a deletion. A `dry_run` in a body must not go unnoticed.
+    pub(crate) fn deletion<T: DeserializeOwned>(&self) -> Result<T> {
+        match self.body.is_empty() {
+            true => self.query(),
+            false => Err(ErrorKind::Invalid.with("a deletion takes no body")),
+        }
+    }
+
     pub(crate) fn json<T: DeserializeOwned>(&self) -> Result<T> {
         self.check_json()?;
-        serde_json::from_slice(&self.body)
-            .map_err(|it| ErrorKind::Invalid.with(format!("the body is invalid: {it}")))
+        let parsed = serde_json::from_slice(&self.body).or_else(|error| {
+            let mut value = serde_json::from_slice(&self.body)?;
+            match restore_integers(&mut value) {
+                0 => Err(error),
+                _ => serde_json::from_str(&value.to_string()),
+            }
+        });
+        parsed.map_err(|it| ErrorKind::Invalid.with(format!("the body is invalid: {it}")))
     }
 
     fn check_json(&self) -> Result<()> {
@@ -56,6 +75,10 @@ impl Call {
         // A misplaced `dry_run` must not become a real change.
         if self.head.uri.query().is_some_and(|it| !it.is_empty()) {
             return Err(ErrorKind::Invalid.with("a request with a body takes no query parameters"));
+        }
+        // The parser would take an array's elements as the fields, in their order.
+        if self.body.trim_ascii_start().starts_with(b"[") {
+            return Err(ErrorKind::Invalid.with("the body must be an object"));
         }
         Ok(())
     }
@@ -107,6 +130,15 @@ impl Call {
         })
     }
 
+    /// Like [`Call::topic`]. The partitions include open transactions.
+    pub(crate) fn partitions(&self, topic: &str, operation: AclOperation) -> Result<Partitions> {
+        Ok(Partitions {
+            client: self.client.clone(),
+            topic: Arc::clone(self.topic(topic, operation)?),
+            is_committed: false,
+        })
+    }
+
     pub(crate) fn now_ms(&self) -> i64 {
         self.client.node.host.clock.now_ms()
     }
@@ -114,4 +146,20 @@ impl Call {
 
 pub(crate) fn done() -> Response {
     StatusCode::NO_CONTENT.into_response()
+}
+
+/// In OpenAPI, `3.0` is an integer too. Returns how many such numbers it has rewritten.
+fn restore_integers(value: &mut Value) -> usize {
+    let whole = value
+        .as_f64()
+        .filter(|it| value.is_f64() && it.fract() == 0.0 && it.abs() < MAX_EXACT);
+    match (value, whole) {
+        (Value::Array(all), _) => all.iter_mut().map(restore_integers).sum(),
+        (Value::Object(all), _) => all.values_mut().map(restore_integers).sum(),
+        (value, Some(whole)) => {
+            *value = (whole as i64).into();
+            1
+        }
+        _ => 0,
+    }
 }

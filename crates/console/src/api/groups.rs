@@ -32,7 +32,7 @@ pub(super) async fn list_groups(call: Call) -> Result<Response> {
     let query: ListQuery = call.query()?;
     let (all, matches) = (
         call.console.overview.groups().await?,
-        paging::matcher(&query),
+        paging::matcher(query.search.as_deref()),
     );
     let is_shown = |it: &&TopicLag| {
         query.topic.as_ref().is_none_or(|only| *only == it.topic) && call.may_see(&it.topic)

@@ -3,23 +3,25 @@
 use std::sync::Arc;
 
 use axum::http::header;
-use axum::response::{IntoResponse, Response};
+use axum::response::{AppendHeaders, IntoResponse, Response};
 use strandline_client::only;
-use strandline_node::cursor::Cursor;
 use strandline_types::{AclOperation, Offset};
 
 use crate::api::call::{Call, done};
 use crate::api::paging;
 use crate::error::{ErrorKind, Result, json};
 use crate::kafka::partitions::Partitions;
-use crate::model::messages::{Message, ScanQuery};
+use crate::model::messages::ScanQuery;
 use crate::scan::export::Export;
 use crate::scan::filter::Filter;
 use crate::scan::output::{Output, Stream};
+use crate::scan::preview;
 use crate::scan::range::Selection;
 use crate::scan::reader::Reader;
-use crate::scan::search::{Matches, Search};
+use crate::scan::search::Search;
+use crate::scan::single::Single;
 use crate::scan::tail::Tail;
+use crate::slots::Kind;
 
 const MAX_VALUE_BYTES: usize = 4 << 20;
 
@@ -33,7 +35,7 @@ pub(super) async fn search_messages(call: Call) -> Result<Response> {
     let query: ScanQuery = call.query()?;
     refuse_if(query.dry_run.is_some(), "dry_run")?;
     let limit = paging::rows("limit", query.limit)?;
-    let (reader, stream) = open(&call, Some(&query)).await?;
+    let (reader, stream) = open(&call, call.topic_name(), Some(&query), Kind::Search).await?;
     let selection = Selection::of(&query, &reader.partitions, call.now_ms())?;
     let search = Search {
         reader,
@@ -56,31 +58,37 @@ pub(super) async fn tail_messages(call: Call) -> Result<Response> {
         query.from.is_some() || query.to.is_some() || query.dry_run.is_some(),
         "from, to or dry_run",
     )?;
-    let (reader, stream) = open(&call, Some(&query)).await?;
+    let (reader, stream) = open(&call, call.topic_name(), Some(&query), Kind::Tail).await?;
     let selection = Selection::of(&query, &reader.partitions, call.now_ms())?;
     let tail = Tail::begin(reader, &selection.indexes, query.partitions.is_none()).await?;
     Ok(stream.respond(call.proof, Box::pin(tail.run())))
 }
 
-/// Downloads the matches as JSON lines for `strandline produce --json`. A failure aborts the transfer.
+/// Downloads the matches as JSON lines for `strandline produce --json`. A failure writes an `end` line, and aborts the transfer.
 #[cfg_attr(test, utoipa::path(
     get, path = "/api/v1/topics/{topic}/export", tag = "messages",
     params(("topic" = String, Path), ScanQuery),
-    responses((status = 200, description = "OK", body = String, content_type = "application/x-ndjson")),
+    responses(
+        (status = 200, description = "OK", body = String, content_type = "application/x-ndjson",
+            headers(("Strandline-Incomplete" = String, description = "Why records of the range may be missing. A complete export lacks this header"))),
+        (status = 204, description = "The dry run has succeeded",
+            headers(("Strandline-Incomplete" = String, description = "Why records of the range may be missing. A complete export lacks this header"))),
+    ),
 ))]
 pub(super) async fn export_messages(call: Call) -> Result<Response> {
     let query = without_pages(&call)?;
-    let (reader, stream) = open(&call, Some(&query)).await?;
+    let (reader, stream) = open(&call, call.topic_name(), Some(&query), Kind::Export).await?;
     let selection = Selection::of(&query, &reader.partitions, call.now_ms())?;
-    let file = format!(
-        "attachment; filename=\"{}.jsonl\"",
-        reader.partitions.topic.name()
-    );
     let export = Export::begin(reader, selection).await?;
+    let doubt = (!export.notices.is_empty()).then(|| export.notices.join("; "));
+    let mark = if doubt.is_some() { ".incomplete" } else { "" };
+    let file = format!("attachment; filename=\"{}{mark}.jsonl\"", call.topic_name());
+    let doubt = AppendHeaders(doubt.map(|it| ("strandline-incomplete", it)));
     if query.dry_run == Some(true) {
-        return Ok(done());
+        return Ok((doubt, done()).into_response());
     }
     Ok((
+        doubt,
         [(header::CONTENT_DISPOSITION, file)],
         stream.respond(call.proof, Box::pin(export.run())),
     )
@@ -91,50 +99,52 @@ pub(super) async fn export_messages(call: Call) -> Result<Response> {
 #[cfg_attr(test, utoipa::path(
     get, path = "/api/v1/topics/{topic}/partitions/{partition}/messages/{offset}", tag = "messages",
     params(("topic" = String, Path), ("partition" = i64, Path), ("offset" = i64, Path)),
-    responses((status = 200, description = "OK", body = Message)),
+    responses((status = 200, description = "OK", body = crate::model::messages::Message)),
 ))]
 pub(super) async fn get_message(call: Call) -> Result<Response> {
-    let (reader, _) = open(&call, None).await?;
-    let offset = call.path.get(2).and_then(|it| it.parse::<Offset>().ok());
-    let offset = offset.ok_or_else(|| ErrorKind::Invalid.with("the offset must be a number"))?;
-    let index = only(
-        reader
-            .partitions
-            .choose(call.path.get(1).map(String::as_str))?,
-    )?;
-    let bounds = only(reader.partitions.bounds(&[index]).await?)?;
-    let mut found = Matches {
-        limit: 1,
-        disk_start: bounds.disk_start,
-        value_bytes: Some(MAX_VALUE_BYTES),
-        ..Matches::default()
-    };
-    if (bounds.start..bounds.end).contains(&offset) {
-        let mut cursor = Cursor {
-            next: offset,
-            end: offset + 1,
-            times: i64::MIN..=i64::MAX,
-        };
-        reader.read(index, &mut cursor, 1, &mut found).await?;
-    }
-    let missing = || {
-        ErrorKind::NotFound.with(format!(
-            "{} has no record at offset {offset}",
-            reader.partitions.title(index)
-        ))
-    };
-    let message: &Message = found.messages.front().ok_or_else(missing)?;
-    Ok(json(message))
+    let it = addressed(&call).await?;
+    Ok(json(&preview::message(
+        it.partition,
+        &it.record,
+        it.texts,
+        it.is_cold,
+        MAX_VALUE_BYTES,
+    )))
 }
 
-async fn open(call: &Call, query: Option<&ScanQuery>) -> Result<(Reader, Stream)> {
+/// Reads the record that the path names.
+pub(super) async fn addressed(call: &Call) -> Result<Single> {
+    let offset = call.path.get(2).and_then(|it| it.parse::<Offset>().ok());
+    let offset = offset.ok_or_else(|| ErrorKind::Invalid.with("the offset must be a number"))?;
+    let partition = call.path.get(1).filter(|it| it.parse::<i64>().is_ok());
+    let partition =
+        partition.ok_or_else(|| ErrorKind::Invalid.with("the partition must be a number"))?;
+    single(call, call.topic_name(), partition, offset).await
+}
+
+pub(super) async fn single(
+    call: &Call,
+    topic: &str,
+    partition: &str,
+    offset: Offset,
+) -> Result<Single> {
+    let (reader, _) = open(call, topic, None, Kind::Search).await?;
+    let index = only(reader.partitions.choose(Some(partition))?)?;
+    Box::pin(Single::read(reader, index, offset)).await
+}
+
+async fn open(
+    call: &Call,
+    topic: &str,
+    query: Option<&ScanQuery>,
+    kind: Kind,
+) -> Result<(Reader, Stream)> {
     let partitions = Partitions {
-        client: call.client.clone(),
-        topic: Arc::clone(call.topic(call.topic_name(), AclOperation::Read)?),
         is_committed: query.is_some_and(|it| it.uncommitted != Some(true)),
+        ..call.partitions(topic, AclOperation::Read)?
     };
     let filter = query.map_or(Ok(None), Filter::of)?.map(Arc::new);
-    let (output, stream) = Output::open(&call.console).await?;
+    let (output, stream) = Output::open(&call.console, &call.client.caller, kind).await?;
     Ok((
         Reader {
             partitions,

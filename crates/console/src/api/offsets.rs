@@ -1,7 +1,6 @@
 //! Previews and sets a group's offsets. The preview changes nothing, so the user applies exactly what it showed.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use axum::response::Response;
 use serde_json::json;
@@ -9,13 +8,12 @@ use strandline_client::group_offsets::{self, ByTopic};
 use strandline_client::groups::{Group, GroupType};
 use strandline_client::worst;
 use strandline_security::AuditEvent;
-use strandline_types::AclOperation::{self, Describe, Read};
+use strandline_types::AclOperation::{Describe, Read};
 use strandline_types::Resource;
 
 use crate::api::call::{Call, done};
 use crate::api::groups;
 use crate::error::{ApiError, ErrorKind, Result, json};
-use crate::kafka::partitions::Partitions;
 use crate::model::groups::{Move, NewOffsets, ReplayPreview, ReplayQuery};
 use crate::scan::range;
 
@@ -50,7 +48,7 @@ pub(super) async fn preview_replay(call: Call) -> Result<Response> {
         active_members: group.members.len(),
     };
     for topic in topics {
-        let partitions = partitions(&call, topic, Describe)?;
+        let partitions = call.partitions(topic, Describe)?;
         let indexes = partitions.choose(query.partitions.as_deref())?;
         check_count(preview.partitions.len() + indexes.len())?;
         let bounds = partitions.bounds(&indexes).await?;
@@ -149,7 +147,7 @@ async fn checked(call: &Call, new: &NewOffsets) -> Result<ByTopic<i64>> {
     }
     for (name, offsets) in &by_topic {
         let (partitions, indexes) = (
-            partitions(call, name, Read)?,
+            call.partitions(name, Read)?,
             Vec::from_iter(offsets.keys().copied()),
         );
         for (it, offset) in partitions
@@ -170,14 +168,6 @@ async fn checked(call: &Call, new: &NewOffsets) -> Result<ByTopic<i64>> {
         }
     }
     Ok(by_topic)
-}
-
-fn partitions(call: &Call, topic: &str, operation: AclOperation) -> Result<Partitions> {
-    Ok(Partitions {
-        client: call.client.clone(),
-        topic: Arc::clone(call.topic(topic, operation)?),
-        is_committed: false,
-    })
 }
 
 fn check_count(count: usize) -> Result<()> {

@@ -35,13 +35,8 @@ pub(crate) fn page<T>(
     ))
 }
 
-pub(crate) fn matcher(query: &ListQuery) -> impl Fn(&str) -> bool {
-    let wanted = query
-        .search
-        .as_deref()
-        .unwrap_or_default()
-        .trim()
-        .to_lowercase();
+pub(crate) fn matcher(search: Option<&str>) -> impl Fn(&str) -> bool {
+    let wanted = search.unwrap_or_default().trim().to_lowercase();
     move |name| wanted.is_empty() || name.to_lowercase().contains(&wanted)
 }
 

@@ -139,6 +139,7 @@ fn describe(call: &Call) -> Response {
             broker: node.id.0,
             version: env!("CARGO_PKG_VERSION"),
             may_describe: call.may(AclOperation::Describe, Resource::CLUSTER),
+            may_describe_quotas: call.may(AclOperation::DescribeConfigs, Resource::CLUSTER),
             may_create_topics: !call.policy.is_read_only
                 && (call.may(AclOperation::Create, Resource::CLUSTER)
                     || node.backend.may_create_topics(caller)),

@@ -2,6 +2,7 @@
 
 use axum::http::Method;
 use serde_json::{Value, json};
+use strandline_types::{AclOperation, PatternType, Permission, ResourceType};
 use utoipa::OpenApi;
 
 use super::*;
@@ -17,6 +18,7 @@ fn description() -> Value {
         "token": {"type": "http", "scheme": "bearer", "description": "A token of OAUTHBEARER"},
     });
     all["security"] = json!([{}, {"password": []}, {"token": []}]);
+    list_acl_names(&mut all);
     for (path, methods) in all["paths"].as_object_mut().unwrap() {
         for (method, operation) in methods.as_object_mut().unwrap() {
             let filter =
@@ -25,6 +27,7 @@ fn description() -> Value {
                 .iter()
                 .find(|it| it.path == path && it.method == filter);
             assert!(route.expect(path).access != Access::Read || method == "get");
+            narrow(operation);
             operation["responses"]["default"] = json!({
                 "description": "A refusal or a failure",
                 "content": {"application/json": {"schema": {"$ref": "#/components/schemas/ApiError"}}},
@@ -32,6 +35,61 @@ fn description() -> Value {
         }
     }
     all
+}
+
+/// The parts of an ACL are types of a lower crate, which has no descriptions.
+fn list_acl_names(all: &mut Value) {
+    fn names<T: serde::Serialize>(from_id: fn(i8) -> Option<T>) -> Value {
+        json!({"type": "string", "enum": Vec::from_iter((0..i8::MAX).filter_map(from_id))})
+    }
+    for (name, schema) in [
+        ("resource", names(ResourceType::from_id)),
+        ("pattern", names(PatternType::from_id)),
+        ("permission", names(Permission::from_id)),
+        ("operation", names(AclOperation::from_id)),
+    ] {
+        all["components"]["schemas"]["AclRow"]["properties"][name] = schema.clone();
+        let parameters = all["paths"]["/api/v1/acls"]["delete"]["parameters"]
+            .as_array_mut()
+            .unwrap();
+        parameters.iter_mut().find(|it| it["name"] == name).unwrap()["schema"] = schema;
+    }
+}
+
+/// Routes share the types of their parameters. This leaves what one route takes, and adds the bounds.
+fn narrow(operation: &mut Value) {
+    let (unused, orders): (&[&str], &[&str]) = match operation["operationId"].as_str().unwrap() {
+        "search_messages" => (&["dry_run"], &[]),
+        "export_messages" => (&["limit", "cursor", "newest_first"], &[]),
+        "tail_messages" => (
+            &[
+                "limit",
+                "cursor",
+                "newest_first",
+                "from",
+                "to",
+                "include_late",
+                "dry_run",
+            ],
+            &[],
+        ),
+        "list_groups" => (&[], &["name", "members", "lag", "lag_ms"]),
+        _ => (&[], &["name", "partitions", "bytes", "cost", "lag"]),
+    };
+    let Some(Value::Array(parameters)) = operation.get_mut("parameters") else {
+        return;
+    };
+    parameters.retain(|it| !unused.contains(&it["name"].as_str().unwrap()));
+    for it in parameters {
+        it["schema"] = match it["name"].as_str().unwrap() {
+            "sort" => json!({"type": "string", "enum": orders}),
+            "page" => json!({"type": "integer", "minimum": 1, "maximum": u64::MAX}),
+            "page_size" | "limit" => {
+                json!({"type": "integer", "minimum": 1, "maximum": paging::MAX_ROWS})
+            }
+            _ => continue,
+        };
+    }
 }
 
 #[test]

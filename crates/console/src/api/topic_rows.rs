@@ -67,7 +67,7 @@ impl<'c> TopicRows<'c> {
             return Ok((rows, vec![topic]));
         }
         let (matches, all) = (
-            paging::matcher(query),
+            paging::matcher(query.search.as_deref()),
             call.image.topics().iter().map(|it| &**it),
         );
         let listed = all.filter(|it| query.internal == Some(true) || !it.name().is_internal());

@@ -3,7 +3,7 @@
 use axum::response::Response;
 use strandline_client::topics;
 use strandline_types::AclOperation::{
-    Alter, AlterConfigs, Delete, Describe, DescribeConfigs, Read,
+    Alter, AlterConfigs, Delete, Describe, DescribeConfigs, Read, Write,
 };
 use strandline_types::Resource;
 
@@ -77,6 +77,7 @@ pub(super) async fn get_topic(call: Call) -> Result<Response> {
         paging,
         may: TopicRights {
             read: call.may(Read, resource),
+            write: is_own && topic.import().is_none() && call.may_change(Write, resource),
             describe_settings: call.may(DescribeConfigs, resource),
             alter_settings: call.may_change(AlterConfigs, resource),
             add_partitions: is_own && topic.import().is_none() && call.may_change(Alter, resource),
@@ -124,12 +125,9 @@ pub(super) async fn add_partitions(call: Call) -> Result<Response> {
     responses((status = 204, description = "Done")),
 ))]
 pub(super) async fn delete_topic(call: Call) -> Result<Response> {
-    let (name, query) = (call.topic_name(), call.query::<DeleteQuery>()?);
+    let (name, query) = (call.topic_name(), call.deletion::<DeleteQuery>()?);
     refuse_internal(&call, Delete)?;
     let id = call.topic(name, Delete)?.id();
-    if !call.body.is_empty() {
-        return Err(ErrorKind::Invalid.with("a deletion takes no body"));
-    }
     if query.id.is_some_and(|it| it != id.to_string()) {
         return Err(ErrorKind::Conflict.with(format!(
             "topic {name} has another id: it was deleted and created again"

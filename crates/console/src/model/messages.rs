@@ -10,7 +10,7 @@ pub(crate) struct ScanQuery {
     pub(crate) from: Option<String>,
     /// The exclusive end, in the same forms. The default is `end`.
     pub(crate) to: Option<String>,
-    /// With a time in `to`, always reads to the end of the log, to find records that arrived late.
+    /// With a time in `to`, always reads to the end of the log, to find records that arrived late. An export does so by default, within its limit.
     pub(crate) include_late: Option<bool>,
     /// Partition numbers, separated by commas. The default is all.
     pub(crate) partitions: Option<String>,
@@ -18,18 +18,22 @@ pub(crate) struct ScanQuery {
     pub(crate) filter: Option<String>,
     /// Makes the filter a case-sensitive regular expression.
     pub(crate) regex: Option<bool>,
+    /// Conditions on the JSON in the value, or with `field=key` in the key, such as `items[*].sku = A7 and total > 100`.
+    /// The operators are `=`, `!=`, `<`, `<=`, `>`, `>=` and `~` (contains). A path alone requires the field.
+    #[serde(rename = "where")]
+    pub(crate) conditions: Option<String>,
     /// Where the filter looks.
     #[cfg_attr(test, param(inline))]
     pub(crate) field: Option<Field>,
     /// Includes the records of open and aborted transactions.
     pub(crate) uncommitted: Option<bool>,
-    /// For `messages`: reads backwards from the end of the range.
+    /// Reads backwards from the end of the range.
     pub(crate) newest_first: Option<bool>,
-    /// For `messages`: 50 by default, and at most 500.
+    /// 50 by default, and at most 500.
     pub(crate) limit: Option<usize>,
-    /// For `messages`: continues an earlier scan. Repeat its other parameters.
+    /// Continues an earlier scan. Repeat its other parameters.
     pub(crate) cursor: Option<String>,
-    /// For `export`: only checks the request, and responds with status 204.
+    /// Only checks the request, and responds with status 204.
     pub(crate) dry_run: Option<bool>,
 }
 
@@ -51,7 +55,7 @@ pub(crate) enum Field {
 pub(crate) enum Event {
     Message(Message),
     Progress(Progress),
-    /// Something that the user must know, such as records that expired during the scan.
+    /// Why the scan may lack records, such as an open transaction. It also applies to the later pages.
     Notice(String),
     End(End),
 }
@@ -68,7 +72,7 @@ pub(crate) struct Message {
     pub(crate) headers: Vec<Header>,
     /// Whether only the bucket had the record at the start of the scan.
     pub(crate) is_cold: bool,
-    /// Whether a part is shortened or a header is left out. Request the single message to get all of it.
+    /// Whether a part is shortened or a header is left out. Request the single message to get 4 MiB of it, or export it.
     pub(crate) is_truncated: bool,
 }
 
@@ -119,7 +123,7 @@ pub(crate) struct End {
     pub(crate) cursor: Option<String>,
 }
 
-/// `limit`: the requested number of messages was found. `stopped`: the scan has reached its limit of bytes or time.
+/// `limit`: the requested number of messages was found. `stopped`: the scan has reached its limit of bytes or time, or another scan needed its slot.
 #[derive(Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]

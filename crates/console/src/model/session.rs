@@ -31,8 +31,9 @@ pub(crate) struct Identity {
     /// The broker that responded.
     pub(crate) broker: i32,
     pub(crate) version: &'static str,
-    /// Whether the principal may read `/health`.
+    /// Whether the principal may read `/health`, `/users` and `/acls`.
     pub(crate) may_describe: bool,
+    pub(crate) may_describe_quotas: bool,
     pub(crate) may_create_topics: bool,
     pub(crate) default_partitions: i32,
     pub(crate) default_replication_factor: i16,

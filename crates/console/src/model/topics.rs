@@ -65,6 +65,7 @@ pub(crate) struct TopicDetail {
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct TopicRights {
     pub(crate) read: bool,
+    pub(crate) write: bool,
     pub(crate) describe_settings: bool,
     pub(crate) alter_settings: bool,
     pub(crate) add_partitions: bool,
@@ -100,6 +101,7 @@ pub(crate) struct Offsets {
 pub(crate) struct NewTopic {
     pub(crate) name: String,
     pub(crate) partitions: Option<i32>,
+    #[cfg_attr(test, schema(minimum = -1, maximum = 32767))]
     pub(crate) replication_factor: Option<i16>,
     /// Values may have units, such as `90d`, `forever` or `2GiB`.
     pub(crate) settings: Option<BTreeMap<String, String>>,

@@ -18,6 +18,8 @@ pub(crate) struct Export {
     reader: Reader,
     selection: Selection,
     parts: Vec<Part>,
+    /// Why the export may lack records of its range.
+    pub(crate) notices: Vec<String>,
 }
 
 #[derive(Default)]
@@ -43,9 +45,9 @@ impl Sink for Lines {
 
 impl Export {
     pub(crate) async fn begin(reader: Reader, selection: Selection) -> Result<Self> {
-        let (parts, _) = selection.resolve(&reader.partitions).await?;
+        let (parts, notices) = selection.resolve(&reader.partitions, MAX_OFFSETS).await?;
         match range::count(&parts) {
-            ..=MAX_OFFSETS => Ok(Self { reader, selection, parts }),
+            ..=MAX_OFFSETS => Ok(Self { reader, selection, parts, notices }),
             count => Err(ErrorKind::OverLimit.with(format!("the range has {count} offsets, and an export reads at most {MAX_OFFSETS}: narrow it, or use strandline consume --json"))),
         }
     }
@@ -62,13 +64,18 @@ impl Export {
                 times: self.selection.times.clone(),
             };
             while cursor.remaining() > 0 {
-                if let Some(gap) = self
+                let progress = &self.reader.output.progress;
+                let bytes_before = progress.lock().scanned_bytes;
+                let passed = self
                     .reader
                     .read(index, &mut cursor, FETCH_BYTES, &mut lines)
-                    .await?
-                    .gap
-                {
+                    .await?;
+                if let Some(gap) = passed.gap {
                     return Err(ErrorKind::Conflict.with(gap));
+                }
+                // Looking for late records must not make a small export fail.
+                if lines.text.is_empty() && passed.first_ms > Some(*cursor.times.end()) {
+                    progress.lock().scanned_bytes = bytes_before;
                 }
                 self.reader
                     .output

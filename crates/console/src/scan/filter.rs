@@ -6,26 +6,47 @@ use strandline_schemas::Texts;
 
 use crate::error::{ErrorKind, Result};
 use crate::model::messages::{Field, ScanQuery};
+use crate::scan::condition::{self, Condition};
 
 const MAX_BYTES: usize = 1000;
 const MAX_COMPILED_BYTES: usize = 1 << 20;
 
 pub(crate) struct Filter {
-    pattern: Regex,
+    pattern: Option<Regex>,
+    conditions: Vec<Condition>,
     field: Field,
 }
 
 impl Filter {
     pub(crate) fn of(query: &ScanQuery) -> Result<Option<Self>> {
-        let Some(text) = query.filter.as_deref().filter(|it| !it.is_empty()) else {
-            return Ok(None);
-        };
-        if text.len() > MAX_BYTES {
-            return Err(
-                ErrorKind::OverLimit.with(format!("filter has more than {MAX_BYTES} bytes"))
-            );
+        for (name, text) in [("filter", &query.filter), ("where", &query.conditions)] {
+            if text.as_ref().is_some_and(|it| it.len() > MAX_BYTES) {
+                return Err(
+                    ErrorKind::OverLimit.with(format!("{name} has more than {MAX_BYTES} bytes"))
+                );
+            }
         }
-        let is_regex = query.regex == Some(true);
+        let text = query.filter.as_deref().filter(|it| !it.is_empty());
+        let conditions = query
+            .conditions
+            .as_deref()
+            .filter(|it| !it.trim().is_empty());
+        if text.or(conditions).is_none() {
+            return Ok(None);
+        }
+        let conditions = conditions.map_or(Ok(Vec::new()), condition::parse);
+        Ok(Some(Self {
+            pattern: text
+                .map(|it| Self::pattern(it, query.regex == Some(true)))
+                .transpose()?,
+            conditions: conditions.map_err(|why| {
+                ErrorKind::Invalid.with(format!("the JSON condition (where) {why}"))
+            })?,
+            field: query.field.unwrap_or_default(),
+        }))
+    }
+
+    fn pattern(text: &str, is_regex: bool) -> Result<Regex> {
         let pattern = if is_regex {
             text.to_owned()
         } else {
@@ -35,7 +56,7 @@ impl Filter {
             .case_insensitive(!is_regex)
             .size_limit(MAX_COMPILED_BYTES)
             .build();
-        let pattern = pattern.map_err(|error| {
+        pattern.map_err(|error| {
             // The earlier lines only point at the place.
             let text = error.to_string();
             let why = text
@@ -46,20 +67,30 @@ impl Filter {
             ErrorKind::Invalid.with(format!(
                 "the filter is not a usable regular expression: {why}"
             ))
-        })?;
-        Ok(Some(Self {
-            pattern,
-            field: query.field.unwrap_or_default(),
-        }))
+        })
     }
 
     pub(crate) fn matches(&self, record: &Record, texts: &Texts) -> bool {
         let [key, value] = texts
             .each_ref()
             .map(|it| it.as_ref()?.as_ref().ok().map(String::as_bytes));
+        let document = match self.field {
+            Field::Key => key.or(record.key.as_deref()),
+            _ => value.or(record.value.as_deref()),
+        };
+        if !self
+            .conditions
+            .iter()
+            .all(|it| it.holds(document.unwrap_or_default()))
+        {
+            return false;
+        }
+        let Some(pattern) = &self.pattern else {
+            return true;
+        };
         let has = |field, bytes: Option<&[u8]>| {
             [Field::Any, field].contains(&self.field)
-                && bytes.is_some_and(|it| self.pattern.is_match(it))
+                && bytes.is_some_and(|it| pattern.is_match(it))
         };
         has(Field::Key, key)
             || has(Field::Value, value)

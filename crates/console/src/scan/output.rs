@@ -1,6 +1,7 @@
 //! Runs a scan in a task, and streams its lines to the client.
 //!
-//! A scan that fails without a last line aborts the response, so that no download looks complete.
+//! A scan that fails aborts the response, so that no download looks complete. It first writes an `end`
+//! line, because an aborted response of HTTP/1.0, as behind some proxies, looks like any other.
 
 use std::io;
 use std::sync::Arc;
@@ -9,48 +10,59 @@ use std::time::Duration;
 use axum::body::Body;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
+use futures::StreamExt;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
-use tokio::sync::{OwnedSemaphorePermit, mpsc};
+use tokio::sync::{mpsc, oneshot};
 
+use crate::backend::Caller;
 use crate::console::{Console, Proof};
 use crate::error::{ApiError, ErrorKind, Result, json_line, unavailable};
 use crate::model::messages::{End, EndReason, Event, Progress};
+use crate::slots::{Kind, Slot};
 
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
 const LOGIN_INTERVAL: Duration = Duration::from_secs(2);
 /// A scan ends if its client reads nothing for this long.
 const SEND_TIMEOUT: Duration = Duration::from_secs(60);
 /// A cancelled scan needs a moment to free its slot.
-const SLOT_WAIT: Duration = Duration::from_millis(250);
+const SLOT_WAIT: Duration = Duration::from_millis(25);
+const SLOT_ATTEMPTS: u32 = 10;
 
 pub(crate) struct Output {
     pub(crate) console: Arc<Console>,
     pub(crate) progress: Mutex<Progress>,
-    /// `None` marks the regular end.
-    lines: mpsc::Sender<Option<String>>,
-    _slot: OwnedSemaphorePermit,
+    lines: mpsc::Sender<String>,
+    slot: Slot,
 }
 
 /// The other end of an [`Output`].
 pub(crate) struct Stream {
     output: Arc<Output>,
-    lines: mpsc::Receiver<Option<String>>,
+    lines: mpsc::Receiver<String>,
 }
 
 impl Output {
     /// Takes one of the broker's slots for scans.
-    pub(crate) async fn open(console: &Arc<Console>) -> Result<(Arc<Self>, Stream)> {
-        let slot = Arc::clone(&console.scans).acquire_owned();
-        let Ok(Ok(_slot)) = console.node.host.clock.timeout(SLOT_WAIT, slot).await else {
-            return Err(ErrorKind::Busy.with(format!("this broker already runs {} scans, live tails and exports: stop one, or use another broker", console.max_scans)));
+    pub(crate) async fn open(
+        console: &Arc<Console>,
+        caller: &Caller,
+        kind: Kind,
+    ) -> Result<(Arc<Self>, Stream)> {
+        let mut attempts = 1..=SLOT_ATTEMPTS;
+        let slot = loop {
+            let attempt = attempts.next().ok_or_else(|| ErrorKind::Busy.with(format!("this broker already runs {} scans, live tails and exports: stop one, or use another broker", console.scans.count)))?;
+            match console.scans.take(caller, kind, attempt == SLOT_ATTEMPTS) {
+                Some(slot) => break slot,
+                None => console.node.host.clock.sleep(SLOT_WAIT).await,
+            }
         };
         let (sender, lines) = mpsc::channel(1);
         let output = Arc::new(Self {
             console: Arc::clone(console),
             progress: Mutex::default(),
             lines: sender,
-            _slot,
+            slot,
         });
         Ok((Arc::clone(&output), Stream { output, lines }))
     }
@@ -59,7 +71,7 @@ impl Output {
         if lines.is_empty() {
             return Ok(());
         }
-        self.send(Some(lines)).await
+        self.send(lines).await
     }
 
     pub(crate) async fn event(&self, event: Event) -> Result<()> {
@@ -68,19 +80,9 @@ impl Output {
 
     /// Writes the last lines of a search or a tail.
     pub(crate) async fn end(&self, result: Result<()>, cursor: Option<String>) -> Result<()> {
-        let reason = match &result {
-            Ok(()) if cursor.is_none() => EndReason::Complete,
-            Ok(()) => EndReason::Limit,
-            Err(it) if it.error == ErrorKind::OverLimit => EndReason::Stopped,
-            Err(_) => EndReason::Failed,
-        };
         self.progress.lock().waiting = None;
-        let end = Event::End(End {
-            reason,
-            detail: result.err().map(|it| it.message),
-            cursor,
-        });
-        self.write(self.progress_line() + &json_line(&end)).await
+        self.write(self.progress_line() + &end_line(result, cursor))
+            .await
     }
 
     /// Runs `work`, and reports the progress until it ends.
@@ -103,7 +105,7 @@ impl Output {
         json_line(&Event::Progress(self.progress.lock().clone()))
     }
 
-    async fn send(&self, item: Option<String>) -> Result<()> {
+    async fn send(&self, item: String) -> Result<()> {
         let sent = self
             .console
             .node
@@ -129,26 +131,37 @@ impl Output {
 impl Stream {
     pub(crate) fn respond(self, proof: Proof, scan: BoxFuture<'static, Result<()>>) -> Response {
         let Self { output, mut lines } = self;
+        let (ended, outcome) = oneshot::channel();
+        let is_export = output.slot.kind() == Kind::Export;
         strandline_env::spawn("scan a topic", async move {
             let result = tokio::select! {
                 result = scan => result,
                 error = output.until_signed_out(&proof) => Err(error),
+                () = output.slot.lost() => Err(ErrorKind::OverLimit.with("the broker stopped this scan to make room for another, because you run several")),
+                () = output.console.shutdown.cancelled() => Err(unavailable("the broker is stopping")),
                 () = output.lines.closed() => return,
-                () = output.console.shutdown.cancelled() => return,
             };
-            match result {
-                Ok(()) => drop(output.send(None).await),
-                Err(error) => {
-                    tracing::info!(reason = error.message, "aborted a scan of the console")
-                }
+            if let Err(error) = &result {
+                tracing::info!(reason = error.message, "aborted a scan of the console");
             }
+            drop(ended.send(result));
         });
-        let body = futures::stream::poll_fn(move |cx| {
-            lines.poll_recv(cx).map(|item| match item {
-                Some(lines) => lines.map(Ok),
-                None => Some(Err(io::Error::other("the scan was aborted"))),
+        let last = futures::stream::once(outcome).flat_map(move |result| {
+            let mut items = Vec::new();
+            if let Err(error) = result.map_err(unavailable).flatten() {
+                let must_abort = is_export || error.error != ErrorKind::OverLimit;
+                items.push(Ok(end_line(Err(error), None)));
+                items.extend(must_abort.then(|| Err(io::Error::other("the scan was aborted"))));
+            }
+            // The server sends its buffer while it waits, and drops it at an error.
+            futures::stream::iter(items).then(async |it| {
+                tokio::task::yield_now().await;
+                it
             })
         });
+        let body = futures::stream::poll_fn(move |cx| lines.poll_recv(cx))
+            .map(Ok)
+            .chain(last);
         // nginx would otherwise hold the lines back.
         let headers = [
             (header::CONTENT_TYPE.as_str(), "application/x-ndjson"),
@@ -156,4 +169,18 @@ impl Stream {
         ];
         (headers, Body::from_stream(body)).into_response()
     }
+}
+
+fn end_line(result: Result<()>, cursor: Option<String>) -> String {
+    let reason = match &result {
+        Ok(()) if cursor.is_none() => EndReason::Complete,
+        Ok(()) => EndReason::Limit,
+        Err(it) if it.error == ErrorKind::OverLimit => EndReason::Stopped,
+        Err(_) => EndReason::Failed,
+    };
+    json_line(&Event::End(End {
+        reason,
+        detail: result.err().map(|it| it.message),
+        cursor,
+    }))
 }

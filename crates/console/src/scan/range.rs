@@ -2,11 +2,12 @@
 
 use std::ops::{Range, RangeInclusive};
 
+use strandline_client::partitions::{LATEST, Lookup, Offsets};
 use strandline_node::text::position::Position;
 use strandline_types::Offset;
 
 use crate::error::{ErrorKind, Result};
-use crate::kafka::partitions::Partitions;
+use crate::kafka::partitions::{Bounds, Partitions};
 use crate::model::messages::ScanQuery;
 
 /// The cursor of this many partitions fits into a URL.
@@ -20,7 +21,7 @@ pub(crate) struct Selection {
     pub(crate) times: RangeInclusive<i64>,
     from: Position,
     to: Position,
-    includes_late: bool,
+    includes_late: Option<bool>,
     /// The ranges of a cursor, one for each index.
     resumed: Option<Vec<Range<Offset>>>,
 }
@@ -56,7 +57,7 @@ impl Selection {
         let mut selection = Self {
             indexes: partitions.choose(query.partitions.as_deref())?,
             times: from.time_ms().unwrap_or(i64::MIN)..=to.time_ms().map_or(i64::MAX, |it| it - 1),
-            includes_late: query.include_late == Some(true),
+            includes_late: query.include_late,
             resumed: None,
             from,
             to,
@@ -115,8 +116,22 @@ impl Selection {
         })
     }
 
-    /// Also returns the number of later offsets that may hold late records.
-    pub(crate) async fn resolve(&self, partitions: &Partitions) -> Result<(Vec<Part>, u64)> {
+    /// Also returns the reasons why the parts may lack records of the range. Unless the client has
+    /// decided, it looks for late records if the whole scan then has at most `budget` offsets.
+    pub(crate) async fn resolve(
+        &self,
+        partitions: &Partitions,
+        budget: u64,
+    ) -> Result<(Vec<Part>, Vec<String>)> {
+        // These come first, so that a record that arrives in between is not taken for a transaction's.
+        let mut high_watermarks = Offsets::new();
+        if partitions.is_committed && self.resumed.is_none() {
+            let lookup = Lookup {
+                is_committed: false,
+                ..partitions.lookup(&self.indexes)
+            };
+            high_watermarks = lookup.list(LATEST).await?;
+        }
         let bounds = partitions.bounds(&self.indexes).await?;
         let mut parts = Vec::from_iter(bounds.iter().map(|it| Part {
             index: it.index,
@@ -128,7 +143,7 @@ impl Selection {
                 .iter_mut()
                 .zip(ranges)
                 .for_each(|(it, range)| it.offsets = range.start..range.end.min(it.offsets.end));
-            return Ok((parts, 0));
+            return Ok((parts, Vec::new()));
         }
         let starts = partitions.resolve(&bounds, self.from).await?;
         parts
@@ -141,10 +156,49 @@ impl Selection {
             .zip(ends)
             .for_each(|(it, end)| it.offsets.end = end);
         let later = count(&parts) - count(&shortened);
-        Ok(match self.to {
-            Position::Time(_) if self.includes_late || later <= CHEAP_OFFSETS => (parts, 0),
-            Position::Time(_) => (shortened, later),
-            _ => (shortened, 0),
-        })
+        let mut notices = self.unreadable(&bounds, &high_watermarks);
+        if self.to.time_ms().is_some() {
+            if later <= CHEAP_OFFSETS || self.includes_late.unwrap_or(count(&parts) <= budget) {
+                return Ok((parts, notices));
+            }
+            notices.push(format!("each partition ends at its first record after the time range; include late records to search the {later} later offsets too"));
+        }
+        Ok((shortened, notices))
     }
+
+    /// Describes the requested offsets that lie outside the bounds.
+    fn unreadable(&self, bounds: &[Bounds], high_watermarks: &Offsets) -> Vec<String> {
+        let wanted_end = match self.to {
+            Position::Start => 0,
+            Position::Offset(end) => end,
+            _ => Offset::MAX,
+        };
+        let held = bounds.iter().filter(|it| {
+            high_watermarks
+                .get(&it.index)
+                .is_some_and(|high| it.end < wanted_end.min(*high))
+        });
+        let deleted = bounds
+            .iter()
+            .filter(|it| matches!(self.from, Position::Offset(first) if first < it.start));
+        let held = places(held.map(|it| (it.index, it.end))).map(|it| open_transaction(&it));
+        let deleted = places(deleted.map(|it| (it.index, it.start)))
+            .map(|it| format!("the records before {it} were deleted"));
+        held.into_iter().chain(deleted).collect()
+    }
+}
+
+pub(crate) fn open_transaction(place: &str) -> String {
+    format!(
+        "an open transaction hides the records from {place}; wait for its end, or include uncommitted records"
+    )
+}
+
+/// Names the first partition with its offset, and counts the others.
+fn places(mut all: impl Iterator<Item = (i32, Offset)>) -> Option<String> {
+    let (index, offset) = all.next()?;
+    Some(match all.count() {
+        0 => format!("offset {offset} of partition {index}"),
+        more => format!("offset {offset} of partition {index} (and some in {more} more)"),
+    })
 }

@@ -39,7 +39,6 @@ pub(crate) struct Matches {
     pub(crate) keeps_last: bool,
     pub(crate) omitted: u64,
     pub(crate) disk_start: Offset,
-    pub(crate) value_bytes: Option<usize>,
 }
 
 impl Sink for Matches {
@@ -48,13 +47,12 @@ impl Sink for Matches {
             self.messages.pop_front();
             self.omitted += 1;
         }
-        let value_bytes = self.value_bytes.unwrap_or(PREVIEW_BYTES);
         self.messages.push_back(preview::message(
             partition,
             &record,
             texts,
             record.offset < self.disk_start,
-            value_bytes,
+            PREVIEW_BYTES,
         ));
         match self.keeps_last || self.messages.len() < self.limit {
             true => ControlFlow::Continue(()),
@@ -89,12 +87,9 @@ impl Search {
                 ApiError::from(it).message
             )
         });
-        let (parts, later) = self.selection.resolve(partitions).await?;
+        let (parts, notices) = self.selection.resolve(partitions, 0).await?;
         output.progress.lock().total_offsets = range::count(&parts);
-        if later > 0 {
-            let notice = format!(
-                "each partition ends at its first record after the time range; include late records to search the {later} later offsets too"
-            );
+        for notice in notices {
             output.event(Event::Notice(notice)).await?;
         }
         let mut windows = vec![None; parts.len()];

@@ -1,7 +1,7 @@
 //! Follows the ends of a topic's partitions. Each leader has its own fetch, so a slow one delays no other.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
@@ -10,9 +10,11 @@ use strandline_client::Retry;
 use strandline_client::partitions::LATEST;
 use strandline_node::cursor::Cursor;
 use strandline_types::{BrokerId, Offset};
+use strandline_wire::messages::fetch_response::PartitionData;
 
 use crate::error::{Result, json_line};
 use crate::model::messages::Event;
+use crate::scan::range;
 use crate::scan::reader::{FETCH_BYTES, Reader};
 use crate::scan::search::Matches;
 
@@ -21,10 +23,14 @@ const MAX_MATCHES: usize = 500;
 const WAIT_MS: i32 = 500;
 /// The pause between two fetches from one leader.
 const PACE: Duration = Duration::from_millis(20);
+/// A tail reports a transaction that has hidden records for this long.
+const LONG_TRANSACTION: Duration = Duration::from_secs(3);
 
 pub(crate) struct Tail {
     reader: Reader,
     next: Mutex<BTreeMap<i32, Offset>>,
+    /// Where each partition last waited for a transaction, and since when. A report removes the time.
+    held: Mutex<BTreeMap<i32, (Offset, Option<Instant>)>>,
     /// Whether it also follows the partitions that are added later.
     has_all: bool,
 }
@@ -34,6 +40,7 @@ impl Tail {
         let ends = reader.partitions.list(indexes, LATEST).await?;
         Ok(Self {
             next: Mutex::new(indexes.iter().copied().zip(ends).collect()),
+            held: Mutex::default(),
             reader,
             has_all,
         })
@@ -82,6 +89,26 @@ impl Tail {
         Ok(by_leader)
     }
 
+    fn long_transaction(&self, data: &PartitionData) -> Option<String> {
+        let (index, offset) = (data.partition_index, data.last_stable_offset);
+        if !self.reader.partitions.is_committed || !(0..data.high_watermark).contains(&offset) {
+            return None;
+        }
+        let (now, mut all) = (
+            self.reader.output.console.node.host.clock.instant(),
+            self.held.lock(),
+        );
+        let held = all.entry(index).or_insert((offset, Some(now)));
+        if held.0 != offset {
+            *held = (offset, Some(now));
+        }
+        held.1
+            .take_if(|since| now.duration_since(*since) >= LONG_TRANSACTION)?;
+        Some(range::open_transaction(&format!(
+            "offset {offset} of partition {index}"
+        )))
+    }
+
     async fn poll(&self, leader: Option<BrokerId>, from: &[Place]) -> Result<()> {
         let Reader {
             partitions, output, ..
@@ -100,6 +127,10 @@ impl Tail {
             .fetch(leader, from, 4 * FETCH_BYTES, WAIT_MS)
             .await?
         {
+            lines.extend(
+                self.long_transaction(&data)
+                    .map(|it| json_line(&Event::Notice(it))),
+            );
             let (index, checked) = (data.partition_index, self.reader.check(&data));
             let is_empty =
                 data.error_code == 0 && data.records.as_ref().is_none_or(|it| it.is_empty());

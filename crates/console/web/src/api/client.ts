@@ -54,7 +54,7 @@ export async function* lines<T>(path: string, signal: AbortSignal): AsyncGenerat
   }
 }
 
-async function request(path: string, options: RequestInit): Promise<Response> {
+export async function request(path: string, options: RequestInit): Promise<Response> {
   const response = await fetch(API + path, { ...options, cache: "no-store" });
   if (response.ok) return response;
   if (response.status === 401 && path !== "session") expiries.set(expiries.value + 1);

@@ -26,16 +26,17 @@ function Content({ title, data, file }: { title: string; data: Data; file: strin
   const [{ view, part }, setShown] = useState({ view: json ? "json" : readable == null ? "hex" : "text", part: 0 });
   const pages = (view === "json" && json) || text;
   const parts = view === "hex" ? Math.ceil(raw.length / PART_LENGTH) : pages.length;
+  const isWhole = raw.length === data.bytes;
   const start = part * PART_LENGTH;
   return (
     <Card
       title={title}
-      about={`${bytes(data.bytes)}${data.decoded != null ? ", decoded with its schema" : data.text == null ? ", not UTF-8" : ""}`}
+      about={`${isWhole ? "" : `The first ${bytes(raw.length)} of `}${bytes(data.bytes)}${data.decoded != null ? ", decoded with its schema" : data.text == null ? ", not UTF-8" : ""}`}
       actions={
         <>
-          {readable != null && <Copy text={readable} />}
-          <Button kind="quiet" icon="download" onClick={() => save(raw, file)}>
-            Save
+          {isWhole && readable != null && <Copy text={readable} />}
+          <Button kind="quiet" icon="download" onClick={() => save(raw, isWhole ? file : `${file}.incomplete`)}>
+            {isWhole ? "Save" : "Save this part"}
           </Button>
           <Segments
             label={`${title} format`}

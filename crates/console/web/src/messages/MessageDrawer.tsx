@@ -1,32 +1,37 @@
 // One whole message. It is requested only if the scan does not have all of it.
 import { useState } from "preact/hooks";
-import { topicPath } from "../api/client";
+import { API, topicPath } from "../api/client";
 import type { Header, Message } from "../api/schema";
 import { useResource } from "../api/useResource";
 import { time } from "../format/time";
-import { setQuery } from "../state/route";
+import { setQuery, withQuery } from "../state/route";
+import { Button } from "../ui/controls";
 import { Dialog } from "../ui/Dialog";
 import { Loaded } from "../ui/Loaded";
-import { Card } from "../ui/panels";
+import { Card, Note } from "../ui/panels";
 import { Pager, Table } from "../ui/Table";
 import { DataView } from "./DataView";
 import { Excerpt, messageId, MessageTier } from "./MessageTable";
+import { isDeadLetter, Resend } from "./Resend";
 
 const HEADERS_PER_PAGE = 20;
 
 export function MessageDrawer({ topic, id, listed }: { topic: string; id: string; listed: Message[] }) {
   const [partition, offset] = id.split("-").map(Number);
   const [known] = useState(() => listed.find((each) => messageId(each) === id && !each.is_truncated));
-  const requested = useResource<Message>(
-    known ? null : `${topicPath(topic)}/partitions/${partition}/messages/${offset}`,
-    0,
-  );
+  const path = `${topicPath(topic)}/partitions/${partition}/messages/${offset}`;
+  const requested = useResource<Message>(known ? null : path, 0);
+  const [isResending, setResending] = useState(false);
+  const close = () => setQuery({ message: null });
+  const whole = withQuery(`${API}${topicPath(topic)}/export`, {
+    partitions: partition,
+    from: offset,
+    to: Number(offset) + 1,
+    uncommitted: true,
+  });
+  if (isResending) return <Resend letter={path} onClose={close} />;
   return (
-    <Dialog
-      kind="drawer"
-      title={`Partition ${partition}, offset ${offset}`}
-      onClose={() => setQuery({ message: null })}
-    >
+    <Dialog kind="drawer" title={`Partition ${partition}, offset ${offset}`} onClose={close}>
       <div class="stack padded">
         <Loaded resource={known ? { data: known } : requested}>
           {(message) => (
@@ -35,6 +40,22 @@ export function MessageDrawer({ topic, id, listed }: { topic: string; id: string
                 <span>{time(message.timestamp, "ms")}</span>
                 <MessageTier message={message} />
               </p>
+              {isDeadLetter(message) && (
+                <p class="spread">
+                  <span>This is the dead letter of a record that failed.</span>
+                  <Button icon="send" onClick={() => setResending(true)}>
+                    Send again
+                  </Button>
+                </p>
+              )}
+              {message.is_truncated && (
+                <Note tone="warning">
+                  <p>This message is too large to show, copy or save in full.</p>
+                  <a href={whole} download="">
+                    Export the whole message
+                  </a>
+                </Note>
+              )}
               <DataView title="Key" data={message.key} file={`${topic}-${id}.key`} />
               <DataView title="Value" data={message.value} file={`${topic}-${id}.value`} />
               <Headers headers={message.headers} />

@@ -1,16 +1,20 @@
 // A topic's messages: a scan of both tiers, or a live tail.
-import { API, get, topicPath } from "../api/client";
+import { useState } from "preact/hooks";
+import { API, request, topicPath } from "../api/client";
 import { useAction } from "../api/useAction";
 import { sentence } from "../format/text";
 import { setQuery, useRoute, withQuery } from "../state/route";
+import { useStore } from "../state/store";
 import { NoRecords } from "../topics/summary";
 import { Button, Segments } from "../ui/controls";
+import { FormDialog } from "../ui/Dialog";
 import { Failure } from "../ui/Loaded";
 import { Empty, Note } from "../ui/panels";
 import { MessageDrawer } from "./MessageDrawer";
 import { MessageTable } from "./MessageTable";
 import { ScanForm } from "./ScanForm";
 import { ScanStatus } from "./ScanStatus";
+import { sentRecords } from "./SendMessage";
 import { useScan } from "./useScan";
 
 const ORDERS = { "": "Newest first", oldest: "Oldest first", live: "Live tail" };
@@ -22,6 +26,7 @@ export function Messages({ topic }: { topic: string }) {
     include_late,
     partitions,
     filter,
+    where,
     regex,
     field,
     uncommitted,
@@ -29,15 +34,29 @@ export function Messages({ topic }: { topic: string }) {
     message,
   } = useRoute().query;
   const isLive = order === "live";
-  const selection = { partitions, filter, regex, field, uncommitted };
+  const selection = { partitions, filter, where, regex, field, uncommitted };
   const range = { ...selection, from, to, include_late };
   const path = isLive ? withQuery("tail", selection) : withQuery("messages", { ...range, newest_first: !order });
-  const { scan, restart, proceed, cancel } = useScan(`${topicPath(topic)}/${path}`, isLive);
+  const sent = useStore(sentRecords);
+  const { scan, restart, proceed, cancel } = useScan(`${topicPath(topic)}/${path}`, isLive, isLive ? 0 : sent);
+  const [doubt, setDoubt] = useState<string>();
   const exporting = useAction();
   const isRunning = scan.phase === "starting" || scan.phase === "running";
   const isComplete = scan.end?.reason === "complete";
   const isRetry = !isRunning && !isComplete && !scan.end?.cursor;
-  const exportRange = () => exporting.run(() => download(withQuery(`${topicPath(topic)}/export`, range)));
+  const isPartial = scan.notices.length > 0;
+  const exportPath = withQuery(`${topicPath(topic)}/export`, range);
+  // A download cannot show a refusal or a doubt, so a dry run comes first.
+  const exportRange = () =>
+    exporting.run(async () => {
+      const why = (await request(withQuery(exportPath, { dry_run: true }), {})).headers.get("Strandline-Incomplete");
+      if (why) setDoubt(why);
+      else download(exportPath);
+    });
+  const exportAnyway = () => {
+    download(exportPath);
+    return Promise.resolve("Started an incomplete export.");
+  };
   return (
     <>
       <ScanForm applied={range} isLive={isLive} onRepeat={restart} />
@@ -74,29 +93,37 @@ export function Messages({ topic }: { topic: string }) {
         )}
         {scan.found === 0 &&
           isComplete &&
-          (from || to || partitions || filter || scan.progress?.total_offsets ? (
+          (from || to || partitions || filter || where || isPartial || scan.progress?.total_offsets ? (
             <Empty icon="search" title="No message matches">
-              <p>The broker has searched the whole range.</p>
+              <p>The broker has searched {isPartial ? "only a part of the" : "the whole"} range.</p>
             </Empty>
           ) : (
             <NoRecords topic={topic} />
           ))}
         {!isLive && (scan.found > 0 || scan.end?.cursor) && (
           <div class="card-foot">
-            <span>{isComplete ? "End of the range." : "The range may have more messages."}</span>
+            <span>{isComplete && !isPartial ? "End of the range." : "The range may have more messages."}</span>
             <Button isDisabled={isRunning || isComplete} onClick={proceed}>
               {scan.end?.reason === "stopped" ? "Continue the search" : "Load more"}
             </Button>
           </div>
         )}
       </div>
+      {doubt && (
+        <FormDialog
+          title="This export may be incomplete"
+          action="Export anyway"
+          onSubmit={exportAnyway}
+          onClose={() => setDoubt(undefined)}
+        >
+          <Note tone="warning">{sentence(doubt)}</Note>
+        </FormDialog>
+      )}
       {message && <MessageDrawer key={message} topic={topic} id={message} listed={scan.messages} />}
     </>
   );
 }
 
-/** A download cannot show a refusal, so a dry run comes first. */
-async function download(path: string) {
-  await get(withQuery(path, { dry_run: true }));
+function download(path: string) {
   Object.assign(document.createElement("a"), { href: API + path, download: "" }).click();
 }

@@ -6,8 +6,9 @@ import { Icon } from "../ui/Icon";
 import { POSITION_HINT, PositionField } from "../ui/PositionField";
 
 const FIELDS = { "": "Everything", key: "Key", value: "Value", headers: "Headers" };
+const CONDITION_HINT = "Such as items[*].sku = A7 and total > 100. The operators are = != < <= > >= and ~ (contains).";
 type Values = Partial<
-  Record<"from" | "to" | "include_late" | "partitions" | "filter" | "regex" | "field" | "uncommitted", string>
+  Record<"from" | "to" | "include_late" | "partitions" | "filter" | "where" | "regex" | "field" | "uncommitted", string>
 >;
 
 export function ScanForm({ applied, isLive, onRepeat }: { applied: Values; isLive: boolean; onRepeat: () => void }) {
@@ -39,6 +40,7 @@ export function ScanForm({ applied, isLive, onRepeat }: { applied: Values; isLiv
     <form class="scan-form" role="search" onSubmit={submit}>
       <div class="fields">
         <Field label="Filter" type="search" aria-keyshortcuts="/" placeholder="Text to find" {...text("filter")} />
+        <Field label="JSON field" placeholder="customer.id = 7" title={CONDITION_HINT} {...text("where")} />
         <Select label="Look in" options={FIELDS} {...text("field")} />
         {!isLive && <PositionField label="From" placeholder="start" {...text("from")} />}
         {!isLive && <PositionField label="To" placeholder="end" {...text("to")} />}

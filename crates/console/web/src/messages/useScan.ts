@@ -22,7 +22,8 @@ export interface Scan {
 
 const NEW: Scan = { phase: "starting", messages: [], found: 0, notices: [] };
 
-export function useScan(path: string, isLive: boolean) {
+/** A new `revision` starts the scan again. */
+export function useScan(path: string, isLive: boolean, revision: number) {
   const [scan, setScan] = useState(NEW);
   const running = useRef<AbortController>();
   const origin = useRef(NEW);
@@ -41,7 +42,7 @@ export function useScan(path: string, isLive: boolean) {
   useLayoutEffect(() => {
     start(NEW);
     return () => running.current?.abort();
-  }, [start]);
+  }, [start, revision]);
 
   return {
     scan,
@@ -70,7 +71,7 @@ async function read(path: string, isLive: boolean, earlier: Scan, signal: AbortS
     }
     if (!scan.end) scan = { ...scan, error: "The connection ended early, so messages may be missing." };
   } catch (error) {
-    scan = { ...scan, error: asApiError(error).message };
+    if (!scan.end) scan = { ...scan, error: asApiError(error).message };
   }
   clearTimeout(timer);
   scan = { ...scan, phase: "ended" };

@@ -7,6 +7,7 @@ import { GroupPage } from "../groups/GroupPage";
 import { GroupsPage } from "../groups/GroupsPage";
 import { HealthPage } from "../health/HealthPage";
 import { HistoryPage } from "../history/HistoryPage";
+import { SecurityPage } from "../security/SecurityPage";
 import { useRoute } from "../state/route";
 import { SessionContext } from "../state/session";
 import { useStore } from "../state/store";
@@ -63,6 +64,8 @@ function Screen({ screen }: { screen: string }) {
       return <GroupsPage />;
     case "group":
       return <GroupPage key={query.name} name={query.name ?? ""} />;
+    case "security":
+      return <SecurityPage tab={path[1]} />;
     case "undo":
       return <UndoPage />;
     default:

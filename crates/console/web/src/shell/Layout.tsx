@@ -20,6 +20,7 @@ const SCREENS = [
   ["topics", "Topics"],
   ["history", "History"],
   ["groups", "Groups"],
+  ["security", "Security"],
   ["undo", "Undo"],
 ] as const;
 
@@ -33,6 +34,10 @@ export function Layout({ screen, children }: RenderableProps<{ screen: string }>
     addEventListener("keydown", focusSearch);
     return () => removeEventListener("keydown", focusSearch);
   }, []);
+  const hidden: Record<string, boolean> = {
+    health: !cluster?.may_describe,
+    security: !cluster?.may_describe && !cluster?.may_describe_quotas,
+  };
   const signOut = async () => {
     await send("DELETE", "session");
     // Loading the page again drops the user's data and screen.
@@ -49,7 +54,7 @@ export function Layout({ screen, children }: RenderableProps<{ screen: string }>
           Strandline
         </a>
         <nav aria-label="Main">
-          {SCREENS.filter(([name]) => name !== "health" || cluster?.may_describe).map(([name, title]) => (
+          {SCREENS.filter(([name]) => !hidden[name]).map(([name, title]) => (
             <a key={name} class="item" href={`#/${name}`} aria-current={name === screen ? "page" : undefined}>
               <Icon name={name} />
               {title}

@@ -2,11 +2,12 @@
 import { useState } from "preact/hooks";
 import { send } from "../api/client";
 import type { NewTopic } from "../api/schema";
+import { duration } from "../format/time";
 import { navigate, topicLink } from "../state/route";
 import { useSession } from "../state/session";
 import { Field, Select } from "../ui/controls";
 import { FormDialog } from "../ui/Dialog";
-import { MoreSettings, type Pair } from "./MoreSettings";
+import { type Pair, Pairs } from "../ui/Pairs";
 
 const POLICIES = {
   "": "The cluster's default",
@@ -14,6 +15,9 @@ const POLICIES = {
   compact: "Keep the last value of each key",
   "compact,delete": "Compact and delete",
 };
+
+const withoutUnit = (text: string) =>
+  /^\d+$/.test(text.trim()) ? `Without a unit, this is ${duration(Number(text))}.` : undefined;
 
 export function CreateTopic({ onClose }: { onClose: () => void }) {
   const { cluster } = useSession();
@@ -65,20 +69,20 @@ export function CreateTopic({ onClose }: { onClose: () => void }) {
         <Field
           label="Retention"
           placeholder="default"
-          hint="Such as 90d or forever."
+          hint={withoutUnit(retention) ?? "Such as 90d or forever."}
           value={retention}
           onValue={setRetention}
         />
         <Field
           label="Time on disk"
           placeholder="default"
-          hint="Older records are only in the bucket."
+          hint={withoutUnit(local) ?? "Older records are only in the bucket."}
           value={local}
           onValue={setLocal}
         />
       </div>
       <Select label="Cleanup policy" options={POLICIES} value={policy} onValue={setPolicy} />
-      <MoreSettings pairs={more} onPairs={setMore} />
+      <Pairs noun="Setting" pairs={more} onPairs={setMore} />
     </FormDialog>
   );
 }

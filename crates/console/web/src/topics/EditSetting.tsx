@@ -7,7 +7,7 @@ import { duration, time } from "../format/time";
 import { Check, Field } from "../ui/controls";
 import { FormDialog } from "../ui/Dialog";
 import { Meter, Note } from "../ui/panels";
-import { MoreSettings, type Pair } from "./MoreSettings";
+import { type Pair, Pairs } from "../ui/Pairs";
 
 export function EditSetting({ topic, setting, onClose }: { topic: string; setting: Setting; onClose: () => void }) {
   const initial = setting.display ?? setting.value ?? "";
@@ -47,7 +47,7 @@ export function EditSetting({ topic, setting, onClose }: { topic: string; settin
       <Documentation setting={setting} />
       <Field label="Value" disabled={isDefault} hint={unitHint(setting.name)} value={value} onValue={setValue} />
       {setting.source === "topic" && <Check label="Return to the default" value={isDefault} onValue={setDefault} />}
-      <MoreSettings pairs={more} onPairs={setMore} />
+      <Pairs noun="Setting" pairs={more} onPairs={setMore} />
       {effect?.removal && <RemovalNote removal={effect.removal} />}
       {effect?.starts_compaction && <Note tone="warning">Compaction will remove the older values of each key.</Note>}
       {effect && <Check label="I accept the removal of records" value={isAccepted} onValue={setAccepted} />}

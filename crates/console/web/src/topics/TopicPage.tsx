@@ -7,6 +7,7 @@ import { bytes, count, plural } from "../format/numbers";
 import { GroupTable } from "../groups/GroupsPage";
 import { TopicHistory } from "../history/TopicHistory";
 import { Messages } from "../messages/Messages";
+import { SendMessage } from "../messages/SendMessage";
 import { topicLink, useRoute, withQuery } from "../state/route";
 import { ChangeButton } from "../ui/controls";
 import { Loaded } from "../ui/Loaded";
@@ -29,6 +30,7 @@ export function TopicPage({ name, tab }: { name: string; tab?: string }) {
   const resource = useResource<TopicDetail>(withQuery(topicPath(name), { page: tab === "partitions" && page }));
   // The dialog keeps the id that the user saw, even if the topic is recreated in the meantime.
   const [deleting, setDeleting] = useState<TopicDetail>();
+  const [isSending, setSending] = useState(false);
   const { data } = resource;
   const shown = tab ?? (data?.may.read ? "messages" : "partitions");
   return (
@@ -46,14 +48,26 @@ export function TopicPage({ name, tab }: { name: string; tab?: string }) {
       actions={
         data &&
         !data.topic.is_internal && (
-          <ChangeButton
-            may={data.may.delete}
-            needs="Delete on the topic"
-            icon="trash"
-            onClick={() => setDeleting(data)}
-          >
-            Delete topic
-          </ChangeButton>
+          <>
+            {!data.topic.is_importing && (
+              <ChangeButton
+                may={data.may.write}
+                needs="Write on the topic"
+                icon="send"
+                onClick={() => setSending(true)}
+              >
+                Send a record
+              </ChangeButton>
+            )}
+            <ChangeButton
+              may={data.may.delete}
+              needs="Delete on the topic"
+              icon="trash"
+              onClick={() => setDeleting(data)}
+            >
+              Delete topic
+            </ChangeButton>
+          </>
         )
       }
     >
@@ -78,6 +92,7 @@ export function TopicPage({ name, tab }: { name: string; tab?: string }) {
           </>
         )}
       </Loaded>
+      {isSending && data && <SendMessage topic={data.topic} onClose={() => setSending(false)} />}
       {deleting && <DeleteTopic detail={deleting} onClose={() => setDeleting(undefined)} />}
     </Page>
   );

@@ -59,10 +59,8 @@ export function FormDialog({ action, isDangerous, isDisabled, onSubmit, children
   return (
     <Dialog {...dialog}>
       <form onSubmit={submit}>
-        <div class="stack padded">
-          {children}
-          <Failure message={error} />
-        </div>
+        <div class="stack padded">{children}</div>
+        <Failure message={error} />
         <footer>
           {isBusy && (
             <span class="muted" role="status">

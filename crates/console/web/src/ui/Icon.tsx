@@ -6,6 +6,8 @@ const PATHS = {
   history: `${CIRCLE}M12 7v5l3 2`,
   groups: "M9 4a4 4 0 1 0 0 8 4 4 0 0 0 0-8M2 20c1-6 13-6 14 0M16 4c4 1 4 7 0 8M19 16q2 1 3 4",
   undo: "M8 4 3 9l5 5M3 9h12a5 5 0 0 1 0 11h-4",
+  security: "M12 3 4 6v6c0 5 4 8 8 9 4-1 8-4 8-9V6zM9 12l2 2 4-4",
+  send: "M21 3 3 10l7 4 4 7zM10 14 21 3",
   search: "M11 4a7 7 0 1 0 0 14 7 7 0 0 0 0-14M16 16l5 5",
   plus: "M12 5v14M5 12h14",
   close: "M6 6l12 12M18 6 6 18",

@@ -84,6 +84,27 @@ export function Field({
   );
 }
 
+export function TextArea({ label, hint, value, onValue }: Control<string> & { hint: string }) {
+  const id = useId();
+  return (
+    <div class="field">
+      <label for={id}>{label}</label>
+      <textarea
+        id={id}
+        rows={6}
+        autocapitalize="off"
+        spellcheck={false}
+        aria-describedby={`${id}-hint`}
+        value={value}
+        onInput={(event) => onValue(event.currentTarget.value)}
+      />
+      <p id={`${id}-hint`} class="muted small">
+        {hint}
+      </p>
+    </div>
+  );
+}
+
 type Choice = Control<string> & { options: Record<string, string> };
 
 export function Select({ label, value, onValue, options }: Choice) {

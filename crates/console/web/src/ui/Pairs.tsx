@@ -1,15 +1,15 @@
-// Fields for further settings, because some are valid only together.
-import { Button, Field } from "../ui/controls";
+// Fields for any number of names with values.
+import { Button, Field } from "./controls";
 
 export type Pair = [name: string, value: string];
 
-export function MoreSettings({ pairs, onPairs }: { pairs: Pair[]; onPairs: (pairs: Pair[]) => void }) {
+export function Pairs({ noun, pairs, onPairs }: { noun: string; pairs: Pair[]; onPairs: (pairs: Pair[]) => void }) {
   return (
     <>
       {pairs.map(([name, value], index) => (
         <div class="fields">
           <Field
-            label={`Setting ${index + 1}`}
+            label={`${noun} ${index + 1}`}
             required
             value={name}
             onValue={(next) => onPairs(pairs.with(index, [next.trim(), value]))}
@@ -21,14 +21,14 @@ export function MoreSettings({ pairs, onPairs }: { pairs: Pair[]; onPairs: (pair
           />
           <Button
             icon="close"
-            label={`Remove setting ${index + 1}`}
+            label={`Remove ${noun.toLowerCase()} ${index + 1}`}
             onClick={() => onPairs(pairs.toSpliced(index, 1))}
           />
         </div>
       ))}
       <div>
         <Button kind="quiet" icon="plus" onClick={() => onPairs([...pairs, ["", ""]])}>
-          Add a setting
+          Add a {noun.toLowerCase()}
         </Button>
       </div>
     </>

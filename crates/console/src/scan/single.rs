@@ -1,0 +1,50 @@
+//! Reads one whole record.
+
+use std::ops::ControlFlow;
+
+use strandline_client::only;
+use strandline_node::cursor::Cursor;
+use strandline_records::Record;
+use strandline_schemas::Texts;
+use strandline_types::Offset;
+
+use crate::error::{ErrorKind, Result};
+use crate::scan::reader::{Reader, Sink};
+
+pub(crate) struct Single {
+    pub(crate) partition: i32,
+    pub(crate) record: Record,
+    pub(crate) texts: Texts,
+    pub(crate) is_cold: bool,
+}
+
+impl Sink for Option<(Record, Texts)> {
+    fn accept(&mut self, _: i32, record: Record, texts: Texts) -> ControlFlow<()> {
+        *self = Some((record, texts));
+        ControlFlow::Break(())
+    }
+}
+
+impl Single {
+    pub(crate) async fn read(reader: Reader, partition: i32, offset: Offset) -> Result<Self> {
+        let (bounds, mut found) = (only(reader.partitions.bounds(&[partition]).await?)?, None);
+        if (bounds.start..bounds.end).contains(&offset) {
+            let mut cursor = Cursor {
+                next: offset,
+                end: offset + 1,
+                times: i64::MIN..=i64::MAX,
+            };
+            reader.read(partition, &mut cursor, 1, &mut found).await?;
+        }
+        let title = reader.partitions.title(partition);
+        let (record, texts) = found.ok_or_else(|| {
+            ErrorKind::NotFound.with(format!("{title} has no record at offset {offset}"))
+        })?;
+        Ok(Self {
+            partition,
+            record,
+            texts,
+            is_cold: offset < bounds.disk_start,
+        })
+    }
+}
