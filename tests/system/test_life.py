@@ -17,7 +17,10 @@ SHORT = [
         ("three_replicas", "compaction", *CLIENTS, "import", "acls"),
         ("flaky_store", "emptied_disk", "change_acls", "delete_records"),
     ),
-    (("one_broker", *TOPICS, "groups", "librdkafka", "replay", "small_disks"), ("lower_retention", "crash", "burst")),
+    (
+        ("one_broker", *TOPICS, "groups", "librdkafka", "replay", "small_disks"),
+        ("lower_retention", "crash", "burst", "apply_file"),
+    ),
 ]
 
 

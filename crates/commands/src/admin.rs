@@ -3,6 +3,7 @@
 //! `manage`, `operate` and `records` use Kafka's APIs. The other commands store one of the `requests` in the
 //! cluster and then only watch, so interrupting them is safe.
 
+mod apply;
 mod connect;
 mod connection;
 mod cut;
@@ -23,6 +24,8 @@ mod text;
 mod undelete;
 mod user_text;
 
+pub(crate) use apply::command::{ApplyOptions, apply};
+pub(crate) use apply::dump::{DumpClusterOptions, dump};
 pub(crate) use connection::profile::{ProfileOptions, profile};
 pub(crate) use cut::cut;
 pub(crate) use error::AdminError;

@@ -3,10 +3,11 @@
 use clap::{Args, Subcommand};
 
 use crate::admin::{
-    AclsOptions, BalanceOptions, ClusterOptions, ConfigsOptions, ConsumeOptions, CutOptions,
-    DrainOptions, DumpOptions, FeaturesOptions, GroupsOptions, ImportOptions, PartitionsOptions,
-    ProduceOptions, ProfileOptions, QuorumOptions, QuotasOptions, RestoreOptions, TopicsOptions,
-    TransactionsOptions, UndeleteOptions, UndrainOptions, UnregisterOptions, UsersOptions,
+    AclsOptions, ApplyOptions, BalanceOptions, ClusterOptions, ConfigsOptions, ConsumeOptions,
+    CutOptions, DrainOptions, DumpClusterOptions, DumpOptions, FeaturesOptions, GroupsOptions,
+    ImportOptions, PartitionsOptions, ProduceOptions, ProfileOptions, QuorumOptions, QuotasOptions,
+    RestoreOptions, TopicsOptions, TransactionsOptions, UndeleteOptions, UndrainOptions,
+    UnregisterOptions, UsersOptions,
 };
 use crate::inspect::{TierOptions, VerifyOptions};
 use crate::rebuild::RebuildOptions;
@@ -54,6 +55,13 @@ pub enum Command {
     ///
     /// The brokers do the work, and follow the source until you promote the topics. They never write to it.
     Import(ImportOptions),
+    /// Makes the cluster's topics, settings, ACLs and quotas match a file.
+    ///
+    /// The command checks the whole file and shows its plan before it changes anything. It removes data
+    /// or access only with --allow-removal or --prune. The exit code is 2 for a mistake in the file.
+    Apply(ApplyOptions),
+    /// Writes the cluster's topics, settings, ACLs and quotas as a file for apply.
+    Dump(DumpClusterOptions),
     /// Prints the table of all settings as Markdown.
     Settings,
     /// Checks a node's settings and its bucket, and prints a fix for each finding.

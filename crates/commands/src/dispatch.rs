@@ -49,6 +49,8 @@ fn dispatch(command: Command) -> Result<ExitCode, Vec<String>> {
         Command::Produce(options) => finish_admin(admin::produce(&options)),
         Command::Consume(options) => finish_admin(admin::consume(&options)),
         Command::Import(options) => finish_admin(admin::import(&options)),
+        Command::Apply(options) => finish_admin(admin::apply(&options)),
+        Command::Dump(options) => finish_admin(admin::dump(&options)),
         Command::Drain(options) => finish_admin(admin::drain(&options)),
         Command::Undrain(options) => finish_admin(admin::undrain(&options)),
         Command::Balance(options) => finish_admin(admin::balance(&options)),

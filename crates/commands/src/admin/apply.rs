@@ -1,0 +1,15 @@
+//! `strandline apply` and `strandline dump`: topics, settings, ACLs and quotas as a file.
+//!
+//! `file` reads what is wanted, `live` what exists, and `plan` compares them without I/O.
+
+pub(super) mod command;
+pub(super) mod dump;
+mod execute;
+mod file;
+mod live;
+mod plan;
+mod removal;
+mod state;
+#[cfg(test)]
+mod tests;
+mod yaml;

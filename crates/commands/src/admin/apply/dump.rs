@@ -1,0 +1,272 @@
+//! The `strandline dump` command. The same cluster always gives the same text.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use clap::Args;
+use serde_json::{Value, json};
+use strandline_client::Router;
+use strandline_node::text::{printable, setting};
+use strandline_types::{Acl, PatternType, ResourceType, is_internal_topic};
+
+use crate::admin::apply::live;
+use crate::admin::apply::state::{Described, ENTITIES, Live, RESOURCES, Section, Wanted, managed};
+use crate::admin::connect::with_router;
+use crate::admin::error::AdminError;
+use crate::admin::options::ConnectOptions;
+use crate::admin::session::output;
+use crate::admin::user_text::note;
+use crate::exit::Output;
+
+/// These keys come first, and the others follow by name.
+const ORDER: [&str; 13] = [
+    "principal",
+    "cluster",
+    "topics",
+    "groups",
+    "topic",
+    "group",
+    "transactional_id",
+    "user",
+    "client_id",
+    "ip",
+    "default",
+    "prefixed",
+    "host",
+];
+
+/// The arguments of `strandline dump`.
+#[derive(Debug, Args)]
+#[command(after_help = "Examples:
+  strandline dump cluster.yaml
+  strandline dump --only acls,quotas --profile staging | strandline apply - --dry-run")]
+pub struct DumpClusterOptions {
+    /// The file to write or replace. The default is standard output.
+    file: Option<PathBuf>,
+    /// Writes only these sections.
+    #[arg(
+        long,
+        value_name = "SECTIONS",
+        value_delimiter = ',',
+        default_value = "cluster,topics,groups,acls,quotas"
+    )]
+    only: Vec<Section>,
+    #[command(flatten)]
+    connect: ConnectOptions,
+}
+
+pub(crate) fn dump(options: &DumpClusterOptions) -> Result<Output, AdminError> {
+    let only = &options.only;
+    let scope = Wanted {
+        sections: only.iter().map(|it| (*it, 0)).collect(),
+        cluster: only.contains(&Section::Cluster).then(Default::default),
+        ..Wanted::default()
+    };
+    with_router(&options.connect, async |router| {
+        let live = live::read(router, &scope, only).await?;
+        let (document, mut text) = (document(&live, only), String::new());
+        for it in omissions(router, &live, only).await? {
+            note(&it);
+            text += &format!("# {}\n", printable::text(it.as_bytes()));
+        }
+        text += &yaml(&document).join("\n");
+        let mut result = output(&options.connect, &document, text, false)?;
+        if let Some(path) = options.file.as_ref().filter(|it| it.as_os_str() != "-") {
+            let written = replace(path, &(std::mem::take(&mut result.text) + "\n"));
+            written.map_err(|it| {
+                AdminError::Refused(format!("cannot write {}: {it}", path.display()))
+            })?;
+            note(&format!(
+                "wrote cluster {} to {}",
+                live.cluster_id,
+                path.display()
+            ));
+        }
+        Ok(result)
+    })
+}
+
+/// Half a file would still be valid, and would prune the other half.
+fn replace(path: &std::path::Path, text: &str) -> std::io::Result<()> {
+    if path.metadata().is_ok_and(|it| !it.is_file()) {
+        return std::fs::write(path, text);
+    }
+    let path = path.canonicalize().unwrap_or_else(|_| path.to_owned());
+    let partial = path.with_added_extension("partial");
+    std::fs::write(&partial, text)?;
+    std::fs::rename(partial, path)
+}
+
+async fn omissions(
+    router: &Router,
+    live: &Live,
+    only: &[Section],
+) -> Result<Vec<String>, AdminError> {
+    let secrets = live.cluster.iter().filter(|it| !it.1.is_own);
+    let mut all =
+        Vec::from_iter(secrets.map(|it| format!("the file omits {}, which may be a secret", it.0)));
+    if only.contains(&Section::Topics) {
+        let is_known = |it: &String| is_internal_topic(it) || live.topics.contains_key(it);
+        let names = router
+            .retry(async || live::names(router, live::TOPIC).await)
+            .await;
+        if !names.is_ok_and(|it| it.iter().all(is_known)) {
+            all.push(
+                "the file may be incomplete: it has only the topics that this user may describe"
+                    .to_owned(),
+            );
+        }
+    }
+    Ok(all)
+}
+
+pub(super) fn document(live: &Live, only: &[Section]) -> Value {
+    let topics = live.topics.iter().map(|(name, it)| {
+        let mut topic = json!({"partitions": it.partitions, "replication_factor": it.replicas});
+        if managed(&it.settings).next().is_some() {
+            topic["settings"] = values(&it.settings);
+        }
+        (name, topic)
+    });
+    let groups = live
+        .groups
+        .iter()
+        .filter(|it| managed(it.1).next().is_some());
+    let quotas = live.quotas.iter().map(|(entity, limits)| {
+        let mut quota = values(limits);
+        for (key, kind) in ENTITIES {
+            match entity.0.get(kind) {
+                Some(Some(name)) => quota[key] = json!(name),
+                Some(None) => push(&mut quota["default"], key),
+                None => {}
+            }
+        }
+        quota
+    });
+    let mut all = json!({
+        "cluster": {"settings": values(&live.cluster)},
+        "topics": Value::from_iter(topics),
+        "groups": Value::from_iter(groups.map(|it| (it.0, json!({"settings": values(it.1)})))),
+        "acls": live.acls.as_ref().map(|it| acls(it.iter())),
+        "quotas": Value::from_iter(quotas),
+    });
+    only.iter()
+        .map(|it| (it.key(), all[it.key()].take()))
+        .filter(|it| !it.1.is_null())
+        .collect()
+}
+
+fn acls<'a>(all: impl Iterator<Item = &'a Acl>) -> Value {
+    let mut entries = BTreeMap::new();
+    for Acl { pattern, entry } in all {
+        let it = entries
+            .entry((&entry.principal, pattern, &entry.host))
+            .or_insert_with(|| json!({"principal": entry.principal}));
+        for (key, kind) in RESOURCES.into_iter().filter(|it| it.1 == pattern.kind) {
+            it[key] = if kind == ResourceType::Cluster {
+                json!(true)
+            } else {
+                json!(pattern.name)
+            };
+        }
+        if pattern.pattern_type == PatternType::Prefixed {
+            it["prefixed"] = json!(true);
+        }
+        if entry.host != "*" {
+            it["host"] = json!(entry.host);
+        }
+        push(
+            &mut it[entry.permission.name().to_lowercase()],
+            entry.operation.name(),
+        );
+    }
+    entries.into_values().collect()
+}
+
+fn push(list: &mut Value, item: &str) {
+    match list {
+        Value::Array(items) => items.push(item.into()),
+        _ => *list = json!([item]),
+    }
+}
+
+fn values(all: &Described) -> Value {
+    Value::from_iter(managed(all).map(|(name, it)| {
+        let unit = if name.ends_with("_byte_rate") {
+            "bytes"
+        } else {
+            name
+        };
+        let reads_back = |text: &String| {
+            setting::parse(&format!(".{unit}={text}")).is_ok_and(|back| back.1 == it.value)
+        };
+        (
+            name,
+            setting::with_unit(unit, &it.value)
+                .filter(reads_back)
+                .unwrap_or_else(|| it.value.clone()),
+        )
+    }))
+}
+
+/// Returns the lines of a value.
+pub(super) fn yaml(value: &Value) -> Vec<String> {
+    let mut lines = Vec::new();
+    match (inline(value), value) {
+        (None, Value::Object(map)) => {
+            let mut entries = Vec::from_iter(map);
+            entries.sort_by_key(|it| {
+                ORDER
+                    .iter()
+                    .position(|key| key == it.0)
+                    .unwrap_or(ORDER.len())
+            });
+            for (key, value) in entries {
+                if let Some(text) = inline(value) {
+                    lines.push(format!("{}: {text}", scalar(key)));
+                } else {
+                    lines.push(format!("{}:", scalar(key)));
+                    lines.extend(yaml(value).iter().map(|it| format!("  {it}")));
+                }
+            }
+        }
+        (None, Value::Array(items)) => {
+            let each = items.iter().flat_map(|it| yaml(it).into_iter().enumerate());
+            lines.extend(each.map(|(at, it)| format!("{} {it}", if at == 0 { '-' } else { ' ' })));
+        }
+        (text, _) => lines.extend(text),
+    }
+    lines
+}
+
+fn inline(value: &Value) -> Option<String> {
+    Some(match value {
+        Value::Object(map) if !map.is_empty() => return None,
+        Value::Array(items) => format!(
+            "[{}]",
+            items
+                .iter()
+                .map(inline)
+                .collect::<Option<Vec<_>>>()?
+                .join(", ")
+        ),
+        Value::String(text) => scalar(text),
+        other => other.to_string(),
+    })
+}
+
+fn scalar(text: &str) -> String {
+    let is_word = text
+        .chars()
+        .all(|it| it.is_ascii_alphanumeric() || "._-:/".contains(it));
+    if is_word && text != "null" && text.ends_with(char::is_alphanumeric) && !text.starts_with(':')
+    {
+        return text.to_owned();
+    }
+    let escaped = text.chars().map(|it| match it {
+        '"' | '\\' => format!("\\{it}"),
+        _ if it == ' ' || it.is_ascii_graphic() || it.is_alphanumeric() => it.to_string(),
+        _ => format!("\\U{:08x}", u32::from(it)),
+    });
+    format!("\"{}\"", String::from_iter(escaped))
+}

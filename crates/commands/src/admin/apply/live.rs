@@ -1,0 +1,220 @@
+//! Reads what a cluster has. It asks only for what the file covers, so a team needs no rights beyond its own topics.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+
+use strandline_client::{
+    Client, Error, Result, Router, To, acls, check, incomplete, metadata_request, quotas, string,
+};
+use strandline_config::may_be_secret;
+use strandline_types::{AclOperation, Operations, TopicId};
+use strandline_wire::ErrorCode;
+use strandline_wire::messages::describe_configs_request::DescribeConfigsResource;
+use strandline_wire::messages::describe_configs_response::DescribeConfigsResourceResult;
+use strandline_wire::messages::{
+    DescribeConfigsRequest, ListConfigResourcesRequest, ListPartitionReassignmentsRequest,
+};
+
+use crate::admin::apply::removal::in_ms;
+use crate::admin::apply::state::{Described, Live, LiveTopic, Section, Setting, Wanted};
+
+const RESOURCES_PER_REQUEST: usize = 100;
+/// Kafka's type of a setting that is a string.
+const STRING: i8 = 2;
+
+/// A resource's title, Kafka's id of its type, and that of the source of its own values.
+#[derive(Clone, Copy)]
+pub(super) struct Kind(&'static str, i8, i8);
+
+pub(super) const TOPIC: Kind = Kind("topic", 2, 1);
+const BROKER: Kind = Kind("broker", 4, 2);
+const CLUSTER: Kind = Kind("the cluster", 4, 3);
+const GROUP: Kind = Kind("group", 32, 8);
+
+/// Reads the sections of a file. `whole` has those of which the caller needs every entry.
+pub(super) async fn read(router: &Router, wanted: &Wanted, whole: &[Section]) -> Result<Live> {
+    router
+        .retry(async || Box::pin(read_once(router, wanted, whole)).await)
+        .await
+}
+
+async fn read_once(router: &Router, wanted: &Wanted, whole: &[Section]) -> Result<Live> {
+    let has = |section| wanted.sections.contains_key(&section);
+    let id = router.metadata(Some(&[])).await?.cluster_id;
+    let mut live = Live {
+        cluster_id: id.unwrap_or_default().to_string(),
+        ..Live::default()
+    };
+    if wanted.cluster.is_some() {
+        live.cluster = describe(router, To::Controller, CLUSTER, vec![String::new()])
+            .await?
+            .remove("")
+            .ok_or_else(incomplete)?;
+    }
+    if wanted.cluster.as_ref().is_some_and(|it| !it.0.is_empty()) || !wanted.acls.is_empty() {
+        for id in router.brokers() {
+            let found = describe(router, To::Broker(id), BROKER, vec![id.to_string()]).await;
+            live.brokers.extend(
+                if_allowed(found)?
+                    .into_iter()
+                    .flat_map(BTreeMap::into_values),
+            );
+        }
+    }
+    if has(Section::Topics) {
+        live.topics = topics(router).await?;
+        let names = live
+            .topics
+            .keys()
+            .filter(|it| whole.contains(&Section::Topics) || wanted.topics.contains_key(*it));
+        for (name, settings) in
+            describe(router, To::Controller, TOPIC, names.cloned().collect()).await?
+        {
+            live.topics
+                .entry(name)
+                .and_modify(|it| it.settings = settings);
+        }
+    }
+    if has(Section::Groups) {
+        let mut all = BTreeSet::from_iter(wanted.groups.keys().cloned());
+        if whole.contains(&Section::Groups) {
+            all.extend(names(router, GROUP).await?);
+        }
+        live.groups = describe(router, To::Controller, GROUP, Vec::from_iter(all)).await?;
+    }
+    if has(Section::Acls) {
+        live.acls = acls::all(router).await?;
+    }
+    if has(Section::Quotas) {
+        let own = |(key, it): (String, f64)| {
+            (
+                key,
+                Setting {
+                    value: it.to_string(),
+                    is_own: true,
+                    ..Setting::default()
+                },
+            )
+        };
+        let all = quotas::describe(router).await?.into_iter();
+        live.quotas = all
+            .map(|it| (it.0, it.1.into_iter().map(own).collect()))
+            .collect();
+    }
+    Ok(live)
+}
+
+/// Lists the resources that have settings, including those that the user may not describe.
+pub(super) async fn names(router: &Router, kind: Kind) -> Result<Vec<String>> {
+    let request = ListConfigResourcesRequest::default().with_resource_types(vec![kind.1]);
+    let it = router.send(To::Controller, &request).await?;
+    check(&format!("the list of all {}s", kind.0), it.error_code, None)?;
+    Ok(it
+        .config_resources
+        .iter()
+        .map(|it| it.resource_name.to_string())
+        .collect())
+}
+
+/// Returns `None` if the user lacks a right on the cluster.
+fn if_allowed<T>(result: Result<T>) -> Result<Option<T>> {
+    match result {
+        Err(Error::Code(ErrorCode::ClusterAuthorizationFailed, _)) => Ok(None),
+        result => result.map(Some),
+    }
+}
+
+/// Tests a response's authorized operations, which are negative if they are unknown.
+pub(super) fn allows(operations: i32, operation: AclOperation) -> bool {
+    operations < 0 || Operations(operations as u16).contains(operation)
+}
+
+async fn topics(router: &Router) -> Result<BTreeMap<String, LiveTopic>> {
+    // A moving partition has its old and its new replicas. A user who may not list the moves sees none.
+    let request = ListPartitionReassignmentsRequest::default().with_topics(None);
+    let (moves, mut targets) = (
+        router.send(To::Controller, &request).await?.topics,
+        HashMap::new(),
+    );
+    for topic in &moves {
+        targets.extend(topic.partitions.iter().map(|it| {
+            (
+                (topic.name.as_str(), it.partition_index),
+                it.replicas.len().saturating_sub(it.removing_replicas.len()),
+            )
+        }));
+    }
+    let (request, mut all) = (
+        metadata_request(None).with_include_topic_authorized_operations(true),
+        BTreeMap::new(),
+    );
+    let found = router.send(To::Controller, &request).await?.topics;
+    for topic in found.iter().filter(|it| !it.is_internal) {
+        let name = topic.name.as_ref().ok_or_else(incomplete)?.as_str();
+        let replicas = topic.partitions.iter().map(|it| {
+            targets
+                .get(&(name, it.partition_index))
+                .copied()
+                .unwrap_or(it.replica_nodes.len())
+        });
+        let it = LiveTopic {
+            id: TopicId(topic.topic_id),
+            partitions: topic.partitions.len() as i32,
+            replicas: replicas.min().ok_or_else(incomplete)? as i16,
+            may_delete: allows(topic.topic_authorized_operations, AclOperation::Delete),
+            settings: Described::new(),
+        };
+        all.insert(name.to_owned(), it);
+    }
+    Ok(all)
+}
+
+async fn describe(
+    router: &Router,
+    to: To<'_>,
+    kind: Kind,
+    names: Vec<String>,
+) -> Result<BTreeMap<String, Described>> {
+    let mut all = BTreeMap::new();
+    for some in names.chunks(RESOURCES_PER_REQUEST) {
+        let resources = some.iter().map(|it| {
+            DescribeConfigsResource::default()
+                .with_resource_type(kind.1)
+                .with_resource_name(string(it))
+                .with_configuration_keys(None)
+        });
+        let request = DescribeConfigsRequest::default()
+            .with_include_synonyms(true)
+            .with_resources(resources.collect());
+        for it in router.send(to, &request).await?.results {
+            let title = format!("the settings of {} {}", kind.0, it.resource_name);
+            check(title.trim_end(), it.error_code, it.error_message.as_deref())?;
+            all.insert(
+                it.resource_name.to_string(),
+                it.configs
+                    .iter()
+                    .filter_map(|it| setting(kind, it))
+                    .collect(),
+            );
+        }
+    }
+    (all.len() == names.len())
+        .then_some(all)
+        .ok_or_else(incomplete)
+}
+
+/// A secret of the cluster never counts as its own value, so that no file has or removes it.
+fn setting(Kind(_, _, own): Kind, it: &DescribeConfigsResourceResult) -> Option<(String, Setting)> {
+    let is_secret = own == CLUSTER.2 && may_be_secret(&it.name);
+    let mut others = it.synonyms.iter().filter(|it| it.source != own);
+    let setting = Setting {
+        value: if is_secret {
+            String::new()
+        } else {
+            it.value.as_ref()?.to_string()
+        },
+        is_own: it.config_source == own && !is_secret,
+        inherited: others.find_map(|it| Some(in_ms(&it.name, it.value.as_ref()?))),
+        is_text: it.config_type == STRING,
+    };
+    Some((it.name.to_string(), setting))
+}

@@ -1,0 +1,205 @@
+//! Tests files, plans and dumps without a cluster.
+
+use proptest::prelude::*;
+use serde_json::json;
+use strandline_types::TopicId;
+
+use crate::admin::apply::plan::Plan;
+use crate::admin::apply::state::{Described, Live, LiveTopic, Section, Setting, Settings};
+use crate::admin::apply::{dump, file};
+
+/// Returns a cluster that has exactly a file, and a default retention of a week.
+fn cluster(text: &str) -> Live {
+    let own = |all: Settings| {
+        Described::from_iter(all.into_iter().map(|(name, (value, _))| {
+            let inherited = (name == "retention.ms").then(|| "604800000".to_owned());
+            (
+                name,
+                Setting {
+                    value,
+                    inherited,
+                    is_own: true,
+                    is_text: false,
+                },
+            )
+        }))
+    };
+    let it = file::parse(text).unwrap();
+    let topic = |settings| LiveTopic {
+        id: TopicId::ZERO,
+        partitions: 2,
+        replicas: 1,
+        may_delete: true,
+        settings: own(settings),
+    };
+    Live {
+        brokers: vec![own(it.cluster.map_or_else(
+            || [("log.retention.hours".to_owned(), ("168".to_owned(), 0))].into(),
+            |it| it.0,
+        ))],
+        topics: it
+            .topics
+            .into_iter()
+            .map(|it| (it.0, topic(it.1.0.settings)))
+            .collect(),
+        groups: it
+            .groups
+            .into_iter()
+            .map(|it| (it.0, own(it.1.0)))
+            .collect(),
+        acls: Some(it.acls.into_keys().collect()),
+        quotas: it
+            .quotas
+            .into_iter()
+            .map(|it| (it.0, own(it.1.0)))
+            .collect(),
+        ..Live::default()
+    }
+}
+
+/// Returns the subjects of the steps. Those that need a flag end with `!`.
+fn steps(old: &str, new: &str, pruned: &[Section]) -> Vec<String> {
+    let (wanted, live) = (file::parse(new).unwrap(), cluster(old));
+    let plan = Plan::new(&wanted, &live, pruned);
+    assert_eq!(plan.mistakes, []);
+    plan.steps
+        .iter()
+        .map(|it| it.subject.clone() + &"!".repeat(it.removals.len()))
+        .collect()
+}
+
+#[test]
+fn a_mistake_names_its_line() {
+    for (text, line, why) in [
+        ("# nothing", 1, "empty"),
+        ("acls: []\ntopics:", 2, "empty"),
+        ("topics:\n a:\n\0 b:", 3, "NUL"),
+        ("topics:\n a:\n a:", 3, "already in line 2"),
+        ("topics:\n a:\n  partitons: 1", 3, "partitions"),
+        ("topics:\n a:\n  partitions: 1", 3, "cannot lose"),
+        ("topics:\n a:\n  replication_factor: 3", 3, "moves no"),
+        ("topics:\n b.c:\n b_c:", 3, "collides"),
+        (
+            "topics:\n a:\n  settings:\n   segment.ms: 1GB",
+            4,
+            "duration",
+        ),
+        ("topics:\n __consumer_offsets:", 2, "internal"),
+        ("acls: []\n---\nquotas: []", 3, "second document"),
+        ("acls:\n- principal: a\n  topic: *\n", 3, "quotes"),
+        (
+            "acls:\n- {principal: a, topic: t, group: g, allow: read}",
+            2,
+            "exactly one",
+        ),
+        (
+            "acls:\n- {principal: a, topic: t, allow: read, host: 10.0.0.0/33}",
+            2,
+            "range",
+        ),
+        ("quotas:\n- user:\n  request_percentage: 1", 2, "missing"),
+        ("quotas:\n- default: ip\n- default: ip", 3, "already"),
+        ("cluster:\n id: other", 2, "for cluster other"),
+        ("cluster:\n settings:\n  ssl.key.password: x", 3, "secret"),
+        (&"- ".repeat(99), 1, "levels"),
+    ] {
+        let live = cluster("topics: {a: {}}");
+        let found =
+            file::parse(text).map_or_else(|it| it, |it| Plan::new(&it, &live, &[]).mistakes);
+        assert!(
+            found.iter().any(|it| it.0 == line && it.1.contains(why)),
+            "{text}: {found:?}"
+        );
+    }
+}
+
+#[test]
+fn aliases_share_settings_within_a_limit() {
+    let shared = "x-usual: &u {a.ms: 1s, b: 1}\ntopics: {t: {settings: {<<: *u, b: 2}}}";
+    assert!(steps("topics: {t: {settings: {a.ms: 1000, b: 2.0}}}", shared, &[]).is_empty());
+    let doubling = (1..99).map(|it| format!("x-{it}: &{it} [*{0}, *{0}]\n", it - 1));
+    let found = file::parse(&format!("x-0: &0 a\n{}", String::from_iter(doubling)));
+    assert!(found.err().unwrap()[0].1.contains("128 MiB"));
+}
+
+#[test]
+fn a_setting_needs_the_flag_only_in_the_direction_that_removes_records() {
+    for (safe, lossy) in [
+        ("retention.ms: forever", "retention.ms: 900d"),
+        ("retention.ms: 8d", "retention.ms: 7d"),
+        ("retention.bytes: -1", "retention.bytes: 1TB"),
+        (
+            "cleanup.policy: compact",
+            "cleanup.policy: [compact, delete]",
+        ),
+        (
+            "cleanup.policy: delete",
+            "cleanup.policy: 'delete, compact'",
+        ),
+        (
+            "remote.storage.enable: true",
+            "remote.storage.enable: FALSE",
+        ),
+        (
+            "strandline.table.retention.ms: 9d",
+            "strandline.table.retention.ms: -2",
+        ),
+    ] {
+        let [safe, lossy] =
+            [safe, lossy].map(|it| format!("topics: {{t: {{settings: {{{it}}}}}}}"));
+        assert_eq!(
+            steps(&safe, &lossy, &[]),
+            ["settings of topic t!"],
+            "{lossy}"
+        );
+        assert_eq!(steps(&lossy, &safe, &[]), ["settings of topic t"], "{safe}");
+    }
+    for (days, expected) in [(6, "settings of topic t"), (8, "settings of topic t!")] {
+        let old = format!("topics: {{t: {{settings: {{retention.ms: {days}d}}}}}}");
+        assert_eq!(steps(&old, "topics: {t: {}}", &[]), [expected]);
+    }
+}
+
+#[test]
+fn a_higher_default_comes_before_the_topics_and_a_lower_one_after_them() {
+    let plan = |days| {
+        steps(
+            "{}",
+            &format!("cluster: {{settings: {{log.retention.ms: {days}d}}}}\ntopics:\n t:"),
+            &[],
+        )
+    };
+    assert_eq!(plan(8), ["settings of the cluster", "topic t"]);
+    assert_eq!(plan(6), ["topic t", "settings of the cluster!"]);
+}
+
+#[test]
+fn pruning_needs_the_flag_and_the_section() {
+    let old = "topics: {t: {}, _schemas: {}}\nquotas: [{user: a, request_percentage: 1}]";
+    assert!(steps(old, "topics: {}", &[Section::Quotas]).is_empty());
+    assert_eq!(steps(old, "topics: {}", &Section::ALL), ["topic t"]);
+}
+
+#[test]
+fn the_first_acl_of_an_open_resource_removes_access() {
+    let open = "cluster: {settings: {allow.everyone.if.no.acl.found: true}}\nacls: [{principal: a, topic: old, prefixed: true, allow: all}]";
+    let needs_flag = |old, acl| {
+        steps(old, &format!("acls: [{{principal: b, {acl}: read}}]"), &[])[0].ends_with('!')
+    };
+    assert!(needs_flag(open, "topic: new, allow") && needs_flag("{}", "topic: new, deny"));
+    assert!(!needs_flag(open, "topic: older, allow") && !needs_flag("{}", "topic: new, allow"));
+}
+
+proptest! {
+    #[test]
+    fn a_dump_applies_without_a_change(name in r#"null|<<|[-a0:*#~'"\\ \n\x00é😀.,\[]{1,5}"#, ms in 0..9_000_000_000_i64) {
+        let text = json!({
+            "topics": {"007": {"settings": {"retention.ms": ms * 1000, "retention.bytes": ms << 10}}},
+            "groups": {&name: {"settings": {"a": name}}},
+            "acls": [{"principal": name, "group": name, "prefixed": true, "deny": "read", "allow": "all"}, {"principal": "a", "cluster": true, "host": "::1", "allow": "alter"}],
+            "quotas": [{"user": name, "default": "client_id", "request_percentage": 0.1, "producer_byte_rate": ms + 1}],
+        }).to_string();
+        let dumped = dump::yaml(&dump::document(&cluster(&text), &Section::ALL)).join("\n");
+        prop_assert!(steps(&text, &dumped, &Section::ALL).is_empty(), "{dumped}");
+    }
+}

@@ -1,0 +1,26 @@
+"""An operator keeps the cluster's definition in a file."""
+
+import json
+
+from checks import require
+from life.actions.turn import SOURCE, TOPICS, Turn, action
+
+
+@action(TOPICS, SOURCE, "change_acls", "switch_replication_path")
+def apply_file(turn: Turn) -> None:
+    """Dumps the cluster, edits the file, and applies it twice. The audits show that pruning has removed nothing else."""
+    if not (topic := turn.topic()):
+        return
+    turn.did(topic)
+    file, number = turn.site.home / "cluster.json", turn.chance.randint(1, 9)
+    with turn.stage.metadata:
+        wanted = turn.operator.query("dump")
+        for each in wanted["topics"].values():
+            # Another action may be moving replicas.
+            del each["replication_factor"]
+        wanted["topics"][topic.name].setdefault("settings", {})["index.interval.bytes"] = f"{number}KiB"
+        wanted["quotas"] = [{"user": f"idle-{number}", "producer_byte_rate": "1MiB"}]
+        file.write_text(json.dumps(wanted))
+        turn.operator.command("apply", file, "--prune")
+        again = turn.operator.query("apply", file, "--prune")["changes"]
+        require(not again, f"the second run changes {again}")
