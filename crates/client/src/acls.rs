@@ -123,16 +123,21 @@ pub fn fault(Acl { pattern, entry }: &Acl) -> Option<&'static str> {
 }
 
 /// Says why a valid ACL may match nothing.
-pub fn doubt(Acl { pattern, entry }: &Acl) -> Option<&'static str> {
-    if pattern.name.contains('*')
-        && (pattern.name != "*" || pattern.pattern_type == PatternType::Prefixed)
-    {
-        Some("a * within a name is no wildcard: use a prefix")
-    } else if !entry.principal.starts_with("User:") {
-        Some("a user's principal starts with User:")
-    } else {
-        (!is_host(&entry.host)).then_some("the host must be an IP address")
-    }
+pub fn doubts(Acl { pattern, entry }: &Acl) -> impl Iterator<Item = &'static str> {
+    let is_wildcard = pattern.name == "*" && pattern.pattern_type == PatternType::Literal;
+    [
+        (
+            pattern.name.contains('*') && !is_wildcard,
+            "a * within a name is no wildcard: make the ACL prefixed",
+        ),
+        (
+            !entry.principal.starts_with("User:"),
+            "a user's principal starts with User:",
+        ),
+        (!is_host(&entry.host), "the host must be an IP address"),
+    ]
+    .into_iter()
+    .filter_map(|(applies, why)| applies.then_some(why))
 }
 
 /// Parses a principal. A name without a type is a user.

@@ -187,7 +187,7 @@ fn readings(plan: &Plan<'_>) -> Vec<(usize, String)> {
         );
         let is_pattern = |it: &String| it == "*" || it == "<default>" || it.starts_with("User:");
         let doubt = match step.request {
-            Request::AddAcl(it) => acls::doubt(it).map(|why| format!("this ACL may match nothing, because {why}")),
+            Request::AddAcl(it) => acls::doubts(it).next().map(|why| format!("this ACL may match nothing, because {why}")),
             Request::Quota(it) if it.0.values().flatten().any(is_pattern) => Some("this quota may match nothing: write a name without User:, or 'default: user' for all".to_owned()),
             Request::Grow(..) => Some("with more partitions, new records of a key may go to another one".to_owned()),
             _ => None,

@@ -49,7 +49,7 @@ pub(crate) async fn add_acls(call: Call) -> Result<Response> {
         return Err(ErrorKind::Invalid.with(why));
     } else if let Some(why) = all
         .iter()
-        .find_map(acls::doubt)
+        .find_map(|it| acls::doubts(it).next())
         .filter(|_| new.accept_doubt != Some(true))
     {
         return Err(ErrorKind::Conflict.with(format!("this ACL may match nothing, because {why}")));
