@@ -17,10 +17,7 @@ SHORT = [
         ("three_replicas", "compaction", *CLIENTS, "import", "acls"),
         ("flaky_store", "emptied_disk", "change_acls", "delete_records"),
     ),
-    (
-        ("one_broker", *TOPICS, "groups", "librdkafka", "replay", "small_disks"),
-        ("lower_retention", "crash", "burst", "apply_file"),
-    ),
+    (("one_broker", *TOPICS, "groups", "librdkafka", "replay", "small_disks"), ("lower_retention", "crash", "burst")),
 ]
 
 
@@ -57,3 +54,9 @@ def test_a_year_of_the_main_job_levels_off_and_is_replayed_exactly():
     assert outcome.days >= 365
     assert outcome.levels
     assert 0 < outcome.replayed < outcome.written
+
+
+@pytest.mark.long
+def test_a_file_is_applied_while_a_broker_crashes():
+    mix = Mix(("three_replicas", *TOPICS, *CLIENTS, "import", "acls"), 10)
+    assert "apply_file" in check(History(0, mix, ((Step("crash", 0), Step("apply_file", 0)),))).actions
