@@ -89,7 +89,7 @@ def test_a_json_condition_applies_to_searches_tails_and_exports(api):
     assert "needs a value" in api.refusal("topics/json/messages", where="id =")
 
 
-def test_an_export_finds_the_records_behind_one_from_a_fast_clock(node, api):
+def test_an_export_finds_the_records_after_one_from_a_fast_clock(node, api):
     queue, end = Queue(node, "late").create(), f"@{int(time.time() * 1000) - 60_000}"
     queue.write(1)
     queue.write(3, age_ms=3_600_000)

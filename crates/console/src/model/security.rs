@@ -80,7 +80,7 @@ pub(crate) struct UserQuery {
 pub(crate) struct AclList {
     pub(crate) acls: Vec<AclRow>,
     pub(crate) paging: Paging,
-    /// Without an authorizer, everyone may do everything, and the list is empty.
+    /// Without an authorizer, any client may do everything, and the list is empty.
     pub(crate) has_authorizer: bool,
     /// Whether the ACLs and the read-only mode allow changes.
     pub(crate) may_change: bool,
@@ -91,7 +91,7 @@ pub(crate) struct AclList {
 #[cfg_attr(test, derive(utoipa::ToSchema, utoipa::IntoParams), into_params(parameter_in = Query))]
 #[serde(deny_unknown_fields)]
 pub(crate) struct AclRow {
-    /// Such as `User:alice`, or `User:*` for everyone.
+    /// Such as `User:alice`, or `User:*` for all users.
     pub(crate) principal: String,
     #[cfg_attr(test, schema(value_type = String), param(value_type = String))]
     pub(crate) resource: ResourceType,

@@ -1,7 +1,7 @@
 //! Runs a scan in a task, and streams its lines to the client.
 //!
 //! A scan that fails aborts the response, so that no download looks complete. It first writes an `end`
-//! line, because an aborted response of HTTP/1.0, as behind some proxies, looks like any other.
+//! line, because an aborted response of HTTP/1.0, which some proxies use, looks like any other.
 
 use std::io;
 use std::sync::Arc;

@@ -166,7 +166,7 @@ impl Selection {
         Ok((shortened, notices))
     }
 
-    /// Describes the requested offsets that lie outside the bounds.
+    /// Describes the requested offsets that are outside the bounds.
     fn unreadable(&self, bounds: &[Bounds], high_watermarks: &Offsets) -> Vec<String> {
         let wanted_end = match self.to {
             Position::Start => 0,

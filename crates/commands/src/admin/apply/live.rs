@@ -129,7 +129,7 @@ pub(super) fn allows(operations: i32, operation: AclOperation) -> bool {
 }
 
 async fn topics(router: &Router) -> Result<BTreeMap<String, LiveTopic>> {
-    // A moving partition has its old and its new replicas. A user who may not list the moves sees none.
+    // A moving partition has its old and its new replicas. Without Describe on the cluster, the list is empty.
     let request = ListPartitionReassignmentsRequest::default().with_topics(None);
     let (moves, mut targets) = (
         router.send(To::Controller, &request).await?.topics,

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, HashMap};
 use std::rc::Rc;
 
-use saphyr_parser::{Event, Parser, ScalarStyle, StrInput};
+use saphyr_parser::{Event, Parser, ScalarStyle, Span, StrInput};
 
 const MAX_DEPTH: usize = 16;
 /// The size of the tree if each alias were a copy.
@@ -105,31 +105,10 @@ struct Reader<'a> {
     bytes: usize,
 }
 
-impl Reader<'_> {
+impl<'a> Reader<'a> {
     /// Returns `None` at the end of a list, a map or the text.
     fn next(&mut self, depth: usize) -> Result<Option<Node>> {
-        let is_frame = |it: &Event<'_>| {
-            matches!(
-                it,
-                Event::StreamStart | Event::DocumentStart(_) | Event::DocumentEnd
-            )
-        };
-        let found = self
-            .parser
-            .find(|it| !it.as_ref().is_ok_and(|it| is_frame(&it.0)))
-            .transpose();
-        let found = found.map_err(|it| {
-            let hint = if it.info().contains("alias") {
-                "; a * needs quotes"
-            } else {
-                ""
-            };
-            Mistake(
-                it.marker().line(),
-                format!("this is not valid YAML: {}{hint}", it.info()),
-            )
-        });
-        let Some((event, span)) = found? else {
+        let Some((event, span)) = self.event()? else {
             return Ok(None);
         };
         let (line, before) = (span.start.line(), self.bytes);
@@ -180,6 +159,30 @@ impl Reader<'_> {
         self.anchors
             .insert(anchor, (Rc::clone(&value), self.bytes - before));
         Ok(Some(Node { line, value }))
+    }
+
+    fn event(&mut self) -> Result<Option<(Event<'a>, Span)>> {
+        let is_frame = |it: &Event<'_>| {
+            matches!(
+                it,
+                Event::StreamStart | Event::DocumentStart(_) | Event::DocumentEnd
+            )
+        };
+        let found = self
+            .parser
+            .find(|it| !it.as_ref().is_ok_and(|it| is_frame(&it.0)))
+            .transpose();
+        found.map_err(|it| {
+            let hint = if it.info().contains("alias") {
+                "; a * needs quotes"
+            } else {
+                ""
+            };
+            Mistake(
+                it.marker().line(),
+                format!("this is not valid YAML: {}{hint}", it.info()),
+            )
+        })
     }
 
     fn map(&mut self, depth: usize) -> Result<Map> {

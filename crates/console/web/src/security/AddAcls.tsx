@@ -52,7 +52,7 @@ export function AddAcls({ onClose }: { onClose: () => void }) {
   return (
     <FormDialog title="Add ACLs" action="Add" isDisabled={operations.length === 0} onSubmit={add} onClose={onClose}>
       <div class="pair">
-        <Field label="Principal" required placeholder="alice, or * for everyone" {...bind("principal")} />
+        <Field label="Principal" required placeholder="alice, or * for all users" {...bind("principal")} />
         <Field label="Host" placeholder="any IP address" {...bind("host")} />
         <Select label="Permission" options={{ Allow: "Allow", Deny: "Deny" }} {...bind("permission")} />
         <Select label="Resource" options={RESOURCES} {...bind("resource")} />

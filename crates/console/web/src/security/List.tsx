@@ -1,4 +1,4 @@
-// A searchable list, with buttons for a user who may change it.
+// A searchable list, with buttons if the user may change it.
 import type { ComponentChildren, RenderableProps } from "preact";
 import type { Paging } from "../api/schema";
 import { type Resource, useResource } from "../api/useResource";

@@ -11,7 +11,7 @@ export function SecurityPage({ tab }: { tab?: string }) {
   const { cluster } = useSession();
   const shown = tab ?? (cluster?.may_describe ? "users" : "quotas");
   return (
-    <Page title="Security" about="Who may connect, what they may do, and how much.">
+    <Page title="Security" about="The logins, rights and limits of clients.">
       <nav class="tabs" aria-label="Security">
         {Object.entries(TABS).map(([key, title]) => (
           <a key={key} href={`#/security/${key}`} aria-current={key === shown ? "page" : undefined}>
