@@ -19,6 +19,9 @@ _strandline() {
             strandline,acls)
                 cmd="strandline__subcmd__acls"
                 ;;
+            strandline,apply)
+                cmd="strandline__subcmd__apply"
+                ;;
             strandline,balance)
                 cmd="strandline__subcmd__balance"
                 ;;
@@ -42,6 +45,9 @@ _strandline() {
                 ;;
             strandline,drain)
                 cmd="strandline__subcmd__drain"
+                ;;
+            strandline,dump)
+                cmd="strandline__subcmd__dump"
                 ;;
             strandline,dump-log)
                 cmd="strandline__subcmd__dump__subcmd__log"
@@ -235,6 +241,9 @@ _strandline() {
             strandline__subcmd__help,acls)
                 cmd="strandline__subcmd__help__subcmd__acls"
                 ;;
+            strandline__subcmd__help,apply)
+                cmd="strandline__subcmd__help__subcmd__apply"
+                ;;
             strandline__subcmd__help,balance)
                 cmd="strandline__subcmd__help__subcmd__balance"
                 ;;
@@ -258,6 +267,9 @@ _strandline() {
                 ;;
             strandline__subcmd__help,drain)
                 cmd="strandline__subcmd__help__subcmd__drain"
+                ;;
+            strandline__subcmd__help,dump)
+                cmd="strandline__subcmd__help__subcmd__dump"
                 ;;
             strandline__subcmd__help,dump-log)
                 cmd="strandline__subcmd__help__subcmd__dump__subcmd__log"
@@ -818,7 +830,7 @@ _strandline() {
 
     case "${cmd}" in
         strandline)
-            opts="-h -V --config --set --help --version server replay topics groups configs acls users cluster quotas partitions transactions features quorum unregister profile produce consume import settings doctor copy-bucket rebuild verify tier dump-log drain undrain balance undelete restore cut format metadata help"
+            opts="-h -V --config --set --help --version server replay topics groups configs acls users cluster quotas partitions transactions features quorum unregister profile produce consume import apply dump settings doctor copy-bucket rebuild verify tier dump-log drain undrain balance undelete restore cut format metadata help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 1 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1076,6 +1088,40 @@ _strandline() {
                     ;;
                 --host)
                     COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --bootstrap-server)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__apply)
+            opts="-F -h --dry-run --check --allow-removal --prune --bootstrap-server --command-config --profile --json --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --prune)
+                    COMPREPLY=($(compgen -W "cluster topics groups acls quotas" -- "${cur}"))
                     return 0
                     ;;
                 --bootstrap-server)
@@ -1568,6 +1614,40 @@ _strandline() {
             case "${prev}" in
                 --timeout)
                     COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --bootstrap-server)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__dump)
+            opts="-F -h --only --bootstrap-server --command-config --profile --json --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --only)
+                    COMPREPLY=($(compgen -W "cluster topics groups acls quotas" -- "${cur}"))
                     return 0
                     ;;
                 --bootstrap-server)
@@ -2170,7 +2250,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__help)
-            opts="server replay topics groups configs acls users cluster quotas partitions transactions features quorum unregister profile produce consume import settings doctor copy-bucket rebuild verify tier dump-log drain undrain balance undelete restore cut format metadata help"
+            opts="server replay topics groups configs acls users cluster quotas partitions transactions features quorum unregister profile produce consume import apply dump settings doctor copy-bucket rebuild verify tier dump-log drain undrain balance undelete restore cut format metadata help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -2228,6 +2308,20 @@ _strandline() {
         strandline__subcmd__help__subcmd__acls__subcmd__list)
             opts=""
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__help__subcmd__apply)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
             fi
@@ -2380,6 +2474,20 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__help__subcmd__drain)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__help__subcmd__dump)
             opts=""
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
