@@ -7,6 +7,5 @@ pub(super) mod dump;
 mod fetcher;
 mod input;
 mod last;
-mod partitioner;
 mod printer;
 pub(super) mod produce;

@@ -167,6 +167,7 @@ impl Worker {
         let state = remote.table()?.map(Arc::new);
         self.register(&remote, &topic, state.clone());
         let state = state.unwrap_or_default();
+        partition.with_progress(|it| it.has_table_files = state.has_files());
         self.has_backlog = self.table.open_files() != Some(0)
             || !state
                 .missing(situation.log_start_offset..state.history_end)

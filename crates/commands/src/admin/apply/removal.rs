@@ -41,6 +41,17 @@ pub(super) fn of_setting(name: &str, old: Option<&str>, new: Option<&str>) -> Op
             {
                 "removes older files of the table"
             }
+            "strandline.table.format" if gains("none") => {
+                "lets records expire or be compacted without their rows"
+            }
+            "strandline.table.iceberg.enable" if gains("false") => {
+                "lets the Iceberg table lose its files"
+            }
+            "strandline.table.iceberg.name"
+                if old.unwrap_or_default() != new.unwrap_or_default() =>
+            {
+                "drops the former Iceberg table, with its snapshots and grants"
+            }
             "strandline.undo.window.ms" if falls => "purges deleted records sooner",
             "strandline.tier.outage.policy" if gains("drop") => {
                 "drops records during an outage of the store"

@@ -2,11 +2,12 @@
 
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
-use strandline_client::{Client, Router, To, check, string};
-use strandline_types::{AclOperation, PatternType, Permission, Resource, ResourceType};
-use strandline_wire::messages::create_acls_request::AclCreation;
-use strandline_wire::messages::delete_acls_request::DeleteAclsFilter;
-use strandline_wire::messages::{CreateAclsRequest, DeleteAclsRequest, DescribeAclsRequest};
+use strandline_client::acls::{self, ANY};
+use strandline_client::{Router, string};
+use strandline_types::{
+    Acl, AclEntry, AclOperation, PatternType, Permission, Resource, ResourcePattern,
+};
+use strandline_wire::messages::DescribeAclsRequest;
 
 use crate::admin::connect::with_change;
 use crate::admin::error::AdminError;
@@ -24,9 +25,6 @@ const COLUMNS: &[&str] = &[
     "operation",
     "host",
 ];
-const SUBJECT: &str = "the ACLs";
-/// Matches every value in a filter.
-const ANY: i8 = 1;
 /// Matches all patterns that apply to a name.
 const MATCH: i8 = 2;
 
@@ -67,7 +65,7 @@ struct Change {
 #[derive(Debug, Args)]
 struct Selection {
     /// A principal such as User:alice. A name without a type is a user.
-    #[arg(long, value_parser = principal)]
+    #[arg(long, value_parser = acls::parse_principal)]
     principal: Option<String>,
     /// A topic, or * for the wildcard.
     #[arg(long, group = "resource")]
@@ -85,7 +83,7 @@ struct Selection {
     #[arg(long, requires = "resource")]
     prefixed: bool,
     /// Operations such as read, write, describe-configs or all, separated by commas.
-    #[arg(long, value_delimiter = ',', value_parser = operation)]
+    #[arg(long, value_delimiter = ',', value_parser = acls::parse_operation)]
     operation: Vec<AclOperation>,
     /// The client's IP address. The default is every address.
     #[arg(long)]
@@ -148,7 +146,7 @@ async fn find(
     selection: &Selection,
     pattern: i8,
     permission: i8,
-) -> Result<Vec<AclCreation>, AdminError> {
+) -> Result<Vec<Acl>, AdminError> {
     let resource = selection.resource();
     let request = DescribeAclsRequest::default()
         .with_resource_type_filter(resource.map_or(ANY, |it| it.kind.id()))
@@ -158,30 +156,15 @@ async fn find(
         .with_host_filter(selection.host.as_deref().map(string))
         .with_operation(ANY)
         .with_permission_type(selection.permission_or(permission));
-    let step = async || {
-        let it = router.send(To::Controller, &request).await?;
-        check(SUBJECT, it.error_code, it.error_message.as_deref())?;
-        Ok(it.resources)
-    };
-    let mut found = Vec::new();
-    for resource in router.retry(step).await? {
-        found.extend(resource.acls.into_iter().map(|it| {
-            AclCreation::default()
-                .with_resource_type(resource.resource_type)
-                .with_resource_name(resource.resource_name.clone())
-                .with_resource_pattern_type(resource.pattern_type)
-                .with_principal(it.principal)
-                .with_host(it.host)
-                .with_operation(it.operation)
-                .with_permission_type(it.permission_type)
-        }));
-    }
+    let mut found = router
+        .retry(async || acls::describe(router, &request).await)
+        .await?;
     let wanted = &selection.operation;
-    found.retain(|acl| wanted.is_empty() || wanted.iter().any(|it| it.id() == acl.operation));
+    found.retain(|acl| wanted.is_empty() || wanted.contains(&acl.entry.operation));
     Ok(found)
 }
 
-async fn add(router: &Router, change: &Change) -> Result<Vec<AclCreation>, AdminError> {
+async fn add(router: &Router, change: &Change) -> Result<Vec<Acl>, AdminError> {
     let it = &change.selection;
     let (Some(principal), Some(resource), [_, ..]) = (&it.principal, it.resource(), &*it.operation)
     else {
@@ -189,56 +172,40 @@ async fn add(router: &Router, change: &Change) -> Result<Vec<AclCreation>, Admin
             "an ACL needs --principal, --operation and a resource such as --topic".to_owned(),
         ));
     };
-    let is_address = |it: &str| {
-        it == "*"
-            || it
-                .split('/')
-                .next()
-                .is_some_and(|it| it.parse::<std::net::IpAddr>().is_ok())
-    };
-    for (is_doubtful, why) in [
-        (
-            resource.name.len() > 1 && resource.name.contains('*'),
-            "a * within a name is no wildcard: use --prefixed",
-        ),
-        (
-            !principal.starts_with("User:"),
-            "a user's principal starts with User:",
-        ),
-        (
-            !it.host.as_deref().is_none_or(is_address),
-            "--host must be an IP address",
-        ),
-    ] {
-        if is_doubtful {
-            print_error(&format!("this ACL may match nothing, because {why}"));
-        }
+    let all = Vec::from_iter(it.operation.iter().map(|&operation| Acl {
+        pattern: ResourcePattern {
+            kind: resource.kind,
+            pattern_type: if it.prefixed {
+                PatternType::Prefixed
+            } else {
+                PatternType::Literal
+            },
+            name: resource.name.to_owned(),
+        },
+        entry: AclEntry {
+            principal: principal.clone(),
+            host: it.host.as_deref().unwrap_or("*").to_owned(),
+            operation,
+            permission: if it.deny {
+                Permission::Deny
+            } else {
+                Permission::Allow
+            },
+        },
+    }));
+    for why in all.iter().take(1).flat_map(acls::doubts) {
+        print_error(&format!("this ACL may match nothing, because {why}"));
     }
-    let acls = it.operation.iter().map(|operation| {
-        AclCreation::default()
-            .with_resource_type(resource.kind.id())
-            .with_resource_name(string(resource.name))
-            .with_resource_pattern_type(it.pattern_or(PatternType::Literal.id()))
-            .with_principal(string(principal))
-            .with_host(string(it.host.as_deref().unwrap_or("*")))
-            .with_operation(operation.id())
-            .with_permission_type(it.permission_or(Permission::Allow.id()))
-    });
-    let request = CreateAclsRequest::default().with_creations(acls.collect());
-    let step = async || {
-        let results = router.send(To::Controller, &request).await?.results;
-        results
-            .iter()
-            .try_for_each(|it| check(SUBJECT, it.error_code, it.error_message.as_deref()))
-    };
     if !change.dry_run {
-        router.retry(step).await?;
+        router
+            .retry(async || acls::create(router, &all).await)
+            .await?;
     }
-    Ok(request.creations)
+    Ok(all)
 }
 
 /// Deletes exactly the ACLs that a dry run shows.
-async fn delete(router: &Router, change: &Change) -> Result<Vec<AclCreation>, AdminError> {
+async fn delete(router: &Router, change: &Change) -> Result<Vec<Acl>, AdminError> {
     let selection = &change.selection;
     if selection.principal.is_none() && selection.resource().is_none() {
         return Err(AdminError::usage(
@@ -257,63 +224,21 @@ async fn delete(router: &Router, change: &Change) -> Result<Vec<AclCreation>, Ad
             "no ACL matches; check --prefixed and --deny".to_owned(),
         ));
     }
-    let filters = found.iter().cloned().map(|it| {
-        DeleteAclsFilter::default()
-            .with_resource_type_filter(it.resource_type)
-            .with_resource_name_filter(Some(it.resource_name))
-            .with_pattern_type_filter(it.resource_pattern_type)
-            .with_principal_filter(Some(it.principal))
-            .with_host_filter(Some(it.host))
-            .with_operation(it.operation)
-            .with_permission_type(it.permission_type)
-    });
-    let request = DeleteAclsRequest::default().with_filters(filters.collect());
-    let step = async || {
-        for result in router.send(To::Controller, &request).await?.filter_results {
-            check(SUBJECT, result.error_code, result.error_message.as_deref())?;
-            for it in result.matching_acls {
-                check(SUBJECT, it.error_code, it.error_message.as_deref())?;
-            }
-        }
-        Ok(())
-    };
     if !change.dry_run {
-        router.retry(step).await?;
+        router
+            .retry(async || acls::delete(router, &found).await)
+            .await?;
     }
     Ok(found)
 }
 
-fn rows(acls: &[AclCreation]) -> Vec<Value> {
-    let rows = acls.iter().map(|it| {
+fn rows(acls: &[Acl]) -> Vec<Value> {
+    let rows = acls.iter().map(|Acl { pattern, entry }| {
         json!({
-            "principal": &*it.principal, "name": &*it.resource_name, "host": &*it.host,
-            "resource": ResourceType::from_id(it.resource_type),
-            "pattern": PatternType::from_id(it.resource_pattern_type),
-            "permission": Permission::from_id(it.permission_type),
-            "operation": AclOperation::from_id(it.operation),
+            "principal": entry.principal, "name": pattern.name, "host": entry.host,
+            "resource": pattern.kind, "pattern": pattern.pattern_type,
+            "permission": entry.permission, "operation": entry.operation,
         })
     });
     sorted(rows.collect(), COLUMNS)
-}
-
-fn principal(text: &str) -> Result<String, &'static str> {
-    match text {
-        "" => Err("must not be empty"),
-        _ if text.contains(':') => Ok(text.to_owned()),
-        _ => Ok(format!("User:{text}")),
-    }
-}
-
-fn operation(text: &str) -> Result<AclOperation, String> {
-    let all = || (0..i8::MAX).filter_map(AclOperation::from_id);
-    let found = all().find(|it| {
-        it.name()
-            .eq_ignore_ascii_case(&text.replace(['-', '_'], ""))
-    });
-    found.ok_or_else(|| {
-        format!(
-            "must be one of {}",
-            Vec::from_iter(all().map(AclOperation::name)).join(", ")
-        )
-    })
 }

@@ -6,13 +6,11 @@
 use std::collections::VecDeque;
 
 use bytes::Bytes;
-use strandline_client::{Error, check};
+use strandline_client::{Error, check, partitioner};
 use strandline_records::{BatchBuilder, Compression, Record};
 use strandline_types::{ProducerEpoch, ProducerId, TimestampType};
 use strandline_wire::ErrorCode;
 use strandline_wire::messages::produce_response::PartitionProduceResponse;
-
-use crate::admin::records::partitioner;
 
 /// A batch ends with the record that reaches this size.
 const BATCH_BYTES: usize = 512 << 10;
