@@ -72,6 +72,9 @@ def test_a_file_is_applied_once_and_its_dump_restores_it(commands, tmp_path):
     assert commands.run("dump") == empty
     commands.run("apply", file)
     assert commands.run("dump") == file.read_bytes()
+    file.write_text("node.id=1")
+    assert "delete it first" in commands.error(f"dump {file}")
+    assert file.read_text() == "node.id=1"
 
 
 def test_nothing_changes_with_a_wrong_line_or_without_the_flag(commands):
@@ -106,3 +109,7 @@ def test_a_team_needs_rights_only_for_its_file(commands, secured, tmp_path):
     assert "made 1 change" in apply(alice, own)
     assert "ACLs do not allow" in alice.error("dump")
     assert "may be incomplete" in alice.warnings("dump --only topics")
+    commands.run("acls add --principal alice --group g --operation describe")
+    commands.run("groups reset g --topic orders --to start")
+    assert "may be incomplete" in alice.warnings("groups export g")
+    assert "may be incomplete" not in commands.warnings("groups export g")

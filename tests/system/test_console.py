@@ -521,7 +521,7 @@ def test_a_user_signs_in_and_gets_only_what_the_acls_allow(browser):
 
 def test_a_record_is_sent_found_by_a_field_and_sent_again(tab, data):
     for topic in ("typed", "dlq.typed"):
-        data.run(f"topics create {topic}")
+        data.run(f"topics create {topic} --set errors.deadletterqueue.group.enable=true")
     data.write("typed", [{"key": "other", "value": '{"id": 7}'}])
     tab.go("topics/typed")
     fill(tab, "Send a record", {"Key": MARKUP, "Value": '{"to": {"id": 7}}'})

@@ -78,6 +78,27 @@ def test_a_dead_letter_returns_its_record_to_the_queue(node, api, copy):
         assert "may be another one" in api.refusal(route, {})
 
 
+def test_a_letter_from_a_producer_needs_a_confirmation(node, api):
+    Queue(node, "target").create().write(1)
+    headers = [
+        {"key": f"__dlq.errors.{key}", "value": it} for key, it in [("topic", "target"), ("partition", "0"), ("offset", "0")]
+    ]
+    for takes_letters, why in [("false", "no broker"), ("true", "differs")]:
+        Queue(node, name := f"forged-{takes_letters}").create({"errors.deadletterqueue.group.enable": takes_letters})
+        api(f"POST topics/{name}/messages", {"value": "forged", "headers": headers})
+        assert why in api.refusal(f"POST topics/{name}/partitions/0/messages/0/resend", {})
+
+
+def test_an_export_from_a_time_names_deleted_records(node, api):
+    Queue(node, "trimmed").create().write(3)
+    assert export(api, "trimmed", from_="-1h") == (3, "")
+    commands = Commands(node.bootstrap)
+    for unclear in ("@-3600", "@2026"):
+        assert b"ambiguous" in commands.run(f"topics trim trimmed --to {unclear}", code=2)
+    commands.run("topics trim trimmed --to 1")
+    assert export(api, "trimmed", from_="-1h") == (2, "the records before offset 1 of partition 0 were deleted")
+
+
 def test_a_json_condition_applies_to_searches_tails_and_exports(api):
     api("POST topics", {"name": "json"})
     with api.open("topics/json/tail", where="to.id = 7") as tail:

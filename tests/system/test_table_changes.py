@@ -132,6 +132,9 @@ def test_state_matches_keys_of_another_type_and_partition_and_says_when_rows_hav
     change("d", "string", 1, {"id": "2"}, None)
     topic.rows()
     assert topic.current_state() == [{"id": "1", "tags": ["large"]}]
+    topic.send(None, key=json.dumps(described([{"field": "id", "type": "string"}], {"id": "3"})), partition=1).rows()
+    with pytest.raises(duckdb.Error, match="the type of the key has changed"):
+        topic.current_state()
     site.delete_records("t", 2)
     eventually(lambda: "have left the table" in topic.commands.error("topics current-state t"), "the warning")
 

@@ -3,6 +3,7 @@
 //! `manage`, `operate` and `records` use Kafka's APIs. The other commands store one of the `requests` in the
 //! cluster and then only watch, so interrupting them is safe.
 
+mod advice;
 mod apply;
 mod connect;
 mod connection;
@@ -23,6 +24,7 @@ mod status;
 mod text;
 mod undelete;
 mod user_text;
+mod visibility;
 
 pub(crate) use apply::command::{ApplyOptions, apply};
 pub(crate) use apply::dump::{DumpClusterOptions, dump};

@@ -1,7 +1,6 @@
 //! The commands that show and change topics, groups, settings, ACLs, users and quotas.
 
 pub(super) mod acls;
-mod advice;
 pub(super) mod cluster;
 pub(super) mod configs;
 mod current_state;

@@ -6,6 +6,8 @@ use std::fmt;
 
 use crate::listeners::HostPort;
 use crate::properties::{BYTE_ORDER_MARK, PropertiesError, Property, parse_properties};
+use crate::providers::{Providers, declared_name};
+use crate::sources::Sources;
 
 /// Starts the files that we write, which may have librdkafka's names in Java's syntax.
 const HEADER: &str = "# This file has the syntax of Java's properties.";
@@ -57,14 +59,33 @@ impl ClientFile {
         self.0.iter().map(|it| (it.name.as_str(), it.value.trim()))
     }
 
+    /// Replaces references such as `${env:NAME}` in the addresses.
+    pub fn resolve_servers(&mut self, sources: &Sources) -> Result<(), String> {
+        let classes = self
+            .entries()
+            .filter_map(|it| Some((declared_name(it.0)?.to_owned(), it.1.to_owned())));
+        let providers = Providers {
+            classes: classes.collect(),
+            environment: sources.environment.clone(),
+            read_file: sources.read_file,
+        };
+        let list = self
+            .get(Self::SERVERS)
+            .map(|it| providers.resolve(it))
+            .transpose()?;
+        self.set(Self::SERVERS, list);
+        Ok(())
+    }
+
     /// Returns the addresses, if the file has that setting. Each may have a protocol, or lack the port.
     pub fn servers(&self) -> Result<Option<Vec<HostPort>>, String> {
         let Some(list) = self.get(Self::SERVERS) else {
             // Ignoring a misspelt address would send a change to another cluster.
-            let is_near =
-                |name: &str| strsim::levenshtein(&name.to_lowercase(), Self::SERVERS) <= 2;
-            return match self.entries().find(|it| is_near(it.0)) {
-                Some((name, _)) => Err(format!("{name:?} must be spelt {}", Self::SERVERS)),
+            return match self.entries().find_map(foreign_address) {
+                Some(name) => Err(format!(
+                    "{name:?} must be spelt {}, in a file of NAME=VALUE lines",
+                    Self::SERVERS
+                )),
                 None => Ok(None),
             };
         };
@@ -117,6 +138,34 @@ pub(crate) fn java_syntax(text: &str) -> String {
     }
 }
 
+/// Returns the name of an address that is misspelt, or in the file of another program.
+fn foreign_address<'a>((name, value): (&'a str, &'a str)) -> Option<&'a str> {
+    // JSON may have all its names in one line.
+    let rest = if name.starts_with(['{', '[']) {
+        value
+    } else if name == "export" {
+        value.split('=').next()?
+    } else {
+        ""
+    };
+    std::iter::once(name).chain(rest.split('"')).find(|name| {
+        let name = name.to_lowercase();
+        let letters = name.replace(|it: char| !it.is_alphabetic(), "");
+        let ends = [
+            "bootstrapservers",
+            "bootstrapserver",
+            "bootstrap",
+            "brokers",
+            "broker",
+            "brokerlist",
+            "kafkaurl",
+            "kafkaapi",
+        ];
+        ends.iter().any(|it| letters.ends_with(it))
+            || strsim::levenshtein(&name, ClientFile::SERVERS) <= 2
+    })
+}
+
 fn unaliased(name: &str) -> &str {
     match name {
         "metadata.broker.list" => ClientFile::SERVERS,
@@ -143,6 +192,17 @@ mod tests {
     }
 
     #[test]
+    fn a_provider_may_supply_the_address() {
+        let sources = Sources {
+            read_file: Some(|_| Ok("k=a:1".to_owned())),
+            ..Sources::default()
+        };
+        let mut file = ClientFile::parse("bootstrap.servers=${file:f:k}").unwrap();
+        file.resolve_servers(&sources).unwrap();
+        assert_eq!(file.servers().unwrap().unwrap()[0].to_string(), "a:1");
+    }
+
+    #[test]
     fn an_address_is_used_or_refused() {
         let servers = |text| ClientFile::parse(text).unwrap().servers();
         let found = servers("metadata.broker.list=SSL://a:1, b")
@@ -152,12 +212,19 @@ mod tests {
             Vec::from_iter(found.iter().map(ToString::to_string)),
             ["a:1", "b:9092"]
         );
-        assert_eq!(servers("acks=1"), Ok(None));
+        assert_eq!(
+            servers("metadata.recovery.rebootstrap.trigger.ms=1"),
+            Ok(None)
+        );
         for text in [
             "bootstrap.servers=",
             "bootstrap.servers=a:x",
             "bootstrap-server=a:1",
             "BOOTSTRAP_SERVERS=a:1",
+            "spring.kafka.bootstrap-servers=a:1",
+            "export KAFKA_BROKERS=a:1",
+            "rpk:\n  brokers:\n  - a:1",
+            r#"{"acks": 1, "bootstrap.servers": "a:1"}"#,
         ] {
             assert!(servers(text).is_err(), "{text}");
         }

@@ -5,8 +5,9 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
 use strandline_client::partitioner;
+use strandline_hosting::topic_config;
 use strandline_records::Record;
-use strandline_types::AclOperation::Write;
+use strandline_types::AclOperation::{Read, Write};
 use strandline_types::Resource;
 
 use crate::api::call::Call;
@@ -18,6 +19,9 @@ use crate::model::sending::{Content, NewMessage, Resend, ResendPreview, Sent};
 use crate::scan::preview::{self, PREVIEW_BYTES};
 
 const DOUBT: &str = "the record at this offset is newer than its dead letter, so it may be another one: the topic was recreated or restored, or its producer's clock is ahead";
+
+const FOREIGN: &str = "this topic lacks errors.deadletterqueue.group.enable, so a producer has written this letter, and no broker";
+const CHANGED: &str = "the record at this offset differs from the letter's copy, so a producer may have written this letter";
 
 /// Writes one record, and responds once all in-sync replicas have it. A repeated request writes it again.
 #[cfg_attr(test, utoipa::path(
@@ -61,7 +65,8 @@ pub(super) async fn preview_resend(call: Call) -> Result<Response> {
 pub(super) async fn resend_message(call: Call) -> Result<Response> {
     let request: Resend = call.json()?;
     let (found, mut record) = failed_record(&call).await?;
-    if let Some(doubt) = found.doubt.filter(|_| request.accept_doubt != Some(true)) {
+    call.topic(&found.topic, Write)?;
+if let Some(doubt) = found.doubt.filter(|_| request.accept_doubt != Some(true)) {
         return Err(ErrorKind::Conflict.with(format!(
             "{doubt}. Check it, and repeat this with accept_doubt"
         )));
@@ -83,10 +88,18 @@ async fn failed_record(call: &Call) -> Result<(ResendPreview, Record)> {
         offset,
         copy,
     } = letter;
+    let own = call.topic(call.topic_name(), Read)?.name();
+    let config = topic_config(&call.image, own, &call.client.node.host.config.get());
+    let mut doubt = (!config.errors_deadletterqueue_group_enable).then_some(FOREIGN);
+    let original = messages::single(call, &topic, &partition.to_string(), offset).await;
     match copy {
-        Some(copy) => found.record = Record { offset, ..copy },
+        Some(copy) => {
+            let differs =
+                original.is_ok_and(|it| it.record.key != copy.key || it.record.value != copy.value);
+            doubt = doubt.or(differs.then_some(CHANGED));
+            found.record = Record { offset, ..copy };
+        }
         None => {
-            let original = messages::single(call, &topic, &partition.to_string(), offset).await;
             found = original.map_err(|it| ApiError {
                 message: format!(
                     "the dead letter has no copy of its record, and {}",
@@ -104,7 +117,10 @@ async fn failed_record(call: &Call) -> Result<(ResendPreview, Record)> {
             found.is_cold,
             PREVIEW_BYTES,
         ),
-        doubt: (found.record.timestamp > failed_ms).then(|| DOUBT.to_owned()),
+        doubt: (found.record.timestamp > failed_ms)
+            .then_some(DOUBT)
+            .or(doubt)
+            .map(str::to_owned),
         may_send: call.may_change(Write, Resource::topic(&topic)),
         topic,
     };

@@ -156,7 +156,7 @@ impl Selection {
             .zip(ends)
             .for_each(|(it, end)| it.offsets.end = end);
         let later = count(&parts) - count(&shortened);
-        let mut notices = self.unreadable(&bounds, &high_watermarks);
+        let mut notices = self.unreadable(&bounds, &parts, &high_watermarks);
         if self.to.time_ms().is_some() {
             if later <= CHEAP_OFFSETS || self.includes_late.unwrap_or(count(&parts) <= budget) {
                 return Ok((parts, notices));
@@ -167,7 +167,12 @@ impl Selection {
     }
 
     /// Describes the requested offsets that are outside the bounds.
-    fn unreadable(&self, bounds: &[Bounds], high_watermarks: &Offsets) -> Vec<String> {
+    fn unreadable(
+        &self,
+        bounds: &[Bounds],
+        parts: &[Part],
+        high_watermarks: &Offsets,
+    ) -> Vec<String> {
         let wanted_end = match self.to {
             Position::Start => 0,
             Position::Offset(end) => end,
@@ -180,9 +185,14 @@ impl Selection {
         });
         let deleted = bounds
             .iter()
-            .filter(|it| matches!(self.from, Position::Offset(first) if first < it.start));
+            .zip(parts)
+            .filter(|(it, part)| match self.from {
+                Position::Offset(first) => first < it.start,
+                Position::Time(_) => it.start > 0 && part.offsets.start == it.start,
+                Position::Start | Position::End => false,
+            });
         let held = places(held.map(|it| (it.index, it.end))).map(|it| open_transaction(&it));
-        let deleted = places(deleted.map(|it| (it.index, it.start)))
+        let deleted = places(deleted.map(|(it, _)| (it.index, it.start)))
             .map(|it| format!("the records before {it} were deleted"));
         held.into_iter().chain(deleted).collect()
     }

@@ -111,6 +111,18 @@ impl<'s> Changes<'s> {
         ))
     }
 
+    /// Returns whether a column of the `key` has had several types.
+    pub(super) fn has_retyped(&self, key: &DataType) -> bool {
+        let count = |field: &DataField| {
+            self.after
+                .parts
+                .iter()
+                .filter(|it| it.field == field.name)
+                .count()
+        };
+        fields_of(key).into_iter().flatten().any(|it| count(it) > 1)
+    }
+
     /// Joins the columns that a field has had.
     fn field(
         &self,

@@ -41,6 +41,8 @@ struct Parts {
     windows: String,
     /// The condition for the changes that count.
     relevant: String,
+    /// Branches that also apply to deletions.
+    guards: String,
     /// Further branches for the newest change of a key.
     branches: String,
 }
@@ -65,6 +67,7 @@ impl Query {
             row_key,
             windows,
             relevant,
+            guards,
             branches,
         } = match Changes::of(schema) {
             Some(changes) => self.of_changes(schema, &changes, newest),
@@ -93,7 +96,7 @@ impl Query {
 SELECT
   {selected}
 FROM newest
-WHERE CASE
+WHERE CASE{guards}
   WHEN {rank} > 1 OR {tombstone} THEN false{branches}
   ELSE true END")
     }
@@ -139,6 +142,14 @@ WHERE CASE
             "\n  WHEN {key} IS NULL THEN {}\n  WHEN {op} IN ('d', 'm') THEN false",
             dialect.failure(" has no key, so the current state is unknown")
         );
+        if !self.allows_misfits
+            && parts.row_key.is_some()
+            && newest[0].is_some_and(|it| changes.has_retyped(it))
+        {
+            let [id, bytes] = self.names(["#key", "#bytes"]);
+            let failure = dialect.failure(" has no row, and the type of the key has changed: a deleted row may remain with --allow-misfits");
+            parts.guards = format!("\n  WHEN {id} = {bytes} THEN {failure}");
+        }
         let misfit = misfits.join("\n    OR ");
         if self.allows_misfits {
             parts.selected.push(format!(

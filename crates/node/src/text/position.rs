@@ -34,6 +34,20 @@ impl Position {
         Self::at(text, Clock::system().now_ms())
     }
 
+    /// Parses the argument of a change. It refuses a time in 1970 that looks like an age or a year.
+    pub fn for_change(text: &str) -> Result<Self, &'static str> {
+        match text
+            .trim()
+            .split_once('@')
+            .and_then(|it| it.1.parse::<i64>().ok())
+        {
+            Some(..0 | 2001..2100) => {
+                Err("is ambiguous: write an age such as -1h, a date such as 2026-01-01, or start")
+            }
+            _ => Self::from_argument(text),
+        }
+    }
+
     /// Parses a position whose age counts from `now_ms`.
     pub fn at(text: &str, now_ms: i64) -> Result<Self, &'static str> {
         let text = text.trim();

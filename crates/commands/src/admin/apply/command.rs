@@ -63,6 +63,16 @@ pub struct ApplyOptions {
 
 pub(crate) fn apply(options: &ApplyOptions) -> Result<Output, AdminError> {
     let wanted = file::parse(&read_text(&options.file)?).map_err(|it| options.refusal(it))?;
+    for it in options
+        .prune
+        .iter()
+        .filter(|it| !wanted.sections.contains_key(it))
+    {
+        note(&format!(
+            "the file has no section {}, so none are pruned",
+            it.key()
+        ));
+    }
     with_change(&options.connect, true, async |router| {
         let live = live::read(router, &wanted, &options.prune).await?;
         let mut plan = Plan::new(&wanted, &live, &options.prune);

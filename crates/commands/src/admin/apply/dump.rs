@@ -7,15 +7,16 @@ use clap::Args;
 use serde_json::{Value, json};
 use strandline_client::Router;
 use strandline_node::text::{printable, setting};
-use strandline_types::{Acl, PatternType, ResourceType, is_internal_topic};
+use strandline_types::{Acl, PatternType, ResourceType};
 
-use crate::admin::apply::live;
 use crate::admin::apply::state::{Described, ENTITIES, Live, RESOURCES, Section, Wanted, managed};
+use crate::admin::apply::{file, live};
 use crate::admin::connect::with_router;
 use crate::admin::error::AdminError;
 use crate::admin::options::ConnectOptions;
 use crate::admin::session::output;
-use crate::admin::user_text::note;
+use crate::admin::user_text::{note, read_text};
+use crate::admin::visibility;
 use crate::exit::Output;
 
 /// These keys come first, and the others follow by name.
@@ -41,7 +42,7 @@ const ORDER: [&str; 13] = [
   strandline dump cluster.yaml
   strandline dump --only acls,quotas --profile staging | strandline apply - --dry-run")]
 pub struct DumpClusterOptions {
-    /// The file to write or replace. The default is standard output.
+    /// A new file, or a file for apply to replace. The default is standard output.
     file: Option<PathBuf>,
     /// Writes only these sections.
     #[arg(
@@ -65,7 +66,7 @@ pub(crate) fn dump(options: &DumpClusterOptions) -> Result<Output, AdminError> {
     with_router(&options.connect, async |router| {
         let live = live::read(router, &scope, only).await?;
         let (document, mut text) = (document(&live, only), String::new());
-        for it in omissions(router, &live, only).await? {
+        for it in omissions(router, &live, only).await {
             note(&it);
             text += &format!("# {}\n", printable::text(it.as_bytes()));
         }
@@ -92,32 +93,25 @@ fn replace(path: &std::path::Path, text: &str) -> std::io::Result<()> {
         return std::fs::write(path, text);
     }
     let path = path.canonicalize().unwrap_or_else(|_| path.to_owned());
+    let is_ours = |old: String| old.trim().is_empty() || file::parse(&old).is_ok();
+    if path.exists() && !read_text(&path).is_ok_and(is_ours) {
+        return Err(std::io::Error::other(
+            "it exists and is no valid file for apply: delete it first",
+        ));
+    }
     let partial = path.with_added_extension("partial");
     std::fs::write(&partial, text)?;
     std::fs::rename(partial, path)
 }
 
-async fn omissions(
-    router: &Router,
-    live: &Live,
-    only: &[Section],
-) -> Result<Vec<String>, AdminError> {
+async fn omissions(router: &Router, live: &Live, only: &[Section]) -> Vec<String> {
     let secrets = live.cluster.iter().filter(|it| !it.1.is_own);
     let mut all =
         Vec::from_iter(secrets.map(|it| format!("the file omits {}, which may be a secret", it.0)));
     if only.contains(&Section::Topics) {
-        let is_known = |it: &String| is_internal_topic(it) || live.topics.contains_key(it);
-        let names = router
-            .retry(async || live::names(router, live::TOPIC).await)
-            .await;
-        if !names.is_ok_and(|it| it.iter().all(is_known)) {
-            all.push(
-                "the file may be incomplete: it has only the topics that this user may describe"
-                    .to_owned(),
-            );
-        }
+        all.extend(visibility::warning(router).await.map(str::to_owned));
     }
-    Ok(all)
+    all
 }
 
 pub(super) fn document(live: &Live, only: &[Section]) -> Value {

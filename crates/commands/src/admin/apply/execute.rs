@@ -4,11 +4,13 @@
 
 use std::mem::discriminant;
 
+use strandline_client::configs::Resource;
 use strandline_client::{Client, Error, Result, Router, To, acls, quotas, topics};
 use strandline_types::{Acl, AclOperation};
 use strandline_wire::ErrorCode;
 use strandline_wire::messages::DescribeClusterRequest;
 
+use crate::admin::advice;
 use crate::admin::apply::live::allows;
 use crate::admin::apply::plan::{Request, Step};
 use crate::admin::apply::yaml::Mistake;
@@ -20,9 +22,18 @@ const ACLS_PER_REQUEST: usize = 10_000;
 pub(super) async fn validate(router: &Router, steps: &[Step<'_>]) -> Result<Vec<Mistake>> {
     let mut mistakes = Vec::new();
     for batch in batches(steps) {
-        match router.retry(async || send(router, batch, true).await).await {
+        // The cluster's second step may be valid only after its first.
+        let is_default =
+            |it: &Step<'_>| matches!(it.request, Request::Configure(Resource::Cluster));
+        let earlier = steps
+            .first()
+            .filter(|it| is_default(it) && is_default(&batch[0]) && !std::ptr::eq(*it, &batch[0]));
+        match router
+            .retry(async || send(router, batch, earlier, true).await)
+            .await
+        {
             Err(error) if !error.is_retriable() => {
-                mistakes.push(blame(&batch[0], error.to_string()))
+                mistakes.push(blame(&batch[0], error.to_string()));
             }
             result => result?,
         }
@@ -32,10 +43,10 @@ pub(super) async fn validate(router: &Router, steps: &[Step<'_>]) -> Result<Vec<
 
 /// Stops at the first failure, and returns it with the number of finished steps.
 pub(super) async fn run(router: &Router, steps: &[Step<'_>]) -> (usize, Option<Error>) {
-    let mut done = 0;
+    let (mut done, mut settings) = (0, Vec::new());
     for batch in batches(steps) {
         let mut may_have_run = false;
-        let attempt = async || match send(router, batch, false).await {
+        let attempt = async || match send(router, batch, None, false).await {
             // The attempt without a response has succeeded. The caller compares the result with the file.
             Err(Error::Code(ErrorCode::TopicAlreadyExists | ErrorCode::InvalidPartitions, _))
                 if may_have_run =>
@@ -48,7 +59,19 @@ pub(super) async fn run(router: &Router, steps: &[Step<'_>]) -> (usize, Option<E
             Ok(()) => done += batch.len(),
             Err(error) => return (done, Some(error)),
         }
+        if let Request::CreateTopic(topic, _) | Request::Configure(Resource::Topic(topic)) =
+            batch[0].request
+        {
+            let new = batch[0]
+                .values
+                .iter()
+                .filter_map(|it| Some((it.name.clone(), it.new.clone()?)));
+            let new = Vec::from_iter(new);
+            advice::print_table_cost(router, topic, &new).await;
+            settings.extend(new);
+        }
     }
+    advice::print_for(&settings);
     (done, None)
 }
 
@@ -65,10 +88,16 @@ fn acl<'a>(step: &Step<'a>) -> Option<&'a Acl> {
     }
 }
 
-async fn send(router: &Router, batch: &[Step<'_>], is_dry_run: bool) -> Result<()> {
-    let values = batch[0]
-        .values
-        .iter()
+async fn send(
+    router: &Router,
+    batch: &[Step<'_>],
+    earlier: Option<&Step<'_>>,
+    is_dry_run: bool,
+) -> Result<()> {
+    let values = earlier
+        .into_iter()
+        .chain(&batch[..1])
+        .flat_map(|it| &it.values)
         .map(|it| (it.name.clone(), it.new.clone()));
     let all = Vec::from_iter(batch.iter().filter_map(acl).cloned());
     match batch[0].request {

@@ -179,6 +179,9 @@ fn acl(wanted: &mut Wanted, node: &Node) -> Result<()> {
         .map_err(|why| principal.wrong(format!("the principal {why}")))?;
     let host = fields.get("host").map_or(Ok("*"), Node::text)?;
     for (permission, list) in lists.into_iter().flatten() {
+        if list.items().is_empty() {
+            return Err(list.wrong("an ACL needs an operation, such as read"));
+        }
         for item in list.items() {
             for text in item.text()?.split(',') {
                 let operation = acls::parse_operation(text.trim())

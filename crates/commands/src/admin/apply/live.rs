@@ -23,9 +23,9 @@ const STRING: i8 = 2;
 
 /// A resource's title, Kafka's id of its type, and that of the source of its own values.
 #[derive(Clone, Copy)]
-pub(super) struct Kind(&'static str, i8, i8);
+struct Kind(&'static str, i8, i8);
 
-pub(super) const TOPIC: Kind = Kind("topic", 2, 1);
+const TOPIC: Kind = Kind("topic", 2, 1);
 const BROKER: Kind = Kind("broker", 4, 2);
 const CLUSTER: Kind = Kind("the cluster", 4, 3);
 const GROUP: Kind = Kind("group", 32, 8);
@@ -104,7 +104,7 @@ async fn read_once(router: &Router, wanted: &Wanted, whole: &[Section]) -> Resul
 }
 
 /// Lists the resources that have settings, including those that the user may not describe.
-pub(super) async fn names(router: &Router, kind: Kind) -> Result<Vec<String>> {
+async fn names(router: &Router, kind: Kind) -> Result<Vec<String>> {
     let request = ListConfigResourcesRequest::default().with_resource_types(vec![kind.1]);
     let it = router.send(To::Controller, &request).await?;
     check(&format!("the list of all {}s", kind.0), it.error_code, None)?;

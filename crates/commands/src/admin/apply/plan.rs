@@ -68,12 +68,17 @@ impl<'a> Plan<'a> {
         plan.check(wanted, live, pruned);
         if let Some((settings, line)) = &wanted.cluster {
             let removes = |it: &Difference| removal::of_default(live, &it.name, it.new.as_deref());
-            plan.change(
-                Request::Configure(Resource::Cluster),
-                *line,
-                differences(settings, &live.cluster),
-                &removes,
-            );
+            let (late, early) = differences(settings, &live.cluster)
+                .into_iter()
+                .partition(|it| removes(it).is_some());
+            for values in [early, late] {
+                plan.change(
+                    Request::Configure(Resource::Cluster),
+                    *line,
+                    values,
+                    &removes,
+                );
+            }
         }
         for (name, (topic, line)) in &wanted.topics {
             match live.topics.get(name) {
@@ -87,7 +92,7 @@ impl<'a> Plan<'a> {
                 Request::Configure(Resource::Group(name)),
                 *line,
                 values,
-                &|_| None,
+                &|it| removal::of_setting(&it.name, it.old.as_deref(), it.new.as_deref()),
             );
         }
         for (entity, (limits, line)) in &wanted.quotas {

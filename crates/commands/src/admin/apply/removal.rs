@@ -4,7 +4,7 @@ use strandline_types::{Acl, PatternType, Permission};
 
 use crate::admin::apply::state::Live;
 
-/// Says what the change of a topic's setting, or of its default for the cluster, can remove.
+/// Says what the change of a setting, or of its default for the cluster, can remove.
 pub(super) fn of_setting(name: &str, old: Option<&str>, new: Option<&str>) -> Option<&'static str> {
     let has = |text: &str, word: &str| {
         text.split(',')
@@ -57,6 +57,22 @@ pub(super) fn of_setting(name: &str, old: Option<&str>, new: Option<&str>) -> Op
                 "drops records during an outage of the store"
             }
             "unclean.leader.election.enable" if gains("true") => "lets an election lose records",
+            "max.connections" | "max.connections.per.ip" | "max.connection.creation.rate"
+                if new.is_some() && falls =>
+            {
+                "can lock clients out"
+            }
+            "max.connections.per.ip.overrides" if old != new => "can lock clients out",
+            "errors.deadletterqueue.topic.name"
+                if new.is_none_or(str::is_empty) && old.is_some_and(|it| !it.is_empty()) =>
+            {
+                "discards failed records"
+            }
+            "errors.deadletterqueue.group.enable" | "errors.deadletterqueue.copy.record.enable"
+                if gains("false") =>
+            {
+                "can discard failed records"
+            }
             _ => return None,
         },
     )

@@ -97,6 +97,11 @@ fn a_mistake_names_its_line() {
             2,
             "range",
         ),
+        (
+            "acls:\n- {principal: a, topic: t, allow: []}",
+            2,
+            "operation",
+        ),
         ("quotas:\n- user:\n  request_percentage: 1", 2, "missing"),
         ("quotas:\n- default: ip\n- default: ip", 3, "already"),
         ("cluster:\n id: other", 2, "for cluster other"),
@@ -171,6 +176,21 @@ fn a_higher_default_comes_before_the_topics_and_a_lower_one_after_them() {
     };
     assert_eq!(plan(8), ["settings of the cluster", "topic t"]);
     assert_eq!(plan(6), ["topic t", "settings of the cluster!"]);
+    let both = "cluster: {settings: {log.retention.ms: 8d, max.connections: 0}}\ntopics:\n t:";
+    assert_eq!(
+        steps("{}", both, &[]),
+        [
+            "settings of the cluster",
+            "topic t",
+            "settings of the cluster!"
+        ]
+    );
+}
+
+#[test]
+fn the_end_of_dead_letters_needs_the_flag() {
+    let old = "groups: {g: {settings: {errors.deadletterqueue.topic.name: dlq.g}}}";
+    assert_eq!(steps(old, "groups: {g: {}}", &[]), ["settings of group g!"]);
 }
 
 #[test]

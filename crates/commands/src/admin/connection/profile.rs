@@ -261,7 +261,13 @@ fn new_settings(
     }
     all.extend(edit.set.iter().cloned());
     for (name, path) in &edit.from_file {
-        all.push((name.clone(), read_value(path.as_ref())?));
+        let value = read_value(path.as_ref())?;
+        if name.ends_with("password") && value.trim() != value {
+            return Err(AdminError::usage(format!(
+                "{path} has blanks around the password, which only sasl.jaas.config can keep"
+            )));
+        }
+        all.push((name.clone(), value));
     }
     if !connect.bootstrap_server.is_empty() {
         let servers = Vec::from_iter(connect.bootstrap_server.iter().map(ToString::to_string));

@@ -28,26 +28,30 @@ impl Source {
     }
 
     pub(super) fn servers(&self) -> Result<Option<Vec<HostPort>>, AdminError> {
-        self.file()?
-            .servers()
+        let mut file = self.file()?;
+        file.resolve_servers(&self.sources())
+            .and_then(|()| file.servers())
             .map_err(|why| AdminError::usage(format!("{}: {why}", self.title)))
     }
 
     /// Also reads the files and variables that the settings refer to.
     pub(crate) fn config(&self) -> Result<ClientConfig, AdminError> {
+        ClientConfig::load(&self.sources())
+            .map_err(|all| AdminError::Settings(all.iter().map(ToString::to_string).collect()))
+    }
+
+    fn sources(&self) -> Sources {
         // The variables of a broker in the same container are not this client's settings.
         let variables = std::env::vars_os();
         let variables =
             variables.filter_map(|(k, v)| k.into_string().ok().zip(v.into_string().ok()));
-        let sources = Sources {
+        Sources {
             file: Some((self.title.clone(), self.text.clone())),
             environment: variables
                 .filter(|it| !it.0.starts_with("STRANDLINE_"))
                 .collect(),
             flags: Vec::new(),
             read_file: Some(|path| read_properties(path.as_ref())),
-        };
-        ClientConfig::load(&sources)
-            .map_err(|all| AdminError::Settings(all.iter().map(ToString::to_string).collect()))
+        }
     }
 }

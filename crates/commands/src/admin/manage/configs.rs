@@ -8,9 +8,9 @@ use strandline_client::{Client, Router};
 use strandline_node::text::position::Position;
 use strandline_node::text::setting;
 
+use crate::admin::advice;
 use crate::admin::connect::with_change;
 use crate::admin::error::AdminError;
-use crate::admin::manage::advice;
 use crate::admin::manage::listing::{Listing, sorted};
 use crate::admin::offsets;
 use crate::admin::options::ConnectOptions;

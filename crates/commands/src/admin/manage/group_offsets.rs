@@ -9,7 +9,7 @@ use strandline_client::configs::Resource;
 use strandline_client::group_offsets::{self, ByTopic};
 use strandline_client::groups::{Group, GroupType};
 use strandline_client::partitions::{EARLIEST, LATEST, Lookup};
-use strandline_client::{Router, worst};
+use strandline_client::{Client, Router, worst};
 use strandline_node::text::position::Position;
 use strandline_types::Offset;
 
@@ -21,6 +21,7 @@ use crate::admin::offsets::{self, resolve};
 use crate::admin::options::ConnectOptions;
 use crate::admin::session::output;
 use crate::admin::user_text::{note, read_text};
+use crate::admin::visibility;
 use crate::exit::Output;
 use crate::progress::count;
 
@@ -29,7 +30,7 @@ pub(super) struct Reset {
     #[command(flatten)]
     target: Target,
     /// start, end, an offset, a time in UTC such as 2026-01-01T12:00, or an age such as -1h.
-    #[arg(long, value_name = "POSITION", allow_hyphen_values = true, value_parser = Position::from_argument)]
+    #[arg(long, value_name = "POSITION", allow_hyphen_values = true, value_parser = Position::for_change)]
     to: Position,
     /// Topics, separated by commas. The default is every topic for which the group has an offset.
     #[arg(long, value_delimiter = ',')]
@@ -64,6 +65,9 @@ struct Target {
 
 pub(super) async fn reset(router: &Router, options: &Reset) -> Result<Listing, AdminError> {
     note(&format!("--to is {}", options.to));
+    if options.to.time_ms() > Some(router.clock().now_ms()) {
+        note("that is in the future, so the group skips all records so far");
+    }
     let name = &options.target.group;
     let group = options.target.read(router).await?;
     let topics = match options.topic.is_empty() {
@@ -111,6 +115,7 @@ pub(super) async fn export(
     if entries.is_empty() {
         return Err(AdminError::Refused(format!("group {name} has no offsets")));
     }
+    visibility::warning(router).await.into_iter().for_each(note);
     output(connect, &entries, offset_file::format(&entries), false)
 }
 

@@ -12,9 +12,9 @@ use strandline_types::TopicId;
 use strandline_wire::ErrorCode;
 use strandline_wire::messages::BrokerId;
 
+use crate::admin::advice;
 use crate::admin::connect::with_change;
 use crate::admin::error::AdminError;
-use crate::admin::manage::advice;
 use crate::admin::manage::listing::{Listing, sorted};
 use crate::admin::manage::{configs, current_state, repair_table, trim, upload};
 use crate::admin::options::{ConnectOptions, WaitOptions};

@@ -25,7 +25,7 @@ pub(super) struct Trim {
     /// The topic's name.
     topic: String,
     /// The first record to keep: an offset, a time in UTC such as 2026-01-01T12:00, an age such as -30d, or end.
-    #[arg(long, alias = "before", value_name = "POSITION", allow_hyphen_values = true, value_parser = Position::from_argument)]
+    #[arg(long, alias = "before", value_name = "POSITION", allow_hyphen_values = true, value_parser = Position::for_change)]
     to: Position,
     /// Partitions, separated by commas. The default is all.
     #[arg(long, short, value_delimiter = ',')]

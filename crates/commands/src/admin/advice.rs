@@ -24,7 +24,7 @@ pub(super) fn print_for(settings: &[(String, String)]) {
 }
 
 /// Prints the cost of the topic's table, if these new settings affect it.
-pub(crate) async fn print_table_cost(router: &Router, topic: &str, settings: &[(String, String)]) {
+pub(super) async fn print_table_cost(router: &Router, topic: &str, settings: &[(String, String)]) {
     const NAMES: [&str; 3] = [
         "strandline.table.format",
         "strandline.table.iceberg.enable",
