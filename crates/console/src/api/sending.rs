@@ -66,7 +66,7 @@ pub(super) async fn resend_message(call: Call) -> Result<Response> {
     let request: Resend = call.json()?;
     let (found, mut record) = failed_record(&call).await?;
     call.topic(&found.topic, Write)?;
-if let Some(doubt) = found.doubt.filter(|_| request.accept_doubt != Some(true)) {
+    if let Some(doubt) = found.doubt.filter(|_| request.accept_doubt != Some(true)) {
         return Err(ErrorKind::Conflict.with(format!(
             "{doubt}. Check it, and repeat this with accept_doubt"
         )));

@@ -29,7 +29,7 @@ fn advance(states: &mut States, partition: i32) {
     let mut next = state.successor();
     let (id, day) = (
         next.version,
-        if next.version % 4 == 0 {
+        if next.version.is_multiple_of(4) {
             TableFile::MIXED_DAYS
         } else {
             0

@@ -94,7 +94,7 @@ fn replace(path: &std::path::Path, text: &str) -> std::io::Result<()> {
     }
     let path = path.canonicalize().unwrap_or_else(|_| path.to_owned());
     let is_ours = |old: String| old.trim().is_empty() || file::parse(&old).is_ok();
-    if path.exists() && !read_text(&path).is_ok_and(is_ours) {
+    if path.metadata().is_ok() && !read_text(&path).is_ok_and(is_ours) {
         return Err(std::io::Error::other(
             "it exists and is no valid file for apply: delete it first",
         ));
