@@ -23,11 +23,14 @@ pub(super) struct Described<'a> {
     schemas: &'a Resolved,
     declared: Vec<DataField>,
     /// Whether each registered type has its fields as columns of the table.
-    registered: BTreeMap<(Part, SchemaId, &'a [u8]), bool>,
+    registered: BTreeMap<TypeKey<'a>, bool>,
     carried: HashMap<&'a str, Rc<Carried<'a>>>,
     last: Option<Rc<Carried<'a>>>,
     pub(super) requests: Vec<ColumnRequest>,
 }
+
+/// The last part selects a message of Protobuf.
+type TypeKey<'a> = (Part, SchemaId, Option<&'a [u8]>);
 
 /// A schema in Connect's JSON.
 #[derive(Debug)]
@@ -71,9 +74,12 @@ impl<'a> Described<'a> {
         let frame = Frame::of(record, part)
             .ok_or_else(|| Undecodable::new("it does not start with a schema's id"))?;
         let schema = self.schemas.get(part, frame.id)?;
-        let (decoded, key) = (
-            schema.decode(frame)?,
-            (part, frame.id, schema.selector(frame)),
+        let decoded = schema.decode(frame)?;
+        // `memcmp` is slow for the dangling pointer of an empty slice.
+        let key = (
+            part,
+            frame.id,
+            Some(schema.selector(frame)).filter(|it| !it.is_empty()),
         );
         let role = if part == Part::Key {
             Role::Key

@@ -142,7 +142,7 @@ impl Rows {
 
     /// Cells and columns get their types from the same schema. A mismatch would leave the column
     /// too short, which the file's writer rejects.
-    #[inline]
+    #[inline(always)]
     pub(super) fn push(&mut self, leaf: usize, at: Level, cell: &Cell<'_>) {
         let leaf = &mut self.leaves[leaf];
         leaf.push_level(self.count, at);

@@ -186,6 +186,22 @@ impl<'a> Shredder<'a> {
 
     #[inline]
     fn field(&mut self, node: &Node<'_>, value: &Datum<'_>, at: Level) {
+        // The most common values always fit.
+        let (leaf, inside) = (node.leaves.start, at.inside());
+        match (node.column.kind, value) {
+            (Kind::Scalar(Scalar::Long), Datum::Long(it)) => {
+                return self.rows.push(leaf, inside, &Cell::Whole((*it).into()));
+            }
+            (Kind::Scalar(Scalar::Double), Datum::Double(it)) => {
+                return self.rows.push(leaf, inside, &Cell::Double(*it));
+            }
+            (Kind::Scalar(Scalar::String), Datum::Text(it)) => {
+                return self
+                    .rows
+                    .push(leaf, inside, &Cell::Bytes(it.as_bytes().into()));
+            }
+            _ => {}
+        }
         let is_excused = (node.is_superseded || node.is_old_row) && self.misfit.is_none();
         self.write(node, value, at);
         if is_excused && let Some(why) = self.misfit.take().filter(|_| !node.is_superseded) {
