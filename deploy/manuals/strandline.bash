@@ -475,6 +475,9 @@ _strandline() {
             strandline__subcmd__help__subcmd__topics,create)
                 cmd="strandline__subcmd__help__subcmd__topics__subcmd__create"
                 ;;
+            strandline__subcmd__help__subcmd__topics,current-state)
+                cmd="strandline__subcmd__help__subcmd__topics__subcmd__current__subcmd__state"
+                ;;
             strandline__subcmd__help__subcmd__topics,delete)
                 cmd="strandline__subcmd__help__subcmd__topics__subcmd__delete"
                 ;;
@@ -718,6 +721,9 @@ _strandline() {
             strandline__subcmd__topics,create)
                 cmd="strandline__subcmd__topics__subcmd__create"
                 ;;
+            strandline__subcmd__topics,current-state)
+                cmd="strandline__subcmd__topics__subcmd__current__subcmd__state"
+                ;;
             strandline__subcmd__topics,delete)
                 cmd="strandline__subcmd__topics__subcmd__delete"
                 ;;
@@ -744,6 +750,9 @@ _strandline() {
                 ;;
             strandline__subcmd__topics__subcmd__help,create)
                 cmd="strandline__subcmd__topics__subcmd__help__subcmd__create"
+                ;;
+            strandline__subcmd__topics__subcmd__help,current-state)
+                cmd="strandline__subcmd__topics__subcmd__help__subcmd__current__subcmd__state"
                 ;;
             strandline__subcmd__topics__subcmd__help,delete)
                 cmd="strandline__subcmd__topics__subcmd__help__subcmd__delete"
@@ -3258,7 +3267,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__help__subcmd__topics)
-            opts="list describe create grow delete trim upload repair-table"
+            opts="list describe create grow delete trim upload repair-table current-state"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -3272,6 +3281,20 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__help__subcmd__topics__subcmd__create)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__help__subcmd__topics__subcmd__current__subcmd__state)
             opts=""
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
@@ -5520,7 +5543,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__topics)
-            opts="-F -h --bootstrap-server --command-config --profile --json --help list describe create grow delete trim upload repair-table help"
+            opts="-F -h --bootstrap-server --command-config --profile --json --help list describe create grow delete trim upload repair-table current-state help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -5573,6 +5596,44 @@ _strandline() {
                     return 0
                     ;;
                 --set)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --bootstrap-server)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --command-config)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -F)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --profile)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__topics__subcmd__current__subcmd__state)
+            opts="-F -h --engine --catalog --allow-misfits --bootstrap-server --command-config --profile --json --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --engine)
+                    COMPREPLY=($(compgen -W "duckdb spark" -- "${cur}"))
+                    return 0
+                    ;;
+                --catalog)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -5698,7 +5759,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__topics__subcmd__help)
-            opts="list describe create grow delete trim upload repair-table help"
+            opts="list describe create grow delete trim upload repair-table current-state help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -5712,6 +5773,20 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__topics__subcmd__help__subcmd__create)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        strandline__subcmd__topics__subcmd__help__subcmd__current__subcmd__state)
             opts=""
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 4 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
@@ -5868,7 +5943,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__topics__subcmd__repair__subcmd__table)
-            opts="-F -h --rewrite --recreate --accept-loss --no-wait --timeout --bootstrap-server --command-config --profile --json --help"
+            opts="-F -h --rewrite --recreate --accept-loss --start-over --no-wait --timeout --bootstrap-server --command-config --profile --json --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
