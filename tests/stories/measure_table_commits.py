@@ -44,7 +44,7 @@ def run(cluster: Any, catalog: Any, partitions: int, minutes: int, scale: int) -
         rows = int(snapshot.summary["total-records"]) if snapshot else 0
         late_s = max(late_s, now - sent[min(bisect.bisect(sent, (rows + 1,)), len(sent) - 1)][1])
         if not fees or now - fees[-1][0] >= max(PAUSE_S, scale):
-            lag_s = max(lag_s, *(it.metric("strandline_table_lag_seconds") * scale for it in cluster.live()))
+            lag_s = max(lag_s, *((it.metric("strandline_table_lag_seconds") or 0) * scale for it in cluster.live()))
             fees.append((now, cluster.metric("strandline_topic_store_cost_total", topic="t")))
         time.sleep(PAUSE_S / scale)
     (first_s, first), (last_s, last) = fees[len(fees) // 5], fees[-1]
