@@ -155,3 +155,18 @@ def test_lag_counts_up_to_the_commit_and_a_setting_names_the_table(operate):
         eventually(lambda: [row["n"] for row in topic.current_state("--catalog lake")] == [2], "the new name")
         assert list(catalog.tables) == ["plain"]
         assert "per partition" in topic.commands.warnings(f"topics create u --set {FORMAT}=parquet")
+
+
+def test_state_matches_registered_keys_of_another_type_beside_json_values(operate):
+    def schema(request, _):
+        kind = "int" if "/ids/1" in request.path else "string"
+        return 200, {"schema": json.dumps({"type": "record", "name": "Key", "fields": [{"name": "id", "type": kind}]})}
+
+    with json_server(schema) as url:
+        site = operate(1, {**FAST_TIERING, "strandline.schema.registry.url": url}).start()
+        topic = TableTopic(site.cluster, "t", key="registry")
+        for op, kind, value, key in [("c", "int32", 1, b"\1\2"), ("u", "string", "1", b"\2\x021")]:
+            parts = [{"field": it, "type": "struct", "fields": [{"field": "id", "type": kind}]} for it in ("after", "source")]
+            event = described([*parts, {"field": "op", "type": "string"}], {"op": op, "after": {"id": value}})
+            topic.send(event, key=bytes(4) + key).rows()
+        assert topic.current_state() == [{"id": "1"}]

@@ -12,6 +12,7 @@ use strandline_types::DataType;
 use crate::columns::record::ValueFormat;
 use crate::committed::{Committed, Transactions};
 use crate::error::LakeError;
+use crate::schema::Role;
 use crate::topic_table::TopicTable;
 pub use sql::{Origin, Query};
 pub use syntax::Dialect;
@@ -35,7 +36,14 @@ pub async fn current_state(
     let Some(record) = newest_value(topic, remote, log).await? else {
         return Ok((i64::MIN, query.text(&schema, [None; 2])));
     };
-    let key = type_of(topic, &record, Part::Key, format).await?;
+    // The keys may be in the registry although the values are not.
+    let has_key_data = schema.columns.iter().any(|it| it.role == Role::Key);
+    let key_format = if has_key_data {
+        ValueFormat::Registry
+    } else {
+        format
+    };
+    let key = type_of(topic, &record, Part::Key, key_format).await?;
     let value = type_of(topic, &record, Part::Value, format).await?;
     Ok((
         record.timestamp,
