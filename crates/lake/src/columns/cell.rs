@@ -60,6 +60,25 @@ pub(super) fn cell<'a>(column: Scalar, value: &'a Datum<'_>) -> Option<(Cell<'a>
     Some((cell, true))
 }
 
+/// A faster [`cell`] for the most common values, which fit exactly.
+#[inline(always)]
+pub(super) fn plain<'a>(column: Scalar, value: &'a Datum<'_>) -> Option<Cell<'a>> {
+    Some(match (column, value) {
+        (Scalar::Long, Datum::Long(it)) => Cell::Whole((*it).into()),
+        (Scalar::Double, Datum::Double(it)) => Cell::Double(*it),
+        (Scalar::String, Datum::Text(it)) => Cell::Bytes(it.as_bytes().into()),
+        (Scalar::Long, Datum::Json(it)) => Cell::Whole(it.parse::<i64>().ok()?.into()),
+        (Scalar::Double, Datum::Json(it)) if it.as_bytes().last()?.is_ascii_digit() => {
+            Cell::Double(numbers::double(it).filter(|it| it.1)?.0)
+        }
+        (Scalar::String, Datum::Json(it)) => match it.as_bytes() {
+            [b'"', inner @ .., b'"'] if !inner.contains(&b'\\') => Cell::Bytes(inner.into()),
+            _ => return None,
+        },
+        _ => return None,
+    })
+}
+
 #[inline]
 fn text(text: Cow<'_, str>) -> Cell<'_> {
     Cell::Bytes(match text {

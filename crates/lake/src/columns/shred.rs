@@ -9,7 +9,7 @@ use strandline_schemas::json::{for_each_element, for_each_field};
 use strandline_schemas::{Datum, Envelope, FieldName, MAX_EXPANDED_BYTES, Shape};
 use strandline_types::{MAX_COLUMNS, Scalar};
 
-use super::cell::{Cell, cell};
+use super::cell::{Cell, cell, plain};
 use super::inference::Inference;
 
 use super::rows::{LEVEL_BYTES, Level, Rows};
@@ -186,21 +186,10 @@ impl<'a> Shredder<'a> {
 
     #[inline]
     fn field(&mut self, node: &Node<'_>, value: &Datum<'_>, at: Level) {
-        // The most common values always fit.
-        let (leaf, inside) = (node.leaves.start, at.inside());
-        match (node.column.kind, value) {
-            (Kind::Scalar(Scalar::Long), Datum::Long(it)) => {
-                return self.rows.push(leaf, inside, &Cell::Whole((*it).into()));
-            }
-            (Kind::Scalar(Scalar::Double), Datum::Double(it)) => {
-                return self.rows.push(leaf, inside, &Cell::Double(*it));
-            }
-            (Kind::Scalar(Scalar::String), Datum::Text(it)) => {
-                return self
-                    .rows
-                    .push(leaf, inside, &Cell::Bytes(it.as_bytes().into()));
-            }
-            _ => {}
+        if let Kind::Scalar(scalar) = node.column.kind
+            && let Some(cell) = plain(scalar, value)
+        {
+            return self.rows.push(node.leaves.start, at.inside(), &cell);
         }
         let is_excused = (node.is_superseded || node.is_old_row) && self.misfit.is_none();
         self.write(node, value, at);
