@@ -76,6 +76,26 @@ def test_any_broker_finds_every_message_also_while_one_dies(operate):
     eventually(lambda: "Start voters" in api("health")["findings"][0]["action"], "the lost quorum")
 
 
+@pytest.mark.parametrize(
+    ("zones", "status", "shared"), [("abca", "ok", ""), ("abac", "warning", "1, 3"), ("aaaa", "ok", "1, 2, 3")]
+)
+def test_health_notes_voters_that_share_a_zone(operate, zones, status, shared):
+    site = operate(4, roles={1: "broker,controller", 2: "broker,controller", 3: "broker,controller", 4: "broker"})
+    for node, zone in zip(site.nodes.values(), zones, strict=True):
+        node.settings["broker.rack"] = zone
+    api = Api(site.start().nodes[1].http)
+
+    def found():
+        health = api("health")
+        return (
+            len(health["quorum"]["voters"]),
+            health["status"],
+            [each["summary"].split(", so")[0] for each in health["findings"]],
+        )
+
+    eventually(lambda: found() == (3, status, [f"Voters {shared} share the zone a"] if shared else []), "the findings")
+
+
 def test_a_time_line_on_disk_begins_at_its_first_record(operate):
     site = operate(1).start()
     api = Api(site.nodes[1].http)

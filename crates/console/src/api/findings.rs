@@ -1,6 +1,8 @@
 //! Turns the facts about a cluster into findings with a next action, as in `docs/operations/alerts.md`.
 //! Within a severity, a cause precedes its effects.
 
+use std::collections::BTreeMap;
+
 use strandline_types::BrokerId;
 
 use crate::model::health::Severity::{Critical, Warning};
@@ -177,10 +179,9 @@ pub(super) fn of(
             ..finding(Warning, summary, "Take a cut to see what prevents it.")
         });
     }
-    let (mut urgent, others): (Vec<_>, Vec<_>) =
-        all.into_iter().partition(|it| it.severity == Critical);
-    urgent.extend(others);
-    urgent
+    all.extend(of_zones(health));
+    all.sort_by_key(|it| it.severity);
+    all
 }
 
 fn of_nodes(health: &Health) -> Vec<Finding> {
@@ -230,6 +231,37 @@ fn of_nodes(health: &Health) -> Vec<Finding> {
         );
     }
     all
+}
+
+/// Finds the zones that the quorum cannot do without. Only with three zones could it do without each.
+fn of_zones(health: &Health) -> Vec<Finding> {
+    let (mut zones, voters) = (BTreeMap::<_, Vec<_>>::new(), &health.quorum.voters);
+    for broker in &health.brokers {
+        if let Some(zone) = broker.rack.as_deref().filter(|it| !it.is_empty()) {
+            let voter = voters.iter().find(|it| it.id == broker.id);
+            zones
+                .entry(zone)
+                .or_default()
+                .extend(voter.map(|it| it.id.to_string()));
+        }
+    }
+    let severity = if zones.len() >= 3 {
+        Warning
+    } else {
+        Severity::Ok
+    };
+    zones.retain(|_, ids| ids.len() > 1 && ids.len() * 2 >= voters.len());
+    Vec::from_iter(zones.iter().map(|(zone, ids)| {
+        let summary = format!(
+            "Voters {} share the zone {zone}, so its loss would stop the metadata quorum.",
+            ids.join(", ")
+        );
+        finding(
+            severity,
+            summary,
+            "To survive that, spread the voters over three zones. Replace one machine at a time.",
+        )
+    }))
 }
 
 fn add_disks(broker: &Broker, add: &mut dyn FnMut(Severity, String, &'static str)) {

@@ -19,10 +19,10 @@ export function HealthPage() {
       <Loaded resource={resource}>
         {(health) => (
           <>
-            {health.findings.length === 0 && !resource.error && (
+            {health.status === "ok" && !resource.error && (
               <Note tone="ok">
                 <h2>The cluster is healthy</h2>
-                <p>No action is needed.</p>
+                {health.findings.length === 0 && <p>No action is needed.</p>}
               </Note>
             )}
             {health.findings.map((finding) => (
