@@ -1,6 +1,7 @@
 """The commands that use only Kafka's APIs, against Strandline and Apache Kafka. librdkafka is the independent client."""
 
 import contextlib
+import json
 import os
 import pty
 import subprocess
@@ -521,3 +522,13 @@ def test_commands(kind, tmp_path, subtests):
 def test_an_http_port_is_named():
     with Strandline({}, S3Server.environment()) as broker:
         assert "serves HTTP" in Commands(broker.http).error("topics list")
+
+
+def test_cluster_waits_for_brokers_that_do_not_run_yet(operate):
+    site = operate(2, roles={1: "broker,controller", 2: "broker"})
+    with Commands(site.nodes[1].bootstrap).start("cluster --json --wait-for 2") as command:
+        assert b"waiting for 2 brokers" in command.stderr.readline()
+        site.start(1)
+        assert any(b"found 1" in line for line in command.stderr)
+        site.start(2)
+        assert len(json.load(command.stdout)["brokers"]) == 2

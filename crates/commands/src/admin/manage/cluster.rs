@@ -1,14 +1,17 @@
 //! The `strandline cluster` command.
 
+use std::time::Duration;
+
 use clap::Args;
 use serde_json::{Value, json};
-use strandline_client::{Error, Router};
+use strandline_client::{Client, Error, Router};
 
 use crate::admin::connect::with_router;
 use crate::admin::error::AdminError;
 use crate::admin::manage::listing::Listing;
 use crate::admin::operate::nodes;
 use crate::admin::options::ConnectOptions;
+use crate::admin::user_text::note;
 use crate::exit::Output;
 use crate::progress::count;
 
@@ -21,12 +24,18 @@ pub struct ClusterOptions {
     /// Exits with code 1 if a partition is offline or under-replicated.
     #[arg(long)]
     check: bool,
+    /// First waits until this many brokers are alive, also while none responds. It has no time limit.
+    #[arg(long, value_name = "BROKERS")]
+    wait_for: Option<usize>,
     #[command(flatten)]
     connect: ConnectOptions,
 }
 
 pub(crate) fn cluster(options: &ClusterOptions) -> Result<Output, AdminError> {
     with_router(&options.connect, async |router| {
+        if let Some(brokers) = options.wait_for {
+            wait_for(router, brokers).await?;
+        }
         let mut metadata = router.retry(async || router.metadata(None).await).await?;
         metadata.brokers.sort_unstable_by_key(|it| it.node_id.0);
         let all = || metadata.topics.iter().flat_map(|it| &it.partitions);
@@ -76,6 +85,28 @@ pub(crate) fn cluster(options: &ClusterOptions) -> Result<Output, AdminError> {
         };
         listing.output(&options.connect)
     })
+}
+
+/// A cluster that is starting has names that do not resolve yet, and refuses connections.
+async fn wait_for(router: &Router, brokers: usize) -> Result<(), Error> {
+    let mut noted = String::new();
+    loop {
+        let state = match router.metadata(Some(&[])).await {
+            Ok(it) if it.brokers.len() >= brokers => return Ok(()),
+            Ok(it) => format!("found {}", it.brokers.len()),
+            Err(Error::Unreachable(why)) => why,
+            Err(error) if error.is_retriable() => error.to_string(),
+            Err(error) => return Err(error),
+        };
+        if state != noted {
+            note(&format!(
+                "waiting for {}: {state}",
+                count(brokers as u64, "broker")
+            ));
+            noted = state;
+        }
+        router.clock().sleep(Duration::from_secs(1)).await;
+    }
 }
 
 async fn voters(router: &Router) -> Result<Vec<Value>, Error> {
