@@ -41,7 +41,7 @@ fn build_command() -> Command {
 }
 
 /// Runs all targets in parallel for `seconds`. Fails if a target finds a bug. The failing input is
-/// saved in `fuzz/artifacts`.
+/// saved in `fuzz/artifacts/<target>`.
 pub(crate) fn run(seconds: u32) -> Result<(), Failure> {
     let compiler = root().join("fuzz/instrumented.sh");
     program(build_command().env("RUSTC_WORKSPACE_WRAPPER", compiler))?;

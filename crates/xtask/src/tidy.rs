@@ -6,6 +6,8 @@ mod files;
 mod finding;
 mod imports;
 mod merges;
+mod metrics;
+mod paths;
 mod rules;
 mod words;
 
@@ -17,6 +19,8 @@ pub(crate) fn run() -> Result<(), Failure> {
     let mut findings = merges::check(&all);
     findings.extend(rules::check(&all));
     findings.extend(english::check(&all));
+    findings.extend(metrics::check(&all));
+    findings.extend(paths::check(&all, &|path| root().join(path).exists()));
     let sources: Vec<_> = all.into_iter().filter(|f| f.is_rust()).collect();
     findings.extend(files::check(&sources));
     findings.extend(words::check(&sources));

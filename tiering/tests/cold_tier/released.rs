@@ -66,7 +66,7 @@ pub(crate) fn copy(from: &Path, to: &Path) {
     }
 }
 
-/// `tests/buckets` has a directory for each released format, written by
+/// `tiering/tests/buckets` has a directory for each released format, written by
 /// `examples/write_bucket.rs`.
 #[tokio::test]
 async fn buckets_of_released_versions_can_be_read_and_continued() {

@@ -70,28 +70,52 @@ impl TopicMetrics {
             .collect();
         let mut write =
             |ours: &str, kafka: &str, help: &str, counter: fn(&Counters) -> &Counter| {
-                let ours = format!("strandline_topic_{ours}_total");
                 let kafka = format!("kafka_server_brokertopicmetrics_{kafka}_total");
                 let samples = topics.iter().map(|(l, all)| (l, counter(all).get()));
-                page.counters(&[&ours, &kafka], help, samples);
+                page.counters(&[ours, &kafka], help, samples);
             };
         let help = "Bytes of batches that producers appended";
-        write("bytes_in", "bytesin", help, |c| &c.bytes_in);
+        write("strandline_topic_bytes_in_total", "bytesin", help, |c| {
+            &c.bytes_in
+        });
         let help = "Records that producers appended";
-        write("records_in", "messagesin", help, |c| &c.records_in);
+        write(
+            "strandline_topic_records_in_total",
+            "messagesin",
+            help,
+            |c| &c.records_in,
+        );
         let help = "Batches that producers appended";
-        write("produces", "totalproducerequests", help, |c| &c.produces);
+        write(
+            "strandline_topic_produces_total",
+            "totalproducerequests",
+            help,
+            |c| &c.produces,
+        );
         let help = "Batches that the partition's leader rejected or could not commit";
-        write("failed_produces", "failedproducerequests", help, |c| {
-            &c.failed_produces
-        });
+        write(
+            "strandline_topic_failed_produces_total",
+            "failedproducerequests",
+            help,
+            |c| &c.failed_produces,
+        );
         let help = "Bytes of batches that consumers were sent";
-        write("bytes_out", "bytesout", help, |c| &c.bytes_out);
-        let help = "Reads of a partition that returned records to a consumer";
-        write("fetches", "totalfetchrequests", help, |c| &c.fetches);
-        let help = "Reads of a partition that returned an error to a consumer";
-        write("failed_fetches", "failedfetchrequests", help, |c| {
-            &c.failed_fetches
+        write("strandline_topic_bytes_out_total", "bytesout", help, |c| {
+            &c.bytes_out
         });
+        let help = "Reads of a partition that returned records to a consumer";
+        write(
+            "strandline_topic_fetches_total",
+            "totalfetchrequests",
+            help,
+            |c| &c.fetches,
+        );
+        let help = "Reads of a partition that returned an error to a consumer";
+        write(
+            "strandline_topic_failed_fetches_total",
+            "failedfetchrequests",
+            help,
+            |c| &c.failed_fetches,
+        );
     }
 }

@@ -32,6 +32,14 @@ impl Source {
         &self.text[..starts.find(is_inline).unwrap_or(self.text.len())]
     }
 
+    #[cfg(test)]
+    pub(crate) fn of(path: &str, text: &str) -> Self {
+        Self {
+            path: path.into(),
+            text: text.to_owned(),
+        }
+    }
+
     pub(crate) fn is_rust(&self) -> bool {
         self.path.extension().is_some_and(|e| e == "rs")
     }
