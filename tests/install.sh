@@ -12,6 +12,7 @@
 #   install.sh --tables  only Iceberg's catalogue and the schema registry
 #   install.sh --spark   only Spark, which the long tests of tables need
 #   install.sh --debezium  only Debezium and PostgreSQL, which a long test of tables needs
+#   install.sh --flink   only Flink, which a long test of transactions needs
 #   install.sh --sources  only the older Kafkas, which the long tests of the import need
 #   install.sh --tiered  also a Kafka with tiered storage, to validate the tests that read tiered data
 #   install.sh --kubernetes  also Kubernetes' control plane, for tests/stories/helm_upgrades.py
@@ -161,6 +162,12 @@ install_debezium() {
   compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || apt-get install -qq -y --no-install-recommends postgresql >/dev/null
 }
 
+install_flink() {
+  rm -rf "$tools/flink"
+  mvn -q -B -Dstyle.color=never -f "$tests/flink/pom.xml" dependency:copy-dependencies "-DoutputDirectory=$tools/flink"
+  javac -proc:none -cp "$tools/flink/*" -d "$tools/flink" "$tests/flink/ExactCopy.java"
+}
+
 install_go() {
   mkdir -p "$tools/bin"
   (cd "$tests/clients/go" && go build -o "$tools/bin/franz-go-client" . && go build -o "$tools/bin/sarama-client" ./sarama)
@@ -220,6 +227,11 @@ if [ "${1:-}" = --sources ]; then
   step sources "$tests"/kafka/{sources.xml,SlowTieredStorage.java}
   exit
 fi
+if [ "${1:-}" = --flink ]; then
+  mkdir -p "$tools" && exec 9>"$tools/.lock-flink" && flock 9
+  step flink "$tests"/flink/{pom.xml,ExactCopy.java}
+  exit
+fi
 if [ "${1:-}" = --debezium ]; then
   step debezium "$tests/debezium/pom.xml"
   exit
@@ -243,14 +255,14 @@ The system tests install these, unless they are already there:
     from the Go proxy: franz-go and Sarama
     from npm: Azurite, kafkajs (into tests/clients/node), and the console's tools (into crates/console/web)
     from Debian: Prometheus
-    from conda-forge: MinIO, cargo-deny, Helm and docker-compose
+    from conda-forge: MinIO, cargo-deny, Helm, docker-compose and actionlint
 TEXT
 fi
 missing=()
 for each in apt-get gcc python3 javac mvn go npm; do
   command -v "$each" >/dev/null || missing+=("$each")
 done
-for each in minio cargo-deny helm docker-compose; do
+for each in minio cargo-deny helm docker-compose actionlint; do
   PATH=$tools/minio/bin:$tools/deny/bin:$tools/deploy/bin:$PATH command -v micromamba "$each" >/dev/null || missing+=("$each (or micromamba)")
 done
 [ ${#packages[@]} = 0 ] || [ "$(id -u)" = 0 ] || missing+=("root, for apt-get")
@@ -287,8 +299,8 @@ if command -v micromamba >/dev/null && [ ! -x "$tools/deny/bin/cargo-deny" ]; th
   micromamba create -q -y -p "$tools/deny" -c conda-forge cargo-deny=0.19 >/dev/null
 fi
 # Without micromamba, the tests look for these programs on the PATH.
-if command -v micromamba >/dev/null && [ ! -x "$tools/deploy/bin/helm" ]; then
-  micromamba create -q -y -p "$tools/deploy" -c conda-forge kubernetes-helm=4.2 docker-compose=5 >/dev/null
+if command -v micromamba >/dev/null && [ ! -x "$tools/deploy/bin/actionlint" ]; then
+  micromamba create -q -y -p "$tools/deploy" -c conda-forge kubernetes-helm=4.2 docker-compose=5 actionlint=1.7 >/dev/null
 fi
 if [ "${1:-}" = --kubernetes ] && [ ! -x "$tools/kubernetes/bin/kubectl" ]; then
   micromamba create -q -y -p "$tools/kubernetes" -c conda-forge kubernetes-server=1.34 kubernetes-client=1.34 etcd >/dev/null
