@@ -1,5 +1,5 @@
 #!/bin/bash
-# Builds the files of a release on Debian 12 or later. See docs/operations/install.md.
+# Builds the files of a release on Debian 12 or later. See deploy/README.md.
 #   release.sh [--arch amd64|arm64] [--binary FILE] [--out DIRECTORY]
 # --binary packages an existing binary instead of compiling one. The default directory is target/dist.
 set -euo pipefail

@@ -1,6 +1,6 @@
 """Builds a release from the broker binary, and installs it in every supported way. Needs root, podman, Helm and Compose.
 
-    install.py [--only debian|image|compose|chart]...
+    install.py [--only debian|image|compose|chart|assets]...
 """
 
 import argparse
@@ -10,10 +10,10 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 
 from checks import Suite  # noqa: E402
-from installing import chart, compose, debian, image  # noqa: E402
+from installing import assets, chart, compose, debian, image  # noqa: E402
 from installing.site import Site  # noqa: E402
 
-PARTS = {"debian": debian, "image": image, "compose": compose, "chart": chart}
+PARTS = {"debian": debian, "image": image, "compose": compose, "chart": chart, "assets": assets}
 
 
 def main():
