@@ -15,9 +15,14 @@ LOWER_LEVELS_RELEASE = "0.3.3"
 """The newest release whose clusters have lower feature levels than a new cluster of this version."""
 
 
+def commit_of(version: str) -> str:
+    [commit] = re.findall(rf"## {version}\s+Commit `(\w+)`", (ROOT / "docs/releases.md").read_text())
+    return str(commit)
+
+
 def build_release(version: str) -> str:
     """Builds the commit that docs/releases.md names, and returns the binary's path."""
-    [commit] = re.findall(rf"## {version}\s+Commit `(\w+)`", (ROOT / "docs/releases.md").read_text())
+    commit = commit_of(version)
     source = ROOT / "target/releases" / commit
     if not source.exists():
         archive = subprocess.check_output(["git", "archive", commit], cwd=ROOT)

@@ -25,6 +25,7 @@ from share_queue import Queue
 from strandline import EXPORTING, binary
 from table_services import apache_catalog
 from table_topic import TableTopic
+from upgraded_features import Compacted, Imported, Jobs, UndoWindow
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(3600), pytest.mark.expected_lines(*EXPECTED_AFTER_LOST_LOGS)]
 
@@ -132,12 +133,15 @@ class BusyCluster:
         self.source = Source(self.cluster, "orders", 0.3, lambda number: json.dumps({"n": number}), **login)
         self.source.start()
         self.groups = [Group(site, protocol, login) for protocol in ("classic", "consumer")]
+        self.features = []
 
     def await_progress(self):
         """Adds a user and tiered records, and waits until the clients and the table have advanced."""
         count = self.source.count + 1
         self.users.add()
         self.history.send(0.25).make_cold().replay()
+        for feature in self.features:
+            feature.advance()
         self.workload.await_progress()
         for group in self.groups:
             group.await_commit(count)
@@ -214,16 +218,50 @@ def try_raise(site, name, level):
     return response["ErrorMessage"] if response["ErrorCode"] else None
 
 
-@pytest.mark.parametrize("busy", [last_release], indirect=True)
-def test_a_busy_cluster_of_the_last_release_upgrades_and_rolls_back(busy):
+def raise_levels(busy):
+    """Checks that the old release then refuses each node, and harms none."""
+    site = busy.site
+    for feature in higher_levels(site).items():
+        assert try_raise(site, *feature) is None
+    eventually(lambda: not higher_levels(site), "the new levels")
     busy.await_progress()
-    for program in (binary(), busy.old, binary()):
-        busy.roll(program)
-        rebuilding.await_cut(busy.site.nodes[1])
+    for number, node in site.nodes.items():
+        site.stop(number)
+        reason = refusal_of(node, busy.old)
+        assert "is unknown to this version" in reason or "does not support level" in reason
+        site.start(number).cluster.await_in_sync()
+        wire.elect_preferred_leaders(node.bootstrap)
+        busy.await_progress()
+
+
+@pytest.mark.expected_lines("not a partition.*/compacted-copies")
+@pytest.mark.parametrize("busy", [last_release], indirect=True)
+def test_a_busy_cluster_of_the_last_release_upgrades_and_rolls_back(busy, operate):
+    site, new = busy.site, binary()
+    imported, undo = Imported(site, operate(1).start()), UndoWindow(site)
+    busy.features = [Compacted(site), Jobs(site), imported]
+    # Each version restores what the other has removed. The first removal stays until after the new level.
+    undo.remove()
+    undo.remove()
+    busy.await_progress()
+    for program in (new, busy.old, new):
+        busy.roll(program, 1, 2)
+        assert "supports levels" in try_raise(site, "strandline.metadata.version", 3)
+        busy.roll(program, 3)
+        undo.restore_newest()
+        undo.remove()
         BucketCommands.directory(busy.cluster.bucket).expect()
     assert busy.cluster.logged("may lack records") == []
+    assert higher_levels(site)["strandline.metadata.version"] == 3
+    raise_levels(busy)
+    undo.restore_newest()
+    undo.restore_newest()
+    imported.promote()
     busy.finish_load()
     busy.verify()
+    busy.rebuild()
+    for feature in busy.features:
+        feature.advance()
 
 
 @pytest.mark.parametrize("busy", [lower_levels_release], indirect=True)
@@ -245,18 +283,7 @@ def test_a_busy_cluster_upgrades_and_rolls_back_until_its_levels_rise(busy):
     assert site.cluster.logged("may lack records") == []
 
     assert higher_levels(site) == levels
-    for feature in levels.items():
-        assert try_raise(site, *feature) is None
-    eventually(lambda: not higher_levels(site), "the new levels")
-    busy.await_progress()
-    for number, node in site.nodes.items():
-        site.stop(number)
-        reason = refusal_of(node, old)
-        assert "is unknown to this version" in reason or "does not support level" in reason
-        site.start(number).cluster.await_in_sync()
-        wire.elect_preferred_leaders(node.bootstrap)
-        busy.await_progress()
-
+    raise_levels(busy)
     busy.finish_load()
     busy.verify()
     count = busy.table.count
@@ -267,10 +294,10 @@ def test_a_busy_cluster_upgrades_and_rolls_back_until_its_levels_rise(busy):
     assert not higher_levels(site)
 
 
-@pytest.mark.parametrize(("busy", "has_lower_levels"), [(last_release, False), (lower_levels_release, True)], indirect=["busy"])
-def test_this_version_rebuilds_from_the_catalogue_of_an_earlier_release(busy, has_lower_levels):
+@pytest.mark.parametrize("busy", [last_release, lower_levels_release], indirect=True)
+def test_this_version_rebuilds_from_the_catalogue_of_an_earlier_release(busy):
     for _ in range(2):
         busy.await_progress()
     busy.finish_load()
     busy.rebuild()
-    assert ("strandline.metadata.version" in higher_levels(busy.site)) == has_lower_levels
+    assert "strandline.metadata.version" in higher_levels(busy.site)
