@@ -1,4 +1,4 @@
-"""Installs the Helm chart on a real Kubernetes API server, and then rolls, grows and shrinks the cluster under load.
+"""Installs the Helm chart on a real Kubernetes API server, and then rolls, grows, shrinks and rebuilds the cluster.
 
 Run it by hand, after `tests/install.sh --kubernetes`. Needs root.
 """
@@ -15,59 +15,11 @@ from checks import Suite, equal, require, wait_until  # noqa: E402
 from confluent_kafka import Consumer, TopicPartition  # noqa: E402
 from confluent_kafka.admin import AdminClient, NewTopic  # noqa: E402
 from histories.workload import Writer  # noqa: E402
-from installing.chart import CHART  # noqa: E402
+from installing import helm_jobs, helm_zones  # noqa: E402
 from installing.control_plane import CORE, ControlPlane, Kubelet  # noqa: E402
+from installing.helm_release import Release  # noqa: E402
 from installing.pods import RELEASE, VALUES  # noqa: E402
 from installing.site import EXPECTED, Site, run  # noqa: E402
-
-
-class Release:
-    def __init__(self, api):
-        self.api, self.values = api, {**VALUES, "persistence": {"size": "10Gi", "storageClass": "disks"}}
-
-    def helm(self, changes, *flags, **options):
-        return self.api.run("helm", "upgrade", "--install", RELEASE, CHART, *flags, "--values", "-", input=json.dumps({**self.values, **changes}), **options)
-
-    def upgrade(self, **changes):
-        self.helm(changes)
-        self.values.update(changes)
-
-        def settled():
-            found = self.api.find("StatefulSet", RELEASE)
-            counts = {found["status"].get(each) for each in ("replicas", "updatedReplicas", "availableReplicas")}
-            return found["status"]["observedGeneration"] == found["metadata"]["generation"] and counts == {self.values["replicas"]}
-
-        wait_until(settled, "the rollout", 300, 0.5)
-
-    def refuses(self, text, command):
-        """Checks that a command fails, and that it leaves the pods, their settings and the claims unchanged."""
-        before = self.state()
-        done = command(may_fail=True)
-        require(done.returncode and text in done.stderr, f"expected '{text}', got exit code {done.returncode}: {done.stderr}")
-        equal(self.state(), before, "the StatefulSet, the ConfigMap and the claims")
-
-    def refuses_upgrade(self, text, **changes):
-        self.refuses(text, lambda **options: self.helm(changes, **options))
-
-    def refuses_scale(self, replicas):
-        self.refuses("only helm upgrade", lambda **options: self.scale(replicas, **options))
-
-    def refuses_rollback(self, revision):
-        self.refuses("drain them", lambda **options: self.api.run("helm", "rollback", RELEASE, revision, "--force-conflicts", **options))
-
-    def scale(self, replicas, **options):
-        return self.api.run("kubectl", "scale", f"statefulset/{RELEASE}", f"--replicas={replicas}", **options)
-
-    def uids(self):
-        return [self.api.find("Pod", f"{RELEASE}-{number}")["metadata"]["uid"] for number in range(self.values["replicas"])]
-
-    def claims(self):
-        return {each["metadata"]["name"]: each["spec"]["resources"]["requests"]["storage"]
-                for each in self.api.call("GET", f"{CORE}/persistentvolumeclaims")["items"]}
-
-    def state(self):
-        recorded = self.api.find("PersistentVolumeClaim", f"data-{RELEASE}-0")["metadata"]["annotations"]
-        return self.api.find("StatefulSet", RELEASE)["spec"], self.api.find("ConfigMap", RELEASE)["data"], self.claims(), recorded
 
 
 def check(suite, site, api, kubelet):
@@ -76,13 +28,14 @@ def check(suite, site, api, kubelet):
     with suite.check("helm install forms a cluster, whose racks are the nodes' zones", needed=True):
         for secret in pods.secrets():
             api.call("POST", f"{CORE}/secrets", secret)
-        release.upgrade()
+        release.upgrade(apply={"file": helm_jobs.FILE, "options": ["--allow-removal"]})
         admin = AdminClient(client)
         equal({each.id: each.rack for each in admin.describe_cluster().result(30).nodes}, {n: f"zone-{n + 1}" for n in range(4)}, "racks")
         topic = NewTopic(kill_loop.TOPIC, kill_loop.PARTITIONS, replica_assignment=[[3, 0, 1], [1, 2, 3], [2, 3, 0]])
         admin.create_topics([topic])[kill_loop.TOPIC].result(60)
         writer = Writer(SimpleNamespace(bootstrap=pods.bootstrap), **pods.client)
         writer.start()
+    helm_jobs.check_apply(suite, release, kubelet)
     with suite.check("a changed setting restarts one broker at a time"):
         kubelet.most_down = 0
         release.upgrade(config={**VALUES["config"], "num.partitions": 3})
@@ -111,6 +64,7 @@ def check(suite, site, api, kubelet):
         release.upgrade(replicas=4)
         equal(len(kubelet.brokers), 9, "containers")
         release.refuses_rollback(without_check)
+        helm_jobs.command(kubelet, "undrain", 3)
     with suite.check("no roll starts while a broker is not ready, but the pods can be replaced by hand", needed=True):
         uids, config = release.uids(), {**VALUES["config"], "num.partitions": 5}
         kubelet.broken.add(uids[0])
@@ -136,6 +90,7 @@ def check(suite, site, api, kubelet):
                    "all records", 120)
         equal(sorted(found), list(range(writer.sent)), "records")
         equal([line for broker in kubelet.brokers for line in broker.complaints(EXPECTED)], [], "log lines")
+    helm_jobs.check_rebuild_and_replay(suite, release, kubelet)
     with suite.check("a stopped cluster resumes only with all its brokers"):
         kubelet.done.set()
         kubelet.join()
@@ -165,6 +120,8 @@ def main():
         kubelet.join()
         with suite.check("the stand-in for the kubelets had no errors"):
             require(not kubelet.problems, "".join(kubelet.problems[:1]))
+        site.remove_containers()
+        helm_zones.check(suite, api)
     suite.finish()
 
 

@@ -85,7 +85,8 @@ zones:
   # The node label that names the zone.
   topologyKey: topology.kubernetes.io/zone
   # ScheduleAnyway prefers an even spread over the zones. DoNotSchedule requires it.
-  whenUnsatisfiable: ScheduleAnyway
+  # By default, a new cluster requires it if the nodes have zones and rackFromNode is on. An existing cluster keeps its rule.
+  whenUnsatisfiable: ""
   # An init container reads the label, which becomes broker.rack. This needs a ClusterRole, and an image with sh, sed and curl.
   rackFromNode: true
   image: curlimages/curl:8.16.0
@@ -114,11 +115,44 @@ restart:
   # If true, an upgrade restarts no pod, and you delete them yourself. Use it to repair a cluster that has a broken pod.
   byHand: false
 
+# GKE and the cluster autoscaler allow 600 s for both together.
 stop:
   # How long a broker delays its stop while the cluster cannot do without it.
-  waitSeconds: 600
+  waitSeconds: 300
   # The further time in which the broker hands over its partitions and flushes its logs.
   graceSeconds: 300
+
+# Runs `strandline apply` after each installation and upgrade.
+apply:
+  # The text of the file. Use `--set-file apply.file=cluster.yaml`, or a block that starts with `|`.
+  file: ""
+  # The command's options, such as --allow-removal or --prune=acls.
+  options: []
+
+# Read-only brokers that serve the topics from the bucket. They have the brokers' `config`, TLS and logins.
+replay:
+  replicas: 0
+  # Settings that replace those in `config`.
+  config: {}
+  # The text of access rules that replace the cluster's ACLs.
+  rules: ""
+  # Without logins, this must be true.
+  allowAnonymous: false
+  # The cluster's id, if the bucket holds several.
+  cluster: ""
+  # Credentials that can only read the bucket: a Secret as in `store`, or a service account. The default is the brokers' access.
+  existingSecret: ""
+  serviceAccountName: ""
+  # The size of each volume, for the group offsets and the cache. It cannot change.
+  size: 20Gi
+  # The default is the brokers' `resources`.
+  resources: {}
+
+# Stops the brokers, and runs `strandline rebuild` on the empty volume of broker 0.
+rebuild:
+  enabled: false
+  # The command's options, such as --as-copy, --cluster=ID or --cut=7.
+  options: []
 
 podSecurityContext:
   runAsNonRoot: true

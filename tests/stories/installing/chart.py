@@ -30,6 +30,8 @@ GOOD = [
      "serviceAccount": {"annotations": {"eks.amazonaws.com/role-arn": "arn"}}, "podLabels": {"azure.workload.identity/use": "true"},
      "podAnnotations": {"a": "b"}, "nodeSelector": {"a": "b"}, "tolerations": [{"operator": "Exists"}], "priorityClassName": "high",
      "persistence": {"storageClass": "fast"}, "extraEnv": [{"name": "A", "value": "b"}], "image": {"repository": "a", "pullSecrets": ["b"]}},
+    {**VALUES, "apply": {"file": "topics: {a: {}}", "options": ["--prune"]}, "replay": {"replicas": 2, "rules": "allow read topic a User:b"}},
+    {"rebuild": {"enabled": True, "options": ["--cut=7"]}, "replay": {"replicas": 1, "allowAnonymous": True, "config": {"num.partitions": 2}}},
 ]
 # Bad values, and a part of their error.
 BAD = [
@@ -47,6 +49,9 @@ BAD = [
     ({"external": {"enabled": True, "host": "kafka.example.org"}}, "must contain {id}"),
     ({"external": {"enabled": True, "type": "NodePort"}}, "the certificate must contain it"),
     ({"tls": {"enabled": True, "existingSecret": "tls", "clientAuth": "required"}}, "needs tls.clientTrustSecret"),
+    ({"replay": {"replicas": 1}}, "replay brokers need logins"),
+    ({"replay": {"replicas": 1, "allowAnonymous": True, "config": {"listeners": "a"}}}, "must not contain listeners"),
+    ({"apply": {"file": {"topics": {}}}}, "/apply/file"),
     ({"config": {"node.id": 7}}, "must not contain node.id"),
     ({"config": {"log.dirs": "/tmp"}}, "must not contain log.dirs"),
     ({"config": {"num.partitions": "1\nnode.id=7"}}, "/config/num.partitions"),
@@ -82,6 +87,8 @@ def check(suite, site):
 
         equal(pod({"replicas": 5, "persistence": {"size": "1Ti"}}), pod({}), "the pod template")
         require(pod({"config": {"num.partitions": 3}}) != pod({}), "the pod template is unchanged")
+    with suite.check("a pod's stop fits into GKE's 600 s"):
+        require(pod({})["spec"]["terminationGracePeriodSeconds"] <= 600, "the grace period is longer")
     with suite.check("a roll waits for DNS caches, and the values select IPv6 and the balancer"):
         objects = render({**VALUES, "ipv6": True, "config": {"strandline.balancer.enable": True}})
         [container] = objects["StatefulSet", RELEASE]["spec"]["template"]["spec"]["containers"]

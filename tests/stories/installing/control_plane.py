@@ -86,6 +86,8 @@ class Kubelet(threading.Thread):
         self.api, self.pods = api, Pods(site, api.find, self.initialize)
         self.running, self.stopping, self.done = {}, set(), threading.Event()
         self.brokers, self.problems = [], []
+        # The uids of pods whose init container runs, and the newest container of each component.
+        self.initializing, self.newest = set(), {}
         # The highest number of brokers that were missing or not ready at one time. Tests reset it.
         self.most_down = 0
         # The uids of pods that count as not ready.
@@ -109,13 +111,23 @@ class Kubelet(threading.Thread):
         """Takes the pod's next step. Returns whether it is a ready broker."""
         name, uid = pod["metadata"]["name"], pod["metadata"]["uid"]
         path, is_broker = f"{CORE}/pods/{name}", name in BROKER_HOSTS
+        component = pod["metadata"]["labels"]["app.kubernetes.io/component"]
         if uid not in self.running:
             self.api.call("POST", f"{path}/binding", {"metadata": {"name": name}, "target": {"name": f"node-{BROKER_HOSTS.get(name, CLIENT_HOST)}"}})
-            self.running[uid] = self.pods.start(pod)
+            if first := [each for each in pod["spec"].get("initContainers", []) if "args" in each]:
+                self.initializing.add(uid)
+            self.running[uid] = self.pods.start(pod, first)
             self.brokers += self.running[uid] * is_broker
+            self.newest[component] = self.running[uid][0]
+        if uid in self.initializing and self.running[uid][0].process.poll() == 0:
+            self.initializing.remove(uid)
+            self.running[uid] = self.pods.start(pod)
+            self.newest[component] = self.running[uid][0]
         containers = self.running[uid]
         has_ended = not any(each.running for each in containers)
-        if "deletionTimestamp" in pod["metadata"] and is_broker:
+        if has_ended and uid in self.initializing and not containers[0].process.returncode:
+            return False
+        if "deletionTimestamp" in pod["metadata"] and component in ("broker", "replay"):
             if has_ended:
                 self.api.call("DELETE", path, {"gracePeriodSeconds": 0})
             elif uid not in self.stopping:
@@ -129,8 +141,10 @@ class Kubelet(threading.Thread):
         phase = "Running" if not has_ended else "Failed" if any(each.process.returncode for each in containers) else "Succeeded"
         was_ready = any(each["type"] == "Ready" and each["status"] == "True" for each in pod["status"].get("conditions", []))
         if (phase, is_ready) != (pod["status"]["phase"], was_ready):
+            exits = [{"name": spec["name"], "state": {"terminated": {"exitCode": each.process.returncode}}}
+                     for spec, each in zip(pod["spec"]["containers"], containers) if has_ended]
             now = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())
-            self.api.call("PATCH", f"{path}/status", {"status": {"phase": phase, "conditions": [
+            self.api.call("PATCH", f"{path}/status", {"status": {"phase": phase, "containerStatuses": exits, "conditions": [
                 {"type": "Ready", "status": str(is_ready), "lastTransitionTime": now}]}})
         return is_ready
 

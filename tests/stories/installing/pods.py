@@ -15,7 +15,8 @@ RELEASE, NAMESPACE = "strandline", "streams"
 DOMAIN = f"{RELEASE}-nodes.{NAMESPACE}.svc.cluster.local"
 # Broker N runs on host N + 1.
 BROKER_HOSTS = {f"{RELEASE}-{host - 1}": host for host in range(1, STORE_HOST)}
-NAMES = {**{f"{pod}.{DOMAIN}": host for pod, host in BROKER_HOSTS.items()}, "s3": STORE_HOST}
+REPLAY_NAME = f"{RELEASE}-replay-0.{RELEASE}-replay.{NAMESPACE}.svc.cluster.local"
+NAMES = {**{f"{pod}.{DOMAIN}": host for pod, host in BROKER_HOSTS.items()}, "s3": STORE_HOST, REPLAY_NAME: CLIENT_HOST}
 PASSWORD = "a-password"
 
 # Four brokers, of which one does not vote. Clients connect from outside, with a certificate and a login.
@@ -30,6 +31,8 @@ VALUES = {
     "config": {
         "strandline.store.s3.endpoint": "http://s3:8333", "strandline.store.s3.path.style.access": True,
         "log.retention.bytes": 10 * 2**30, "offsets.topic.num.partitions": 4,
+        "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:CN=node",
+        "allow.everyone.if.no.acl.found": True,
         "sasl.jaas.config": 'PlainLoginModule required user_alice="${dir:/secrets/users:alice}";',
     },
 }
@@ -41,7 +44,7 @@ def secret(name, files):
 
 
 class Pods:
-    """`find(kind, name)` returns a Kubernetes object. `initialize(pod, container, env, mounts)` stands in for an init container."""
+    """`find(kind, name)` returns a Kubernetes object. `initialize(pod, container, env, mounts)` stands in for an init container with a script."""
 
     def __init__(self, site, find, initialize):
         self.site, self.find, self.initialize, self.authority = site, find, initialize, Authority("nodes")
@@ -54,21 +57,21 @@ class Pods:
 
     def secrets(self):
         """Returns the Secrets that VALUES refers to."""
-        hosts = [f"*.{DOMAIN}", *map(self.site.hosts.address, BROKER_HOSTS.values())]
+        hosts = [f"*.{DOMAIN}", REPLAY_NAME, *map(self.site.hosts.address, BROKER_HOSTS.values())]
         return [secret("store", self.site.start_store()), secret("users", {"alice": PASSWORD}), secret("clients", {"ca.crt": self.client_authority.pem}),
                 secret("tls", {"tls-combined.pem": self.authority.issue("CN=node", hosts), "ca.crt": self.authority.pem})]
 
-    def start(self, pod):
-        """Starts the containers of a pod, and returns them."""
+    def start(self, pod, containers=None):
+        """Starts these containers of a pod, or its main ones, and returns them."""
         name, spec = pod["metadata"]["name"], pod["spec"]
         host = BROKER_HOSTS.get(name, CLIENT_HOST)
         fields = {"metadata.name": name, "spec.nodeName": f"node-{host}", "status.hostIP": self.site.hosts.address(host)}
         volumes = {each["name"]: self.volume(each, spec["securityContext"]["fsGroup"]) for each in spec["volumes"]}
-        for container in spec.get("initContainers", []):
+        for container in (each for each in spec.get("initContainers", []) if "command" in each):
             self.initialize(pod, container, self.environment(container, fields),
                             {each["mountPath"]: volumes[each["name"]] for each in container["volumeMounts"]})
         started = []
-        for container in spec["containers"]:
+        for container in containers or spec["containers"]:
             equal((container["image"], spec["securityContext"]["runAsUser"]), (f"{IMAGE}:latest", 10001), "the image and the user")
             env = self.environment(container, fields)
             arguments = [re.sub(r"\$\((\w+)\)", lambda found: env[found[1]], each) for each in container["args"]]

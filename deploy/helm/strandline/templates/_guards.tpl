@@ -25,6 +25,7 @@
 {{- $previous := include "strandline.previousReplicas" . | int -}}
 strandline/replicas: {{ .Values.replicas | quote }}
 strandline/voters: {{ .Values.voters | quote }}
+strandline/spread: {{ include "strandline.spread" . }}
 {{- if gt $previous (int .Values.replicas) }}
 strandline/checked-scale-down-from: {{ $previous | quote }}
 {{- end }}
@@ -70,6 +71,9 @@ strandline/checked-scale-down-from: {{ $previous | quote }}
 {{- end }}
 
 {{- with $installed }}
+  {{- if and ($values.rebuild).enabled (dig "status" "readyReplicas" 0 .) }}
+    {{- fail "rebuild.enabled would stop brokers that are ready: replace only the lost volumes, or stop the cluster first" }}
+  {{- end }}
   {{- if and .spec.replicas (ne (dig "metadata" "annotations" "strandline/tls" "" .) (toString $values.tls.enabled)) }}
     {{- fail "tls.enabled cannot change in a rolling restart: scale the StatefulSet to 0 first" }}
   {{- end }}
@@ -86,7 +90,7 @@ The argument is a list of the root context and the hash of the new pod template.
   {{- $replicas := int .spec.replicas }}{{ $ready := dig "status" "readyReplicas" 0 . | int }}
   {{- $changes := ne (dig "metadata" "annotations" "strandline/pod" "" .) $hash }}
   {{- $resumes := and (eq .spec.updateStrategy.type "OnDelete") (lt (dig "status" "updatedReplicas" 0 . | int) $replicas) }}
-  {{- if and (or $changes $resumes) (lt $ready $replicas) (not $root.Values.restart.byHand) }}
+  {{- if and (or $changes $resumes) (lt $ready $replicas) (not $root.Values.restart.byHand) (not ($root.Values.rebuild).enabled) }}
     {{- fail (printf "only %d of %d brokers are ready, and this upgrade would stop another one: wait, or set restart.byHand and delete the broken pods first" $ready $replicas) }}
   {{- end }}
 {{- end }}

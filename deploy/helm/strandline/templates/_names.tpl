@@ -29,10 +29,19 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- end -}}
 
-{{- define "strandline.selector" -}}
+{{/* Selects one kind of pod. The argument is a list of the root context and the kind. */}}
+{{- define "strandline.component" -}}
 app.kubernetes.io/name: strandline
-app.kubernetes.io/instance: {{ .Release.Name | quote }}
-app.kubernetes.io/component: broker
+app.kubernetes.io/instance: {{ (first .).Release.Name | quote }}
+app.kubernetes.io/component: {{ last . }}
+{{- end -}}
+
+{{- define "strandline.selector" -}}
+{{ include "strandline.component" (list . "broker") }}
+{{- end -}}
+
+{{- define "strandline.replayName" -}}
+{{ include "strandline.name" . | trunc 45 | trimSuffix "-" }}-replay
 {{- end -}}
 
 {{/* Annotations of resources that must outlive the release. */}}

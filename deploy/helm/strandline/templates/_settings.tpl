@@ -32,7 +32,7 @@ ssl.truststore.location=/tls/{{ .Values.tls.trustStoreKey }}
 {{- end }}{{ end }}
 
 {{- $nodes := ternary "SSL" "PLAINTEXT" $values.tls.enabled }}
-{{- $clients := ternary $nodes "SASL_SSL" (empty $values.sasl.mechanisms) -}}
+{{- $clients := include "strandline.clientProtocol" $root -}}
 node.id={{ $id }}
 listeners={{ join "," $listeners }}
 advertised.listeners={{ join "," $advertised }}
@@ -40,22 +40,52 @@ listener.security.protocol.map=CLIENT:{{ $clients }},EXTERNAL:{{ $clients }},INT
 inter.broker.listener.name=INTERNAL
 controller.listener.names=CONTROLLER
 controller.quorum.voters={{ join "," $voters }}
-strandline.data.dir=/var/lib/strandline
-strandline.http.listener={{ $any }}:9644
 strandline.stop.max.wait.ms={{ mul $values.stop.waitSeconds 1000 }}
-strandline.store.url={{ $values.store.url }}
-config.providers=dir,env
-config.providers.dir.class=org.apache.kafka.common.config.provider.DirectoryConfigProvider
-config.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider
 {{- if $values.persistence.instanceDisks }}
 strandline.instance.disks.enable=true
 {{- end }}
 {{- if $values.zones.rackFromNode }}
 broker.rack=${file:/zone/zone.properties:zone}
 {{- end }}
+{{ include "strandline.sharedSettings" (list $root (ternary (list "client" "external") (list "client") $values.external.enabled)) }}
+{{- end -}}
+
+{{/* All settings of one broker. It has the same argument. */}}
+{{- define "strandline.settings" -}}
+{{ include "strandline.withConfig" (list (include "strandline.ownSettings" .) (first .).Values.config) }}
+{{- end -}}
+
+{{/* The `config` of the replay brokers as JSON. Each is a cluster of its own, so it has no cluster id and no roles. */}}
+{{- define "strandline.replayConfig" -}}
+{{ mergeOverwrite (omit .Values.config "strandline.cluster.id" "process.roles") (.Values.replay.config | default dict) | toJson }}
+{{- end -}}
+
+{{- define "strandline.replaySettings" -}}
+{{- $host := printf "${env:POD_NAME}.%s.%s.svc.%s" (include "strandline.replayName" .) .Release.Namespace .Values.clusterDomain }}
+{{- $own := list
+  (printf "listeners=CLIENT://%s:9092" (ternary "[::]" "0.0.0.0" .Values.ipv6))
+  (printf "advertised.listeners=CLIENT://%s:9092" $host)
+  (printf "listener.security.protocol.map=CLIENT:%s" (include "strandline.clientProtocol" .))
+  (include "strandline.sharedSettings" (list . (list "client"))) }}
+{{- include "strandline.withConfig" (list (join "\n" $own) (include "strandline.replayConfig" . | fromJson)) }}
+{{- end -}}
+
+{{- define "strandline.clientProtocol" -}}
+{{ ternary (ternary "SSL" "PLAINTEXT" .Values.tls.enabled) "SASL_SSL" (empty .Values.sasl.mechanisms) }}
+{{- end -}}
+
+{{/* What brokers and replay brokers share. The argument is a list of the root context and the clients' listeners. */}}
+{{- define "strandline.sharedSettings" -}}
+{{- $root := first . }}{{ $values := $root.Values -}}
+strandline.data.dir=/var/lib/strandline
+strandline.http.listener={{ ternary "[::]" "0.0.0.0" $values.ipv6 }}:9644
+strandline.store.url={{ $values.store.url }}
+config.providers=dir,env
+config.providers.dir.class=org.apache.kafka.common.config.provider.DirectoryConfigProvider
+config.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider
 {{- if $values.tls.enabled }}
 {{ include "strandline.stores" $root }}
-{{- range ternary (list "client" "external") (list "client") $values.external.enabled }}
+{{- range last . }}
 listener.name.{{ . }}.ssl.client.auth={{ $values.tls.clientAuth }}
 {{- if $values.tls.clientTrustSecret }}
 listener.name.{{ . }}.ssl.truststore.location=/client-trust/ca.crt
@@ -68,11 +98,11 @@ sasl.enabled.mechanisms={{ join "," . }}
 {{- end }}
 {{- end -}}
 
-{{/* All settings of one broker. It has the same argument. */}}
-{{- define "strandline.settings" -}}
-{{- $own := include "strandline.ownSettings" . }}
+{{/* Appends the user's settings. The argument is a list of the chart's settings as text, and the user's as a map. */}}
+{{- define "strandline.withConfig" -}}
+{{- $own := first . }}
 {{- $own }}
-{{- range $key, $value := (first .).Values.config }}
+{{- range $key, $value := last . }}
   {{- $offVolume := has $key (list "log.dir" "log.dirs" "metadata.log.dir") }}
   {{- if or (contains (printf "\n%s=" $key) (print "\n" $own)) $offVolume (eq $key "strandline.cluster.secret") }}
     {{- fail (printf "config must not contain %s, because the chart manages this setting" $key) }}

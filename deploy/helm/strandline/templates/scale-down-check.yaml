@@ -1,10 +1,6 @@
 {{- $name := include "strandline.name" . }}
 {{- $removed := untilStep (int .Values.replicas) (include "strandline.previousReplicas" . | int) 1 }}
 {{- if $removed }}
-{{- $bootstrap := list }}
-{{- range until (int .Values.voters) }}
-  {{- $bootstrap = append $bootstrap (printf "%s-%d.%s:9094" $name . (include "strandline.domain" $)) }}
-{{- end -}}
 # Runs before a scale-down. If a broker that would be removed is not drained, the Job fails and Helm changes nothing.
 apiVersion: batch/v1
 kind: Job
@@ -29,15 +25,7 @@ spec:
       containers:
         {{- range $removed }}
         - name: broker-{{ . }}
-          image: {{ include "strandline.image" $ }}
-          imagePullPolicy: {{ $.Values.image.pullPolicy }}
-          args: [drain, "{{ . }}", --check, --bootstrap-server, {{ join "," $bootstrap | quote }}, --command-config, /config/client.properties]
-          terminationMessagePolicy: FallbackToLogsOnError
-          resources:
-            requests: {cpu: 10m, memory: 64Mi}
-            limits: {memory: 512Mi}
-          {{- include "strandline.containerSecurity" $ | nindent 10 }}
-          volumeMounts: {{- include "strandline.mounts" $ | nindent 12 }}
+          {{- include "strandline.command" (list $ "drain" . "--check") | nindent 10 }}
         {{- end }}
       volumes: {{- include "strandline.volumes" . | nindent 8 }}
 {{- end }}

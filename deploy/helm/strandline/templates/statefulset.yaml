@@ -17,7 +17,7 @@ metadata:
     strandline/tls: {{ .Values.tls.enabled | quote }}
     strandline/pod: {{ sha256sum $pod | quote }}
 spec:
-  replicas: {{ .Values.replicas }}
+  replicas: {{ if (.Values.rebuild).enabled }}0{{ else }}{{ .Values.replicas }}{{ end }}
   serviceName: {{ $name }}-nodes
   # No voter becomes ready before the others run. Updates still replace one pod at a time.
   podManagementPolicy: Parallel

@@ -1,0 +1,52 @@
+{{- if and (.Values.apply).file (not (.Values.rebuild).enabled) }}
+{{- $name := printf "%s-apply" (include "strandline.name" .) }}
+{{- $installed := include "strandline.installed" . | fromJson }}
+{{- $isRunning := dig "status" "readyReplicas" 0 $installed }}
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ $name }}
+  namespace: {{ .Release.Namespace }}
+  labels: {{- include "strandline.labels" . | nindent 4 }}
+data:
+  cluster.yaml: {{ toJson .Values.apply.file }}
+{{- /* The repair of a cluster without any ready broker must not wait for it. */}}
+{{- if or $isRunning (not $installed) (not .Values.restart.byHand) }}
+---
+# Makes the topics, settings, ACLs and quotas match the file. The Job stays, so that its log shows the plan.
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ $name }}
+  namespace: {{ .Release.Namespace }}
+  labels: {{- include "strandline.labels" . | nindent 4 }}
+  annotations:
+    helm.sh/hook: post-install,post-upgrade
+    helm.sh/hook-delete-policy: before-hook-creation
+spec:
+  backoffLimit: 2
+  activeDeadlineSeconds: 1800
+  # A retry cannot correct a mistake in the file.
+  podFailurePolicy:
+    rules:
+      - {action: FailJob, onExitCodes: {operator: In, values: [2]}}
+  template:
+    metadata:
+      labels: {{- include "strandline.component" (list . "apply") | nindent 8 }}
+    spec:
+      {{- include "strandline.pod" . | nindent 6 }}
+      restartPolicy: Never
+      initContainers:
+        # A new cluster's topics should spread over all its brokers. Later, a broker that is down must not block a change.
+        - name: wait
+          {{- include "strandline.command" (list . "cluster" "--wait-for" (ternary .Values.replicas 1 (not $isRunning))) | nindent 10 }}
+      containers:
+        - name: apply
+          {{- include "strandline.command" (concat (list . "apply" "/apply/cluster.yaml") (.Values.apply.options | default list)) | nindent 10 }}
+            - {name: apply, mountPath: /apply, readOnly: true}
+      volumes:
+        {{- include "strandline.volumes" . | nindent 8 }}
+        - name: apply
+          configMap: {name: {{ $name }}}
+{{- end }}
+{{- end }}
