@@ -1,6 +1,6 @@
 //! Controller logic for an import. Rules: I-1.
 //!
-//! A topic becomes a copy only in the entry that creates it. No repeated or delayed request can
+//! A topic becomes a copy only in the entry that creates or restores it. No repeated or delayed request can
 //! therefore turn a writable topic into one.
 
 use std::collections::BTreeMap;

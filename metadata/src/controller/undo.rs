@@ -165,6 +165,13 @@ fn restore_topic(
                 .collect(),
         })));
     }
+    // I-1: only a promotion opens a copy. Under another name, it has no topic at the source.
+    if let Some(mut copy) = kept.import.clone().filter(|_| name == kept.name) {
+        copy.is_cancelled |= !image.import().is_some_and(|it| {
+            it.cluster_id == copy.cluster_id && !it.ended.contains(name.as_str())
+        });
+        records.push(Record::TopicImport(topic_id, Some(copy)));
+    }
     records.push(Record::EndUndo(UndoKey::Topic(topic_id)));
     Ok(records)
 }

@@ -3,6 +3,8 @@
 use serde::{Deserialize, Serialize};
 use strandline_types::{BrokerId, LeaderEpoch, Offset, Retention, TopicId, TopicName};
 
+use crate::record::import::TopicImport;
+
 /// Registers the default retention in a broker's own settings (H-2).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BrokerRetentionRecord {
@@ -54,12 +56,14 @@ pub struct KeptTopicRecord {
     pub holders: Vec<Vec<BrokerId>>,
     /// The principal that has deleted the topic, or an empty string.
     pub deleted_by: String,
+    /// The state of its import, if it was not promoted. `None` below `REWIND_LEVEL`.
+    pub import: Option<Box<TopicImport>>,
 }
 
 impl KeptTopicRecord {
-    /// Returns `true` if the record needs version 1.
+    /// Returns `true` if the record needs version 1 or later.
     pub(crate) fn has_new_fields(&self) -> bool {
-        !self.holders.is_empty() || !self.deleted_by.is_empty()
+        !self.holders.is_empty() || !self.deleted_by.is_empty() || self.import.is_some()
     }
 }
 

@@ -76,6 +76,7 @@ fn deleted(image: &Image, topic: &TopicImage, window: UndoWindow, by: &str) -> K
         let complete = |it: &PartitionImage| it.isr.iter().chain(it.eligible()).copied().collect();
         record.holders = topic.partitions().iter().map(complete).collect();
         by.clone_into(&mut record.deleted_by);
+        record.import = topic.import().map(|it| Box::new((**it).clone()));
     }
     record
 }
@@ -97,6 +98,7 @@ fn kept(image: &Image, topic: &TopicImage, window: UndoWindow) -> KeptTopicRecor
             .collect(),
         holders: Vec::new(),
         deleted_by: String::new(),
+        import: None,
     }
 }
 

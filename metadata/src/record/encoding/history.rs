@@ -3,6 +3,7 @@
 use strandline_types::{BrokerId, Retention, TopicId, TopicName};
 
 use crate::codec::{DecodeError, Reader, Writer};
+use crate::record::encoding::import;
 use crate::record::{
     BrokerDefaultsRecord, BrokerRetentionRecord, HideRecordsRecord, KeptTopicRecord,
     RetentionHoldRecord, UndoKey, UndoWindow,
@@ -48,6 +49,10 @@ pub(super) fn encode_topic(it: &KeptTopicRecord, out: &mut Writer) {
         });
         out.str(&it.deleted_by);
     }
+    if let Some(copy) = it.import.as_deref() {
+        out.bool(copy.has_new_fields());
+        import::encode_copy(Some(copy), out);
+    }
 }
 
 pub(super) fn decode_topic(version: u64, from: &mut Reader<'_>) -> Decoded<KeptTopicRecord> {
@@ -61,10 +66,14 @@ pub(super) fn decode_topic(version: u64, from: &mut Reader<'_>) -> Decoded<KeptT
         leader_epochs: from.list(Reader::i32)?,
         holders: Vec::new(),
         deleted_by: String::new(),
+        import: None,
     };
     if version >= 1 {
         record.holders = from.list(|from| from.list(|from| from.i32().map(BrokerId)))?;
         record.deleted_by = from.string()?;
+    }
+    if version >= 2 {
+        record.import = import::decode_topic(from.bool()?.into(), from)?;
     }
     Ok(record)
 }

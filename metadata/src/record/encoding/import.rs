@@ -55,6 +55,11 @@ pub(super) fn decode(from: &mut Reader<'_>) -> Decoded<Option<Box<ImportRecord>>
 
 pub(super) fn encode_topic(id: TopicId, import: Option<&TopicImport>, out: &mut Writer) {
     out.uuid(id.0);
+    encode_copy(import, out);
+}
+
+/// Encodes the fields after the topic id.
+pub(super) fn encode_copy(import: Option<&TopicImport>, out: &mut Writer) {
     out.bool(import.is_some());
     let Some(it) = import else { return };
     out.str(&it.cluster_id);

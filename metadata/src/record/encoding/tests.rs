@@ -150,6 +150,7 @@ fn bytes_of_level_2_stay_as_they_are() {
             leader_epochs: vec![4, 0],
             holders: Vec::new(),
             deleted_by: String::new(),
+            import: None,
         })),
         Record::RetentionHold(RetentionHoldRecord {
             topic_id: held,

@@ -3,6 +3,7 @@
 import json
 
 from checks import require
+from life.actions.topics import delete, undelete
 from life.actions.turn import MACHINES, SOURCE, TOPICS, Turn, action
 from life.audit.copies import await_import
 from life.clients import fleet
@@ -39,6 +40,16 @@ def import_history(turn: Turn) -> None:
             with turn.stage.metadata:
                 turn.stage.start_import(topic.name)
             turn.hold()
+
+
+@action(TOPICS, MACHINES, "import_history", needs="import")
+def undelete_copy(turn: Turn) -> None:
+    """A deleted copy takes its name back from the new one, and must follow the source again."""
+    if topics := [topic for topic in turn.ledger.existing() if topic.is_at_source]:
+        topic = turn.chance.choice(topics)
+        turn.did(topic)
+        undelete(turn, delete(turn, topic), "--restore", "--replace")
+        topic.exists = True
 
 
 @action(TOPICS, MACHINES, "import_history", needs="import", weight=2)
