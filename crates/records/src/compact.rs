@@ -164,6 +164,49 @@ impl DecompressedBatch {
         Ok(Compacted::Rewritten(Batch::build(&new, body.into())))
     }
 
+    /// Returns the part of the batch from `offset` on, which must be one of its offsets. Fails like
+    /// [`DecompressedBatch::compact`].
+    pub fn starting_at(&self, offset: Offset) -> Result<Batch, BatchError> {
+        let header = self.batch.header();
+        let skipped = offset
+            .saturating_sub(header.base_offset)
+            .min(header.last_offset_delta.into())
+            .max(0) as i32;
+        let (mut kept, mut body) = (Kept::default(), Vec::new());
+        self.walk(|record| {
+            if record.offset_delta < skipped {
+                return Ok(());
+            }
+            kept.add(record);
+            let offset_delta = record.offset_delta - skipped;
+            RecordSlice {
+                offset_delta,
+                ..*record
+            }
+            .put_relative_to(header.base_timestamp, &mut body)
+        })?;
+        let mut new = BatchHeader {
+            base_offset: header.base_offset.wrapping_add(skipped.into()),
+            last_offset_delta: header.last_offset_delta - skipped,
+            record_count: kept.count,
+            ..header
+        };
+        if header.base_sequence >= 0 {
+            new.base_sequence = header.base_sequence.wrapping_add(skipped) & i32::MAX;
+        }
+        if kept.count == 0 {
+            return Ok(Batch::build(&new, Bytes::new()).emptied());
+        }
+        if header.attributes.timestamp_type() == TimestampType::CreateTime {
+            new.max_timestamp = kept.max_timestamp;
+        }
+        let body = match header.attributes.compression()? {
+            Compression::None => body,
+            codec => compress(codec, None, &body)?,
+        };
+        Ok(Batch::build(&new, body.into()))
+    }
+
     /// Returns the records as they are encoded in a batch with the base offset and timestamp of `first`.
     /// Returns `None` if a record is malformed, or too far from these.
     pub(crate) fn rebased(&self, first: &BatchHeader) -> Option<Vec<u8>> {

@@ -17,7 +17,7 @@ TOPICS: dict[str, dict[str, dict[str, object]]] = {
     "recompression": {PACKED: {"strandline.cold.compression": "zstd"}},
     "table": {ROWS: {"strandline.table.format": "parquet"}},
     "compacted_table": {CHANGES: {**COMPACT, "strandline.table.format": "parquet"}},
-    "import": {IMPORTED[0]: {}, IMPORTED[1]: {**COMPACT}},
+    "import": {IMPORTED[0]: {"strandline.cold.compression": "zstd"}, IMPORTED[1]: {**COMPACT}},
 }
 CLIENTS = ("transactions", "groups", "queues", "librdkafka", "quiet_topics")
 OPTIONAL = (*TOPICS, "compaction_lag", *CLIENTS, "acls", "replay", "small_disks")

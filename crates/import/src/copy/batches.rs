@@ -4,7 +4,9 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use strandline_log::ProducerEntry;
-use strandline_records::{Attributes, Batch, BatchHeader, EndTransactionMarker, take_fetched};
+use strandline_records::{
+    Attributes, Batch, BatchHeader, DecompressedBatch, EndTransactionMarker, take_fetched,
+};
 use strandline_types::{Offset, ProducerId};
 
 use crate::copy::producer_ids::ProducerIds;
@@ -34,6 +36,18 @@ pub(crate) fn parse(mut bytes: Bytes, ids: ProducerIds) -> Result<Vec<Batch>, Fa
             _ => return Ok(batches),
         }
     }
+}
+
+/// Returns `true` if the batch has offsets on both sides of `end`. A source joins batches when it recompresses them.
+pub(super) fn spans(batch: &Batch, end: Offset) -> bool {
+    batch.header().base_offset < end && end <= batch.header().last_offset()
+}
+
+/// Returns the part of such a batch from `end` on. Blocks.
+pub(super) fn rest(batch: Batch, end: Offset) -> Result<Batch, String> {
+    DecompressedBatch::new(batch, MAX_DECOMPRESSED_BYTES)
+        .and_then(|it| it.starting_at(end))
+        .map_err(|error| format!("the source sends a damaged batch: {error}"))
 }
 
 /// Returns abort markers for the skipped offsets. An open transaction needs one unless its producer has

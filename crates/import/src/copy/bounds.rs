@@ -1,4 +1,4 @@
-//! Compares copies with the source's first and last offsets, and skips expired records. Rules: I-3, I-11.
+//! Compares copies with the source's first and last offsets, and skips expired records. Rules: I-3, I-4, I-11.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -12,6 +12,7 @@ use strandline_wire::messages::ListOffsetsRequest;
 
 use crate::backend::Node;
 use crate::copy::partition::{PartitionCopy, Stage};
+use crate::copy::rules::{self, TOMBSTONE_KEYS};
 use crate::source::connections::Source;
 use crate::source::topics;
 
@@ -73,6 +74,7 @@ pub(super) async fn check(node: &Node, source: &Source, copies: &[Routed]) {
     );
     ask_ages(node, source, &due).await;
     skip_expired(node, &overtaken).await;
+    ask_tombstones(node, source, &known).await;
     let Some(broker) = known.first().map(|it| it.0.1.broker) else {
         return;
     };
@@ -84,6 +86,33 @@ pub(super) async fn check(node: &Node, source: &Source, copies: &[Routed]) {
     for ((copy, _), bounds) in known {
         if copy.state.lock().route.is_some() {
             copy.note(copy.take_bounds(bounds, is_steady, node.host.clock.monotonic_ms()));
+        }
+    }
+}
+
+/// The source may have changed its compaction during an outage, and the metadata learns that only in the next round.
+async fn ask_tombstones(node: &Node, source: &Source, known: &[(&Routed, Range<Offset>)]) {
+    let lagging = known
+        .iter()
+        .filter(|(it, bounds)| (1..bounds.end).contains(&it.0.partition.log.log_end_offset()));
+    let lagging = Vec::from_iter(lagging.map(|(it, _)| &it.0));
+    let mut names = Vec::from_iter(lagging.iter().map(|it| it.partition.id.topic.to_string()));
+    names.dedup();
+    let found = topics::settings(source, &names, &TOMBSTONE_KEYS).await;
+    for copy in lagging {
+        match found
+            .as_ref()
+            .map(|it| it.get(copy.partition.id.topic.as_str()))
+        {
+            Ok(Some(Ok(all))) => {
+                let limit_ms = rules::tombstone_ms(|name| {
+                    all.iter().find(|it| &*it.name == name)?.value.as_deref()
+                });
+                copy.note_tombstone_ms(node, limit_ms);
+            }
+            // The rounds report a missing right, and the records need not wait for it.
+            Ok(_) => {}
+            Err(why) => copy.state.lock().fail(why.clone().into()),
         }
     }
 }

@@ -50,6 +50,8 @@ pub(super) struct State {
     pub(super) must_commit: Offset,
     /// For the tombstones.
     horizon: Horizon,
+    /// The source's time for tombstones, if it was below that in the metadata. It applies until the copy has caught up.
+    lowered_tombstone_ms: Option<i64>,
     /// For the metric. A term begins with the time of the newest record.
     caught_up: Horizon,
     /// Whether it is fetched apart from the others, until it has caught up.
@@ -107,6 +109,7 @@ impl PartitionCopy {
             must_commit: 0,
             horizon: Horizon::new(import.since_ms),
             caught_up: Horizon::new(newest.unwrap_or(0).max(import.since_ms).min(now_ms)),
+            lowered_tombstone_ms: None,
             is_slow: false,
             compared_end: 0,
             stall: Stall::default(),
@@ -279,14 +282,10 @@ impl PartitionCopy {
             }
             state.stage
         });
-        if stage == Stage::LastBatch {
-            if is_silent {
-                return Ok(());
-            }
-            self.compare(node, fetched.first(), self.is_compacted(node))
-                .await?;
-            fetched.retain(|it| it.header().last_offset() >= next);
+        if stage == Stage::LastBatch && is_silent {
+            return Ok(());
         }
+        self.remove_copied(node, &mut fetched, stage, end).await?;
         let reach = match (is_gap, is_silent && source_end > start) {
             (true, _) => source_end,
             // A fetch that is too small for the first batch does not say where that batch begins.
@@ -302,7 +301,7 @@ impl PartitionCopy {
         let all = batches::continuing(end, fetched, reach)?;
         if next == start {
             self.state.lock().horizon = Horizon::new(now_ms);
-        } else if batches::has_gap(next, &all) && self.is_compacted(node) {
+        } else if batches::has_gap(next, &all) {
             self.check_tombstones(&import, now_ms)?;
         }
         self.append(node, all, end).await?;
@@ -310,6 +309,9 @@ impl PartitionCopy {
         state.horizon.advance(reached, source_end, now_ms);
         state.caught_up.advance(reached, source_end, now_ms);
         state.is_slow &= reached < source_end;
+        state
+            .lowered_tombstone_ms
+            .take_if(|_| reached >= source_end);
         state
             .expiry
             .note_copied(bytes, reached - next, newest_ms.unwrap_or(0));
@@ -325,11 +327,44 @@ impl PartitionCopy {
         Ok(())
     }
 
+    /// Compares the fetched records that the copy already has, and removes them. The log ends at `end`.
+    async fn remove_copied(
+        &self,
+        node: &Node,
+        fetched: &mut Vec<Batch>,
+        stage: Stage,
+        end: Offset,
+    ) -> Result<(), Fault> {
+        let has_records = end > self.start().max(self.partition.log.log_start_offset());
+        let is_joined = fetched.first().is_some_and(|it| batches::spans(it, end));
+        if stage == Stage::LastBatch || has_records && is_joined {
+            self.compare(node, fetched.first(), self.is_compacted(node))
+                .await?;
+            fetched.retain(|it| it.header().last_offset() >= end);
+        }
+        if let Some(first) = fetched.first_mut().filter(|_| is_joined) {
+            let joined = first.clone();
+            let rest = tokio::task::spawn_blocking(move || batches::rest(joined, end));
+            *first = rest.await.map_err(|it| it.to_string())??;
+        }
+        Ok(())
+    }
+
+    /// Notes how long the source keeps tombstones now.
+    pub(super) fn note_tombstone_ms(&self, node: &Node, limit_ms: i64) {
+        if self
+            .import(node)
+            .is_some_and(|it| limit_ms < tombstone_ms(&it))
+        {
+            self.state.lock().lowered_tombstone_ms = Some(limit_ms);
+        }
+    }
+
     /// Fails if a gap may have had tombstones that the copy needs (I-4).
     fn check_tombstones(&self, import: &TopicImport, now_ms: i64) -> Result<(), Fault> {
-        let limit = import.settings.get("delete.retention.ms");
-        let limit_ms = limit.and_then(|it| it.parse().ok()).unwrap_or(0);
-        self.state.lock().horizon.check_gap(limit_ms, now_ms)
+        let state = self.state.lock();
+        let limit_ms = tombstone_ms(import).min(state.lowered_tombstone_ms.unwrap_or(i64::MAX));
+        state.horizon.check_gap(limit_ms, now_ms)
     }
 
     /// Removes the offsets below the source's start, once all replicas have passed it.
@@ -405,6 +440,10 @@ impl PartitionCopy {
             .append_imported(all, end, self.epoch)
             .map_err(|it| it.to_string())
     }
+}
+
+fn tombstone_ms(import: &TopicImport) -> i64 {
+    rules::tombstone_ms(|name| import.settings.get(name).map(String::as_str))
 }
 
 async fn within<T>(node: &Node, what: &str, work: impl Future<Output = T>) -> Result<T, String> {

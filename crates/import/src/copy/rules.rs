@@ -72,7 +72,7 @@ pub(super) fn check_same(
                     || is_compacted && shared_records_agree(ours, theirs) == Some(true))
         }
     };
-    match is_same {
+    match is_same || theirs.is_some_and(|it| is_recompressed(ours, it, is_compacted)) {
         true => Ok(()),
         false => Err(Fault::Stop(format!(
             "the source differs from the copy at offset {}: it was truncated or recreated",
@@ -90,15 +90,41 @@ pub(super) fn is_rewritten(ours: &Batch, theirs: &Batch) -> bool {
         && shared_records_agree(ours, theirs) == Some(true)
 }
 
-/// Either side may have removed records.
-fn shared_records_agree(ours: &Batch, theirs: &Batch) -> Option<bool> {
-    let decode = |batch: &Batch| match batch.header().record_count {
+/// Returns `true` if `theirs` has the end of `ours`, with other bounds or another codec (K-6).
+fn is_recompressed(ours: &Batch, theirs: &Batch, is_compacted: bool) -> bool {
+    let (own, other) = (ours.header(), theirs.header());
+    let ids = [own.producer_id, other.producer_id];
+    if !(other.base_offset..=other.last_offset()).contains(&own.last_offset())
+        || ids[0] != ids[1] && !ids.contains(&-1)
+    {
+        return false;
+    }
+    // The cover of a gap has no time, and says that the source has no records there.
+    let is_cover = own.record_count == 0 && own.max_timestamp < 0;
+    if is_compacted && !is_cover {
+        return shared_records_agree(ours, theirs) == Some(true);
+    }
+    let shared = own.base_offset.max(other.base_offset)..=own.last_offset();
+    let [ours, theirs] = [ours, theirs].map(|batch| {
+        let mut all = decode(batch)?;
+        all.retain(|it| shared.contains(&it.offset));
+        Some(all)
+    });
+    ours.is_some() && ours == theirs
+}
+
+fn decode(batch: &Batch) -> Option<Vec<Record>> {
+    match batch.header().record_count {
         0 => Some(Vec::new()),
         _ => records(batch, MAX_DECOMPRESSED_BYTES)
             .ok()?
             .collect::<Result<Vec<Record>, _>>()
             .ok(),
-    };
+    }
+}
+
+/// Either side may have removed records.
+fn shared_records_agree(ours: &Batch, theirs: &Batch) -> Option<bool> {
     let ours = decode(ours)?;
     Some(decode(theirs)?.iter().all(|it| {
         ours.binary_search_by_key(&it.offset, |own| own.offset)
@@ -167,6 +193,18 @@ impl Stall {
 
     pub(super) fn end(&mut self) {
         *self = Self::default();
+    }
+}
+
+/// The settings that [`tombstone_ms`] reads.
+pub(super) const TOMBSTONE_KEYS: [&str; 2] = ["cleanup.policy", "delete.retention.ms"];
+
+/// Returns how long a topic with these settings keeps its tombstones and markers.
+pub(super) fn tombstone_ms<'a>(setting: impl Fn(&str) -> Option<&'a str>) -> i64 {
+    let [policy, limit] = TOMBSTONE_KEYS.map(setting);
+    match limit.map_or(Ok(0), str::parse) {
+        Ok(ms @ 0..) if policy.is_some_and(|it| it.contains("compact")) => ms,
+        _ => i64::MAX,
     }
 }
 
@@ -257,7 +295,7 @@ mod tests {
                 check_same(&batch(10, b"abc"), Some(&batch(base, values)), is_compacted).is_ok()
             })
         };
-        assert_eq!(agrees(10, b"abc"), [true; 2]);
+        assert_eq!([agrees(10, b"abc"), agrees(11, b"bcd")], [[true; 2]; 2]);
         assert_eq!([agrees(10, b"a"), agrees(13, b"def")], [[false, true]; 2]);
         assert_eq!([agrees(10, b"ax"), agrees(11, b"abc")], [[false; 2]; 2]);
     }
