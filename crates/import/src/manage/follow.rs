@@ -1,6 +1,7 @@
 //! Gives this cluster the source's new topics, partitions, settings and ACLs.
 
 use strandline_client::partitions::EARLIEST;
+use strandline_config::{TopicConfig, TopicKind};
 use strandline_metadata::{
     AlterConfigs, ChangeImport, ConfigAlteration, ConfigChange, ConfigOp, ConfigResource,
     ImportRecord, NewTopic, RequestError, TopicImage, TopicImport,
@@ -78,6 +79,8 @@ async fn update(
         .topic(ours.name())
         .cloned()
         .unwrap_or_default();
+    let (own, _) = TopicConfig::resolve_stored(&own, &node.host.config.get(), TopicKind::User);
+    let own = settings::in_effect(&own);
     let changes = settings::to_follow(&copy.settings, now, &own).into_iter();
     let changes = Vec::from_iter(changes.map(|(name, value)| ConfigChange {
         name,

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use strandline_config::TopicConfig;
 use strandline_wire::messages::describe_configs_response::DescribeConfigsResourceResult;
 
 pub(super) type Settings = BTreeMap<String, String>;
@@ -99,9 +100,36 @@ pub(super) fn to_follow(before: &Settings, now: &Settings, own: &Settings) -> Se
     let changed = now
         .iter()
         .filter(|(name, value)| before.get(*name) != Some(value) && !expires(name, value));
-    changed
-        .map(|(name, value)| (name.clone(), value.clone()))
-        .collect()
+    let mut all = Settings::from_iter(changed.map(|(name, value)| (name.clone(), value.clone())));
+    // Further compaction would remove records that the source keeps.
+    let compacts = |side: &Settings| side.get(POLICY).is_some_and(|it| it.contains("compact"));
+    if compacts(before) && compacts(own) && !compacts(now) && !all.contains_key(POLICY) {
+        let keeping = [
+            (POLICY, "delete"),
+            ("retention.ms", "-1"),
+            ("retention.bytes", "-1"),
+        ];
+        all.extend(keeping.map(|(name, value)| (name.to_owned(), value.to_owned())));
+    }
+    all
+}
+
+/// Returns the values that decide which records a topic keeps, also if they are defaults.
+pub(super) fn in_effect(config: &TopicConfig) -> Settings {
+    let policy = match (config.cleanup_policy.compact, config.cleanup_policy.delete) {
+        (true, true) => "compact,delete",
+        (true, false) => "compact",
+        (false, true) => "delete",
+        (false, false) => "",
+    };
+    Settings::from([
+        (POLICY.to_owned(), policy.to_owned()),
+        ("retention.ms".to_owned(), config.retention_ms.to_string()),
+        (
+            "retention.bytes".to_owned(),
+            config.retention_bytes.to_string(),
+        ),
+    ])
 }
 
 fn limit(value: &str) -> i64 {

@@ -1,7 +1,8 @@
-//! Finds the records that a copy has lost at its start, although the source must keep them. Rules: I-7.
+//! Finds the records that a copy lacks at its start, although the source must keep them. Rules: I-7.
 
 use std::slice;
 
+use strandline_client::partitions::EARLIEST;
 use strandline_metadata::{Image, TopicImport};
 
 use crate::backend::Node;
@@ -11,7 +12,9 @@ use crate::source::connections::Source;
 /// Adds a problem for each such topic, or a note if its settings explain the difference.
 pub(super) async fn check(node: &Node, source: &Source, round: &mut Round) {
     let image = node.metadata.image();
-    for name in round.survey.names() {
+    let names = round.survey.names();
+    // The source's start goes back when it undoes a lowered retention.
+    for (name, theirs) in round.survey.offsets(source, &names, EARLIEST).await {
         let Some((topic, copy)) = image
             .topics()
             .by_name(&name)
@@ -25,7 +28,10 @@ pub(super) async fn check(node: &Node, source: &Source, round: &mut Round) {
                 .get(&(topic.id(), index))
                 .map_or(0, |it| it.offsets.start)
         };
-        if (0..topic.partitions().len() as i32).all(|it| start(it) <= copy.start(it)) {
+        if (0..)
+            .zip(theirs)
+            .all(|(index, first)| first.is_ok_and(|it| start(index) <= it))
+        {
             continue;
         }
         // The segments differ, so each side may keep other expired records.
@@ -42,7 +48,7 @@ pub(super) async fn check(node: &Node, source: &Source, round: &mut Round) {
             .await;
         let found = (0..).zip(firsts.into_values().flatten()).find_map(|(index, first)| match first {
             Ok(first) => (0..start(index)).contains(&first).then(|| format!(
-                "partition {name}-{index}: offsets {first} to {} were deleted here, and the source has them; delete the topic here to copy it again",
+                "partition {name}-{index}: offsets {first} to {} were deleted here or never copied, and the source has them; delete the topic here to copy it again",
                 start(index) - 1
             )),
             Err(why) => Some(format!("partition {name}-{index}: cannot compare its start with the source's: {why}")),
