@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::sync::Arc;
+use std::sync::atomic::AtomicI64;
 
 use futures::future::BoxFuture;
 use strandline_env::Shutdown;
@@ -76,12 +77,13 @@ impl Importer {
             |it: &Arc<ImportRecord>| (it.servers.clone(), it.cluster_id.clone(), it.access.clone());
         loop {
             let import = images.borrow().import().cloned();
+            let incomplete_since_ms = AtomicI64::new(i64::MAX);
             let work = async {
                 match &import {
                     Some(import) => drop(
                         Box::pin(futures::future::join(
-                            self.copier.run(import),
-                            self.manager.run(),
+                            self.copier.run(import, &incomplete_since_ms),
+                            self.manager.run(&incomplete_since_ms),
                         ))
                         .await,
                     ),

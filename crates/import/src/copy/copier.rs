@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
 use futures::StreamExt;
@@ -76,8 +77,9 @@ impl Copier {
         }
     }
 
-    /// Copies until the future is dropped. Call [`Copier::clear`] afterwards.
-    pub(crate) async fn run(&self, import: &ImportRecord) {
+    /// Copies until the future is dropped. Call [`Copier::clear`] afterwards. The lag counts at least from
+    /// `incomplete_since_ms`.
+    pub(crate) async fn run(&self, import: &ImportRecord, incomplete_since_ms: &AtomicI64) {
         let (clock, brokers) = (
             &self.node.host.clock,
             self.node.metadata.image().cluster().alive_ids().len(),
@@ -94,7 +96,7 @@ impl Copier {
         );
         let upkeep = async {
             loop {
-                self.follow_leadership();
+                self.follow_leadership(incomplete_since_ms.load(Ordering::Relaxed));
                 if let Err(why) = &sources {
                     self.copies
                         .lock()
@@ -252,10 +254,10 @@ impl Copier {
         all
     }
 
-    fn follow_leadership(&self) {
+    fn follow_leadership(&self, incomplete_since_ms: i64) {
         let (mut copies, mut stopped, mut lag) = (self.copies.lock(), 0, 0_i64);
         let (mut old, now_ms) = (std::mem::take(&mut *copies), self.node.host.clock.now_ms());
-        let mut caught_up_ms = now_ms;
+        let mut caught_up_ms = now_ms.min(incomplete_since_ms);
         for (partition, import) in self.led().into_iter().filter(|it| !it.1.is_cancelled) {
             let key = partition.identity();
             if import.stops.contains_key(&key.1) {

@@ -1,5 +1,6 @@
 //! Runs the rounds and the commands one at a time, on the broker that also takes the cuts.
 
+use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
 use strandline_node::call::Refusal;
@@ -31,22 +32,30 @@ impl Manager {
         }
     }
 
-    /// Runs rounds until the future is dropped.
-    pub(crate) async fn run(&self) {
+    /// Runs rounds until the future is dropped. `incomplete_since_ms` gets the time since which each round has
+    /// had a problem, or `i64::MAX`. No partition lags for a topic, a group or an ACL that is missing here.
+    pub(crate) async fn run(&self, incomplete_since_ms: &AtomicI64) {
         let (clock, mut pause, warnings) =
             (&self.node.host.clock, INTERVAL, Throttle::new(WARNING_MS));
         let mut healthy_ms = clock.monotonic_ms();
         loop {
             clock.sleep(pause).await;
             let (began, mut trouble) = (clock.instant(), None);
+            let mut since_ms = i64::MAX;
             if self.node.metadata.image().cluster().exporter() == Some(self.node.id)
                 && let Ok(mut report) = self.execute(Command::Status).await
             {
+                if !report.problems.is_empty() {
+                    since_ms = incomplete_since_ms
+                        .load(Ordering::Relaxed)
+                        .min(clock.now_ms());
+                }
                 trouble = report
                     .problems
                     .pop()
                     .or(report.partitions.pop().map(|it| it.reason));
             }
+            incomplete_since_ms.store(since_ms, Ordering::Relaxed);
             let now_ms = clock.monotonic_ms();
             if trouble.is_none() {
                 healthy_ms = now_ms;
