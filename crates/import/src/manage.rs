@@ -3,6 +3,7 @@
 //! **Crash safety**: each round starts from the metadata and the source, so any broker can take over.
 
 mod acls;
+mod denials;
 mod follow;
 mod forecast;
 mod groups;

@@ -134,8 +134,8 @@ impl Plan {
         self.list_topics(node, &source, is_forecast).await;
         if request.copies_acls {
             let (names, report) = (self.round.survey.names(), &mut self.round.report);
-            self.acls = acls::read(&source, None).await?.unwrap_or_default();
-            self.acls.retain(|it| acls::belongs(it, &names));
+            let theirs = acls::read(&source, None).await?.unwrap_or_default();
+            self.acls = manage::denials::first(&image, &theirs, &names);
             report.acls = self.acls.iter().map(acls::describe).collect();
             report
                 .notes
