@@ -3,6 +3,7 @@
 //! **Crash safety**: a marker keeps brokers from using the node's directories until the last step.
 //! Every change to the bucket can be repeated. See `docs/formats/recovery-catalogue.md`.
 
+mod access;
 mod command;
 mod error;
 mod groups;

@@ -22,6 +22,7 @@ use uuid::Uuid;
 use crate::exit::{Output, format_error};
 use crate::liveness;
 use crate::progress::ProgressDisplay;
+use crate::rebuild::access;
 use crate::rebuild::error::RebuildError;
 use crate::rebuild::logs::LogWriter;
 use crate::rebuild::metadata::Changes;
@@ -50,6 +51,8 @@ pub fn rebuild_at_start(config: BrokerConfig, cluster: Option<String>) -> Result
     let options = RebuildOptions {
         from: config.store_url.clone(),
         cluster,
+        // The node has the same settings as before its loss.
+        ignore_acls: true,
         ..RebuildOptions::default()
     };
     let rebuild = || {
@@ -195,7 +198,7 @@ impl Rebuild<'_> {
         steps::split_segments(&mut plan, target.spool(), &lost).await?;
         let bucket_id = random_uuid();
         if !self.options.as_copy {
-            claim(&catalogue, &source, bucket_id).await?;
+            claim(&catalogue, &source, bucket_id, &self.live.get()).await?;
         }
         let tier = self.tier(&new_id)?;
         tier.replace_identity(bucket_id).await?;
@@ -303,6 +306,9 @@ impl Rebuild<'_> {
         traces: &Traces,
     ) -> Result<(Plan, HashSet<ObjectId>), RebuildError> {
         let config = self.live.get();
+        if !self.options.ignore_acls {
+            access::check_authorizer(&source.image, &config)?;
+        }
         let (own, old) = (default_retention(&config), source.cut.retention);
         if own.is_shorter_than(old) {
             return Err(RebuildError::Refused(format!(
@@ -436,14 +442,19 @@ async fn claim(
     catalogue: &Catalogue,
     source: &Source,
     bucket_id: Uuid,
+    config: &BrokerConfig,
 ) -> Result<(), RebuildError> {
+    let mut metadata = source.cut.metadata;
     if let Some(skipped) = &source.skipped {
         KeptCuts(catalogue).add(skipped).await?; // H-4
+        // Replay brokers and a repeated rebuild take the users and ACLs from this cut.
+        metadata = source::export_metadata(catalogue, source, config).await?;
     }
     let cut = Cut {
         number: source.newest + 1,
         rebuilds: source.cut.rebuilds.saturating_add(1),
         bucket_id,
+        metadata,
         ..source.cut.clone()
     };
     match catalogue.commit(&cut).await {

@@ -24,4 +24,7 @@ pub(crate) struct RebuildOptions {
     /// Continues although objects or chains are damaged or missing.
     #[arg(long)]
     pub(super) accept_loss: bool,
+    /// Continues although the cluster has ACLs and this node has no authorizer.
+    #[arg(long)]
+    pub(super) ignore_acls: bool,
 }

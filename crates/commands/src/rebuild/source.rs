@@ -7,8 +7,9 @@ use strandline_config::{BrokerConfig, Secret};
 use strandline_metadata::{Image, Record};
 use strandline_node::exported_image::{self, ImageError};
 use strandline_node::features;
-use strandline_recovery::{Catalogue, Cut, KeptCuts, RecoveryError};
+use strandline_recovery::{Catalogue, Cut, KeptCuts, ObjectId, RecoveryError, StoredObject};
 
+use crate::rebuild::access;
 use crate::rebuild::error::RebuildError;
 
 /// The state to rebuild.
@@ -65,7 +66,8 @@ pub(super) async fn read(
         )));
     }
     let mut cut = KeptCuts(catalogue).read(number).await?;
-    let (image, omitted) = image_of(&catalogue.get(&cut.metadata).await?, cluster_id, config)?;
+    let (image, _) = image_of(&catalogue.get(&cut.metadata).await?, cluster_id, config)?;
+    let image = access::with_newest(&image, &newest.image, config.settings.allows_without_acl)?;
     // The new cluster's epochs and ids must also be above those of the cuts that it skips.
     let generations = newest.image.generation().saturating_sub(image.generation());
     cut.rebuilds = newest
@@ -80,8 +82,28 @@ pub(super) async fn read(
         skipped: Some(newest.cut),
         cut,
         image,
-        omitted,
+        omitted: newest.omitted,
     })
+}
+
+/// Writes the source's metadata for the next cut.
+pub(super) async fn export_metadata(
+    catalogue: &Catalogue,
+    source: &Source,
+    config: &BrokerConfig,
+) -> Result<StoredObject, RecoveryError> {
+    let secret = config
+        .strandline
+        .recovery_secret
+        .as_ref()
+        .map(Secret::expose);
+    let records = exported_image::encode(&source.image, secret.is_some());
+    let content = exported_image::wrap(records, secret).ok_or(RecoveryError::Cancelled)?;
+    let id = ObjectId {
+        cut: source.newest + 1,
+        random: strandline_env::random(),
+    };
+    catalogue.put(id, vec![content.into()]).await
 }
 
 /// Decodes a cut's metadata. Also returns the password settings that it lacks.

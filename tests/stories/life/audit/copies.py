@@ -116,6 +116,7 @@ def use_kept_cuts(stage: Stage) -> None:
     for kept in stage.operator.query("cut", "--list"):
         if wanted:
             node = start_copy(stage, "--cut", kept["number"])
+            check_access(stage, node)
             for place in {write.place for write in wanted}:
                 found = reading.read(Client([node.bootstrap]), View(node.name, place, 0), stall_s=10).records.values()
                 wanted -= {stage.ledger.writes.get(content.number) for content in found}
