@@ -14,4 +14,5 @@ pub(crate) mod describe_acls;
 pub(crate) mod describe_client_quotas;
 pub(crate) mod describe_user_scram_credentials;
 pub(crate) mod gates;
+mod lockout;
 pub(crate) mod sasl;

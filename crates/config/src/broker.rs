@@ -23,7 +23,7 @@ use crate::broker::derived::{derive, derive_from_cluster};
 use crate::broker::directories::{DATA_DIR, absolute, absolute_url, derive_data_dir, metadata_dir};
 use crate::broker::settings::BrokerSettings;
 use crate::def::Setting;
-use crate::dynamic_value::check_dynamic;
+use crate::dynamic_value::{check_dynamic, remove_zero_limits};
 use crate::error::{ConfigErrors, ConfigWarning, conflict};
 use crate::group::consumer::ConsumerGroupSettings;
 use crate::group::share::ShareGroupSettings;
@@ -223,6 +223,15 @@ impl BrokerConfig {
             next.advertised_listeners = listeners.advertised;
         }
         errors.0.extend(listeners.errors.0);
+        if next.refuses_all_connections() {
+            let mut rest = next.dynamic().clone();
+            let mut removed = remove_zero_limits(&mut rest.cluster);
+            removed.extend(remove_zero_limits(&mut rest.broker));
+            if !removed.is_empty() {
+                errors.0.extend(removed);
+                next = self.with_dynamic(&rest).0;
+            }
+        }
         (next, errors)
     }
 

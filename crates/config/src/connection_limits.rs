@@ -57,6 +57,22 @@ impl BrokerConfig {
         own.map_or(general, |(_, count)| count)
     }
 
+    /// Returns `true` if the limits admit no address, or close all listeners.
+    pub(crate) fn refuses_all_connections(&self) -> bool {
+        let settings = &self.settings;
+        let mut overrides = ip_overrides(&settings.max_connections_per_ip_overrides).flatten();
+        let is_closed = |name| {
+            self.connection_limits_of(name).max_open == 0
+                || settings.max_connections == 0 && !self.is_inter_broker_only(name)
+        };
+        // A dedicated controller decides for brokers whose listeners it does not know.
+        let are_all_closed = match self.listeners.is_empty() {
+            true => settings.max_connections == 0,
+            false => self.listeners.iter().all(|it| is_closed(&it.name)),
+        };
+        are_all_closed || settings.max_connections_per_ip == 0 && overrides.all(|it| it.1 == 0)
+    }
+
     /// Returns `true` if this listener is reserved for brokers, because clients have another one.
     pub fn is_inter_broker_only(&self, listener: &str) -> bool {
         let name = self.settings.inter_broker_listener();

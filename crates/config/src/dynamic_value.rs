@@ -2,6 +2,8 @@
 //!
 //! Rules: D-42, D-43.
 
+use std::collections::BTreeMap;
+
 use crate::broker::known::{KafkaStatus, kafka_status};
 use crate::broker::names::{setting_of, unknown_broker_name};
 use crate::broker::settings::BrokerSettings;
@@ -48,6 +50,16 @@ pub(crate) fn check_dynamic(
         Some(error) if name == "log.cleanup.policy" => Err(error),
         _ => Ok(()),
     }
+}
+
+/// Removes the limits of 0 on open connections, and returns an error for each.
+pub(crate) fn remove_zero_limits(values: &mut BTreeMap<String, String>) -> Vec<ConfigError> {
+    let zeros = values.extract_if(.., |name, value| {
+        (name.ends_with("max.connections") || name == "max.connections.per.ip")
+            && value.trim().parse() == Ok(0_i32)
+    });
+    let why = "with 0, no client could connect, not even to undo this change";
+    zeros.map(|(name, _)| refuse(&name, why)).collect()
 }
 
 /// Returns the error for one of Kafka's security settings that Strandline lacks.

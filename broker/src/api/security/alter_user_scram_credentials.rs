@@ -14,6 +14,7 @@ use strandline_wire::messages::{
 };
 
 use crate::api::context::{RequestContext, some_text, text};
+use crate::api::security::lockout;
 use crate::error_codes::{Failure, failure};
 
 pub(crate) async fn handle(
@@ -37,7 +38,7 @@ pub(crate) async fn handle(
                 ErrorCode::PolicyViolation,
                 "the request has too many changes".to_owned(),
             )),
-            false => change(user, mechanism, upsertion),
+            false => change(context, user, mechanism, upsertion),
         };
         let entry = by_user.entry(user).and_modify(|(_, count)| *count = 2);
         entry.or_insert_with(|| (first(), 1_usize));
@@ -91,6 +92,7 @@ pub(crate) fn failed(
 }
 
 fn change(
+    context: &RequestContext,
     user: &str,
     mechanism: i8,
     upsertion: Option<&ScramCredentialUpsertion>,
@@ -106,6 +108,9 @@ fn change(
         )
     };
     let mechanism = ScramMechanism::from_id(mechanism).ok_or_else(unknown)?;
+    if upsertion.is_none() {
+        lockout::check_deletion(&context.broker.config.get(), user, mechanism)?;
+    }
     let credential = upsertion
         .map(|it| credential_of_salted(mechanism, &it.salted_password, &it.salt, it.iterations));
     Ok(UserScramCredentialRecord {

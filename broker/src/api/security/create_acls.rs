@@ -11,6 +11,7 @@ use strandline_wire::messages::{CreateAclsRequest, CreateAclsResponse};
 
 use crate::api::context::{RequestContext, some_text};
 use crate::api::security::acl_filter::{ANY, MATCH, NO_AUTHORIZER, UNKNOWN_ID};
+use crate::api::security::lockout;
 use crate::error_codes;
 
 pub(crate) async fn handle(
@@ -26,7 +27,10 @@ pub(crate) async fn handle(
         return CreateAclsResponse::default().with_results(vec![result; request.creations.len()]);
     }
     let parsed: Vec<_> = request.creations.iter().map(parse).collect();
-    let acls = parsed.iter().flatten().cloned().collect();
+    let acls: Vec<_> = parsed.iter().flatten().cloned().collect();
+    if let Err((code, why)) = lockout::check_acls(context, &acls, &[]).await {
+        return failed(&request, code, &why);
+    }
     let mut decided = match context.broker.metadata.create_acls(acls).await {
         Ok(results) => results.into_iter(),
         Err(e) => return failed(&request, error_codes::for_metadata(&e), &e.to_string()),

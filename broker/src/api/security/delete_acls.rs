@@ -9,6 +9,7 @@ use strandline_wire::messages::{DeleteAclsRequest, DeleteAclsResponse};
 
 use crate::api::context::{RequestContext, some_text, text};
 use crate::api::security::acl_filter::{self, NO_AUTHORIZER, UNKNOWN_ID};
+use crate::api::security::lockout;
 use crate::error_codes;
 
 pub(crate) async fn handle(
@@ -19,7 +20,10 @@ pub(crate) async fn handle(
         return failed(&request, ErrorCode::SecurityDisabled, NO_AUTHORIZER);
     }
     let parsed: Vec<_> = request.filters.iter().map(acl_filter::parse).collect();
-    let filters = parsed.iter().flatten().cloned().collect();
+    let filters: Vec<_> = parsed.iter().flatten().cloned().collect();
+    if let Err((code, why)) = lockout::check_acls(context, &[], &filters).await {
+        return failed(&request, code, &why);
+    }
     let mut deleted = match context.broker.metadata.delete_acls(filters).await {
         Ok(deleted) => deleted.into_iter(),
         Err(e) => return failed(&request, error_codes::for_metadata(&e), &e.to_string()),

@@ -69,13 +69,14 @@ pub(super) fn forecast(image: &Image, theirs: &[Acl], names: &[String]) -> Vec<S
 
 /// Creates the first ACLs of an import. `is_repeated` says that an earlier import has copied ACLs.
 pub(super) async fn begin(node: &Node, all: &[Acl], is_repeated: bool) -> Result<()> {
+    let mut all = all.to_vec();
+    keep_cluster_open(node, &mut all);
     if !node.has_import_level() {
-        return create(node, all).await;
+        return create(node, &all).await;
     }
     let resumed = running(&node.metadata.image());
     let (ignored, granted) = all
-        .iter()
-        .cloned()
+        .into_iter()
         .partition(|it| is_repeated && may_be_fence(it, &resumed));
     let changes = AclChanges {
         granted,
@@ -108,6 +109,7 @@ pub(super) async fn follow(node: &Node, source: &Source, new: &[String]) -> Resu
         return create(node, &Vec::from_iter(only_new)).await;
     }
     let mut changes = changes(&theirs, image.copied_acls(), &running, new);
+    keep_cluster_open(node, &mut changes.granted);
     spare_moved_clients(&image, &mut changes.revoked);
     changes.is_open_by_default = node.host.config.get().settings.allows_without_acl;
     let is_empty =
@@ -141,6 +143,19 @@ fn changes(
         .revoked
         .extend(gone.filter(|it| belongs(it, running)).cloned());
     changes
+}
+
+/// The first ACL on an open cluster would lock out the brokers and administrators that are no super users.
+fn keep_cluster_open(node: &Node, granted: &mut Vec<Acl>) {
+    let image = node.metadata.image();
+    if node.host.config.get().settings.allows_without_acl
+        && !image
+            .acls()
+            .iter()
+            .any(|it| it.0.kind == ResourceType::Cluster)
+    {
+        granted.retain(|it| it.pattern.kind != ResourceType::Cluster);
+    }
 }
 
 /// A cleanup at the source must not take the groups and transactional ids from clients that have moved.

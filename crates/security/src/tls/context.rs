@@ -98,6 +98,12 @@ impl TlsContext {
         self.configs.load().client.clone().ok_or(NO_TRUST_STORE)
     }
 
+    /// Returns this node's principal on a node with the same settings. Blocks during a reload.
+    pub fn own_principal(&self) -> Option<Principal> {
+        let renewal = self.renewal.lock();
+        rehearsal::own_principal(&self.configs.load().ssl, &renewal.stores)
+    }
+
     /// Returns the principal of a client, given the verified chain from its handshake.
     ///
     /// # Errors

@@ -83,6 +83,14 @@ fn check_with(
     Ok(())
 }
 
+/// Returns the principal that this node would give to itself as a client.
+pub(super) fn own_principal(ssl: &SslSettings, stores: &Stores) -> Option<Principal> {
+    let mut ssl = ssl.clone();
+    ssl.endpoint_identification_algorithm.clear();
+    let configs = Configs::build(&ssl, stores).ok()?;
+    handshake(&configs, &configs, "any")
+}
+
 /// Returns the client's principal if both sides accept the connection.
 fn handshake(client: &Configs, configs: &Configs, host: &str) -> Option<Principal> {
     let name = ServerName::try_from(host.to_owned()).ok()?;

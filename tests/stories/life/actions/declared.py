@@ -20,6 +20,9 @@ def apply_file(turn: Turn) -> None:
             del each["replication_factor"]
         wanted["topics"][topic.name].setdefault("settings", {})["index.interval.bytes"] = f"{number}KiB"
         wanted["quotas"] = [{"user": f"idle-{number}", "producer_byte_rate": "1MiB"}]
+        file.write_text(json.dumps({"cluster": {"settings": {"max.connections.per.ip": 0}}}))
+        closing = turn.operator.try_command("apply", file, "--dry-run", "--allow-removal")
+        require(closing.returncode, "the cluster takes a limit that refuses all connections")
         file.write_text(json.dumps(wanted))
         turn.operator.command("apply", file, "--prune")
         again = turn.operator.query("apply", file, "--prune")["changes"]
