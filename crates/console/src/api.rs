@@ -40,6 +40,14 @@ pub(crate) enum Access {
     Read,
     /// Is refused in read-only mode, and completes even if the client disconnects.
     Change,
+    /// A change of users, ACLs or quotas. It also needs a login if the cluster has logins.
+    Security,
+}
+
+impl Access {
+    pub(crate) fn is_change(self) -> bool {
+        matches!(self, Self::Change | Self::Security)
+    }
 }
 
 macro_rules! routes {
@@ -86,11 +94,11 @@ routes! {
     GET "/group/replay" Read offsets::preview_replay;
     PUT "/group/offsets" Change offsets::set_offsets;
     GET "/users" Read users::list_users;
-    PUT "/users" Change users::set_password;
-    DELETE "/users" Change users::delete_user;
+    PUT "/users" Security users::set_password;
+    DELETE "/users" Security users::delete_user;
     GET "/acls" Read acls::list_acls;
-    POST "/acls" Change acls::add_acls;
-    DELETE "/acls" Change acls::delete_acl;
+    POST "/acls" Security acls::add_acls;
+    DELETE "/acls" Security acls::delete_acl;
     GET "/quotas" Read quotas::list_quotas;
-    PATCH "/quotas" Change quotas::change_quotas;
+    PATCH "/quotas" Security quotas::change_quotas;
 }

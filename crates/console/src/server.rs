@@ -26,7 +26,7 @@ use crate::api::call::Call;
 use crate::api::{Access, ROUTES, Route, session};
 use crate::backend::Caller;
 use crate::console::{Console, MAX_REQUESTS, Proof};
-use crate::error::{ErrorKind, Result, throttled, unavailable};
+use crate::error::{ApiError, ErrorKind, Result, throttled, unavailable};
 use crate::kafka::client::{Client, MAX_PAUSE};
 use crate::server::assets::{ASSETS, Asset};
 
@@ -199,11 +199,11 @@ async fn admit(
         },
     )
     .await?;
-    if route.access == Access::Change && policy.is_read_only {
-        let details = || json!({"api": "HTTP", "target": {"method": head.method.as_str(), "path": head.uri.path()}, "result": "read_only"});
+    if let Some((result, error)) = refusal(route.access, &policy) {
+        let details = || json!({"api": "HTTP", "target": {"method": head.method.as_str(), "path": head.uri.path()}, "result": result});
         node.audit
             .record(AuditEvent::FailedChange, caller.actor(), details);
-        return Err(ErrorKind::ReadOnly.with("the console is read-only: start the broker with strandline.console.read.only=false to allow changes"));
+        return Err(error);
     }
     let path = RawPathParams::from_request_parts(&mut head, &())
         .await
@@ -222,6 +222,17 @@ async fn admit(
         head,
         body,
     })
+}
+
+/// Returns the audit log's result and the error, if this console allows no user such a change.
+fn refusal(access: Access, policy: &Policy) -> Option<(&'static str, ApiError)> {
+    if access.is_change() && policy.is_read_only {
+        let why = "the console is read-only: start the broker with strandline.console.read.only=false to allow changes";
+        return Some(("read_only", ErrorKind::ReadOnly.with(why)));
+    }
+    let why = "this cluster has logins, so a change of users, ACLs or quotas needs one: name a listener with logins in strandline.console.listener.name";
+    (access == Access::Security && policy.skips_logins)
+        .then(|| ("denied", ErrorKind::Denied.with(why)))
 }
 
 async fn proof(
@@ -302,7 +313,7 @@ async fn run(route: &'static Route, mut call: Call) -> Result<Response> {
     let work: BoxFuture<'static, Result<Response>> = Box::pin(async move {
         let (_slot, clock, mut busy) = (slot, &node.host.clock, Duration::ZERO);
         // A change through another broker decides what this one removes.
-        if route.access == Access::Change {
+        if route.access.is_change() {
             if !node.host.controller.has_newest_metadata().await {
                 return Err(unavailable(
                     "the controller does not respond, so nothing was changed",
@@ -321,7 +332,7 @@ async fn run(route: &'static Route, mut call: Call) -> Result<Response> {
         result
     });
     let (result, note) = match route.access {
-        Access::Change => {
+        Access::Change | Access::Security => {
             let joined = clock
                 .timeout(TIMEOUT, strandline_env::spawn("make a change", work).join())
                 .await;

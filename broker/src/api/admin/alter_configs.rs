@@ -7,7 +7,7 @@ use strandline_metadata::{
     AlterConfigs, ConfigAlteration, ConfigChange, ConfigMap, ConfigOp, ConfigResource,
     ConfigResourceType, RequestError, altered,
 };
-use strandline_types::AclOperation;
+use strandline_types::{AclOperation, Resource};
 use strandline_wire::messages::alter_configs_response::{
     AlterConfigsResourceResponse, AlterConfigsResponse,
 };
@@ -141,6 +141,9 @@ async fn validate_locally(context: &RequestContext, change: Change) -> Change {
     if resource.kind == ConfigResourceType::Topic {
         check_bucket(context, &resource, &alteration).await?;
     }
+    if resource.kind == ConfigResourceType::Group {
+        check_dead_letter_topic(context, &resource, &alteration)?;
+    }
     if resource.kind == ConfigResourceType::Broker {
         check_default_deadline(context, &resource, &alteration).await?;
     }
@@ -161,6 +164,38 @@ async fn validate_locally(context: &RequestContext, change: Change) -> Change {
         }
     }
     Ok(Some((resource, alteration)))
+}
+
+/// Brokers write dead letters without a check, so the client that chooses their topic needs a right on it.
+fn check_dead_letter_topic(
+    context: &RequestContext,
+    group: &ConfigResource,
+    alteration: &ConfigAlteration,
+) -> Result<(), Failure> {
+    const NAME: &str = "errors.deadletterqueue.topic.name";
+    let wanted = match alteration {
+        ConfigAlteration::Replace(all) => all.iter().find(|it| it.0 == NAME).map(|it| &it.1),
+        ConfigAlteration::Incremental(all) => all
+            .iter()
+            .find(|it| it.name == NAME && it.op != ConfigOp::Delete)
+            .map(|it| &it.value),
+    };
+    let name = wanted.and_then(Option::as_deref).unwrap_or_default().trim();
+    let (image, topic) = (context.broker.metadata.image(), Resource::topic(name));
+    let old = image.configs().get(group).and_then(|it| it.get(NAME));
+    if name.is_empty()
+        || old.is_some_and(|it| it.trim() == name)
+        || context.may_quietly(AclOperation::AlterConfigs, topic)
+    {
+        return Ok(());
+    }
+    let access = context.require(AclOperation::Write, topic);
+    access.map_err(|code| {
+        (
+            code,
+            format!("{NAME} needs Write or AlterConfigs on that topic"),
+        )
+    })
 }
 
 /// Refuses a new default deadline for erasure while a topic that would inherit it has files of a table.

@@ -11,6 +11,8 @@ pub(crate) struct Policy {
     /// The listener whose passwords and tokens are valid.
     pub(crate) sasl_listener: Option<String>,
     pub(crate) needs_certificate: bool,
+    /// Whether visitors need no login here, although the clients of another listener do.
+    pub(crate) skips_logins: bool,
 }
 
 /// What a broker's own settings do not say.
@@ -48,6 +50,8 @@ pub(crate) fn decide(config: &BrokerConfig, cluster: Cluster) -> Result<Policy, 
     policy.sasl_listener = has_sasl.then(|| name.clone());
     policy.needs_certificate = asks_for_certificate(config, listener)
         && (!has_sasl || config.ssl(name).client_auth == ClientAuth::Required);
+    policy.skips_logins = !has_logins(config, listener)
+        && (cluster.has_sasl || config.listeners.iter().any(|it| has_logins(config, it)));
     if policy.needs_certificate && !trusts_the_same(config, name) {
         return Err(format!(
             "the users of listener {name} have client certificates. To accept those, set strandline.http.ssl.enable=true and \

@@ -100,6 +100,10 @@ impl Call {
         !self.policy.is_read_only && self.may(operation, resource)
     }
 
+    pub(crate) fn may_change_security(&self, operation: AclOperation) -> bool {
+        !self.policy.skips_logins && self.may_change(operation, Resource::CLUSTER)
+    }
+
     pub(crate) fn require(&self, operation: AclOperation, resource: Resource<'_>) -> Result<()> {
         if self.may(operation, resource) {
             return Ok(());

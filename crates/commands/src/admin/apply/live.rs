@@ -50,7 +50,12 @@ async fn read_once(router: &Router, wanted: &Wanted, whole: &[Section]) -> Resul
             .remove("")
             .ok_or_else(incomplete)?;
     }
-    if wanted.cluster.as_ref().is_some_and(|it| !it.0.is_empty()) || !wanted.acls.is_empty() {
+    // A dump has no lines, and needs no settings of brokers.
+    let plans_acls = wanted
+        .sections
+        .get(&Section::Acls)
+        .is_some_and(|line| *line > 0);
+    if wanted.cluster.as_ref().is_some_and(|it| !it.0.is_empty()) || plans_acls {
         for id in router.brokers() {
             let found = describe(router, To::Broker(id), BROKER, vec![id.to_string()]).await;
             live.brokers.extend(

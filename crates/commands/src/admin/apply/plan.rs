@@ -113,6 +113,12 @@ impl<'a> Plan<'a> {
                 pruned.contains(section),
             );
         }
+        for step in &mut plan.steps {
+            if let Request::DeleteAcl(acl) = step.request {
+                step.removals
+                    .extend(removal::of_pruned_acl(live, wanted, acl).map(str::to_owned));
+            }
+        }
         plan.steps.sort_by_key(Step::turn);
         plan
     }

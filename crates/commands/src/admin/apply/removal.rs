@@ -2,7 +2,7 @@
 
 use strandline_types::{Acl, PatternType, Permission};
 
-use crate::admin::apply::state::Live;
+use crate::admin::apply::state::{Live, Wanted};
 
 /// Says what the change of a setting, or of its default for the cluster, can remove.
 pub(super) fn of_setting(name: &str, old: Option<&str>, new: Option<&str>) -> Option<&'static str> {
@@ -102,28 +102,37 @@ pub(super) fn in_ms(name: &str, value: &str) -> String {
 }
 
 /// Says what access a new ACL can remove.
-pub(super) fn of_acl(
-    live: &Live,
-    Acl {
-        pattern: new,
-        entry,
-    }: &Acl,
-) -> Option<&'static str> {
-    if entry.permission == Permission::Deny {
+pub(super) fn of_acl(live: &Live, new: &Acl) -> Option<&'static str> {
+    if new.entry.permission == Permission::Deny {
         return Some("removes access");
     }
+    (may_be_open(live) && !live.acls.iter().flatten().any(|it| covers(it, new)))
+        .then_some("removes the others' access if allow.everyone.if.no.acl.found is true")
+}
+
+/// Says what protection the pruning of an ACL can remove.
+pub(super) fn of_pruned_acl(live: &Live, wanted: &Wanted, old: &Acl) -> Option<&'static str> {
+    (may_be_open(live) && !wanted.acls.keys().any(|it| covers(it, old)))
+        .then_some("this opens the resource to all if allow.everyone.if.no.acl.found is true")
+}
+
+fn may_be_open(live: &Live) -> bool {
     let mut values = live
         .brokers
         .iter()
         .filter_map(|it| it.get("allow.everyone.if.no.acl.found"));
-    let may_be_open = live.brokers.is_empty() || values.any(|it| it.equals("true"));
-    let covers = |Acl { pattern: old, .. }: &Acl| {
-        old.kind == new.kind
-            && match old.pattern_type {
-                PatternType::Literal => old.name == "*" || old == new,
-                PatternType::Prefixed => new.name.starts_with(&old.name),
-            }
-    };
-    (may_be_open && !live.acls.iter().flatten().any(covers))
-        .then_some("removes the others' access if allow.everyone.if.no.acl.found is true")
+    live.brokers.is_empty() || values.any(|it| it.equals("true"))
+}
+
+fn covers(
+    Acl { pattern: wide, .. }: &Acl,
+    Acl {
+        pattern: narrow, ..
+    }: &Acl,
+) -> bool {
+    wide.kind == narrow.kind
+        && match wide.pattern_type {
+            PatternType::Literal => wide.name == "*" || wide == narrow,
+            PatternType::Prefixed => narrow.name.starts_with(&wide.name),
+        }
 }

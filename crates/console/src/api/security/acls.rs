@@ -3,7 +3,7 @@
 use axum::response::Response;
 use strandline_client::acls;
 use strandline_types::AclOperation::Alter;
-use strandline_types::{Acl, AclEntry, PatternType, Resource, ResourcePattern};
+use strandline_types::{Acl, AclEntry, PatternType, ResourcePattern};
 
 use crate::api::call::{Call, done};
 use crate::api::paging;
@@ -31,7 +31,7 @@ pub(crate) async fn list_acls(call: Call) -> Result<Response> {
         acls: page.collect(),
         paging,
         has_authorizer,
-        may_change: has_authorizer && call.may_change(Alter, Resource::CLUSTER),
+        may_change: has_authorizer && call.may_change_security(Alter),
     }))
 }
 

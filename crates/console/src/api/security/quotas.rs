@@ -6,7 +6,6 @@ use axum::response::Response;
 use strandline_client::quotas::{self, Entity};
 use strandline_metadata::QuotaKey;
 use strandline_types::AclOperation::AlterConfigs;
-use strandline_types::Resource;
 
 use crate::api::call::{Call, done};
 use crate::api::paging;
@@ -45,7 +44,7 @@ pub(crate) async fn list_quotas(call: Call) -> Result<Response> {
     Ok(json(&QuotaList {
         quotas: rows.collect(),
         paging,
-        may_change: call.may_change(AlterConfigs, Resource::CLUSTER),
+        may_change: call.may_change_security(AlterConfigs),
     }))
 }
 

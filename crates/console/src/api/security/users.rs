@@ -35,7 +35,7 @@ pub(crate) async fn list_users(call: Call) -> Result<Response> {
     Ok(json(&UserList {
         users,
         paging,
-        may_change: call.may_change(Alter, Resource::CLUSTER),
+        may_change: call.may_change_security(Alter),
     }))
 }
 

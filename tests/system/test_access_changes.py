@@ -1,0 +1,156 @@
+"""No ordinary change locks the cluster out, or grants access that its ACLs and logins deny."""
+
+import pytest
+
+import access
+from broker import free_ports
+from certificates import Authority, replace
+from client_commands import Commands
+from console_api import Api, basic
+from operated import eventually, numbered, succeeded
+from test_cuts import GOING_BACK, give_up_an_object
+
+AUTHORIZER = access.authorizer("ANONYMOUS")
+OPEN = AUTHORIZER | {"allow.everyone.if.no.acl.found": "true"}
+BETWEEN_BROKERS = {"inter.broker.listener.name": "USERS", "sasl.mechanism.inter.broker.protocol": "PLAIN"}
+
+
+@pytest.fixture
+def with_logins(operate):
+    def create(size, settings, protocol="SASL_PLAINTEXT"):
+        logins = {
+            "listener.security.protocol.map": f"CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,USERS:{protocol}",
+            "sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-512",
+            "sasl.jaas.config": access.jaas(["bob", "broker"], "broker"),
+        }
+        site = operate(size, logins | settings)
+        for node, port in zip(site.nodes.values(), free_ports(size), strict=True):
+            node.settings["listeners"] += f",USERS://127.0.0.1:{port}"
+        return site.start()
+
+    return create
+
+
+@pytest.mark.parametrize(("protocol", "name"), [("SASL_PLAINTEXT", "broker"), ("SSL", "CN=broker")])
+def test_the_brokers_keep_their_permission(with_logins, tmp_path, protocol, name):
+    authority = Authority("nodes")
+    stores = {
+        "ssl.client.auth": "required",
+        "ssl.keystore.location": replace(tmp_path / "key.pem", authority.issue("CN=broker")),
+        "ssl.truststore.location": replace(tmp_path / "trusted.pem", authority.pem),
+    }
+    site = with_logins(3, OPEN | BETWEEN_BROKERS | stores, protocol)
+    commands, refusal = Commands(site.bootstrap), f"User:{name}, which would lose ClusterAction"
+    first = "acls add --principal monitor --cluster --operation describe"
+    assert refusal in commands.error(first)
+    access.grant(site.bootstrap, name, "ClusterAction Cluster")
+    commands.run(first)
+    assert refusal in commands.error("acls add --principal * --cluster --operation all --deny")
+    access.grant(site.bootstrap, name, "ClusterAction Cluster", host="127.0.0.0/8")
+    commands.run(f"acls delete --principal {name} --host *")
+    assert refusal in commands.error(f"acls delete --principal {name}")
+    site.create("orders")
+    assert site.write("orders", numbered("order"))
+
+
+def test_the_brokers_keep_their_user(with_logins):
+    site = with_logins(3, BETWEEN_BROKERS)
+    commands = Commands(site.nodes[1].bootstrap)
+    for user in ("broker", "other"):
+        commands.run(f"users set {user}", stdin=access.PASSWORD.encode())
+    for number in site.nodes:
+        commands.run(f"configs set --broker {number} sasl.mechanism.inter.broker.protocol=SCRAM-SHA-512")
+    assert "logs in to the other brokers" in commands.error("users delete broker")
+    commands.run("users delete other")
+
+
+def test_no_limit_refuses_all_connections(operate):
+    site = operate(1).start()
+    for name in ("max.connections", "max.connections.per.ip", "listener.name.plaintext.max.connections"):
+        assert "no client could connect" in str(site.try_alter(None, {name: 0}))
+    site.alter(None, {"max.connections.per.ip": 0, "max.connections.per.ip.overrides": "127.0.0.1:50"})
+    assert "no client could connect" in str(site.try_alter(None, {"max.connections.per.ip.overrides": None}))
+
+
+def test_a_visitor_without_a_login_cannot_create_one(with_logins):
+    console = {"enable": "true", "read.only": "false", "listener.name": "PLAINTEXT"}
+    site = with_logins(1, {f"strandline.console.{name}": value for name, value in console.items()})
+    api, eve = Api(site.nodes[1].http), {"name": "eve", "password": "secret"}
+    for route in ("PUT users", "DELETE users", "POST acls", "DELETE acls", "PATCH quotas"):
+        assert api.refusal(route, eve).startswith("403 this cluster has logins")
+    assert not api("users")["may_change"]
+    api("POST topics", {"name": "orders"})
+    site.edit_files({"strandline.console.listener.name": None})
+    Api(site.nodes[1].http, basic("bob", access.PASSWORD))("PUT users", eve)
+
+
+def test_dead_letters_need_a_right_on_their_topic(with_logins, tmp_path):
+    site, file = with_logins(1, AUTHORIZER), tmp_path / "bob"
+    file.write_text(f"security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.jaas.config={access.jaas([], 'bob')}")
+    bob = Commands(site.nodes[1].settings["listeners"].rpartition("/")[2], "--command-config", file)
+    access.grant(site.bootstrap, "bob", "All Group jobs", "Write Topic dlq.written", "AlterConfigs Topic dlq.managed")
+    change = "configs set --group jobs errors.deadletterqueue.topic.name="
+    assert "TopicAuthorizationFailed" in bob.error(change + "dlq.other")
+    Commands(site.bootstrap).run(change + "dlq.other")
+    for name in ("dlq.other", "dlq.written", "dlq.managed"):
+        bob.run(change + name)
+
+
+def test_pruning_opens_no_topic_without_the_flag(operate):
+    site = operate(1, OPEN).start()
+    commands = Commands(site.bootstrap)
+    access.grant(site.bootstrap, "alice", "Read Topic orders")
+    commands.run("apply - --prune", stdin=b"acls: [{principal: bob, topic: orders, allow: read}]")
+    assert "opens the resource" in commands.error("apply - --prune", stdin=b"acls: []")
+    commands.run("apply - --prune --allow-removal", stdin=b"acls: []")
+
+
+def test_an_import_does_not_close_an_open_cluster(operate):
+    source, site = operate(1, AUTHORIZER).start(), operate(1, OPEN).start()
+    source.create("orders")
+    access.grant(source.bootstrap, "shop", "IdempotentWrite Cluster")
+    succeeded(site.command("import", "start", "--from", source.bootstrap, "--topics", "orders", "--acls"))
+    access.grant(source.bootstrap, "shop", "Write Topic orders")
+    eventually(lambda: access.stored(site.bootstrap, ResourceNameFilter="orders"), "a later ACL")
+    assert access.stored(site.bootstrap) == [access.creation("shop", "Write Topic orders")]
+
+
+def rebuild(site, *options):
+    site.empty()
+    return site.command_on(1, "rebuild", "--from", site.nodes[1].settings["strandline.store.url"], *options)
+
+
+def test_a_rebuild_needs_an_authorizer_for_the_acls(operate):
+    site = operate(1, AUTHORIZER).start()
+    site.create("orders")
+    access.grant(site.bootstrap, "alice", "Read Topic orders")
+    site.stop(1)
+    site.nodes[1].settings["authorizer.class.name"] = None
+    for options in ([], ["--as-copy"]):
+        assert "set authorizer.class.name" in rebuild(site, *options).stderr
+    site.rebuild("--ignore-acls")
+
+
+@GOING_BACK
+@pytest.mark.parametrize("is_repeated", [False, pytest.param(True, marks=pytest.mark.long)])
+def test_a_kept_cut_brings_back_no_revoked_access(operate, is_repeated):
+    site = operate(1, OPEN | {"strandline.recovery.secret": "a secret for the catalogue" if is_repeated else None}).start()
+    commands = Commands(site.bootstrap)
+    commands.run("users set eve", stdin=b"secret")
+    site.create("deleted")
+    access.grant(site.bootstrap, "eve", "Read Topic table", "-Read Topic del*")
+    site.stop(1)
+    written, number = give_up_an_object(site)
+    site.delete("deleted")
+    commands.run("users delete eve")
+    access.revoke(site.bootstrap, "eve")
+    access.grant(site.bootstrap, "alice", "Read Topic table")
+    site.stop(1)
+    if is_repeated:
+        succeeded(rebuild(site, "--cut", number))
+    site.rebuild("--cut", number)
+    assert site.read("table") == written
+    assert commands.result("users list") == []
+    expected = [access.creation("eve", "-Read Topic deleted"), access.creation("alice", "Read Topic table")]
+    assert access.stored(site.bootstrap) == expected
+    site.cut()
