@@ -6,6 +6,7 @@ use strandline_metadata::{AclChanges, AclFilter, ChangeImport, CopiedAcls, Image
 use strandline_types::{Acl, AclOperation, Permission, ResourceType};
 
 use crate::backend::Node;
+use crate::manage::denials::{is_exception, others};
 use crate::source::acls::{self, belongs, describe};
 use crate::source::connections::{Result, Source};
 
@@ -108,7 +109,7 @@ pub(super) async fn follow(node: &Node, source: &Source, new: &[String]) -> Resu
         });
         return create(node, &Vec::from_iter(only_new)).await;
     }
-    let mut changes = changes(&theirs, image.copied_acls(), &running, new);
+    let mut changes = changes(&theirs, image.copied_acls(), &running, new, &others(&image));
     keep_cluster_open(node, &mut changes.granted);
     spare_moved_clients(&image, &mut changes.revoked);
     changes.is_open_by_default = node.host.config.get().settings.allows_without_acl;
@@ -125,6 +126,7 @@ fn changes(
     known: Option<&CopiedAcls>,
     running: &[String],
     new: &[String],
+    others: &[String],
 ) -> AclChanges {
     let (names, mut changes) = ([running, new].concat(), AclChanges::default());
     for acl in theirs
@@ -138,10 +140,25 @@ fn changes(
             false => changes.granted.push(acl.clone()),
         }
     }
+    let exceptions = theirs.iter().filter(|it| {
+        // A denial of Write that comes after its grant may be a fence.
+        let is_needed = || match it.entry.operation {
+            AclOperation::Write => is_exception(it, &changes.granted, &names),
+            _ => is_exception(it, theirs, &names),
+        };
+        known.is_none_or(|known| !known.has(it))
+            && is_needed()
+            && !belongs(it, &names)
+            && !belongs(it, others)
+    });
+    let exceptions = Vec::from_iter(exceptions.cloned());
+    changes.granted.extend(exceptions);
+    // An ACL whose topics are deleted must go too, or it would apply to later ones.
     let gone = known.iter().flat_map(|it| it.copied.difference(theirs));
-    changes
-        .revoked
-        .extend(gone.filter(|it| belongs(it, running)).cloned());
+    changes.revoked.extend(
+        gone.filter(|it| belongs(it, running) || !belongs(it, others))
+            .cloned(),
+    );
     changes
 }
 
@@ -239,7 +256,7 @@ pub(super) async fn differences(
     let copied = image.copied_acls();
     let missing = theirs
         .difference(&ours)
-        .filter(|it| belongs(it, names))
+        .filter(|it| belongs(it, names) || is_exception(it, &ours, names))
         .map(|it| {
             let why = if may_be_fence(it, names) {
                 " (a later denial of Write is not copied)"
