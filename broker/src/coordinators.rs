@@ -15,5 +15,5 @@ pub(crate) use shards::coordinator_of;
 pub(crate) use shares::ShareCoordinators;
 pub(crate) use transactions::{
     LEADER_EPOCH_TAG, MarkerError, MarkerWriter, RAISES_EPOCH_TAG, RemoteAdmission, RemoteMarkers,
-    RetryPolicy, TransactionCoordinators,
+    RetryPolicy, SENT_TAG, TransactionCoordinators,
 };

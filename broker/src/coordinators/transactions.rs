@@ -27,7 +27,7 @@ use strandline_types::TRANSACTION_STATE_TOPIC;
 pub(crate) use marker_error::MarkerError;
 pub(crate) use markers::MarkerWriter;
 pub(crate) use remote_admission::RemoteAdmission;
-pub(crate) use remote_markers::{LEADER_EPOCH_TAG, RAISES_EPOCH_TAG, RemoteMarkers};
+pub(crate) use remote_markers::{LEADER_EPOCH_TAG, RAISES_EPOCH_TAG, RemoteMarkers, SENT_TAG};
 pub(crate) use retry::RetryPolicy;
 
 use crate::coordinators::runtime::{Runtime, RuntimeContext};

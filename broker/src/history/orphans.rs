@@ -105,6 +105,7 @@ async fn check(
             committed,
             coordinator_epoch: entry.coordinator_epoch.max(0),
             raises_epoch: false,
+            sent_ms: None,
         };
         tracing::warn!(partition = %partition.id, producer_id = it.producer_id, first_offset = it.first_offset, committed, "ending a transaction that its coordinator has lost");
         is_done &= broker

@@ -45,6 +45,18 @@ pub struct TransactionEnd {
     /// True if ending the transaction bumped the producer epoch. The marker's epoch must then be
     /// greater than the epoch of the transaction's records (T-42).
     pub raises_epoch: bool,
+    /// When a coordinator on another broker sent the marker, by its own clock, in ms since the Unix epoch.
+    pub sent_ms: Option<i64>,
+}
+
+impl TransactionEnd {
+    /// Returns the marker's timestamp. A rewind compares it with the coordinator's records (H-10), so
+    /// it follows that clock. Retention reads it too, so it stays within a minute of the leader's.
+    pub fn timestamp(&self, now_ms: i64) -> i64 {
+        const MAX_SKEW_MS: i64 = 60_000;
+        let sent_ms = self.sent_ms.unwrap_or(now_ms);
+        sent_ms.clamp(now_ms - MAX_SKEW_MS, now_ms + MAX_SKEW_MS)
+    }
 }
 
 /// The content of one batch.

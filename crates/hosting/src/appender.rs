@@ -167,7 +167,7 @@ impl<'p> Appender<'p> {
             committed: end.committed,
             coordinator_epoch: end.coordinator_epoch,
         };
-        let batch = marker.to_batch(end.producer.id, end.producer.epoch, now_ms)?;
+        let batch = marker.to_batch(end.producer.id, end.producer.epoch, end.timestamp(now_ms))?;
         let checks = AppendChecks {
             marker_epoch_must_rise: end.raises_epoch,
             ..AppendChecks::default()

@@ -138,6 +138,8 @@ impl MarkerWriter {
                 self.write(partition, -1, end, COMMIT_TIMEOUT).await
             }
             Some(leader) => {
+                let sent_ms = Some(self.clock.now_ms());
+                let end = TransactionEnd { sent_ms, ..end };
                 let marker = (partition.clone(), found.leader_epoch, end);
                 // The outcome can be kept only once this broker knows of the deletion too.
                 match self.remote.write(leader, marker).await {

@@ -32,6 +32,8 @@ use crate::coordinators::transactions::marker_error::MarkerError;
 pub(crate) const RAISES_EPOCH_TAG: i32 = 21_333;
 /// Tag of the field with the partition's leader epoch in the sender's metadata.
 pub(crate) const LEADER_EPOCH_TAG: i32 = 21_336;
+/// Tag of the field with the time of the sender.
+pub(crate) const SENT_TAG: i32 = 21_350;
 /// The newest version that the codec supports.
 const VERSION: i16 = 1;
 /// Maximum number of markers in one request.
@@ -88,13 +90,17 @@ fn request(markers: &[Marker]) -> WriteTxnMarkersRequest {
         let topic = WritableTxnMarkerTopic::default()
             .with_name(TopicName(name))
             .with_partition_indexes(vec![partition.partition]);
-        let marker = WritableTxnMarker::default()
+        let mut marker = WritableTxnMarker::default()
             .with_producer_id(ProducerId(end.producer.id))
             .with_producer_epoch(end.producer.epoch)
             .with_transaction_result(end.committed)
             .with_coordinator_epoch(end.coordinator_epoch)
             .with_unknown_tagged_field(LEADER_EPOCH_TAG, leader_epoch)
             .with_topics(vec![topic]);
+        if let Some(sent_ms) = end.sent_ms {
+            let field = Bytes::copy_from_slice(&sent_ms.to_be_bytes());
+            marker.unknown_tagged_fields.insert(SENT_TAG, field);
+        }
         if end.raises_epoch {
             marker.with_unknown_tagged_field(RAISES_EPOCH_TAG, Bytes::new())
         } else {
@@ -159,6 +165,7 @@ mod tests {
             committed: true,
             coordinator_epoch: 9,
             raises_epoch,
+            sent_ms: None,
         };
         let partition = TopicPartition::new(Name::new("t").unwrap(), partition);
         (partition, 5, end)

@@ -108,6 +108,7 @@ async fn produce_around_a_late_marker() -> bool {
         committed: true,
         coordinator_epoch: 0,
         raises_epoch: false,
+        sent_ms: None,
     };
     let now_ms = world.now_ms();
     Appender::of(&partition)

@@ -193,6 +193,7 @@ fn late_marker_ends_the_transaction() {
         committed: true,
         coordinator_epoch: 0,
         raises_epoch: false,
+        sent_ms: None,
     });
     harness.time_out_appends();
     let Reply::TxnOffsetCommit(reply) = harness.reply(id) else {

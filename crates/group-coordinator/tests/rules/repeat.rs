@@ -99,6 +99,7 @@ impl World {
                     committed,
                     coordinator_epoch: 0,
                     raises_epoch: false,
+                    sent_ms: None,
                 });
             }
             Step::DeleteGroup(group) => {

@@ -36,6 +36,7 @@ fn end(harness: &mut Harness, producer: Producer, committed: bool) -> Result<(),
         committed,
         coordinator_epoch: 0,
         raises_epoch: false,
+        sent_ms: None,
     });
     let Reply::TransactionEnd(result) = harness.reply(id) else {
         panic!("not a marker")
@@ -150,6 +151,7 @@ fn results_in_any_order_are_applied_in_the_order_of_the_log() {
         committed: true,
         coordinator_epoch: 0,
         raises_epoch: false,
+        sent_ms: None,
     });
     // A commit of the producer's next transaction is also in flight.
     let next_id = harness.send(Request::TxnOffsetCommit(txn(PRODUCER, 20)));
@@ -209,6 +211,7 @@ fn failed_marker_keeps_the_transaction_open() {
         committed: true,
         coordinator_epoch: 0,
         raises_epoch: false,
+        sent_ms: None,
     });
     harness.fail_all(AppendError::NotEnoughReplicas);
     let refused = Reply::TransactionEnd(Err(AppendError::NotEnoughReplicas));

@@ -161,6 +161,7 @@ impl TransactionShard {
                 committed: transaction.state == TransactionState::PrepareCommit,
                 coordinator_epoch: self.coordinator_epoch,
                 raises_epoch: transaction.client_version.bumps_epoch(),
+                sent_ms: None,
             },
             partitions: transaction.partitions.iter().cloned().collect(),
         }));
