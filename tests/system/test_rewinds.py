@@ -3,13 +3,15 @@
 import json
 import os
 import shutil
+import struct
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 
 import wire
-from operated import COMPACTED, EXPECTED_AFTER_LOST_LOGS, LIMIT_S, LOCAL, WARM, eventually, numbered, succeeded
+from broker import TOOLS
+from operated import COLD, COMPACTED, EXPECTED_AFTER_LOST_LOGS, LIMIT_S, LOCAL, WARM, eventually, numbered, succeeded
 
 RARE_CUTS = {"strandline.recovery.interval.ms": 600_000, "transaction.state.log.num.partitions": 1}
 UNCLEAN = {"unclean.leader.election.enable": "true", "min.insync.replicas": 1}
@@ -138,6 +140,54 @@ def test_a_shortened_log_does_not_count_as_whole(operate):
     assert "Every acknowledged record" not in text
 
 
+def test_a_kept_log_without_its_checkpoint_costs_no_tiered_records(operate, expected_lines):
+    expected_lines.append("checkpoint")
+    site = operate(2, RARE_CUTS, roles={1: "broker,controller", 2: "broker"}).start()
+    site.create("orders", COLD | {"min.insync.replicas": 1}, replicas=[2])
+    written = site.write("orders", numbered("orders"))
+    site.await_cold("orders")
+    site.stop(2)
+    site.delete("orders")
+    (site.disk(2, "log") / "log-start-offset-checkpoint").write_text("damaged")
+    site.start(2)
+    succeeded(site.command("undelete", "orders", "--restore"))
+    assert site.read("orders") == written
+
+
+def test_an_undelete_turns_from_a_damaged_log_to_an_intact_one(operate, expected_lines):
+    expected_lines.append("cannot export the last records")
+    site = operate(3, RARE_CUTS).start()
+    site.create("orders", {"segment.ms": 1000, "remote.copy.lag.ms": 600_000})
+    site.cut()
+    written = site.write("orders", numbered("first"), age_ms=5000) | site.write("orders", numbered("last"))
+    # This flushes the log. Among equal logs, the exporter chooses that of the highest broker id.
+    site.edit_files({}, 3)
+    with open(min(site.disk(3, "log").glob("orders-0/*.log")), "r+b") as file:
+        os.pwrite(file.fileno(), b"damaged", 100)
+    site.delete("orders")
+    assert "Every acknowledged record" in succeeded(site.command("undelete", "orders", "--restore"))
+    assert site.read("orders") == written
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("settings", [COLD, COMPACTED | LOCAL], ids=["chain", "cut"])
+def test_metadata_from_before_an_undelete_purges_nothing(operate, expected_lines, settings):
+    expected_lines.append("older than the bucket")
+    site = operate(1, {"strandline.undo.window.ms": 15_000}).start()
+    site.create("orders", settings)
+    written = site.write("orders", numbered("first"))
+    site.delete("orders")
+    site.save(part="metadata")
+    succeeded(site.start().command("undelete", "orders", "--restore"))
+    written |= site.write("orders", numbered("later"))
+    site.cut()
+    site.put_back(part="metadata")
+    site.start()
+    eventually(lambda: site.cluster.logged("in use after its deletion") or site.cluster.logged("purged the"), "the window's end")
+    succeeded(site.command("undelete", "orders", "--restore"))
+    assert site.read("orders") == written
+
+
 def test_a_topic_that_is_deleted_again_before_it_serves_is_still_whole(operate):
     site = operate(1).start()
     site.create("orders")
@@ -208,6 +258,23 @@ def test_an_unclean_election_loads_the_cut_and_settles_what_came_later(operate, 
     site.await_whole()
     site.edit_files({})
     assert site.committed("group", "orders") == later
+
+
+def test_a_leader_with_a_slow_clock_changes_no_outcome(operate, tmp_path):
+    site, shift = operate(3, RARE_CUTS, roles={1: "broker,controller", 2: "broker", 3: "broker"}), tmp_path / "shift"
+    shift.write_bytes(struct.pack("q", -1))
+    site.nodes[2].env = {**site.nodes[2].env, "LD_PRELOAD": f"{TOOLS}/bin/shifted-clock.so", "CLOCK_SHIFT_FILE": str(shift)}
+    site.start().create("orders", UNCLEAN, replicas=[2, 3])
+    producer = begin(site, "orders", value=b"committed")
+    site.assign("__transaction_state", [1, 2, 3])
+    site.cut()
+    producer.commit_transaction(LIMIT_S)
+    send(producer, "orders", value=b"aborted")
+    site.stop(3)
+    producer.abort_transaction(LIMIT_S)
+    site.kill(2)
+    site.start(3)
+    assert committed_values(site, "orders") == [b"committed"]
 
 
 def test_partitions_leave_brokers_that_are_gone(operate):

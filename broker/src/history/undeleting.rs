@@ -51,8 +51,9 @@ pub(crate) async fn export_last_records(
         if open.is_empty() {
             return Ok(());
         }
-        // Before the first cut, a holder may not have applied the deletion yet.
-        if attempt > 0 && failure.is_none() || attempt == ATTEMPTS {
+        // Before the first cut, a holder may not have applied the deletion yet. The second cut
+        // turns to another holder if the first has found a damaged log.
+        if attempt > 1 && failure.is_none() || attempt == ATTEMPTS {
             return match first_holder(broker, kept, open.iter().map(|it| (it.0, it.2))).await {
                 Some((index, id)) => Err(Refusal::Invalid(format!(
                     "the bucket lacks the last records of {}-{index}, which broker {id} may have{}. Try again when the broker and the bucket work, or add --accept-loss",

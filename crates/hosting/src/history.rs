@@ -3,6 +3,7 @@
 mod empty_holds;
 pub(crate) mod hiding;
 mod purging;
+mod returned;
 pub mod tails;
 mod time_checks;
 
@@ -23,7 +24,7 @@ pub fn start(host: &Host, metadata: &Metadata, shutdown: &Shutdown) {
             empty_holds::run(&host, &metadata, &tier),
             tails::run(&host),
             time_checks::run(&host, source),
-            purging::end_windows(&host, &metadata),
+            purging::end_windows(&host, &metadata, &tier),
             purging::delete_records(&host, &metadata, &tier),
         )
     });

@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use strandline_config::{BrokerConfig, TopicConfig, TopicKind};
 use strandline_log::{KeptLog, Log, LogDir, LogError};
 use strandline_metadata::{Image, KeptTopicRecord};
-use strandline_types::{BrokerId, TopicId};
+use strandline_types::{BrokerId, Offset, TopicId};
 use tokio::sync::Notify;
 
 use crate::disks::log_dirs::LogDirs;
@@ -48,6 +48,8 @@ pub fn kept_config(
 pub struct Tails {
     /// An undelete that gives up a log, and a second deletion, can leave several of a partition.
     logs: Mutex<HashMap<(TopicId, i32), Vec<KeptLog>>>,
+    /// The offset from which an export could not read a partition's log.
+    pub(crate) damaged_at: Mutex<HashMap<(TopicId, i32), Offset>>,
     pub(crate) added: Notify,
     /// Held while a log is open or being removed.
     pub(crate) in_use: tokio::sync::Mutex<()>,
@@ -93,6 +95,7 @@ impl Tails {
     /// Forgets a log. Returns `false` if it was unknown.
     pub(crate) fn remove(&self, log: &KeptLog) -> bool {
         let (mut logs, key) = (self.logs.lock(), (log.topic_id, log.index));
+        self.damaged_at.lock().remove(&key);
         let all = logs.remove(&key).unwrap_or_default();
         let (same, others): (Vec<_>, Vec<_>) = all.into_iter().partition(|it| it == log);
         logs.extend((!others.is_empty()).then_some((key, others)));

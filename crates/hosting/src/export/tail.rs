@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use strandline_config::TopicConfig;
-use strandline_log::OpenKeptLog;
+use strandline_log::{Log, LogError, OpenKeptLog};
 use strandline_metadata::KeptTopicRecord;
 use strandline_recovery::export::{Export, Facts, Refusal, Step};
 use strandline_recovery::{Content, Packer, RecoveryError, Resume, Update};
-use strandline_tiering::{Leadership, RemotePartitionId};
+use strandline_tiering::{Leadership, RemotePartitionId, RemoteTier};
 use strandline_types::{LeaderEpoch, Offset, TopicId, TopicPartition};
 
 use crate::disks::log_settings::log_config;
@@ -26,13 +26,14 @@ pub struct TailEnd {
     pub is_intact: bool,
 }
 
-fn end_of(OpenKeptLog { log, is_intact }: &OpenKeptLog) -> TailEnd {
-    let offset = log.log_end_offset();
+/// No repair reaches a kept log. It ends at its damage instead, so that the exporter prefers another holder.
+fn end_of(OpenKeptLog { log, is_intact }: &OpenKeptLog, damaged_at: Option<Offset>) -> TailEnd {
+    let offset = log.log_end_offset().min(damaged_at.unwrap_or(Offset::MAX));
     let epoch = log.leader_epochs().latest_before(offset).unwrap_or(-1);
     TailEnd {
         epoch,
         offset,
-        is_intact: *is_intact,
+        is_intact: *is_intact && damaged_at.is_none(),
     }
 }
 
@@ -60,7 +61,7 @@ async fn open(
             Some(dir_of(&dirs, it)?.open_kept(it, partition.clone(), config.clone()))
         });
         let all = opened.collect::<Result<Vec<_>, _>>();
-        all.map(|all| all.into_iter().max_by_key(end_of))
+        all.map(|all| all.into_iter().max_by_key(|it| end_of(it, None)))
     };
     let log = host
         .io
@@ -76,7 +77,33 @@ pub async fn tail_end(
     partition: (TopicId, i32),
 ) -> Result<Option<TailEnd>, ExportError> {
     let _in_use = host.replicas.tails.in_use.lock().await;
-    Ok(open(host, partition).await?.map(|it| end_of(&it.0)))
+    Ok(open(host, partition)
+        .await?
+        .map(|it| end_of(&it.0, damaged_at(host, partition))))
+}
+
+fn damaged_at(host: &Host, partition: (TopicId, i32)) -> Option<Offset> {
+    host.replicas
+        .tails
+        .damaged_at
+        .lock()
+        .get(&partition)
+        .copied()
+}
+
+/// Returns the start of a tiered log, and the end of its chain.
+async fn tiered_offsets(
+    tier: &RemoteTier,
+    id: RemotePartitionId,
+    log: &Log,
+) -> Result<(Offset, Offset), ExportError> {
+    let view = tier.open_partition(id, Leadership::default()).await?.view();
+    let (own, end) = (log.stored_start_offset(), view.end_offset().unwrap_or(0));
+    // H-1: without its checkpoint, a log knows only its local start. S-20 applies if the chain ends earlier.
+    Ok(match !log.is_log_start_known() && end >= own {
+        true => (view.log_start_offset(), end),
+        false => (own, end),
+    })
 }
 
 /// Adds to `packer` all records of a deleted partition that the bucket lacks. The update is final if the log is intact.
@@ -100,21 +127,15 @@ pub async fn export_tail(
             partition,
         },
     );
-    let is_local = !log.depends_on_bucket()
+    let is_local = log.is_log_start_known()
+        && !log.depends_on_bucket()
         && (!topic.remote_storage_enable || resume.content == Content::Compacted);
-    let (content, tiered_end) = match topic.cleanup_policy.compact && is_local {
-        true => (Content::Compacted, 0),
-        false => (
-            Content::Untiered,
-            tier.open_partition(id, Leadership::default())
-                .await?
-                .view()
-                .end_offset()
-                .unwrap_or(0),
-        ),
+    let (content, (log_start, tiered_end)) = match topic.cleanup_policy.compact && is_local {
+        true => (Content::Compacted, (log.stored_start_offset(), 0)),
+        false => (Content::Untiered, tiered_offsets(tier, id, log).await?),
     };
     let facts = Facts {
-        log_start: log.stored_start_offset(),
+        log_start,
         local_start: log.local_log_start_offset(),
         active_base: log.active_base_offset(),
         tiered_end,
@@ -125,18 +146,23 @@ pub async fn export_tail(
         ..Facts::default()
     };
     // No later leader can truncate this log, so its records above the high watermark count too.
-    let offsets = facts.log_start..log.log_end_offset().max(facts.log_start);
+    let end = end_of(&open, damaged_at(host, (topic_id, partition)));
+    let offsets = log_start..end.offset.max(log_start);
     let mut export = Export::new((content, offsets, tiered_end), resume, &facts)?;
     loop {
         let range = match export.next(&facts)? {
             Step::Done(mut update) => {
-                update.log.is_final = open.is_intact;
+                update.log.is_final = end.is_intact;
                 return Ok(update);
             }
             Step::Read(range) | Step::Probe(range) => range,
         };
-        let log = Arc::clone(log);
+        let (log, from) = (Arc::clone(log), range.start);
         let read = host.io.run(move || read_log(&log, range)).await;
+        if let Ok(Err(ExportError::Log(LogError::Corrupt { .. }))) = &read {
+            let mut damaged = host.replicas.tails.damaged_at.lock();
+            damaged.insert((topic_id, partition), from);
+        }
         let (batches, offsets, epoch) = read.map_err(|_| RecoveryError::Cancelled)??;
         export.read(&offsets, epoch, &facts)?;
         export.push(packer.add(batches, offsets).await?);

@@ -14,6 +14,7 @@ use strandline_telemetry::data_log::{self, Event};
 use strandline_tiering::{Leadership, RemotePartitionId, RemoteTier, TieringError};
 use strandline_types::TopicId;
 
+use crate::history::returned::Returned;
 use crate::host::Host;
 use crate::tiering::snapshot;
 
@@ -52,15 +53,23 @@ fn topic_of(image: &Image, key: UndoKey) -> (TopicId, String) {
     (id, name.map_or_else(|| id.to_string(), ToString::to_string))
 }
 
+fn since_ms(image: &Image, key: UndoKey) -> Option<i64> {
+    match key {
+        UndoKey::Topic(id) => image.undo().topic(id).map(|it| it.window.since_ms),
+        UndoKey::Retention(id) => image.undo().hold(id).map(|it| it.record.window.since_ms),
+    }
+}
+
 /// Makes the changes final whose window is over.
-pub(super) async fn end_windows(host: &Host, metadata: &Metadata) {
+pub(super) async fn end_windows(host: &Host, metadata: &Metadata, tier: &RemoteTier) {
+    let mut returned = Returned::default();
     let (mut known, mut is_from_start) = (HashMap::<UndoKey, Seen>::new(), false);
     loop {
         let (image, now) = (metadata.image(), snapshot::now(&host.clock));
         let open: Vec<_> = image
             .undo()
             .windows()
-            .filter(|it| !it.1.is_purging)
+            .filter(|it| !it.1.is_purging && !returned.contains(&image, it.0))
             .collect();
         let seen = |(key, window): &(UndoKey, UndoWindow)| {
             let (since_ms, Now { monotonic_ms, .. }) = (window.since_ms, now);
@@ -88,6 +97,9 @@ pub(super) async fn end_windows(host: &Host, metadata: &Metadata) {
         if due.is_empty() && !open.is_empty() {
             due = early(host, &image, open).await;
         }
+        let mut due = returned.filter(tier, &image, due).await;
+        // A new window may have begun during those requests.
+        due.retain(|key| since_ms(&metadata.image(), *key) == since_ms(&image, *key));
         if !due.is_empty()
             && let Err(error) = metadata.undo(Undo::Purge(due)).await
         {

@@ -31,7 +31,8 @@ pub struct KeptLog {
     pub end: Offset,
     /// Whether it had all committed records then.
     pub was_intact: bool,
-    log_start: Offset,
+    /// `None` if the log had lost its checkpoint. The folder's name then has no number for it.
+    log_start: Option<Offset>,
     recovery_point: Offset,
     folder: PathBuf,
 }
@@ -57,7 +58,7 @@ impl KeptLog {
         let mut numbers = name.rsplit_once('-')?.1.split('.');
         Some(Self {
             index: numbers.next()?.parse().ok()?,
-            log_start: numbers.next()?.parse().ok()?,
+            log_start: numbers.next()?.parse().ok(),
             recovery_point: numbers.next()?.parse().ok()?,
             end: numbers.next()?.parse().ok()?,
             was_intact: numbers.next()? == "1",
@@ -74,12 +75,14 @@ impl Log {
         // On a full disk, the records that remain in the queue were never acknowledged.
         let (index, end) = (self.partition().partition, self.written_end_offset());
         let (log_start, recovery_point, flag) = (
-            self.stored_start_offset(),
+            self.is_log_start_known()
+                .then(|| self.stored_start_offset()),
             self.recovery_point(),
             u8::from(was_intact),
         );
+        let start = log_start.map(|it| it.to_string()).unwrap_or_default();
         let (folder, _) = self.stop_and_rename(&format!(
-            "{index}.{log_start}.{recovery_point}.{end}.{flag}{KEPT}"
+            "{index}.{start}.{recovery_point}.{end}.{flag}{KEPT}"
         ))?;
         Ok(KeptLog {
             topic_id: self.topic_id(),
@@ -128,7 +131,7 @@ impl LogDir {
             stop_summary: &StopSummary::default(),
             recovery_point: kept.recovery_point,
             is_recovery_point_known: true,
-            log_start: Some(kept.log_start),
+            log_start: kept.log_start,
             high_watermark: None,
             cleaned_to: None,
             recovered: &AtomicUsize::new(0),
