@@ -170,3 +170,14 @@ def test_state_matches_registered_keys_of_another_type_beside_json_values(operat
             event = described([*parts, {"field": "op", "type": "string"}], {"op": op, "after": {"id": value}})
             topic.send(event, key=bytes(4) + key).rows()
         assert topic.current_state() == [{"id": "1"}]
+
+
+def test_unknown_ids_do_not_make_a_lone_record_of_another_subject_a_misfit(operate):
+    def schema(request, _):
+        return (200, {"schemaType": "JSON", "schema": "{}"}) if "/ids/99" in request.path else (404, {"error_code": 40403})
+
+    with json_server(schema) as url:
+        site = operate(1, {**FAST_TIERING, "strandline.schema.registry.url": url}).start()
+        topic = TableTopic(site.cluster, "t", value="registry")
+        rows = topic.send(*(number.to_bytes(5) + b'{"n":1}' for number in [*range(20), 99])).rows()
+        assert (rows[-1]["value_error"], rows[-1].get("n")) == (None, 1)

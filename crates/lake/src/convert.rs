@@ -193,7 +193,7 @@ impl Conversion {
 
     /// Returns the schemas of the group, unless its first row can be decoded.
     fn missing_schemas(&self) -> Option<Wanted> {
-        let (parts, mut wanted) = (self.task.decoding.parts(), Wanted::default());
+        let (parts, mut wanted) = (self.task.decoding.parts(), Wanted::for_table());
         self.group
             .rows
             .front()

@@ -21,7 +21,7 @@ use crate::schema::Schema;
 use crate::source::Source;
 use http::{Failure, Http};
 pub use http::{RegistryLogin, RegistryUnavailable};
-use misses::{MAX_MISSES, Misses};
+use misses::Misses;
 
 /// How many of a subject's newest versions are requested to learn their ids, and how long these count as complete.
 const MAX_VERSIONS: i64 = 200;
@@ -71,7 +71,7 @@ impl Registry {
             self.with_misses(&subject(part), |it, _| it.repeated = wanted.repeated(part));
         }
         for (number, id) in wanted.ids.iter().enumerate() {
-            let found = match self.find(&subject(id.0), id.1).await {
+            let found = match self.find(&subject(id.0), id.1, wanted.is_for_table).await {
                 Err(_) if number >= 2 => break,
                 found => found?,
             };
@@ -122,7 +122,12 @@ impl Registry {
             .for_each(|it| it.1 = i64::MIN);
     }
 
-    async fn find(&self, subject: &str, id: SchemaId) -> Result<Found, RegistryUnavailable> {
+    async fn find(
+        &self,
+        subject: &str,
+        id: SchemaId,
+        has_reserve: bool,
+    ) -> Result<Found, RegistryUnavailable> {
         let key = (subject.to_owned(), id);
         let cached = self.cache.lock().get(&key).cloned();
         let old = match cached {
@@ -130,10 +135,12 @@ impl Registry {
             expired => expired.and_then(|it| it.0.ok()),
         };
         if let (SchemaId::Number(number), None) = (id, &old)
+            && !(has_reserve
+                && self.with_misses(subject, |it, now_ms| it.has_reserve_for(number, now_ms)))
             && !self.may_request(subject, number).await?
         {
             return Ok(Err(Undecodable::new(format!(
-                "schema {id} is no version of {subject}, and was not requested after {MAX_MISSES} unknown ids in a minute: the bytes may have no schema"
+                "schema {id} is no version of {subject}, and was not requested after too many unknown ids: the bytes may have no schema"
             ))));
         }
         let loaded = load::source(&self.http, subject, id).await;

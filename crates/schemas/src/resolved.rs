@@ -23,9 +23,18 @@ pub struct Wanted {
     pub(crate) ids: Vec<(Part, SchemaId)>,
     /// Whether several records have each id.
     known: BTreeMap<(Part, SchemaId), bool>,
+    pub(crate) is_for_table: bool,
 }
 
 impl Wanted {
+    /// Starts a request whose results are stored. It may ask the registry for more unknown ids.
+    pub fn for_table() -> Self {
+        Self {
+            is_for_table: true,
+            ..Self::default()
+        }
+    }
+
     /// Adds the schemas of these parts of a record.
     pub fn add(&mut self, record: &Record, parts: &[Part]) {
         for id in ids(record, parts) {

@@ -11,6 +11,11 @@ const WINDOW_MS: i64 = 60_000;
 const NEAR: u32 = 1000;
 const FIRST_IDS: [u32; 2] = [0, 100_000];
 const MAX_KNOWN: usize = 10_000;
+/// A table keeps its misfits, so it requests this many further unknown ids per period, each once.
+const RESERVE: usize = 1000;
+const RESERVE_MS: i64 = 3_600_000;
+/// Random bytes are rarely below this id, and a registry rarely counts beyond it.
+const PLAUSIBLE_END: u32 = 1 << 24;
 
 /// What is known about the ids in one subject's records.
 #[derive(Debug, Default)]
@@ -20,6 +25,8 @@ pub(super) struct Misses {
     /// The ids that several of the current records have.
     pub(super) repeated: BTreeSet<u32>,
     known: BTreeSet<u32>,
+    /// The unknown ids that have used the reserve, and the end of its period.
+    reserve: (BTreeSet<u32>, Option<i64>),
     /// The newest version whose id is known, and the monotonic time of the question.
     pub(super) listed: Option<(i64, i64)>,
 }
@@ -27,6 +34,14 @@ pub(super) struct Misses {
 impl Misses {
     pub(super) fn allows(&self, id: u32, now_ms: i64) -> bool {
         self.is_over(now_ms) || self.counts[self.class(id)] < MAX_MISSES || self.known.contains(&id)
+    }
+
+    pub(super) fn has_reserve_for(&mut self, id: u32, now_ms: i64) -> bool {
+        if self.reserve.1 <= Some(now_ms) {
+            self.reserve = (BTreeSet::new(), Some(now_ms + RESERVE_MS));
+        }
+        let used = &self.reserve.0;
+        (id < PLAUSIBLE_END || self.class(id) > 0) && used.len() < RESERVE && !used.contains(&id)
     }
 
     pub(super) fn is_over(&self, now_ms: i64) -> bool {
@@ -43,6 +58,9 @@ impl Misses {
     pub(super) fn add_miss(&mut self, id: u32, now_ms: i64) {
         if self.is_over(now_ms) {
             (self.window_end_ms, self.counts) = (Some(now_ms + WINDOW_MS), [0; 3]);
+        }
+        if !self.allows(id, now_ms) && self.has_reserve_for(id, now_ms) {
+            self.reserve.0.insert(id);
         }
         self.counts[self.class(id)] += 1;
     }

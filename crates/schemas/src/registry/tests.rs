@@ -4,6 +4,7 @@ use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 
+use super::misses::MAX_MISSES;
 use super::*;
 
 const ID: SchemaId = SchemaId::Number(7);
@@ -67,7 +68,7 @@ async fn only_the_registrys_own_not_found_is_final() {
         );
         assert_eq!(
             registry
-                .find("t-value", ID)
+                .find("t-value", ID, false)
                 .await
                 .is_ok_and(|it| it.is_err()),
             code == 40_403,
@@ -91,7 +92,7 @@ async fn schema_is_loaded_once_from_any_server_and_outlasts_an_outage() {
     let (url, heads) = serve([&responses[..], std::slice::from_ref(&down)].concat()).await;
     let registry = client(&format!("{}, {url}", serve(vec![down; 3]).await.0));
     for _ in 0..2 {
-        registry.find("t-value", ID).await.unwrap().unwrap();
+        registry.find("t-value", ID, false).await.unwrap().unwrap();
     }
     assert_eq!(heads.lock().len(), 2);
     let head = heads.lock()[1].clone();
@@ -101,7 +102,7 @@ async fn schema_is_loaded_once_from_any_server_and_outlasts_an_outage() {
         "{head}"
     );
     registry.forget();
-    registry.find("t-value", ID).await.unwrap().unwrap();
+    registry.find("t-value", ID, false).await.unwrap().unwrap();
     assert_eq!(heads.lock().len(), 3);
 }
 
@@ -129,7 +130,7 @@ _ => return missing(),
         value: bytes,
         headers: Vec::new(),
     };
-    assert!(registry.find("denied", ID).await.is_err());
+    assert!(registry.find("denied", ID, false).await.is_err());
     for (topic, value) in [("t", r#""EU""#), ("u", r#""DEFAULT""#)] {
         let texts = registry
             .texts(
@@ -163,7 +164,7 @@ async fn false_ids_cause_few_requests_and_hide_no_version_of_the_subject() {
     for id in 0..5000 {
         assert!(
             registry
-                .find("t-value", SchemaId::Number(id))
+                .find("t-value", SchemaId::Number(id), false)
                 .await
                 .unwrap()
                 .is_err()
@@ -180,13 +181,28 @@ async fn false_ids_cause_few_requests_and_hide_no_version_of_the_subject() {
     assert!(heads.lock().len() < 100);
     registry.with_misses("t-value", |it, _| it.repeated.insert(60_000));
     registry
-        .find("t-value", SchemaId::Number(60_000))
+        .find("t-value", SchemaId::Number(60_000), false)
         .await
         .unwrap()
         .unwrap();
     registry
-        .find("t-value", SchemaId::Number(50_000))
+        .find("t-value", SchemaId::Number(50_000), false)
         .await
         .unwrap()
         .unwrap();
+}
+
+#[test]
+fn reserve_of_a_table_is_bounded_and_serves_each_plausible_id_once() {
+    let mut misses = Misses::default();
+    (0..5000).for_each(|_| misses.add_miss(7, 0));
+    assert_eq!(
+        [7, 8, u32::MAX].map(|it| misses.has_reserve_for(it, 0)),
+        [false, true, false]
+    );
+    (100..2000).for_each(|it| misses.add_miss(it, 0));
+    assert_eq!(
+        [0, 3_600_000].map(|it| misses.has_reserve_for(8, it)),
+        [false, true]
+    );
 }
