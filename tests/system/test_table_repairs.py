@@ -9,8 +9,10 @@ from pyiceberg.types import StringType
 import wire
 from checks import wait_until
 from cluster import Cluster
+from iceberg_catalog import IcebergCatalog
 from s3_server import S3Server
 from strandline import DEFAULTS, Strandline
+from table_readers import FAST_TIERING
 from table_services import apache_catalog
 from table_topic import DAY_MS, LIMIT_S, TableTopic, catalog_settings
 from tables import delete_records
@@ -111,3 +113,28 @@ def test_new_table_has_rows_within_five_minutes_by_default():
         topic.send({"n": 1})
         wait_until(lambda: topic.table().scan().count() == 1, "the row", 300, 2)
         print(f"the row took {time.monotonic() - began:.0f} s")
+
+
+@pytest.mark.long
+@pytest.mark.expected_lines(*EXPECTED)
+@pytest.mark.parametrize("lost", ["*-shared*.avro", "*-list.avro"])
+def test_snapshot_that_replaces_lost_manifests_has_the_partitions_of_all_leaders(operate, lost):
+    with IcebergCatalog() as catalog:
+        site = operate(3, {**FAST_TIERING, **catalog.settings()}).start()
+        topic = TableTopic(site.cluster, "t", catalog.url, 6)
+        catalog.is_down = True
+        for partition in range(6):
+            topic.send({"n": 1}, partition=partition)
+        wait_until(lambda: len(topic.file_rows()) == 6, "the files", LIMIT_S)
+        catalog.is_down = False
+        topic.rows()
+        # The partitions of a shared manifest get different leaders.
+        site.kill(1)
+        topic.repair()
+        known = len(topic.table().snapshots())
+        paths = list(topic.folder.rglob(lost))
+        for path in paths:
+            path.unlink()
+        topic.repair()
+        assert {it.summary["total-records"] for it in topic.table().snapshots()[known:]} == {"6"}
+        topic.send({"n": 2}).rows()

@@ -43,6 +43,9 @@ pub enum LakeError {
     /// The catalogue is unreachable, or its response is invalid.
     #[error("cannot use the catalogue: {0}")]
     Catalog(String),
+    /// The next snapshot needs the states of all partitions.
+    #[error("the Iceberg table has lost manifests with the partitions of other leaders")]
+    LostManifests,
     /// The catalogue has responded with an error.
     #[error("the catalogue responded with status {status}: {message}")]
     Rejected {

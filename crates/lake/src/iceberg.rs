@@ -8,6 +8,7 @@
 
 mod avro;
 mod catalog;
+mod chains;
 mod columns;
 mod commit;
 mod groups;
@@ -25,10 +26,11 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use serde_json::json;
-use strandline_tiering::TableFile;
+use strandline_tiering::{RemoteTier, TableFile};
 use strandline_types::TopicId;
 
 pub use catalog::Catalog;
+use chains::Chains;
 use commit::{Commit, States};
 use lifecycle::Lifecycle;
 pub use lifecycle::iceberg_name;
@@ -37,6 +39,7 @@ use metadata::TableMetadata;
 use objects::Objects;
 pub use rest::{CatalogLogin, CatalogOptions, CatalogServer};
 pub use settings::IcebergSettings;
+use snapshot::Change;
 
 use crate::error::LakeError;
 use crate::topic_table::TopicTable;
@@ -67,6 +70,7 @@ pub struct IcebergTable {
     /// The round and the format of each partition's last complete check.
     checked: HashMap<i32, (u64, bool)>,
     must_verify: bool,
+    chains: Option<Chains>,
 }
 
 impl IcebergTable {
@@ -85,12 +89,18 @@ impl IcebergTable {
             cleaned: Default::default(),
             checked: HashMap::new(),
             must_verify: false,
+            chains: None,
         }
     }
 
     /// Gives the table another name than the topic's, unless `name` is empty. The next update drops the table with the former name.
     pub fn set_name(&mut self, name: &str) {
         self.lifecycle.set_name(name);
+    }
+
+    /// Lets a repair read the states of all `partitions`. Otherwise its snapshot can lack those of other leaders.
+    pub fn set_chains(&mut self, tier: Arc<RemoteTier>, partitions: usize) {
+        self.chains = Some(Chains { tier, partitions });
     }
 
     /// Returns `true` if an update has found or put the rows of this state into the table, even if it failed later.
@@ -118,6 +128,29 @@ impl IcebergTable {
         &mut self,
         states: &States,
         settings: IcebergSettings,
+        is_deleted: impl Fn(TopicId) -> bool + Send + Copy,
+        now_ms: i64,
+    ) -> Result<Registered, LakeError> {
+        let others = self
+            .chains
+            .clone()
+            .filter(|it| it.partitions > states.len());
+        let updated =
+            Box::pin(self.register(states, others.is_some(), settings, is_deleted, now_ms)).await;
+        let (Err(LakeError::LostManifests), Some(others)) = (&updated, others) else {
+            return updated;
+        };
+        self.topic.suspect();
+        let all = others.complete(&self.topic.keys, states).await?;
+        Box::pin(self.register(&all, false, settings, is_deleted, now_ms)).await
+    }
+
+    /// With `has_others`, it leaves a repair to a call with the states of the other partitions.
+    async fn register(
+        &mut self,
+        states: &States,
+        has_others: bool,
+        settings: IcebergSettings,
         is_deleted: impl Fn(TopicId) -> bool + Send,
         now_ms: i64,
     ) -> Result<Registered, LakeError> {
@@ -129,7 +162,7 @@ impl IcebergTable {
             .open(settings.format_version, has_mixed_days, is_deleted)
             .await?;
         let has_more = self
-            .add_snapshots(&mut table, states, settings, now_ms)
+            .add_snapshots(&mut table, states, has_others, settings, now_ms)
             .await?;
         self.expire_snapshots(
             &mut table,
@@ -162,6 +195,7 @@ impl IcebergTable {
         &mut self,
         table: &mut TableMetadata,
         states: &States,
+        has_others: bool,
         settings: IcebergSettings,
         now_ms: i64,
     ) -> Result<bool, LakeError> {
@@ -203,15 +237,15 @@ impl IcebergTable {
                 due.remove(partition);
             }
             let (changes, failed) = commit.prepare(table, groups, states, &unchecked).await?;
+            let is_partial = base.is_older || changes.iter().any(Change::omits_partitions);
+            if is_partial && (has_others || failed.is_some()) {
+                return Err(failed.unwrap_or(LakeError::LostManifests));
+            }
             let versions = commit.run(table, base, &changes).await?;
             for (&partition, share) in changes.iter().flat_map(|it| &it.shares) {
-                self.registered.insert(
-                    partition,
-                    (
-                        versions.get(&partition).map_or(0, |it| *it),
-                        share.state.version,
-                    ),
-                );
+                let listed = versions.get(&partition).map_or(0, |it| *it);
+                self.registered
+                    .insert(partition, (listed, share.state.version));
                 self.checked.remove(&partition);
                 self.checked
                     .extend((!share.has_more).then_some((partition, check)));

@@ -76,6 +76,7 @@ impl Registration {
             if inputs != settled || idle >= IDLE_INTERVALS {
                 let (is_deleted, now_ms) = (|id| self.is_deleted(id), self.host.clock.now_ms());
                 table.keep_files_of(self.kept());
+                self.provide_chains(&mut table);
                 let began = self.host.clock.instant();
                 let updated = table.update(&states, settings, is_deleted, now_ms).await;
                 wait = wait
@@ -116,6 +117,16 @@ impl Registration {
                 .map_or("", |it| it.trim())
                 .to_owned(),
         )
+    }
+
+    fn provide_chains(&self, table: &mut IcebergTable) {
+        let image = self.metadata.image();
+        if let (Some(tier), Some(topic)) = (
+            self.host.replicas.tier(),
+            image.topics().by_id(self.keys.topic_id),
+        ) {
+            table.set_chains(Arc::clone(tier), topic.partitions().len());
+        }
     }
 
     fn note_registered(&self, table: &IcebergTable, states: &BTreeMap<i32, Arc<TableState>>) {

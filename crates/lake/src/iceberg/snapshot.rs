@@ -31,6 +31,13 @@ pub(super) struct Change<'s> {
     pub(super) shares: BTreeMap<i32, Share<'s>>,
 }
 
+impl Change<'_> {
+    /// Returns `true` if the next snapshot would lack one of the group's partitions.
+    pub(super) fn omits_partitions(&self) -> bool {
+        self.is_damaged && (1..self.group.versions.len()).contains(&self.shares.len())
+    }
+}
+
 /// The files that one partition gets.
 #[derive(Debug)]
 pub(super) struct Share<'s> {
