@@ -6,7 +6,7 @@ use strandline_config::{TableFormat, TopicConfig, TopicKind};
 use strandline_lake::{Dialect, Origin, Query, iceberg_name, monthly_requests};
 use strandline_node::call::{Refusal, unavailable};
 use strandline_node::table_messages::{StateQuery, StateRequest, TableCost};
-use strandline_tiering::TableKeys;
+use strandline_tiering::{RemotePartition, TableKeys};
 use strandline_types::Retention;
 
 use super::repair_table::{partitions, tables};
@@ -33,23 +33,7 @@ pub(crate) async fn current_state(
             continue;
         }
         let remote = partition.chain().open().await.map_err(unavailable)?;
-        let state = remote.table().map_err(unavailable)?.unwrap_or_default();
-        let (lost, present): (Vec<_>, Vec<_>) = state.files.iter().partition(|it| it.is_lost);
-        let history = state.missing(
-            0..state
-                .history_end
-                .min(remote.view().end_offset().unwrap_or(0)),
-        );
-        let part = StateQuery {
-            newest_ms: present.iter().map(|it| it.max_timestamp).max(),
-            sql: None,
-            has_expired: remote.view().log_start_offset() > 0
-                && state.files.iter().all(|it| it.first_offset > 0),
-            may_expire: config.retention() != Retention::UNLIMITED
-                && config.strandline_table_retention_ms != -1,
-            lost_rows: lost.iter().map(|it| it.rows).sum(),
-            history_offsets: history.iter().map(|it| it.end.abs_diff(it.start)).sum(),
-        };
+        let part = share(&remote, &config)?;
         all.push((part, led, remote, config));
     }
     // Compaction may have removed a partition's newest values.
@@ -72,6 +56,7 @@ pub(crate) async fn current_state(
                 request.catalog.as_deref(),
             )?,
             allows_misfits: request.allows_misfits,
+            lacks_compacted: request.lacks_compacted,
         };
         let sql = Box::pin(tables.current_state(led, remote, &query)).await;
         let (at_ms, sql) = sql
@@ -80,6 +65,34 @@ pub(crate) async fn current_state(
         (part.newest_ms, part.sql, found_ms) = (Some(at_ms), Some(sql), found_ms.max(Some(at_ms)));
     }
     Ok(all.into_iter().map(|it| it.0).collect())
+}
+
+/// Describes what a partition's rows lack.
+fn share(remote: &RemotePartition, config: &TopicConfig) -> Result<StateQuery, Refusal> {
+    let (view, state) = (remote.view(), remote.table().map_err(unavailable)?);
+    // Until the partition joins its table, all tiered records await their conversion.
+    let end = view.end_offset().unwrap_or(0);
+    let history_end = state.as_ref().map_or(end, |it| it.history_end.min(end));
+    let state = state.unwrap_or_default();
+    let (lost, present): (Vec<_>, Vec<_>) = state.files.iter().partition(|it| it.is_lost);
+    let [history_offsets, done] = [&state.missing(0..history_end), &state.done].map(|ranges| {
+        ranges
+            .iter()
+            .map(|it| it.end.abs_diff(it.start))
+            .sum::<u64>()
+    });
+    Ok(StateQuery {
+        newest_ms: present.iter().map(|it| it.max_timestamp).max(),
+        sql: None,
+        has_expired: view.log_start_offset() > 0
+            && state.files.iter().all(|it| it.first_offset > 0),
+        may_expire: config.retention() != Retention::UNLIMITED
+            && config.strandline_table_retention_ms != -1,
+        lost_rows: lost.iter().map(|it| it.rows).sum(),
+        history_offsets,
+        lacks_compacted: history_end.min(view.manifest().cleaned_end()) > 0
+            && present.iter().map(|it| it.rows).sum::<u64>() < done + history_offsets,
+    })
 }
 
 /// Like [`cost`], for a change that another broker may just have confirmed.

@@ -1,6 +1,8 @@
 //! Provides the query for the newest row of each key in a table.
 
 mod fields;
+mod key_schema;
+mod marks;
 mod sql;
 mod syntax;
 
@@ -14,6 +16,7 @@ use crate::committed::{Committed, Transactions};
 use crate::error::LakeError;
 use crate::schema::Role;
 use crate::topic_table::TopicTable;
+use key_schema::KeySchema;
 pub use sql::{Origin, Query};
 pub use syntax::Dialect;
 
@@ -31,10 +34,10 @@ pub async fn current_state(
 ) -> Result<(i64, String), LakeError> {
     let schema = topic.recent_schema().await?;
     if fields::Changes::of(&schema).is_none() {
-        return Ok((i64::MAX, query.text(&schema, [None; 2])));
+        return Ok((i64::MAX, query.text(&schema, [None; 2], None)));
     }
     let Some(record) = newest_value(topic, remote, log).await? else {
-        return Ok((i64::MIN, query.text(&schema, [None; 2])));
+        return Ok((i64::MIN, query.text(&schema, [None; 2], None)));
     };
     // The keys may be in the registry although the values are not.
     let has_key_data = schema.columns.iter().any(|it| it.role == Role::Key);
@@ -44,10 +47,11 @@ pub async fn current_state(
         format
     };
     let key = type_of(topic, &record, Part::Key, key_format).await?;
+    let key_schema = KeySchema::of(&record, query.dialect);
     let value = type_of(topic, &record, Part::Value, format).await?;
     Ok((
         record.timestamp,
-        query.text(&schema, [key.as_ref(), value.as_ref()]),
+        query.text(&schema, [key.as_ref(), value.as_ref()], key_schema.as_ref()),
     ))
 }
 
@@ -101,7 +105,7 @@ async fn type_of(
             .and_then(|it| ConnectSchema::compile(it.schema))
             .map(|it| it.data_type()));
     };
-    let mut wanted = Wanted::default();
+    let mut wanted = Wanted::for_table();
     wanted.add(record, &[part]);
     let resolved = topic.resolve(&wanted).await?;
     Ok(resolved

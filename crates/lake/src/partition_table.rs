@@ -272,13 +272,7 @@ impl PartitionTable {
                 turn.commit(&next).await?;
             }
             Step::Resume => restart::resume(turn).await?,
-            Step::Skip => {
-                let mut next = state.successor();
-                next.mark_done(0..situation.log_start_offset);
-                turn.commit(&next).await?;
-                let why = "retention or DeleteRecords removed them before their conversion";
-                turn.note_skipped(situation.lost_offsets(state), why);
-            }
+            Step::Skip => restart::skip(turn).await?,
             Step::Merge { parts, is_last } => {
                 self.must_skip_merges = true;
                 self.merge(turn, &state.files[parts], is_last).await?;

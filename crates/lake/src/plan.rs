@@ -164,7 +164,7 @@ impl Situation {
             && state.missing(start..offsets.end) == [offsets.clone()]
     }
 
-    /// Returns an entry for the changes that were compacted while the conversion was disabled. A deletion may be among them.
+    /// Returns an entry for the changes that have expired or were compacted before their conversion. A deletion may be among them.
     pub(crate) fn missed_changes(
         &self,
         state: &TableState,
@@ -172,7 +172,14 @@ impl Situation {
         now_ms: i64,
     ) -> Option<TableFile> {
         let first_row = state.files.iter().map(|it| it.first_offset).min()?;
-        let missed = state.missing(first_row.max(self.log_start_offset)..cleaned_end);
+        let (settings, log_start) = (&self.settings, self.log_start_offset);
+        let outlives_log = settings.retention_ms.is_some() && settings.decoding.has_format_3;
+        let start = if outlives_log {
+            first_row
+        } else {
+            first_row.max(log_start)
+        };
+        let missed = state.missing(start..cleaned_end.max(log_start));
         Some(TableFile {
             first_offset: missed.first()?.start,
             last_offset: missed.last()?.end - 1,

@@ -51,6 +51,8 @@ pub(crate) enum Role {
     KeyError,
     /// Why the columns do not hold the value.
     ValueError,
+    /// The fields that a change event's schema gives `after`, as a JSON array. It tells an absent field from a null.
+    AfterFields,
 }
 
 /// A column, or a part of one.

@@ -81,6 +81,9 @@ pub struct StateRequest {
     pub catalog: Option<String>,
     /// Whether a database's row may lack values.
     pub allows_misfits: bool,
+    /// Whether any partition has reported [`StateQuery::lacks_compacted`].
+    #[serde(default)]
+    pub lacks_compacted: bool,
 }
 
 /// What one partition contributes to the current state.
@@ -98,6 +101,9 @@ pub struct StateQuery {
     pub has_expired: bool,
     /// Whether the retention will remove rows.
     pub may_expire: bool,
+    /// Whether compaction may have removed records before the table converted its history.
+    #[serde(default)]
+    pub lacks_compacted: bool,
 }
 
 /// The monthly fees for a table's requests, if each partition gets a few records all the time.

@@ -22,11 +22,20 @@ use crate::schema::evolve::ColumnRequest;
 pub(super) struct Described<'a> {
     schemas: &'a Resolved,
     declared: Vec<DataField>,
-    /// Whether each registered type has its fields as columns of the table.
-    registered: BTreeMap<TypeKey<'a>, bool>,
+    has_format_3: bool,
+    registered: BTreeMap<TypeKey<'a>, Form>,
     carried: HashMap<&'a str, Rc<Carried<'a>>>,
     last: Option<Rc<Carried<'a>>>,
     pub(super) requests: Vec<ColumnRequest>,
+}
+
+/// How the values of one type become columns.
+#[derive(Debug)]
+struct Form {
+    /// Whether its fields are columns of the table itself.
+    has_fields: bool,
+    /// The value for [`Role::AfterFields`].
+    after_fields: Option<Datum<'static>>,
 }
 
 /// The last part selects a message of Protobuf.
@@ -37,13 +46,13 @@ type TypeKey<'a> = (Part, SchemaId, Option<&'a [u8]>);
 struct Carried<'a> {
     text: &'a str,
     schema: ConnectSchema,
-    has_fields: bool,
+    form: Form,
     /// Set if the topic declares the column `payload`, in which the value then stays.
     wrapper: Option<Shape>,
 }
 
 impl<'a> Described<'a> {
-    pub(super) fn new(schemas: &'a Resolved, declared: Vec<DataField>) -> Self {
+    pub(super) fn new(schemas: &'a Resolved, declared: Vec<DataField>, has_format_3: bool) -> Self {
         let requests = declared
             .iter()
             .cloned()
@@ -52,6 +61,7 @@ impl<'a> Described<'a> {
         Self {
             schemas,
             declared,
+            has_format_3,
             registered: BTreeMap::new(),
             carried: HashMap::new(),
             last: None,
@@ -86,14 +96,14 @@ impl<'a> Described<'a> {
         } else {
             Role::Value
         };
-        let has_fields = match self.registered.get(&key) {
-            Some(known) => *known,
+        let form = match self.registered.get(&key) {
+            Some(known) => known,
             None => {
-                let has_fields = self.request(role, schema.data_type(frame)?, &decoded.datum);
-                *self.registered.entry(key).or_insert(has_fields)
+                let form = self.form(role, schema.data_type(frame)?, &decoded.datum);
+                &*self.registered.entry(key).or_insert(form)
             }
         };
-        write(out, table, (role, has_fields), &decoded.datum)?;
+        write(out, table, (role, form), &decoded.datum)?;
         if decoded.has_unknown_fields {
             out.note(format_args!(
                 "it has extensions, or fields that schema {} lacks",
@@ -132,7 +142,7 @@ impl<'a> Described<'a> {
         let decoded = carried.schema.decode(envelope.payload)?;
         let value = match (&carried.wrapper, decoded.datum) {
             (Some(shape), value) => Datum::Record(Arc::clone(shape), vec![value]),
-            (None, Datum::Json(_)) if carried.has_fields => {
+            (None, Datum::Json(_)) if carried.form.has_fields => {
                 return Err(no_object("its payload contradicts its schema"));
             }
             (None, value) => value,
@@ -142,7 +152,7 @@ impl<'a> Described<'a> {
                 "its payload repeats a field, or has one that its schema lacks"
             ));
         }
-        write(out, table, (Role::Value, carried.has_fields), &value)
+        write(out, table, (Role::Value, &carried.form), &value)
     }
 
     fn carried(&mut self, text: &'a str) -> Option<Rc<Carried<'a>>> {
@@ -167,14 +177,29 @@ impl<'a> Described<'a> {
                 aliases: Vec::new(),
             }]));
         }
-        let has_fields = self.request(Role::Value, kind, &Datum::Null);
+        let form = self.form(Role::Value, kind, &Datum::Null);
         let carried = Rc::new(Carried {
             text,
             schema,
-            has_fields,
+            form,
             wrapper,
         });
         Some(Rc::clone(self.carried.entry(text).or_insert(carried)))
+    }
+
+    fn form(&mut self, role: Role, kind: DataType, sample: &Datum<'_>) -> Form {
+        let after_fields = after_fields(&kind).filter(|_| self.has_format_3 && role == Role::Value);
+        let has_fields = self.request(role, kind, sample);
+        if after_fields.is_some() {
+            self.requests.push(ColumnRequest::of_role(
+                Role::AfterFields,
+                DataType::Scalar(Scalar::String),
+            ));
+        }
+        Form {
+            has_fields,
+            after_fields: after_fields.map(Datum::Text),
+        }
     }
 
     /// Returns `true` if the type's fields are columns of the table itself.
@@ -203,20 +228,37 @@ impl<'a> Described<'a> {
 fn write(
     out: &mut Shredder<'_>,
     table: &Parts<'_>,
-    (role, has_fields): (Role, bool),
+    (role, form): (Role, &Form),
     value: &Datum<'_>,
 ) -> Result<(), Undecodable> {
     match value {
         _ if value.is_null() => {}
-        Datum::Record(shape, values) if has_fields => {
+        Datum::Record(shape, values) if form.has_fields => {
             out.record(table, shape, values, Level::default())
         }
-        Datum::Json(text) if has_fields => out
+        Datum::Json(text) if form.has_fields => out
             .object(table, text, Level::default())
             .map_err(no_object)?,
         _ => out.whole(table, role, value),
     }
+    if let Some(names) = form.after_fields.as_ref().filter(|_| !value.is_null()) {
+        out.whole(table, Role::AfterFields, names);
+    }
     Ok(())
+}
+
+/// Returns `None` unless the type is that of a change event.
+fn after_fields(kind: &DataType) -> Option<String> {
+    let DataType::Struct(fields) = kind else {
+        return None;
+    };
+    let field = |name: &str| fields.iter().find(|it| it.name == name).map(|it| &it.kind);
+    match field("op").and(field("source")).and(field("after")) {
+        Some(DataType::Struct(row)) => {
+            serde_json::to_string(&Vec::from_iter(row.iter().map(|it| &it.name))).ok()
+        }
+        _ => after_fields(field("payload")?),
+    }
 }
 
 /// A declared type replaces the schema's. A struct keeps the fields that its declaration omits.

@@ -39,6 +39,8 @@ pub struct Decoding {
     pub declared: String,
     /// Whether the cluster's feature level allows what release 0.3.3 cannot read.
     pub has_format_2: bool,
+    /// The same for release 0.4.0.
+    pub has_format_3: bool,
 }
 
 impl Decoding {
@@ -83,7 +85,7 @@ impl<'a> RowWriter<'a> {
             decoding,
             table,
             inference: Inference::new(schema.leaves()),
-            described: Described::new(schemas, declared),
+            described: Described::new(schemas, declared, decoding.has_format_3),
             misfits: 0,
             checked: 0,
             has_value_errors: decoding.value == ValueFormat::Registry,

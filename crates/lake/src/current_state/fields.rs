@@ -13,11 +13,15 @@ pub(super) struct Changes<'s> {
     op: &'s Column,
     after: &'s Column,
     before: Option<&'s Column>,
+    source: Option<&'s Column>,
+    micros: Option<&'s Column>,
 }
 
 /// One column of the database, as SQL.
 pub(super) struct Field {
     pub(super) name: String,
+    /// Its text in the list of an event's fields, unless it holds several.
+    pub(super) listed_as: Option<String>,
     pub(super) kind: DataType,
     pub(super) value: String,
     /// The condition that only a column of an unrelated type has the value.
@@ -36,6 +40,9 @@ impl<'s> Changes<'s> {
                 op: all("op").find(|it| it.kind == TEXT)?,
                 after,
                 before: all("before").find(|it| it.kind == Kind::Struct),
+                source: all("source").max_by_key(|it| it.kind == Kind::Struct),
+                micros: all("ts_us")
+                    .find(|it| matches!(it.kind, Kind::Scalar(Scalar::Long | Scalar::Double))),
             })
         };
         let mut payloads = schema.columns.iter().filter(|it| it.field == "payload");
@@ -47,12 +54,43 @@ impl<'s> Changes<'s> {
         self.path(&[self.op], dialect)
     }
 
+    /// Returns the name of the database's table as in a topic's default name, or an empty text. A topic can have several tables.
+    pub(super) fn source(&self, dialect: Dialect) -> String {
+        let part = |name: &str| {
+            let source = self.source?;
+            if source.kind == Kind::Scalar(Scalar::Json) {
+                let function = dialect.either("json_extract_string", "get_json_object");
+                return Some(format!(
+                    "{function}({}, '$.{name}')",
+                    self.path(&[source], dialect)
+                ));
+            }
+            let part = source
+                .parts
+                .iter()
+                .find(|it| it.field == name && it.kind == TEXT)?;
+            Some(self.path(&[source, part], dialect))
+        };
+        let [schema, db, table] = ["schema", "db", "table"]
+            .map(|it| part(it).unwrap_or_else(|| "CAST(NULL AS string)".to_owned()));
+        format!("coalesce(coalesce({schema}, {db}) || '.' || {table}, '')")
+    }
+
+    /// Returns the time at which the connector has made the event.
+    pub(super) fn micros(&self, dialect: Dialect) -> String {
+        self.micros.map_or_else(
+            || "CAST(NULL AS bigint)".to_owned(),
+            |it| self.path(&[it], dialect),
+        )
+    }
+
     /// Returns the fields of the `newest` event, or all.
     pub(super) fn fields(&self, newest: Option<&DataType>, dialect: Dialect) -> Vec<Field> {
         let parts = &self.after.parts;
         if self.after.kind != Kind::Struct {
             return vec![Field {
                 name: self.after.name.clone(),
+                listed_as: None,
                 kind: self.after.to_field().kind,
                 value: self.path(&[self.after], dialect),
                 mismatch: None,
@@ -80,7 +118,12 @@ impl<'s> Changes<'s> {
                 dialect,
             )
         };
-        names.into_iter().filter_map(field).collect()
+        let mut fields = Vec::from_iter(names.into_iter().filter_map(field));
+        if live.is_none() {
+            // The dropped columns are among them.
+            fields.iter_mut().for_each(|it| it.listed_as = None);
+        }
+        fields
     }
 
     /// Returns the text of the row's columns that the newest `key` has, in their newest types.
@@ -175,6 +218,9 @@ impl<'s> Changes<'s> {
         }
         Some(Field {
             name: columns[0].name.clone(),
+            listed_as: serde_json::to_string(&main.field)
+                .ok()
+                .filter(|_| main.field != REST),
             kind: main.to_field().kind,
             value,
             mismatch,

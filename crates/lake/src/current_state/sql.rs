@@ -3,13 +3,22 @@
 use strandline_types::{DataType, Scalar};
 
 use super::fields::{Changes, Field};
+use super::key_schema::{CARRIED, KeySchema};
+use super::marks::Marks;
 use super::syntax::Dialect;
 use crate::schema::{IN_OLD_ROW, Role, Schema};
 
-/// `{"schema":` up to `,"payload":` in hex. Connect's JSON repeats the key's schema there, which changes with its type.
-const KEY_SCHEMA: &str = "^7B22736368656D61223A7B.*?7D2C227061796C6F6164223A";
 /// Debezium sends this for a large value of PostgreSQL that an update has not changed.
 const UNCHANGED: &str = "__debezium_unavailable_value";
+/// The same in base64, for a binary value in JSON without a schema.
+const UNCHANGED_BYTES: &str = "X19kZWJleml1bV91bmF2YWlsYWJsZV92YWx1ZQ==";
+
+const LACKS_VALUE: &str = " lacks a value: see its value_error, run repair-table --rewrite";
+const DROPPED: &str =
+    " has a value of a column that was dropped and added again: let Debezium take a new snapshot";
+const TIED: &str =
+    " has the same time as a TRUNCATE in another partition: let Debezium take a new snapshot";
+const FORMER_KEY: &str = " has a key with a former schema, and compaction may have removed its deletion: let Debezium fill a new topic";
 
 /// Where a query finds the rows.
 #[derive(Debug, Clone)]
@@ -29,6 +38,8 @@ pub struct Query {
     pub origin: Origin,
     /// Whether a database's row may lack values. Otherwise the query fails on it.
     pub allows_misfits: bool,
+    /// Whether compaction may have removed changes before their conversion.
+    pub lacks_compacted: bool,
 }
 
 /// The parts that depend on the kind of records.
@@ -37,6 +48,10 @@ struct Parts {
     selected: Vec<String>,
     /// What joins the keys that differ only in their types.
     row_key: Option<String>,
+    /// Further columns of each change.
+    columns: String,
+    /// What the newest changes are joined with.
+    join: String,
     /// Further columns over all changes of a key.
     windows: String,
     /// The condition for the changes that count.
@@ -49,7 +64,12 @@ struct Parts {
 
 impl Query {
     /// `newest` has the types of the newest key and value.
-    pub(super) fn text(&self, schema: &Schema, newest: [Option<&DataType>; 2]) -> String {
+    pub(super) fn text(
+        &self,
+        schema: &Schema,
+        newest: [Option<&DataType>; 2],
+        key_schema: Option<&KeySchema>,
+    ) -> String {
         let [partition, offset, timestamp, id, age, rank] =
             self.names(["partition", "offset", "timestamp", "#key", "#age", "#rank"]);
         let of_value = schema
@@ -62,30 +82,36 @@ impl Query {
                 .map(|it| format!("{} IS NULL", self.dialect.name(it))),
         )
         .join(" AND ");
+        let changes = Changes::of(schema);
         let Parts {
             selected,
             row_key,
+            columns,
+            join,
             windows,
             relevant,
             guards,
             branches,
-        } = match Changes::of(schema) {
-            Some(changes) => self.of_changes(schema, &changes, newest),
+        } = match &changes {
+            Some(changes) => self.of_changes(schema, changes, newest, key_schema),
             None => self.of_records(schema),
         };
         let (selected, identity, (set_up, origin)) =
             (selected.join(",\n  "), self.identity(schema), self.origin());
         let bytes = self.dialect.name("#bytes");
-        let joined = row_key.map_or_else(
-            || bytes.clone(),
-            |it| format!("coalesce(max({it}) OVER (PARTITION BY {bytes}), {bytes})"),
-        );
+        let joined = match row_key.zip(changes) {
+            Some((row_key, it)) => {
+                let is_deletion = format!("{tombstone} OR {} = 'd'", it.op(self.dialect));
+                self.joined(&row_key, &is_deletion, key_schema)
+            }
+            None => format!("SELECT *, {bytes} AS {id} FROM keyed"),
+        };
         // A key is in two partitions if partitions were added. Only the timestamps order these.
         format!("{set_up}WITH keyed AS (
-  SELECT *, {identity} AS {bytes}
+  SELECT *, {identity} AS {bytes}{columns}
   FROM {origin}
 ), changes AS (
-  SELECT *, {joined} AS {id} FROM keyed
+  {joined}
 ), aged AS (
   SELECT *, row_number() OVER (PARTITION BY {id}, {partition} ORDER BY {offset} DESC) AS {age}{windows}
   FROM changes c WHERE {relevant}
@@ -95,10 +121,30 @@ impl Query {
 )
 SELECT
   {selected}
-FROM newest
+FROM newest{join}
 WHERE CASE{guards}
   WHEN {rank} > 1 OR {tombstone} THEN false{branches}
   ELSE true END")
+    }
+
+    /// Gives all changes of a key the identity that its last row has under the newest key.
+    ///
+    /// Two keys with one schema are two rows, even if they agree in the columns that became the key later.
+    /// The changes of a deleted one are left out, so that they do not delete the other.
+    fn joined(&self, row_key: &str, is_deletion: &str, key_schema: Option<&KeySchema>) -> String {
+        let [id, bytes, schema, gone, twin] =
+            self.names(["#key", "#bytes", "#schema", "#gone", "#twin"]);
+        let order = self.names(["timestamp", "offset"]).join(", ");
+        let [row_key, is_gone] =
+            [row_key, is_deletion].map(|it| self.dialect.last(it, &bytes, &order));
+        let of_row = key_schema.map_or("''", |it| &it.of_row);
+        let peers = format!("({bytes}) OVER (PARTITION BY {id}, {schema})");
+        format!(
+            "SELECT * FROM (SELECT *, {schema} <> '' AND min{peers} <> max{peers} AS {twin} FROM (
+    SELECT *, coalesce({row_key}, {bytes}) AS {id},
+      {is_gone} AS {gone}, {of_row} AS {schema}
+    FROM keyed) identified) compared WHERE NOT coalesce({gone} AND {twin}, false)"
+        )
     }
 
     fn of_records(&self, schema: &Schema) -> Parts {
@@ -117,9 +163,9 @@ WHERE CASE{guards}
         schema: &Schema,
         changes: &Changes<'_>,
         newest: [Option<&DataType>; 2],
+        key_schema: Option<&KeySchema>,
     ) -> Parts {
-        let [partition, offset, timestamp, key] =
-            self.names(["partition", "offset", "timestamp", "key"]);
+        let [key, source, micros, former] = self.names(["key", "#source", "#micros", "#former"]);
         let (dialect, mut parts) = (self.dialect, Parts::default());
         let op = changes.op(dialect);
         let mut misfits = vec![format!("{op} IS NULL")];
@@ -129,15 +175,29 @@ WHERE CASE{guards}
         );
         parts.row_key = newest[0].and_then(|it| changes.key(it, dialect));
         misfits.extend(parts.row_key.iter().map(|it| format!("({it}) IS NULL")));
-        for field in changes.fields(newest[1], dialect) {
-            let value = self.complete(&field, &op, &mut parts.windows, &mut misfits);
+        let is_former = key_schema
+            .filter(|_| self.lacks_compacted)
+            .map_or("false", |it| &it.is_former);
+        parts.columns = format!(
+            ",\n    {} AS {source}, {} AS {micros}, {is_former} AS {former}",
+            changes.source(dialect),
+            changes.micros(dialect)
+        );
+        let fields = changes.fields(newest[1], dialect);
+        let names = self.of_role(schema, Role::AfterFields).next();
+        let marks = Marks::new(changes, &fields, names.as_deref(), dialect);
+        let mut dropped = Vec::new();
+        for (at, field) in fields.into_iter().enumerate() {
+            let mut value = self.complete(&field, &op, &mut parts.windows, &mut misfits);
             misfits.extend(field.mismatch);
-            parts
-                .selected
-                .push(format!("{value} AS {}", dialect.name(&field.name)));
+            if let Some(is_dropped) = marks.dropped.get(at) {
+                dropped.push(format!("{is_dropped} AND {} IS NOT NULL", field.value));
+                value = format!("CASE WHEN {is_dropped} THEN NULL ELSE {value} END");
+            }
+            let name = dialect.name(&field.name);
+            parts.selected.push(format!("{value} AS {name}"));
         }
-        parts.relevant = format!("NOT EXISTS (SELECT 1 FROM (SELECT {partition} AS p, {offset} AS o, {timestamp} AS t FROM changes WHERE {op} = 't') truncation
-    WHERE CASE WHEN truncation.p = c.{partition} THEN truncation.o >= c.{offset} ELSE truncation.t > c.{timestamp} END)");
+        (parts.relevant, parts.join) = (marks.is_kept, marks.join);
         parts.branches = format!(
             "\n  WHEN {key} IS NULL THEN {}\n  WHEN {op} IN ('d', 'm') THEN false",
             dialect.failure(" has no key, so the current state is unknown")
@@ -150,17 +210,39 @@ WHERE CASE{guards}
             let failure = dialect.failure(" has no row, and the type of the key has changed: a deleted row may remain with --allow-misfits");
             parts.guards = format!("\n  WHEN {id} = {bytes} THEN {failure}");
         }
-        let misfit = misfits.join("\n    OR ");
-        if self.allows_misfits {
-            parts.selected.push(format!(
-                "coalesce({misfit}, false) AS {}",
-                dialect.name("_is_misfit")
-            ));
-        } else {
-            let failure = dialect.failure(" lacks a value: see its value_error, run repair-table --rewrite, or print this query with --allow-misfits");
-            parts.branches += &format!("\n  WHEN {misfit}\n    THEN {failure}");
-        }
+        let doubts = [
+            (vec![former], FORMER_KEY),
+            (vec![marks.is_tied], TIED),
+            (dropped, DROPPED),
+            (misfits, LACKS_VALUE),
+        ];
+        self.refuse(&mut parts, &doubts);
         parts
+    }
+
+    /// Makes the query fail on the rows that meet a condition, or mark them. Each group of conditions has its reason.
+    fn refuse(&self, parts: &mut Parts, doubts: &[(Vec<String>, &str)]) {
+        let mut branches = String::new();
+        for (conditions, why) in doubts.iter().filter(|it| !it.0.is_empty()) {
+            let result = if self.allows_misfits {
+                "true".to_owned()
+            } else {
+                self.dialect
+                    .failure(&format!("{why}, or print this query with --allow-misfits"))
+            };
+            branches += &format!(
+                "\n  WHEN {}\n    THEN {result}",
+                conditions.join("\n    OR ")
+            );
+        }
+        if self.allows_misfits {
+            let name = self.dialect.name("_is_misfit");
+            parts
+                .selected
+                .push(format!("CASE{branches} ELSE false END AS {name}"));
+        } else {
+            parts.branches += &branches;
+        }
     }
 
     /// Returns the field's value, or its earlier one if an update has omitted it.
@@ -171,11 +253,12 @@ WHERE CASE{guards}
         windows: &mut String,
         misfits: &mut Vec<String>,
     ) -> String {
-        let [partition, offset, timestamp, id, earlier] = self.names([
+        let [partition, offset, timestamp, id, former, earlier] = self.names([
             "partition",
             "offset",
             "timestamp",
             "#key",
+            "#former",
             &format!("##{}", field.name),
         ]);
         let value = &field.value;
@@ -185,6 +268,16 @@ WHERE CASE{guards}
             _ => None,
         };
         let is_omitted = match &field.kind {
+            DataType::Scalar(Scalar::Json) => {
+                misfits.extend(
+                    [UNCHANGED, UNCHANGED_BYTES]
+                        .map(|it| format!("instr({value}, '\"{it}\"') > 0")),
+                );
+                None
+            }
+            DataType::Scalar(Scalar::String) => {
+                Some(format!("{value} IN ('{UNCHANGED}', '{UNCHANGED_BYTES}')"))
+            }
             // An array of integers gets the text's bytes.
             DataType::List(it) if **it == DataType::Scalar(Scalar::Long) => Some(format!(
                 "CAST({value} AS string) = '{:?}'",
@@ -198,26 +291,26 @@ WHERE CASE{guards}
         let Some(is_omitted) = is_omitted else {
             return value.clone();
         };
-        let last = |order: &str, more: &str| {
-            format!(
-                "max_by({value}, CASE WHEN NOT ({is_omitted}) THEN {order} END) OVER (PARTITION BY {id}{more})"
-            )
-        };
-        *windows += &format!(
-            ",\n    coalesce({},\n      {}) AS {earlier}",
-            last(&offset, &format!(", {partition}")),
-            last(&timestamp, "")
+        // Only an update continues a row, so any other change ends the search. The array keeps a null from being skipped.
+        let (array, first) = self.dialect.either(("list_value", 1), ("array", 0));
+        let known = format!(
+            "CASE WHEN NOT coalesce({is_omitted} AND {op} = 'u', false) THEN {array}(CASE WHEN NOT ({is_omitted} OR {former}) THEN {value} END) END"
         );
-        misfits.push(format!(
-            "{is_omitted} AND ({earlier} IS NULL OR {op} <> 'u')"
-        ));
+        *windows += &format!(
+            ",\n    (coalesce({},\n      {}))[{first}] AS {earlier}",
+            self.dialect
+                .last(&known, &format!("{id}, {partition}"), &offset),
+            self.dialect
+                .last(&known, &id, &format!("{timestamp}, {offset}"))
+        );
+        misfits.push(format!("{is_omitted} AND {earlier} IS NULL"));
         format!("CASE WHEN {is_omitted} THEN {earlier} ELSE {value} END")
     }
 
     /// Returns what identifies a key, also after a change of its schema.
     fn identity(&self, schema: &Schema) -> String {
         let key = self.dialect.name("key");
-        let bytes = format!("regexp_replace(hex({key}), '{KEY_SCHEMA}', '#')");
+        let bytes = format!("regexp_replace(hex({key}), '{CARRIED}', '#')");
         let (data, error) = (
             Vec::from_iter(self.of_role(schema, Role::Key)),
             self.of_role(schema, Role::KeyError).next(),

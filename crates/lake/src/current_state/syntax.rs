@@ -43,6 +43,14 @@ impl Dialect {
         }
     }
 
+    /// Returns the last `value` of a window that is not null.
+    pub(super) fn last(self, value: &str, group: &str, order: &str) -> String {
+        format!(
+            "last_value({value}{}) OVER (PARTITION BY {group} ORDER BY {order} ROWS BETWEEN UNBOUNDED PRECEDING AND UNBOUNDED FOLLOWING)",
+            self.either(" IGNORE NULLS", ", true")
+        )
+    }
+
     pub(super) fn either<T>(self, duckdb: T, spark: T) -> T {
         match self {
             Self::DuckDb => duckdb,

@@ -1,4 +1,4 @@
-//! Lets a table's history begin again: after a pause, or without its files.
+//! Lets a table's history begin again: after a pause or a gap, or without its files.
 
 use strandline_tiering::{TableFile, TableState};
 
@@ -10,19 +10,27 @@ pub(super) async fn resume(turn: &Turn<'_>) -> Result<(), LakeError> {
         .situation
         .missed_changes(&turn.state, turn.cleaned_end, turn.now_ms);
     let (mut next, offsets) = (turn.state.successor(), missed.as_ref().map(|it| it.rows));
-    next.files.extend(missed.map(|it| TableFile {
-        id: strandline_env::random(),
-        ..it
-    }));
+    add_lost(&mut next, missed);
     commit(turn, next).await?;
     if let Some(offsets) = offsets {
         tracing::error!(
             topic = turn.remote.id().topic,
             partition = turn.partition(),
             offsets,
-            "the table has lost rows that were compacted while it was disabled, so it may lack deletions: see `strandline topics repair-table`"
+            "the table has lost rows that expired or were compacted while it was disabled, so it may lack deletions: see `strandline topics repair-table`"
         );
     }
+    Ok(())
+}
+
+pub(super) async fn skip(turn: &Turn<'_>) -> Result<(), LakeError> {
+    let (situation, state) = (turn.situation, &turn.state);
+    let mut next = state.successor();
+    add_lost(&mut next, situation.missed_changes(state, 0, turn.now_ms));
+    next.mark_done(0..situation.log_start_offset);
+    turn.commit(&next).await?;
+    let why = "retention or DeleteRecords removed them before their conversion";
+    turn.note_skipped(situation.lost_offsets(state), why);
     Ok(())
 }
 
@@ -40,6 +48,20 @@ pub(super) async fn start_over(turn: &Turn<'_>) -> Result<(), LakeError> {
         "the table starts over without its files"
     );
     Ok(())
+}
+
+/// All gaps share one entry, so a table that keeps falling behind does not fill the manifest.
+fn add_lost(next: &mut TableState, missed: Option<TableFile>) {
+    let Some(mut entry) = missed else {
+        return;
+    };
+    if let Some(earlier) = next.files.pop_if(|it| it.day == entry.day) {
+        entry.first_offset = entry.first_offset.min(earlier.first_offset);
+        entry.last_offset = entry.last_offset.max(earlier.last_offset);
+        entry.rows += earlier.rows;
+    }
+    entry.id = strandline_env::random();
+    next.files.push(entry);
 }
 
 async fn commit(turn: &Turn<'_>, mut next: TableState) -> Result<(), LakeError> {

@@ -10,6 +10,7 @@ const SITUATION: Situation = Situation {
             has_key_schemas: false,
             declared: String::new(),
             has_format_2: true,
+            has_format_3: true,
         },
         max_tiny_files: 100,
         log_retention: Retention::UNLIMITED,

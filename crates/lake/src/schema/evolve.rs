@@ -188,7 +188,7 @@ impl Growth {
         }
         // A full table must still say why a value does not fit.
         let column = match role {
-            Role::KeyError | Role::ValueError => {
+            Role::KeyError | Role::ValueError | Role::AfterFields => {
                 Some(self.column(Kind::Scalar(Scalar::String), Vec::new()))
             }
             _ if field.name == REST => (field.kind == DataType::JSON

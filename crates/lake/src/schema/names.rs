@@ -29,11 +29,12 @@ const METADATA: [&str; 11] = [
     "_commit_snapshot_id",
     "_metadata",
 ];
-const ROLES: [(Role, &str); 4] = [
+const ROLES: [(Role, &str); 5] = [
     (Role::Key, "key_data"),
     (Role::Value, "value_data"),
     (Role::KeyError, "key_error"),
     (Role::ValueError, "value_error"),
+    (Role::AfterFields, "_after_fields"),
 ];
 
 /// Names the columns that have no name. Declared ones choose first, and the order of the fields in a record has no influence.

@@ -43,16 +43,21 @@ pub(super) async fn print(
 ) -> Result<Output, AdminError> {
     let topic = &options.topic;
     let partitions = offsets::partitions(router, topic, &[]).await?;
-    let request = |partitions| {
+    let request = |partitions, lacks_compacted| {
         CurrentState(StateRequest {
             topic: topic.clone(),
             partitions,
             is_spark: options.engine == Engine::Spark,
             catalog: options.catalog.clone(),
             allows_misfits: options.allow_misfits,
+            lacks_compacted,
         })
     };
-    let all = ask_leaders(&Lookup::new(router, topic, &partitions), request).await?;
+    let lookup = Lookup::new(router, topic, &partitions);
+    let mut all = ask_leaders(&lookup, |it| request(it, false)).await?;
+    if all.iter().any(|it| it.lacks_compacted) {
+        all = ask_leaders(&lookup, |it| request(it, true)).await?;
+    }
     let Some((_, sql)) = all
         .iter()
         .filter_map(|it| Some((it.newest_ms, it.sql.as_ref()?)))

@@ -1,0 +1,146 @@
+"""The current state of a database is right, or says that it is not, after changes of its columns, keys and tables."""
+
+import json
+import time
+
+import duckdb
+import pytest
+
+from json_server import json_server
+from operated import QUICKLY_COMPACTED, eventually
+from table_readers import FAST_TIERING
+from table_topic import TableTopic
+
+OMITTED = "__debezium_unavailable_value"
+
+
+def struct(row, integer):
+    def kind(value):
+        return struct(value, integer) if isinstance(value, dict) else {"type": integer if isinstance(value, int) else "string"}
+
+    return {"type": "struct", "fields": [{"field": name, **kind(value)} for name, value in row.items()]}
+
+
+def change(topic, op, row, key="id", integer="int64", table="a", ts_us=0, **record):
+    """Sends an event in Connect's JSON, and a tombstone after a deletion."""
+
+    def text(value, **actual):
+        return json.dumps({"schema": struct(value, integer), "payload": value | actual}, separators=(",", ":"))
+
+    event = {"before": row, "after": row, "source": {"schema": "public", "table": table}, "op": op, "ts_us": ts_us}
+    value = text(event, before=row if op == "d" else None, after=None if op in "dt" else row)
+    key = text({key: row[key]}) if isinstance(key, str) else key
+    topic.send(value, *[None] * (op == "d"), key=None if op == "t" else key, **record)
+
+
+def state(topic, options=""):
+    topic.rows()
+    return sorted(tuple(row.values()) for row in topic.current_state(options))
+
+
+@pytest.fixture
+def site(operate):
+    return operate(1, FAST_TIERING).start()
+
+
+@pytest.fixture
+def topic(site):
+    return TableTopic(site.cluster, "t", partitions=2, retention_ms=-1)
+
+
+def test_column_that_returns_does_not_show_the_dropped_values(topic):
+    for number in (0, 1):
+        change(topic, "c", {"id": number, "note": "dropped"}, partition=number)
+    change(topic, "c", {"id": 2})
+    change(topic, "c", {"id": 3, "note": "new"})
+    with pytest.raises(duckdb.Error, match="dropped"):
+        state(topic)
+    assert state(topic, "--allow-misfits") == [(0, None, True), (1, None, True), (2, None, False), (3, "new", False)]
+    for number in (0, 1):
+        change(topic, "r", {"id": number, "note": None}, partition=number)
+    assert state(topic) == [(0, None), (1, None), (2, None), (3, "new")]
+
+
+def test_omitted_value_never_comes_from_a_former_row_with_the_same_key(topic):
+    change(topic, "c", {"id": 1, "note": "of the former row"})
+    assert state(topic) == [(1, "of the former row")]
+    for op in "dcu":
+        change(topic, op, {"id": 1, "note": OMITTED})
+    with pytest.raises(duckdb.Error, match="lacks a value"):
+        state(topic)
+
+
+def test_omitted_value_inside_json_text_is_a_misfit(topic):
+    topic.send({"op": "c", "source": {}, "after": {"note": "large"}}, key=b"1")
+    assert len(state(topic)) == 1
+    topic.send({"op": "u", "source": {}, "after": {"note": OMITTED}}, key=b"1")
+    with pytest.raises(duckdb.Error, match="lacks a value"):
+        state(topic)
+
+
+def test_other_column_becomes_the_key(topic):
+    for op, number, mail in [("c", 1, "z"), ("u", 1, "a"), ("c", 2, "twice"), ("c", 3, "twice"), ("d", 3, "twice")]:
+        change(topic, op, {"id": number, "mail": mail})
+    assert state(topic) == [(1, "a"), (2, "twice")]
+    change(topic, "u", {"id": 9, "mail": "a"}, key="mail")
+    assert state(topic) == [(2, "twice"), (9, "a")]
+
+
+def test_truncation_spares_the_other_tables_of_its_topic(topic):
+    for op, number, table in [("c", 1, "a"), ("c", 2, "b"), ("t", 0, "a")]:
+        change(topic, op, {"id": number}, table=table)
+    assert state(topic) == [(2,)]
+
+
+def test_truncation_in_the_same_millisecond_as_rows_of_another_partition(topic):
+    now = int(time.time() * 1000)
+    for number, op in enumerate("ctc"):
+        change(topic, op, {"id": number}, ts_us=number, partition=int(op == "t"), timestamp=now)
+    assert state(topic) == [(2,)]
+    change(topic, "c", {"id": 3}, ts_us=1, timestamp=now)
+    with pytest.raises(duckdb.Error, match="TRUNCATE"):
+        state(topic)
+
+
+def test_start_over_revives_no_row_under_a_former_type_of_its_key(site, topic):
+    site.alter("t", QUICKLY_COMPACTED)
+    change(topic, "c", {"id": 1}, integer="int32")
+    change(topic, "d", {"id": 1})
+    change(topic, "c", {"id": 2})
+    eventually(lambda: len(site.read("t")) == 2, "compaction")
+    assert state(topic) == [(2,)]
+    topic.repair("--start-over --accept-loss")
+    topic.count = 2
+    with pytest.raises(duckdb.Error, match="former schema"):
+        state(topic)
+    assert state(topic, "--allow-misfits") == [(1, True), (2, False)]
+
+
+@pytest.mark.parametrize("is_in_header", [False, True])
+def test_table_of_a_compacted_history_doubts_registered_keys_with_a_former_schema(operate, is_in_header):
+    schema = json.dumps({"type": "record", "name": "Key", "fields": [{"name": "id", "type": "long"}]})
+    with json_server(lambda *_: (200, {"schema": schema})) as url:
+        site = operate(1, {**FAST_TIERING, "strandline.schema.registry.url": url}).start()
+        topic = TableTopic(site.cluster, "t", key="registry")
+        site.alter("t", {**QUICKLY_COMPACTED, "strandline.table.format": "none"})
+        for number in (1, 2, 2):
+            prefix, key = number.to_bytes(5), bytes([2 * number])
+            record = {"key": key, "headers": [("__key_schema_id", prefix)]} if is_in_header else {"key": prefix + key}
+            change(topic, "u", {"id": number}, **record)
+        eventually(lambda: len(site.read("t")) == 2, "compaction")
+        site.alter("t", {"strandline.table.format": "parquet"})
+        topic.count = 2
+        assert state(topic, "--allow-misfits") == [(1, True), (2, False)]
+
+
+@pytest.mark.expected_lines("the table has lost rows", "the table skips records")
+def test_changes_that_expire_before_their_conversion_count_as_lost(site, topic):
+    topic.send({"n": 1}, key=b"a").rows()
+    site.alter("t", {"strandline.table.format": "none"})
+    topic.send(None, key=b"a").send({"n": 2}, key=b"b")
+    topic.commands.run("topics upload t")
+    site.delete_records("t", 2)
+    site.alter("t", {"strandline.table.format": "parquet"})
+    topic.files.await_offsets([0, 2])
+    assert "has lost 1 row" in topic.commands.error("topics current-state t")
+    assert topic.repair("--accept-loss")["lost_rows"] == 0
