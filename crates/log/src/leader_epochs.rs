@@ -106,6 +106,17 @@ impl LeaderEpochs {
         self.entries.get(after.checked_sub(1)?).map(|e| e.epoch)
     }
 
+    /// Returns `true` if one epoch ends and the next begins at `offset`.
+    ///
+    /// Compaction keeps a batch there, because a follower learns the epochs from the batches. With
+    /// a later end of the epoch, it would let other replicas keep diverging records (L-42).
+    pub(crate) fn changes_at(&self, offset: Offset) -> bool {
+        let found = self
+            .entries
+            .binary_search_by_key(&offset, |e| e.start_offset);
+        found.is_ok_and(|at| at > 0)
+    }
+
     /// Returns the end offset of `epoch` (O-21).
     pub fn end_offset_for(&self, epoch: LeaderEpoch, log_end: Offset) -> EpochEnd {
         const UNKNOWN: EpochEnd = EpochEnd {

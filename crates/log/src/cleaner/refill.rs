@@ -10,6 +10,7 @@ use std::ops::Range;
 use strandline_records::{Batch, BatchError, Compacted, DecompressedBatch, EndTransactionMarker};
 use strandline_types::{Offset, ProducerId};
 
+use super::retention::placeholder;
 use crate::flaw::{Flaw, has_epoch_of};
 
 /// The cleaner's default limit for a decompressed batch.
@@ -139,11 +140,12 @@ impl Refill {
         self.batches.extend(match compacted {
             Compacted::Unchanged => Some(batch),
             Compacted::Rewritten(batch) => Some(batch),
+            Compacted::Nothing if self.log.kept_batches.contains(&last) => Some(batch.emptied()),
             Compacted::Nothing => self
-                .log
-                .kept_batches
-                .contains(&last)
-                .then(|| batch.emptied()),
+                .flaw
+                .epochs
+                .changes_at(header.base_offset)
+                .then(|| placeholder(&batch)),
         });
         Ok(())
     }

@@ -1,6 +1,7 @@
 //! Pure functions that decide which records, tombstones and markers compaction keeps (L-41…L-44).
 
-use strandline_records::{BatchHeader, KeyedRecord};
+use bytes::Bytes;
+use strandline_records::{Attributes, Batch, BatchHeader, Compression, KeyedRecord};
 use strandline_types::Offset;
 
 /// Properties of a batch that its header does not show.
@@ -63,6 +64,21 @@ pub(crate) fn keeps_record(
     let Some(key) = record.key else { return false };
     (record.has_value || decision.keeps_tombstones)
         && newest(key).is_none_or(|n| record.offset >= n)
+}
+
+/// Returns an empty batch with the same offsets and leader epoch. It belongs to no producer, so it
+/// needs no marker (L-42).
+pub(crate) fn placeholder(batch: &Batch) -> Batch {
+    let empty = batch.emptied().header();
+    let timestamp_type = empty.attributes.timestamp_type();
+    let header = BatchHeader {
+        attributes: Attributes::new(Compression::None, timestamp_type, false, false),
+        producer_id: -1,
+        producer_epoch: -1,
+        base_sequence: -1,
+        ..empty
+    };
+    Batch::build(&header, Bytes::new())
 }
 
 #[cfg(test)]

@@ -13,13 +13,14 @@ use strandline_types::{Offset, ProducerId, TopicPartition};
 use super::offset_map::OffsetMap;
 use super::output::CleanedSegment;
 use super::plan::{CleanPlan, SealedView, can_merge};
-use super::retention::{BatchFacts, decide_batch, keeps_record};
+use super::retention::{BatchFacts, decide_batch, keeps_record, placeholder};
 use super::source::SegmentSource;
 use super::throttle::Throttle;
 use super::transactions::CleanedTransactions;
 use crate::cleaner::options::CleanerOptions;
 use crate::config::LogConfig;
 use crate::error::LogError;
+use crate::leader_epochs::LeaderEpochs;
 use crate::log::{FolderGuard, Log, ProducerPosition};
 use crate::segment::SegmentId;
 use crate::transaction_index::AbortedTransaction;
@@ -59,6 +60,7 @@ struct Pass<'r> {
     map: &'r OffsetMap,
     transactions: CleanedTransactions,
     producers: HashMap<ProducerId, ProducerPosition>,
+    epochs: LeaderEpochs,
     /// A batch was too large to decompress and was kept unchanged.
     has_oversized: bool,
     /// The offset after the last tombstone or marker that was removed.
@@ -140,6 +142,7 @@ impl<'r> Round<'r> {
             map: &map,
             transactions: CleanedTransactions::new(aborted),
             producers,
+            epochs: self.log.leader_epochs(),
             has_oversized: false,
             removed_end: 0,
         };
@@ -371,6 +374,12 @@ impl<'r> Round<'r> {
                 0 => Compacted::Unchanged,
                 _ => Compacted::Rewritten(batch.emptied()),
             },
+            Compacted::Nothing if pass.epochs.changes_at(header.base_offset) => {
+                match (header.record_count, header.producer_id) {
+                    (0, -1) => Compacted::Unchanged,
+                    _ => Compacted::Rewritten(placeholder(batch)),
+                }
+            }
             other => other,
         };
         Ok((output, aborted))

@@ -176,3 +176,28 @@ fn producer_without_sequences_keeps_only_its_last_transaction() {
     }
     assert_eq!(of_seven(&fixture), kept);
 }
+
+// L-42
+#[test]
+fn a_copy_of_a_compacted_log_has_its_epochs_and_no_open_transaction() {
+    let (leader, follower) = (Fixture::new(compacted(), 0), Fixture::new(compacted(), 0));
+    let put = |batch, epoch| {
+        leader.log().append_as_leader(batch, epoch, 0).unwrap();
+        leader.written();
+    };
+    put(keyed(&[("kept", Some("1"))]), 0);
+    put(in_transaction(3, 0, &[("a", Some("no"))]), 1);
+    put(marker(3, false), 2);
+    leader.log().expire_producers(i64::MAX);
+    for round in 0..4 {
+        put(keyed(&[("a", Some("2"))]), 3);
+        roll_and_clean(&leader, round * 10_000);
+    }
+    for batch in batches(leader.log(), 0) {
+        assert!(!batch.header().has_producer_id());
+        follower.log().append_as_follower(batch, 0).unwrap();
+    }
+    follower.written();
+    assert_eq!(follower.log().leader_epochs(), leader.log().leader_epochs());
+    assert_eq!(offsets(&committed(follower.log(), 0)), [0, 6]);
+}
