@@ -30,6 +30,10 @@ const SUCCESSOR_TIMEOUT: Duration = Duration::from_millis(200);
 /// How long a leader waits for the leadership transfer during shutdown.
 const HAND_OVER_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// How long the removal of a voter waits for the other voters, and how often it checks them.
+const MAJORITY_TIMEOUT: Duration = Duration::from_secs(3);
+const MAJORITY_CHECK_INTERVAL: Duration = Duration::from_millis(50);
+
 /// A voter or learner.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Voter {
@@ -123,8 +127,8 @@ impl RaftNode {
         })
     }
 
-    /// Removes a voter or learner. Must be called on the leader. Fails if there is no such member
-    /// or if it is the last voter.
+    /// Removes a voter or learner. Must be called on the leader. Fails if there is no such member,
+    /// or if the remaining voters would have no majority.
     pub(crate) fn remove_voter(&self, id: i32, raft_id: u64) -> BoxFuture<'_, ChangeResult> {
         Box::pin(async move {
             let members = self.voters();
@@ -139,6 +143,9 @@ impl RaftNode {
                     "node {id} is the last voter of the metadata quorum"
                 )));
             }
+            if gone.iter().any(|member| member.votes) {
+                self.check_majority_without(id, raft_id).await?;
+            }
             let ids = |votes| {
                 let of = gone.iter().filter(move |member| member.votes == votes);
                 of.map(|member| member.raft_id).collect::<BTreeSet<_>>()
@@ -149,6 +156,31 @@ impl RaftNode {
             ]);
             self.change_members(change, false).await
         })
+    }
+
+    /// Waits until most of the other voters respond. A change takes effect before it is committed,
+    /// so without them it would stop the quorum, and nothing could undo it.
+    async fn check_majority_without(&self, id: i32, raft_id: u64) -> ChangeResult {
+        let (clock, began) = (&self.peers.clock, self.peers.clock.instant());
+        loop {
+            let (waited, mut others) = (clock.since(began), self.state().voters);
+            if !matches!(self.leadership(), Leadership::Here(_)) {
+                return Err(RequestError::NotController);
+            }
+            others.retain(|it| it.votes && it.raft_id != raft_id);
+            let remaining = others.len();
+            others.retain(|it| it.heard_ago.is_none_or(|ago| ago > waited));
+            if 2 * others.len() < remaining {
+                return Ok(());
+            }
+            if waited >= MAJORITY_TIMEOUT {
+                let silent = Vec::from_iter(others.iter().filter_map(|it| Some(it.node_id?.0)));
+                return Err(RequestError::InvalidRequest(format!(
+                    "the metadata quorum would have no majority without node {id}: first start or remove the voters {silent:?}, which do not respond"
+                )));
+            }
+            clock.sleep(MAJORITY_CHECK_INTERVAL).await;
+        }
     }
 
     async fn change_members(
