@@ -335,7 +335,7 @@ pub(crate) fn elect(
         let is_as_fit = |id| fitness(id) >= state.leader.and_then(fitness);
         let (has_wanted, next) = match election {
             Election::Preferred => (
-                state.leader == state.replicas.first().copied(),
+                state.leader.filter(|id| may_lead(*id)) == state.replicas.first().copied(),
                 state.elect_preferred(|id| may_lead(id) && is_as_fit(id)),
             ),
             Election::Unclean => (

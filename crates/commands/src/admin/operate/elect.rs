@@ -103,7 +103,7 @@ async fn elect(
                 Err(error) if error.code() != Some(ErrorCode::ElectionNotNeeded) => {
                     error.to_string()
                 }
-                // The controller keeps a leader that is down, unless another replica can replace it.
+                // Release 0.4.0 also counts a leader that is down.
                 Err(_) if is_offline && !is_unclean => {
                     "not elected: the preferred leader is down".to_owned()
                 }
