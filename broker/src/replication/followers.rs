@@ -349,8 +349,8 @@ impl Fetcher {
                 epoch: data.diverging_epoch.epoch,
                 end_offset: data.diverging_epoch.end_offset,
             };
-            let position = *position;
-            let truncate = move |it: Follower<'_>| it.truncate_diverging(&position, end);
+            let (position, start) = (*position, data.log_start_offset);
+            let truncate = move |it: Follower<'_>| it.truncate_diverging(&position, end, start);
             return self.on_disk(partition, truncate).await;
         }
         let offsets = LeaderOffsets {

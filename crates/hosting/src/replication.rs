@@ -1,6 +1,7 @@
 //! The I/O of leaders and followers. `strandline_replication` makes the decisions.
 
 pub mod damage;
+pub(crate) mod divergence;
 pub(crate) mod follower;
 pub mod isr;
 pub(crate) mod leader;

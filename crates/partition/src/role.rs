@@ -64,6 +64,8 @@ pub struct Following<W> {
     pub has_fetched: bool,
     /// Whether the last fetch showed that the local log matches the leader's log.
     pub is_confirmed: bool,
+    /// Whether any fetch has shown that, or the log was created for this leader.
+    pub has_matched: bool,
     /// The fetcher, while it waits for a write.
     pub waiters: Waiters<W>,
     jobs: Jobs,
@@ -218,6 +220,7 @@ impl<W, C: ChainHandle> Replica<W, C> {
                 committed: 0,
                 has_fetched: false,
                 is_confirmed: false,
+                has_matched: false,
                 waiters: Waiters::new(),
                 jobs: Jobs::default(),
             })

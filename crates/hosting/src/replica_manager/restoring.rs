@@ -10,6 +10,7 @@ use crate::partition::Partition;
 use crate::partition::chain::Chain;
 use crate::partition::settings::TopicSettings;
 use crate::replica_manager::{HostedTopic, Index, ReplicaManager};
+use crate::replication::divergence;
 use crate::replication::follower::{Follower, FollowerPosition};
 
 /// A partition that this broker leads once its log is compared with the bucket.
@@ -156,6 +157,7 @@ impl ReplicaManager {
         });
         let mut next = HostedTopic::clone(topic);
         if let Ok(new) = &new {
+            divergence::note_match(new, (position.leader, position.leader_epoch));
             next.followed.insert(number, Arc::clone(new));
         } else {
             // The disk may be full. A later `apply` creates an empty log.

@@ -18,7 +18,7 @@ use tokio::sync::oneshot;
 
 use crate::partition::wait::Wait;
 use crate::partition::{Partition, Replica};
-use crate::replication::{damage, set_aside};
+use crate::replication::{damage, divergence, set_aside};
 
 /// The parameters of a follower's next fetch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -38,6 +38,8 @@ pub struct FollowerPosition {
     pub needs_copy: bool,
     /// Whether the log has missed a tombstone or a marker, and must be copied again (H-7).
     pub is_outdated: bool,
+    /// Whether the log may diverge, but has no epoch by which the leader could notice that.
+    pub is_uncompared: bool,
 }
 
 /// The offsets that the leader sends with the records.
@@ -60,7 +62,7 @@ pub struct LeaderOffsets {
 pub enum Followed {
     /// The records were appended up to this offset. They may not be written yet.
     Appended(Offset),
-    /// The response is stale: it is for an earlier leader epoch or a different offset.
+    /// The response is stale: it is for an earlier leader epoch, a different offset or a log that will be replaced.
     Stale,
     /// The local log is empty, and DeleteRecords left its start in the middle of the leader's first
     /// batch. The log must be recreated at the start of that batch.
@@ -152,7 +154,9 @@ impl<'p> Follower<'p> {
         let needs_copy = replica.damage.needs_copy(replica.members());
         let following = replica.following_of((leader, leader_epoch))?;
         following.has_fetched |= !needs_copy;
-        let (committed, log_start) = (following.committed, self.first_servable_offset(&replica));
+        let (committed, has_matched) = (following.committed, following.has_matched);
+        let may_diverge = !has_matched && !replica.members().is_electable();
+        let log_start = self.first_servable_offset(&replica);
         drop(replica);
         self.follow_high_watermark(committed);
         let last_epoch = log.leader_epochs().latest_before(offset).unwrap_or(-1);
@@ -164,6 +168,7 @@ impl<'p> Follower<'p> {
             log_start,
             needs_copy,
             is_outdated: false,
+            is_uncompared: may_diverge && last_epoch < 0,
         })
     }
 
@@ -209,6 +214,10 @@ impl<'p> Follower<'p> {
     ) -> Result<Followed, AppendError> {
         let _role = self.partition.keep_role();
         if !self.is_following(position) || self.partition.log.log_end_offset() != position.offset {
+            return Ok(Followed::Stale);
+        }
+        if position.is_uncompared && offsets.log_start < position.offset {
+            divergence::copy_again(self.partition, (position.leader, position.leader_epoch));
             return Ok(Followed::Stale);
         }
         let is_empty = self.partition.log.local_log_start_offset() == position.offset;
@@ -340,6 +349,7 @@ impl<'p> Follower<'p> {
         }
         if let Some(following) = replica.following_of((position.leader, position.leader_epoch)) {
             (following.committed, following.is_confirmed) = (offsets.high_watermark, true);
+            following.has_matched = true;
         }
         Ok(())
     }
@@ -402,6 +412,7 @@ impl<'p> Follower<'p> {
         self,
         position: &FollowerPosition,
         leader_end: EpochEnd,
+        leader_start: Offset,
     ) -> Result<(), LogError> {
         let _role = self.partition.keep_role();
         if !self.is_following(position) {
@@ -413,7 +424,12 @@ impl<'p> Follower<'p> {
             end_offset: end.end_offset,
         };
         let to = truncation_offset(end_of(leader_end), end_of(local));
+        let needs_copy = divergence::outlasts_truncation(self.partition, to, leader_start);
         set_aside::before_truncation(self.partition, to, position.leader)?;
+        if needs_copy {
+            divergence::copy_again(self.partition, (position.leader, position.leader_epoch));
+            return Ok(());
+        }
         let start = self.partition.log.local_log_start_offset();
         let before = self.partition.log.log_end_offset();
         let truncated = self.partition.log.truncate_to(to.max(start));

@@ -12,7 +12,7 @@ use crate::partition::Partition;
 
 /// Returns the offset below which the log's records may have been committed. The high watermark is
 /// checkpointed only now and then, so it says too little once the cluster may have lost records.
-fn committed_end(partition: &Partition) -> Offset {
+pub(super) fn committed_end(partition: &Partition) -> Offset {
     let is_unclean = partition.is_after_unclean_election.load(Ordering::Relaxed);
     match is_unclean || has_returned(partition) || has_missed_rewind(partition) {
         true => partition.log.log_end_offset(),

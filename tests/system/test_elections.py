@@ -1,0 +1,95 @@
+"""Replicas agree after elections, and the quorum keeps its majority. Rules: H-7, R-10, R-17."""
+
+import pytest
+from confluent_kafka import Producer
+
+import messages
+import wire
+from operated import EXPECTED_AFTER_LOST_LOGS, LIMIT_S, LOCAL, QUICKLY_COMPACTED, eventually, numbered, succeeded
+
+PREFERRED_LEADER_NOT_AVAILABLE = 80
+
+
+@pytest.fixture
+def expected_lines():
+    return [*EXPECTED_AFTER_LOST_LOGS, "may lack committed records", "set aside"]
+
+
+@pytest.fixture
+def site(operate):
+    """No cut brings back the records that an election loses."""
+    return operate(3, {"strandline.recovery.interval.ms": 600_000, "transaction.state.log.num.partitions": 1}).start()
+
+
+def create(site, settings):
+    site.create("t", {"min.insync.replicas": 1, **settings}, [1, 2])
+    site.write("t", numbered("first"))
+    site.command("cut")
+
+
+def elect_the_absent_node(site):
+    site.kill(1)
+    site.start(2)
+    eventually(lambda: site.command("partitions", "elect", "t", "--unclean") and site.partitions()["t"].leader == 2, "a leader")
+
+
+def assert_the_old_leader_serves_the_same(site):
+    served = site.read("t")
+    site.start(1).assign("t", [1, 2])
+    assert site.read("t") == served
+
+
+@pytest.mark.parametrize(("settings", "start"), [({}, 40), ({}, 60), (LOCAL, 40)], ids=["tiered", "empty", "local"])
+def test_a_trimmed_replica_gets_the_records_that_reuse_its_offsets(site, settings, start):
+    create(site, settings)
+    site.stop(2)
+    site.write("t", numbered("trimmed"))
+    site.write("t", numbered("lost"))
+    assert not site.delete_records("t", start)
+    elect_the_absent_node(site)
+    for _ in range(3):
+        site.write("t", numbered("new"))
+    assert_the_old_leader_serves_the_same(site)
+
+
+def test_a_compacted_replica_gets_the_values_that_lost_records_had_replaced(site):
+    create(site, QUICKLY_COMPACTED | LOCAL)
+    site.write("t", numbered("kept"))
+    site.stop(2)
+    eventually(lambda: site.write("t", numbered("first")) and 0 not in site.read("t"), "compaction")
+    elect_the_absent_node(site)
+    site.write("t", numbered("new"))
+    assert_the_old_leader_serves_the_same(site)
+
+
+def test_a_replica_that_diverges_below_the_leaders_start_keeps_no_transaction_open(site):
+    create(site, {})
+    producer = Producer({"bootstrap.servers": site.bootstrap, "transactional.id": "app", "log_level": 0})
+    producer.init_transactions(LIMIT_S)
+    site.stop(2)
+    producer.begin_transaction()
+    producer.produce("t", b"open")
+    assert producer.flush(LIMIT_S) == 0
+    for _ in range(10):
+        site.write("t", numbered("lost", 1))
+    elect_the_absent_node(site)
+    eventually(lambda: site.offset("t", wire.LATEST) > 20, "the abort marker")
+    assert not site.delete_records("t", max(site.write("t", numbered("trimmed", 2))) + 1)
+    end = max(site.write("t", numbered("new"))) + 1
+    assert_the_old_leader_serves_the_same(site)
+    assert wire.list_offset(site.bootstrap, "t", 0, wire.LATEST, isolation=1) == end
+
+
+def test_a_preferred_election_fails_while_the_last_leader_is_down(site):
+    site.create("t", replicas=[3])
+    site.stop(3)
+    eventually(lambda: site.partitions()["t"].leader < 0, "no leader")
+    request = {"TopicPartitions": [{"Topic": "t", "Partitions": [0]}], "TimeoutMs": 30_000}
+    assert messages.errors(site.call("ElectLeaders", 2, request)) == {PREFERRED_LEADER_NOT_AVAILABLE}
+
+
+def test_a_voter_stays_if_the_others_have_no_majority(site):
+    site.stop(3)
+    assert "first start or remove the voters [3]" in site.command("quorum", "remove", 2).stderr
+    site.create("t", replicas=[1, 2])
+    succeeded(site.command("quorum", "remove", 3))
