@@ -89,7 +89,10 @@ def unclean_election(turn: Turn) -> None:
         turn.stop(turn.node)
         turn.hold()
         operator.cut()
-        if not topic.is_compacted:
+        trimmed_end = 0
+        if not topic.is_compacted and turn.chance.random() < 0.5:
+            trimmed_end = trim_after_cut(turn, place)
+        elif not topic.is_compacted:
             turn.stage.in_kept_cut += [write for write in turn.ledger.of(place) if write.committed_at < topic.cut_at]
         kill([leader])
         spawn([turn.node])
@@ -101,5 +104,30 @@ def unclean_election(turn: Turn) -> None:
 
         turn.waits.until("not_whole", leads)
         operator.alter(EVENTS, dict.fromkeys(settings))
+    if trimmed_end:
+        # The old leader returns after the new one has used the trimmed offsets again.
+        now, writes = time.monotonic(), partial(turn.ledger.of, place)
+        turn.waits.at_most(SESSION_S, lambda: any(it.sent_at > now and (it.offset or 0) > trimmed_end for it in writes()))
     spawn([leader])
+    if trimmed_end:
+
+        def leads_again() -> bool:
+            operator.try_command("partitions", "elect", EVENTS, "-p", place.partition)
+            return bool(operator.partitions()[place].leader == leader.settings["node.id"])
+
+        turn.waits.at_most(SESSION_S, leads_again)
+        turn.let_clients_work()
     operator.assign(place, list(turn.site.nodes))
+
+
+def trim_after_cut(turn: Turn, place: Place) -> int:
+    """Deletes a few records that the last cut lacks, and all earlier ones. Returns the new start."""
+    cut_at = time.monotonic()
+    turn.let_clients_work()
+    later = sorted(write.offset for write in turn.ledger.of(place) if write.offset and write.sent_at > cut_at)
+    end = max(later[:5], default=0)
+    turn.did(detail=f"trims {place} below {end}")
+    for write in turn.ledger.of(place):
+        write.may_go |= (write.offset or 0) < end
+    turn.operator.try_command("topics", "trim", place.topic, "-p", place.partition, "--to", end)
+    return end
