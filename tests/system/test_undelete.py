@@ -146,6 +146,17 @@ def test_a_lowered_retention_can_be_undone_while_uploads_are_off(operate, switch
     assert site.read("orders") == written
 
 
+def test_a_default_that_is_lowered_while_a_topic_is_deleted_can_be_undone(operate):
+    site = operate(1).start()
+    written = site.history("orders", age_ms=3 * DAY_MS)
+    site.delete("orders")
+    site.alter(None, {"log.retention.ms": DAY_MS})
+    succeeded(site.command("undelete", "orders", "--restore"))
+    eventually(lambda: site.read("orders") == {}, "the expiry")
+    succeeded(site.command("undelete", "orders", "--restore"))
+    assert site.read("orders") == written
+
+
 def test_a_lowered_retention_can_be_made_final(operate):
     site = operate(1).start()
     lower_retention(site)

@@ -62,8 +62,34 @@ pub(crate) fn keep<T>(
         records.extend(
             altered.filter_map(|it| lowered((image, &after), defaults, it, (window, validator))),
         );
+        if defaults.0 != defaults.1 {
+            let kept = after.undo().topics().filter(|it| !it.window.is_purging);
+            records.extend(kept.filter_map(|it| lowered_of_deleted(image, defaults, it, window)));
+        }
     }
     Ok((records, reply))
+}
+
+/// Returns the record that keeps what a shorter default removes from a deleted topic once it returns.
+fn lowered_of_deleted(
+    image: &Image,
+    (old_default, new_default): (Retention, Retention),
+    kept: &KeptTopicRecord,
+    window: UndoWindow,
+) -> Option<Record> {
+    let own: Arc<ConfigMap> = Arc::new(kept.configs.iter().cloned().collect());
+    let previous = retention::of_topic(Some(&own), old_default);
+    if !retention::of_topic(Some(&own), new_default).is_shorter_than(previous) {
+        return None;
+    }
+    let earlier = image.undo().hold(kept.topic_id).map(|it| it.record);
+    let earlier = earlier.filter(|it| !it.window.is_purging);
+    Some(Record::RetentionHold(RetentionHoldRecord {
+        topic_id: kept.topic_id,
+        previous: earlier.map_or(previous, |it| it.previous.longest(previous)),
+        window,
+        delays_compaction: earlier.is_some_and(|it| it.delays_compaction),
+    }))
 }
 
 fn can_rewind(image: &Image) -> bool {
