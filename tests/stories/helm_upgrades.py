@@ -100,8 +100,9 @@ def check(suite, site, api, kubelet):
         release.helm({}, "--force-conflicts")
         equal(api.find("StatefulSet", RELEASE)["spec"]["replicas"], 4, "replicas")
     with suite.check("helm uninstall keeps the claims and the cluster's secret, and a new installation needs the same members"):
+        claims = release.claims()
         api.run("helm", "uninstall", RELEASE)
-        equal(len(release.claims()), 4, "claims")
+        equal(release.claims(), claims, "claims")
         api.find("Secret", f"{RELEASE}-cluster")
         for changes, text in (({"replicas": 3}, "a cluster of 4 brokers"), ({"voters": 1}, "voters cannot change")):
             require(text in (errors := release.helm(changes, may_fail=True).stderr), f"expected '{text}', got: {errors}")
