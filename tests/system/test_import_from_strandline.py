@@ -155,3 +155,19 @@ def test_a_wide_grant_comes_with_its_denials(source, ours, moving):
     listed = succeeded(ours.command("acls", "list"))
     assert "private." in listed
     assert "moved" not in listed
+    succeeded(source.command("acls", "add", "--principal", "bob", "--operation", "read", "--topic", "later", "--deny"))
+    eventually(lambda: "later" in succeeded(ours.command("acls", "list")), "the later denial")
+
+
+def test_a_grant_is_revoked_after_its_topics_are_deleted(source, ours, moving):
+    grant = ("--principal", "bob", "--topic", "staff.", "--prefixed", "--operation", "read")
+    source.create("orders")
+    source.create("staff.pay")
+    succeeded(source.command("acls", "add", *grant))
+    moving.copy(".*", "--acls")
+    assert "bob" in succeeded(ours.command("acls", "list"))
+    source.delete("staff.pay")
+    ours.delete("staff.pay")
+    succeeded(source.command("acls", "delete", *grant))
+    moving.promote()
+    assert "bob" not in succeeded(ours.command("acls", "list"))
