@@ -1191,12 +1191,16 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__cluster)
-            opts="-F -h --check --bootstrap-server --command-config --profile --json --help"
+            opts="-F -h --check --wait-for --bootstrap-server --command-config --profile --json --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
             fi
             case "${prev}" in
+                --wait-for)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
                 --bootstrap-server)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
@@ -5371,7 +5375,7 @@ _strandline() {
             return 0
             ;;
         strandline__subcmd__rebuild)
-            opts="-h --from --as-copy --cluster --brokers --cut --accept-loss --config --set --help"
+            opts="-h --from --as-copy --cluster --brokers --cut --accept-loss --ignore-acls --config --set --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0

@@ -360,6 +360,7 @@ complete -c strandline -n "__fish_strandline_using_subcommand users; and __fish_
 complete -c strandline -n "__fish_strandline_using_subcommand users; and __fish_seen_subcommand_from help" -f -a "set" -d 'Creates a user, or changes the password for all of its mechanisms'
 complete -c strandline -n "__fish_strandline_using_subcommand users; and __fish_seen_subcommand_from help" -f -a "delete" -d 'Deletes a user\'s credentials. The user\'s ACLs stay'
 complete -c strandline -n "__fish_strandline_using_subcommand users; and __fish_seen_subcommand_from help" -f -a "help" -d 'Print this message or the help of the given subcommand(s)'
+complete -c strandline -n "__fish_strandline_using_subcommand cluster" -l wait-for -d 'First waits until this many brokers are alive, also while none responds. It has no time limit' -r
 complete -c strandline -n "__fish_strandline_using_subcommand cluster" -l bootstrap-server -d 'Brokers to connect to, separated by commas. The default is bootstrap.servers of the file or the profile, and then localhost:9092' -r
 complete -c strandline -n "__fish_strandline_using_subcommand cluster" -s F -l command-config -d 'File of a Java client or of kcat: bootstrap.servers, security.protocol, ssl.* and sasl.*' -r -F
 complete -c strandline -n "__fish_strandline_using_subcommand cluster" -l profile -d 'A saved connection. The default is STRANDLINE_PROFILE, and then the choice of \'profile use\'' -r
@@ -808,6 +809,7 @@ complete -c strandline -n "__fish_strandline_using_subcommand rebuild" -l config
 complete -c strandline -n "__fish_strandline_using_subcommand rebuild" -l set -d 'Sets one setting, overriding the file and the environment' -r
 complete -c strandline -n "__fish_strandline_using_subcommand rebuild" -l as-copy -d 'Creates a cluster with a new id, which reads the original\'s objects and writes its own. The original may keep running'
 complete -c strandline -n "__fish_strandline_using_subcommand rebuild" -l accept-loss -d 'Continues although objects or chains are damaged or missing'
+complete -c strandline -n "__fish_strandline_using_subcommand rebuild" -l ignore-acls -d 'Continues although the cluster has ACLs and this node has no authorizer'
 complete -c strandline -n "__fish_strandline_using_subcommand rebuild" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c strandline -n "__fish_strandline_using_subcommand verify" -l orphan-age-minutes -d 'Age at which an unreferenced object is an orphan. Use 0 only if all brokers are stopped' -r
 complete -c strandline -n "__fish_strandline_using_subcommand verify" -l config -d 'Properties file with settings, named as in Kafka' -r -F
