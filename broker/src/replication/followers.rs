@@ -163,7 +163,7 @@ impl Fetcher {
                 Err(error) => {
                     self.session.reset();
                     for partition in self.candidates.all() {
-                        Follower::of(partition).stop_serving_consumers();
+                        Follower::of(partition).stop_serving_consumers(self.leader);
                     }
                     if !std::mem::replace(&mut is_unreachable, true) {
                         self.broker
@@ -289,6 +289,12 @@ impl Fetcher {
             && !self.broker.replicas.throttles().has_room(Side::Follower)
         {
             Throttles::RETRY
+        } else if !Follower::of(partition).is_confirmed()
+            && self.session.positions().contains_key(&key(partition))
+        {
+            // F-43: the leader omits an idle partition, even in a new epoch.
+            // It answers once the partition has left the session and returned.
+            Duration::ZERO
         } else {
             return Some(position);
         };
@@ -340,7 +346,7 @@ impl Fetcher {
                 return Outcome::Wait(RESTART_BACKOFF);
             }
             _ => {
-                Follower::of(partition).stop_serving_consumers();
+                Follower::of(partition).stop_serving_consumers(self.leader);
                 return Outcome::Wait(REJECTED_BACKOFF);
             }
         }

@@ -379,6 +379,11 @@ impl<W, C: ChainHandle> Replica<W, C> {
         self.members.is_electable() || self.following().is_some_and(|it| it.has_fetched)
     }
 
+    /// Returns `true` if this replica follows, and its last fetch showed that both logs match.
+    pub fn is_confirmed(&self) -> bool {
+        self.following().is_some_and(|it| it.is_confirmed)
+    }
+
     /// Returns the leader's epoch if this follower may serve consumers now (F-26).
     pub fn epoch_for_consumers(&self) -> Option<LeaderEpoch> {
         let (_, epoch) = self.following().filter(|it| it.is_confirmed)?.leader?;

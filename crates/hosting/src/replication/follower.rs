@@ -172,11 +172,18 @@ impl<'p> Follower<'p> {
         })
     }
 
-    /// Redirects consumers to the leader until this follower's next successful fetch.
-    pub fn stop_serving_consumers(self) {
+    /// Returns `true` if a response of the current leader has shown that both logs match.
+    pub fn is_confirmed(self) -> bool {
+        self.partition.replica().is_confirmed()
+    }
+
+    /// Redirects consumers to the leader until this follower's next successful fetch. A late failure of
+    /// an earlier `leader` changes nothing.
+    pub fn stop_serving_consumers(self, leader: BrokerId) {
         let mut replica = self.partition.replica();
         let following = replica
             .followed_leader()
+            .filter(|it| it.0 == leader)
             .and_then(|it| replica.following_of(it));
         if following.is_some_and(|it| std::mem::take(&mut it.is_confirmed)) {
             drop(replica);
