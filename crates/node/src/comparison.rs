@@ -124,14 +124,19 @@ impl Comparison {
         }
     }
 
-    /// Lets the copy's responses include aborted records, and follows fewer keys.
+    /// Lets the copy's responses include aborted records.
     #[must_use]
-    pub fn ignoring_extra(self, max_keys: usize) -> Self {
+    pub fn ignoring_extra(self) -> Self {
         Self {
             ignores_extra: true,
-            max_keys,
             ..self
         }
+    }
+
+    /// Follows fewer keys.
+    #[must_use]
+    pub fn with_max_keys(self, max_keys: usize) -> Self {
+        Self { max_keys, ..self }
     }
 
     /// Returns the side to read next, and its unread offsets.

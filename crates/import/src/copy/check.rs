@@ -7,9 +7,9 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use strandline_client::Error;
 use strandline_client::partitions::{EARLIEST, LATEST};
 use strandline_client::slow_reads::{Alone, FIRST_WAIT_MS};
+use strandline_client::{Error, Router};
 use strandline_node::comparison::{Comparison, Side};
 use strandline_types::Offset;
 use strandline_wire::messages::fetch_response::PartitionData;
@@ -26,9 +26,9 @@ const TAIL_OFFSETS: Offset = 100_000;
 const SAMPLE_OFFSETS: Offset = 1000;
 /// A broker samples this many of its other partitions.
 pub(super) const SAMPLES: usize = 16;
-const READ_BYTES: usize = 1 << 20;
+pub(super) const READ_BYTES: usize = 1 << 20;
 const MAX_PAUSE: Duration = Duration::from_secs(30);
-const MAX_KEYS: usize = 1 << 20;
+pub(super) const MAX_KEYS: usize = 1 << 20;
 
 pub(super) async fn run(node: &Node, source: &Source, copy: Arc<PartitionCopy>) {
     let found = Box::pin(compare(node, source, &copy)).await;
@@ -82,36 +82,53 @@ async fn compare(
     let is_compacted = has_gaps || copy.partition.config().cleanup_policy.compact;
     let is_exact = !has_gaps || copy.import(node).is_some_and(|it| it.is_exact);
     let offsets = choose(start..shared_end, is_compacted, is_exact);
-    let mut comparison = Comparison::new(offsets, is_compacted).ignoring_extra(MAX_KEYS);
+    let mut comparison = Comparison::new(offsets, is_compacted)
+        .ignoring_extra()
+        .with_max_keys(MAX_KEYS);
     let mut wait_ms = FIRST_WAIT_MS;
     while let Some((side, offsets)) = comparison.wanted() {
         let data = match side {
-            Side::Source => match alone
-                .read(offsets.start..end, &mut wait_ms, READ_BYTES as i32)
-                .await
-            {
-                Err(Error::Throttled(pause)) => {
-                    node.host.clock.sleep(pause.min(MAX_PAUSE)).await;
-                    continue;
-                }
-                read => read.map_err(reading)?,
-            },
+            Side::Source => read_source(node, &alone, offsets.start..end, &mut wait_ms).await?,
             Side::Copy => {
                 Some(own_log::read(node, &copy.partition, offsets.start, READ_BYTES).await?)
                     .filter(|it| !it.is_empty())
                     .map(|it| PartitionData::default().with_records(Some(it)))
             }
         };
-        let step =
-            tokio::task::spawn_blocking(move || comparison.accept(side, data).map(|()| comparison));
-        comparison = step
-            .await
-            .map_err(|it| it.to_string())?
-            .map_err(|it| it.to_string())?;
+        comparison = accept(comparison, side, data).await?;
     }
     let mut found = comparison.differences();
     found.is_incomplete = false;
     Ok((found.lines(), shared_end))
+}
+
+/// Like [`Alone::read`], but waits for the source's quota.
+pub(super) async fn read_source(
+    node: &Node,
+    alone: &Alone<'_, Router>,
+    offsets: Range<Offset>,
+    wait_ms: &mut i32,
+) -> Result<Option<PartitionData>> {
+    loop {
+        match alone
+            .read(offsets.clone(), wait_ms, READ_BYTES as i32)
+            .await
+        {
+            Err(Error::Throttled(pause)) => node.host.clock.sleep(pause.min(MAX_PAUSE)).await,
+            read => return read.map_err(|it| explain(it, "READ")),
+        }
+    }
+}
+
+pub(super) async fn accept(
+    mut comparison: Comparison,
+    side: Side,
+    data: Option<PartitionData>,
+) -> Result<Comparison> {
+    tokio::task::spawn_blocking(move || comparison.accept(side, data).map(|()| comparison))
+        .await
+        .map_err(|it| it.to_string())?
+        .map_err(|it| it.to_string())
 }
 
 fn choose(

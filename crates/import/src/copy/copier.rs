@@ -19,6 +19,7 @@ use strandline_types::TopicId;
 use crate::backend::{Node, PartitionProgress, Progress};
 use crate::copy::check::{self, SAMPLES};
 use crate::copy::fetch::{Fetch, Line, MAX_FETCH_BYTES};
+use crate::copy::missed::Search;
 use crate::copy::pace::Pace;
 use crate::copy::partition::{PartitionCopy, Stage};
 use crate::copy::producer_ids::ProducerIds;
@@ -112,7 +113,8 @@ impl Copier {
                 upkeep,
                 self.find_routes(source),
                 self.fetch([source, for_slow]),
-                self.compare(for_checks)
+                self.compare(for_checks),
+                Box::pin(self.find_missed(for_checks))
             )),
             Err(_) => upkeep.await,
         }
@@ -133,6 +135,10 @@ impl Copier {
                 strandline_env::random::<u32>(),
             )
         });
+        let doubts = Vec::from_iter(copies.iter().filter_map(|it| {
+            let why = it.state.lock().doubt.obstacle()?;
+            Some(format!("partition {}: {why}", it.partition.id))
+        }));
         let mut samples = 0..SAMPLES;
         copies.retain(|it| it.is_compacted(&self.node) || samples.next().is_some());
         copies.retain(|it| {
@@ -154,7 +160,19 @@ impl Copier {
             }
             Check::NotAsked | Check::Passed => None,
         });
-        each.collect()
+        each.chain(doubts).collect()
+    }
+
+    async fn find_missed(&self, source: &Source) {
+        let (node, pace) = (&self.node, &self.pace);
+        let search = Search { node, source, pace };
+        loop {
+            let due = Vec::from_iter(self.copies.lock().values().filter_map(|it| search.due(it)));
+            futures::stream::iter(due)
+                .for_each_concurrent(PARALLEL_CHECKS, |(it, end)| search.step(it, end))
+                .await;
+            node.host.clock.sleep(TICK).await;
+        }
     }
 
     async fn compare(&self, source: &Source) {

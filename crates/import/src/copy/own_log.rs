@@ -3,10 +3,11 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use strandline_hosting::{Partition, ReadPlan, ReadRequest, Reader};
+use strandline_hosting::{Partition, ReadPlan, ReadRequest, Reader, reads};
 use strandline_records::{Batch, take_fetched};
 use strandline_tiering::Cutoff;
 use strandline_types::{IsolationLevel, Offset};
+use strandline_wire::messages::fetch_response::{AbortedTransaction, PartitionData};
 
 use crate::backend::Node;
 
@@ -46,11 +47,60 @@ pub(super) async fn read(
     offset: Offset,
     max_bytes: usize,
 ) -> Result<Bytes, String> {
+    read_at(
+        node,
+        partition,
+        offset,
+        max_bytes,
+        IsolationLevel::ReadUncommitted,
+    )
+    .await
+}
+
+/// Returns the response that a consumer with `read_committed` would get.
+pub(super) async fn read_committed(
+    node: &Node,
+    partition: &Arc<Partition>,
+    offset: Offset,
+    max_bytes: usize,
+) -> Result<PartitionData, String> {
+    let bytes = read_at(
+        node,
+        partition,
+        offset,
+        max_bytes,
+        IsolationLevel::ReadCommitted,
+    )
+    .await?;
+    let (mut rest, mut end) = (bytes.clone(), offset);
+    while let Some(batch) = take_fetched(&mut rest, 0).map_err(|it| it.to_string())? {
+        end = batch.header().next_offset();
+    }
+    let local = reads::aborted_locally(partition, &node.host.io, offset, end).await;
+    let aborted = local.map_err(|it| it.to_string())?.complete().await;
+    let aborted = aborted.map_err(|it| it.to_string())?.into_iter().map(|it| {
+        AbortedTransaction::default()
+            .with_producer_id(it.producer_id.into())
+            .with_first_offset(it.first_offset)
+    });
+    Ok(PartitionData::default()
+        .with_records(Some(bytes))
+        .with_last_stable_offset(partition.log.offsets().last_stable)
+        .with_aborted_transactions(Some(aborted.collect())))
+}
+
+async fn read_at(
+    node: &Node,
+    partition: &Arc<Partition>,
+    offset: Offset,
+    max_bytes: usize,
+    isolation: IsolationLevel,
+) -> Result<Bytes, String> {
     let request = ReadRequest {
         offset,
         current_leader_epoch: -1,
         last_fetched_epoch: -1,
-        isolation: IsolationLevel::ReadUncommitted,
+        isolation,
         is_follower: false,
         has_rack: false,
     };

@@ -14,6 +14,7 @@ use strandline_types::{LeaderEpoch, Offset};
 use strandline_wire::messages::fetch_response::PartitionData;
 
 use crate::backend::Node;
+use crate::copy::doubt::Doubt;
 use crate::copy::expiry::{Expiry, Limits};
 use crate::copy::producer_ids::ProducerIds;
 use crate::copy::rules::{self, Check, Fault, Horizon, SENT_TO_FOLLOWER, Stall};
@@ -59,6 +60,7 @@ pub(super) struct State {
     pub(super) stall: Stall,
     pub(super) expiry: Expiry,
     pub(super) check: Check,
+    pub(super) doubt: Doubt,
     /// The comparison has passed up to here.
     pub(super) compared_end: Offset,
     /// Since when the source's end is below the copy's, on the monotonic clock.
@@ -82,6 +84,15 @@ impl State {
         }
     }
 
+    fn advance(&mut self, reached: Offset, now_ms: i64) {
+        self.horizon.advance(reached, self.source_end, now_ms);
+        self.caught_up.advance(reached, self.source_end, now_ms);
+        if reached >= self.source_end {
+            (self.is_slow, self.lowered_tombstone_ms) = (false, None);
+            self.doubt.outage_end = None;
+        }
+    }
+
     pub(super) fn has_stopped(&self) -> bool {
         matches!(self.fault, Some(Fault::Stop(_)))
     }
@@ -99,6 +110,11 @@ impl PartitionCopy {
             .iter()
             .rfind(|it| it.bytes > 0)
             .map(|it| it.largest_timestamp);
+        let mut doubt = Doubt::default();
+        // The previous leader may have ended before it noticed a missed marker.
+        if is_compacted(import) && !partition.log.imported_transactions().is_empty() {
+            doubt.raise(0);
+        }
         let state = State {
             route: None,
             has_old_route: false,
@@ -115,6 +131,7 @@ impl PartitionCopy {
             stall: Stall::default(),
             expiry: Expiry::default(),
             check: Check::default(),
+            doubt,
             short_since_ms: None,
         };
         Self {
@@ -147,11 +164,7 @@ impl PartitionCopy {
 
     /// Returns `true` if the source compacts the topic.
     pub(super) fn is_compacted(&self, node: &Node) -> bool {
-        self.import(node).is_some_and(|it| {
-            it.settings
-                .get("cleanup.policy")
-                .is_some_and(|it| it.contains("compact"))
-        })
+        self.import(node).is_some_and(|it| is_compacted(&it))
     }
 
     pub(super) fn limits(&self, node: &Node) -> Limits {
@@ -244,6 +257,7 @@ impl PartitionCopy {
                 .start
                 .max(self.start())
                 .max(self.partition.log.log_start_offset());
+        state.doubt.outage_end = has_overlap.then_some(next);
         state.stage = if has_overlap {
             Stage::LastBatch
         } else {
@@ -259,6 +273,7 @@ impl PartitionCopy {
         data: PartitionData,
         is_gap: bool,
     ) -> Result<(), Fault> {
+        self.state.lock().doubt.check()?;
         check(data.error_code, "READ")?;
         if data.preferred_read_replica.0 >= 0 {
             return Err(SENT_TO_FOLLOWER.to_owned().into());
@@ -306,12 +321,7 @@ impl PartitionCopy {
         }
         self.append(node, all, end).await?;
         let (reached, mut state) = (self.next(), self.state.lock());
-        state.horizon.advance(reached, source_end, now_ms);
-        state.caught_up.advance(reached, source_end, now_ms);
-        state.is_slow &= reached < source_end;
-        state
-            .lowered_tombstone_ms
-            .take_if(|_| reached >= source_end);
+        state.advance(reached, now_ms);
         state
             .expiry
             .note_copied(bytes, reached - next, newest_ms.unwrap_or(0));
@@ -362,8 +372,11 @@ impl PartitionCopy {
 
     /// Fails if a gap may have had tombstones that the copy needs (I-4).
     fn check_tombstones(&self, import: &TopicImport, now_ms: i64) -> Result<(), Fault> {
-        let state = self.state.lock();
+        let mut state = self.state.lock();
         let limit_ms = tombstone_ms(import).min(state.lowered_tombstone_ms.unwrap_or(i64::MAX));
+        if is_compacted(import) || state.lowered_tombstone_ms.is_some() {
+            state.doubt.note_gap();
+        }
         state.horizon.check_gap(limit_ms, now_ms)
     }
 
@@ -440,6 +453,11 @@ impl PartitionCopy {
             .append_imported(all, end, self.epoch)
             .map_err(|it| it.to_string())
     }
+}
+
+fn is_compacted(import: &TopicImport) -> bool {
+    let policy = import.settings.get("cleanup.policy");
+    policy.is_some_and(|it| it.contains("compact"))
 }
 
 fn tombstone_ms(import: &TopicImport) -> i64 {
