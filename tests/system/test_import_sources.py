@@ -366,14 +366,14 @@ def test_acls_follow_the_source_but_keep_what_was_changed_here(relay, source, si
         acl(source, "delete", user)
     acl(source, "add", "granted")
     acl(source, "add", "denied", "--deny", "--operation", "read")
-    acl(source, "add", "fenced", "--deny", "--operation", "write")
+    acl(source, "add", "User:*", "--deny", "--operation", "write")
     fill(source, "orders.refunds")
     site.edit_files({})
     moving.copy("orders.*", "--acls")
     notes = [it for it in moving.promote()["notes"] if it.startswith("ACL")]
     assert users(site) == {"both", "stays", "local", "granted", "denied"}
     sides = {(it.partition("User:")[2].split()[0], it.startswith("ACL only here")) for it in notes}
-    assert sides == {("deleted", False), ("fenced", False), ("both", True), ("local", True)}
+    assert sides == {("deleted", False), ("*", False), ("both", True), ("local", True)}
 
 
 def test_a_resumed_import_remembers_its_acls(source, site, moving):
@@ -383,7 +383,7 @@ def test_a_resumed_import_remembers_its_acls(source, site, moving):
     moving.copy("orders", "--acls")
     moving.run("cancel")
     acl(site, "delete", "deleted")
-    acl(source, "add", "fenced", "--deny", "--operation", "write")
+    acl(source, "add", "User:*", "--deny", "--operation", "write")
     site.edit_files({})
     moving.copy("orders", "--acls")
     acl(source, "delete", "revoked")

@@ -6,7 +6,7 @@ use strandline_metadata::{AclChanges, AclFilter, ChangeImport, CopiedAcls, Image
 use strandline_types::{Acl, AclOperation, Permission, ResourceType};
 
 use crate::backend::Node;
-use crate::manage::denials::{is_exception, others};
+use crate::manage::denials::{is_exception, limits, others};
 use crate::source::acls::{self, belongs, describe};
 use crate::source::connections::{Result, Source};
 
@@ -33,11 +33,17 @@ fn local(image: &Image) -> BTreeSet<Acl> {
     all.select(image.acls()).collect()
 }
 
-/// The cut-over denies Write on topics that are being copied.
-fn may_be_fence(acl: &Acl, running: &[String]) -> bool {
+fn denies_write(acl: &Acl) -> bool {
     (acl.entry.permission, acl.entry.operation) == (Permission::Deny, AclOperation::Write)
-        && !running.is_empty()
-        && belongs(acl, running)
+}
+
+fn denies_all_writers(acl: &Acl) -> bool {
+    denies_write(acl) && acl.entry.principal == "User:*" && acl.entry.host == "*"
+}
+
+/// The cut-over denies Write to all users on topics that are being copied.
+fn may_be_fence(acl: &Acl, running: &[String]) -> bool {
+    denies_all_writers(acl) && !running.is_empty() && belongs(acl, running)
 }
 
 async fn list(source: &Source) -> Result<BTreeSet<Acl>> {
@@ -53,7 +59,7 @@ pub(super) fn forecast(image: &Image, theirs: &[Acl], names: &[String]) -> Vec<S
     let is_copied = |acl| known.is_some_and(|it| it.copied.contains(acl));
     let fences = ours
         .iter()
-        .filter(|it| may_be_fence(it, names) && !is_copied(it));
+        .filter(|it| denies_write(it) && belongs(it, names) && !is_copied(it));
     let mut notes = Vec::from_iter(
         fences.map(|it| format!("a denial here stays after the promotion: {}", describe(it))),
     );
@@ -112,6 +118,7 @@ pub(super) async fn follow(node: &Node, source: &Source, new: &[String]) -> Resu
     let mut changes = changes(&theirs, image.copied_acls(), &running, new, &others(&image));
     keep_cluster_open(node, &mut changes.granted);
     spare_moved_clients(&image, &mut changes.revoked);
+    spare_denials(&image, &theirs, &mut changes.revoked);
     changes.is_open_by_default = node.host.config.get().settings.allows_without_acl;
     let is_empty =
         changes.granted.is_empty() && changes.ignored.is_empty() && changes.revoked.is_empty();
@@ -141,10 +148,10 @@ fn changes(
         }
     }
     let exceptions = theirs.iter().filter(|it| {
-        // A denial of Write that comes after its grant may be a fence.
-        let is_needed = || match it.entry.operation {
-            AclOperation::Write => is_exception(it, &changes.granted, &names),
-            _ => is_exception(it, theirs, &names),
+        // Such a denial that comes after its grant may be a fence.
+        let is_needed = || match denies_all_writers(it) {
+            true => is_exception(it, &changes.granted, &names),
+            false => is_exception(it, theirs, &names),
         };
         known.is_none_or(|known| !known.has(it))
             && is_needed()
@@ -199,6 +206,16 @@ fn spare_moved_clients(image: &Image, revoked: &mut Vec<Acl>) {
     revoked.retain(|it| !is_grant(it, false) || !moved.contains(&it.entry.principal));
 }
 
+/// A grant that stays although the source has revoked it must not become wider.
+fn spare_denials(image: &Image, theirs: &BTreeSet<Acl>, revoked: &mut Vec<Acl>) {
+    let known = image.copied_acls().into_iter();
+    let mut kept = BTreeSet::from_iter(known.flat_map(|it| it.copied.difference(theirs)));
+    for acl in revoked.iter() {
+        kept.remove(acl);
+    }
+    revoked.retain(|it| !kept.iter().any(|grant| limits(it, grant)));
+}
+
 /// Sends the grants first, so that no resource is without ACLs in between.
 async fn change(node: &Node, mut rest: AclChanges) -> Result<()> {
     loop {
@@ -237,6 +254,27 @@ async fn create(node: &Node, all: &[Acl]) -> Result<()> {
     Ok(())
 }
 
+/// Returns a note for each denial of Write that the source has had on these topics, because only the
+/// operator knows which is a fence. It needs no response from the source.
+pub(super) fn write_denials(image: &Image, names: &[String]) -> Vec<String> {
+    let Some(known) = image.copied_acls() else {
+        return Vec::new();
+    };
+    let copied = known
+        .copied
+        .iter()
+        .filter(|it| denies_write(it) && belongs(it, names));
+    let copied = copied.map(|it| format!("the source's denial applies here too: {}", describe(it)));
+    let ours = local(image);
+    let fences = known
+        .left_alone
+        .iter()
+        .filter(|it| may_be_fence(it, names) && !ours.contains(it));
+    let why = "a later denial of Write to all users is not copied";
+    let fences = fences.map(|it| format!("ACL only at the source ({why}): {}", describe(it)));
+    copied.chain(fences).collect()
+}
+
 /// Returns a note for each ACL of these topics, of groups and of transactional ids that only one side has.
 pub(super) async fn differences(
     node: &Node,
@@ -257,14 +295,8 @@ pub(super) async fn differences(
     let missing = theirs
         .difference(&ours)
         .filter(|it| belongs(it, names) || is_exception(it, &ours, names))
-        .map(|it| {
-            let why = if may_be_fence(it, names) {
-                " (a later denial of Write is not copied)"
-            } else {
-                ""
-            };
-            format!("ACL only at the source{why}: {}", describe(it))
-        });
+        .filter(|it| !may_be_fence(it, names) || !copied.is_some_and(|known| known.has(it)))
+        .map(|it| format!("ACL only at the source: {}", describe(it)));
     let extra = ours
         .difference(&theirs)
         .filter(|it| belongs(it, names))

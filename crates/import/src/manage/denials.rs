@@ -1,7 +1,7 @@
 //! Finds the denials that a copied grant needs, although they cover no imported topic. Rules: I-8.
 
 use strandline_metadata::Image;
-use strandline_types::{Acl, PatternType, Permission, ResourceType};
+use strandline_types::{Acl, PatternType, Permission, ResourcePattern, ResourceType};
 
 use crate::source::acls::belongs;
 
@@ -9,6 +9,7 @@ use crate::source::acls::belongs;
 pub(super) fn others(image: &Image) -> Vec<String> {
     let all = image.topics().iter();
     let all = all.filter(|it| it.import().is_none_or(|it| it.is_cancelled));
+    let all = all.filter(|it| !it.name().is_internal());
     all.map(|it| it.name().to_string()).collect()
 }
 
@@ -19,21 +20,26 @@ pub(super) fn is_exception<'a>(
     grants: impl IntoIterator<Item = &'a Acl>,
     names: &[String],
 ) -> bool {
-    let is = |acl: &Acl, permission| {
-        (acl.pattern.kind, acl.entry.permission) == (ResourceType::Topic, permission)
-    };
-    is(denial, Permission::Deny)
-        && grants.into_iter().any(|grant| {
-            let users = [&grant.entry.principal, &denial.entry.principal];
-            let is_wider = match grant.pattern.pattern_type {
-                PatternType::Literal => grant.pattern.name == "*",
-                PatternType::Prefixed => denial.pattern.name.starts_with(&grant.pattern.name),
-            };
-            is(grant, Permission::Allow)
-                && is_wider
-                && (users[0] == users[1] || users.iter().any(|it| *it == "User:*"))
-                && belongs(grant, names)
-        })
+    (denial.pattern.kind, denial.entry.permission) == (ResourceType::Topic, Permission::Deny)
+        && grants
+            .into_iter()
+            .any(|it| limits(denial, it) && belongs(it, names))
+}
+
+/// Returns `true` if a denial takes a user's resources from a grant that is at least as wide.
+pub(super) fn limits(denial: &Acl, grant: &Acl) -> bool {
+    let users = [&grant.entry.principal, &denial.entry.principal];
+    (denial.entry.permission, grant.entry.permission) == (Permission::Deny, Permission::Allow)
+        && (users[0] == users[1] || users.iter().any(|it| *it == "User:*"))
+        && covers(&grant.pattern, &denial.pattern)
+}
+
+fn covers(wide: &ResourcePattern, narrow: &ResourcePattern) -> bool {
+    wide.kind == narrow.kind
+        && match wide.pattern_type {
+            PatternType::Literal => wide.name == "*" || wide == narrow,
+            PatternType::Prefixed => narrow.name.starts_with(&wide.name),
+        }
 }
 
 /// Returns the source's ACLs with which an import of these topics begins.

@@ -23,6 +23,9 @@ pub(super) async fn promote(node: &Node, memory: &mut Memory, request: &Promote)
         return Err("no matching topic is being imported".to_owned());
     }
     let topics = ids(&image, &round.report, request.is_forced);
+    let names = Vec::from_iter(round.report.topics.iter().map(|it| it.topic.clone()));
+    let denials = acls::write_denials(&image, &names);
+    round.report.notes.extend(denials);
     if request.is_forced {
         // The copies must stand still, or the list of transactions could be wrong.
         end(node, &topics, false, false).await?;
@@ -71,12 +74,8 @@ pub(super) async fn promote(node: &Node, memory: &mut Memory, request: &Promote)
         let why = "it is promoted, but the source has newer records that it lacks";
         round.report.problems = moved(memory, &round, why).await;
     }
-    for it in round
-        .report
-        .topics
-        .iter_mut()
-        .filter(|it| request.is_forced || it.state != State::Cancelled)
-    {
+    let rows = round.report.topics.iter_mut();
+    for it in rows.filter(|it| request.is_forced || it.state != State::Cancelled) {
         it.state = State::Promoted;
     }
     Ok(Report {
