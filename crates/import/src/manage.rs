@@ -10,6 +10,7 @@ mod groups;
 pub(crate) mod manager;
 mod progress;
 mod promote;
+mod purges;
 mod restart;
 mod round;
 mod selection;

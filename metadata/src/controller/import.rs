@@ -32,7 +32,7 @@ pub enum ChangeImport {
     /// Stops partitions with these reasons.
     Stop(TopicId, BTreeMap<i32, String>),
     /// Lets partitions continue at a later offset of the source, and ends their stops. Each has the
-    /// first offset that it lacks, and the new start.
+    /// first offset that it lacks, and the new start. An empty range only removes copied records.
     Skip(TopicId, BTreeMap<i32, Range<Offset>>),
     /// Follows the source's ACLs.
     Acls(AclChanges),
@@ -136,10 +136,12 @@ fn skip(copy: &mut TopicImport, gaps: &BTreeMap<i32, Range<Offset>>, partitions:
             .get_mut(*index as usize)
             .filter(|it| **it < gap.end)
         {
-            let count = gap.end - gap.start.clamp(*start, gap.end);
-            let total = copy.skipped.entry(*index).or_default();
-            (*total, *start) = (total.saturating_add(count), gap.end);
-            copy.stops.remove(index);
+            if !gap.is_empty() {
+                let total = copy.skipped.entry(*index).or_default();
+                *total = total.saturating_add(gap.end - gap.start.max(*start));
+                copy.stops.remove(index);
+            }
+            *start = gap.end;
         }
     }
 }

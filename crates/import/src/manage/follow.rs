@@ -10,9 +10,9 @@ use strandline_types::TopicId;
 
 use crate::backend::Node;
 use crate::copy::rules::OVERTAKEN;
-use crate::manage::acls;
 use crate::manage::settings::{self, Settings};
 use crate::manage::survey::Survey;
+use crate::manage::{acls, purges};
 use crate::source::connections::{Result, Source};
 use crate::source::topics::SourceTopic;
 
@@ -59,9 +59,7 @@ async fn update(
         return Ok(());
     };
     // Kafka Streams deletes these records as soon as it has processed them, so none that it needs is lost.
-    let is_purged = ours.name().ends_with("-repartition")
-        && now.get("retention.ms").is_some_and(|it| it == "-1");
-    if is_purged
+    if purges::is_purged(ours.name(), now)
         && !copy.stops.is_empty()
         && copy.stops.values().all(|it| it.starts_with(OVERTAKEN))
     {

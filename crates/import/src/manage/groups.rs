@@ -29,7 +29,7 @@ pub(super) fn share_note(ids: &BTreeSet<String>) -> Option<String> {
 /// Returns the problems.
 pub(super) async fn commit(
     node: &Node,
-    mut groups: Vec<GroupOffsets>,
+    groups: &mut [GroupOffsets],
     partitions: &Partitions,
     report: &mut Report,
 ) -> Vec<String> {
@@ -62,7 +62,7 @@ pub(super) async fn commit(
             it.partition(partition_for_key(&group.0, it.partitions().len() as i32))?
                 .leader
         }) {
-            Some(id) => by_coordinator.entry(id).or_default().push(group),
+            Some(id) => by_coordinator.entry(id).or_default().push(group.clone()),
             None => problems.push(format!("group {} has no coordinator here", group.0)),
         }
     }

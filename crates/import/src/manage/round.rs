@@ -13,7 +13,7 @@ use crate::backend::{GroupOffsets, Node};
 use crate::manage::progress::{Partitions, Tracker};
 use crate::manage::selection::Selection;
 use crate::manage::survey::{self, Offsets, Survey};
-use crate::manage::{follow, groups};
+use crate::manage::{follow, groups, purges};
 use crate::source::connections::{Result, Source};
 use crate::source::{self, acls};
 
@@ -25,6 +25,8 @@ const CATCH_UP: Duration = Duration::from_millis(200);
 pub(super) struct Memory {
     pub(super) source: Option<Arc<Source>>,
     pub(super) tracker: Tracker,
+    /// On the monotonic clock.
+    next_purge_ms: i64,
 }
 
 #[derive(Default)]
@@ -62,8 +64,20 @@ impl Round {
             round.partitions = memory.tracker.collect(node).await;
             round.compare(node, scope);
         }
-        let problems = groups::commit(node, offsets, &round.partitions, &mut round.report).await;
+        let problems =
+            groups::commit(node, &mut offsets, &round.partitions, &mut round.report).await;
         round.report.problems.extend(problems);
+        let now_ms = node.host.clock.monotonic_ms();
+        if let Some(source) = memory.source.as_ref().filter(|_| !is_final)
+            && now_ms >= memory.next_purge_ms
+            && node.has_import_level()
+            && round.report.problems.is_empty()
+        {
+            let purge = purges::follow(node, source, &round.survey, &round.partitions, &offsets);
+            if Box::pin(purge).await {
+                memory.next_purge_ms = now_ms + purges::PAUSE_MS;
+            }
+        }
         round.report.bytes_per_second = memory.tracker.bytes_per_second();
         round
     }
