@@ -34,7 +34,7 @@ class Site:
                 node.settings["listeners"] += f",CONTROLLER://127.0.0.1:{node.controller_port}"
             for node in (*self.nodes.values(), self.spare):
                 node.settings["controller.quorum.voters"] = voters
-        self.source = self._add("source", Bucket(), mix.broker_settings())
+        self.source = self._add("source", Bucket(), self._shared)
         self.replay = self._add("replay", self.bucket, {**(LOGINS if mix.has("acls") else {}), "strandline.store.url": None})
         self.replay.mode = ["replay", "--from", URL]
 

@@ -1,0 +1,159 @@
+"""An import that runs for long meets outages, purges and new denials at its source (I-4, I-8, I-11)."""
+
+import pytest
+
+from import_source import AUTHORIZER
+from import_steps import STOPPED_LINE, Import, assert_same, bounds, read, send, transactional
+from operated import COLD, COMPACTED, LIMIT_S, eventually, numbered, succeeded
+
+AT_ONCE = COLD | {"max.compaction.lag.ms": 1}
+PURGED = ("app-counts-repartition", "app-join-subscription-response-topic", "app-FK-SUBSCRIPTION-REGISTRATION-0000000006-topic")
+
+
+@pytest.fixture
+def source(operate):
+    return operate(1, AUTHORIZER).start()
+
+
+@pytest.fixture
+def ours(operate):
+    return operate(1, AUTHORIZER).start()
+
+
+@pytest.fixture
+def moving(source, ours):
+    return Import(ours, source.bootstrap)
+
+
+def acl(side, action, user, operation, *resource):
+    succeeded(side.command("acls", action, "--principal", user, "--operation", operation, *resource))
+
+
+def acls(side):
+    return succeeded(side.command("acls", "list"))
+
+
+@pytest.mark.expected_lines(STOPPED_LINE)
+@pytest.mark.parametrize("missed", ["tombstone", *(pytest.param(it, marks=pytest.mark.long) for it in ("last abort", "abort"))])
+def test_a_copy_stops_if_a_passing_setting_has_removed_what_it_needs(source, ours, moving, missed):
+    source.create("state", COMPACTED)
+    kept = source.write("state", numbered("kept"))
+    if missed == "tombstone":
+        source.write("state", [(b"deleted", b"value")])
+    else:
+        producer = transactional(source, "shop")
+        producer.begin_transaction()
+        send(producer, "state", "aborted")
+    moving.copy("state")
+    ours.stop(1)
+    if missed != "tombstone":
+        producer.abort_transaction(LIMIT_S)
+    source.write("state", [(b"deleted", None)])
+    source.alter("state", AT_ONCE | {"delete.retention.ms": 1})
+    eventually(lambda: source.read("state") == kept, "the compaction")
+    source.alter("state", {"delete.retention.ms": None})
+    if missed == "abort":
+        # This marker would also commit the aborted records.
+        producer.begin_transaction()
+        send(producer, "state", "committed")
+        producer.commit_transaction(LIMIT_S)
+    ours.start()
+    assert not moving.report("promote", "--quiet-period", "200ms", "--timeout", 10, code=None)["is_applied"]
+    assert "delete.retention.ms" in moving.await_reason("state", "stopped")
+
+
+@pytest.mark.long
+def test_compaction_during_an_outage_stops_no_copy(source, ours, moving):
+    source.create("state", COMPACTED)
+    source.write("state", [*numbered("replaced"), (b"deleted", b"value")])
+    producer = transactional(source, "shop")
+    producer.begin_transaction()
+    send(producer, "state", "aborted")
+    moving.copy("state")
+    ours.stop(1)
+    producer.abort_transaction(LIMIT_S)
+    for _ in range(2):
+        source.write("state", [*numbered("replaced"), (b"deleted", None)])
+    source.alter("state", AT_ONCE)
+    eventually(lambda: len(read(source, "state")) == 21, "the compaction")
+    ours.start()
+    ours.await_line("has missed no tombstone")
+    moving.promote()
+
+
+@pytest.mark.long
+def test_a_copy_follows_the_purges_of_streams_up_to_its_offsets(source, ours, moving):
+    for topic in (*PURGED, "app-history"):
+        source.create(topic, {"retention.ms": -1})
+        source.write(topic, numbered("read"))
+        source.write(topic, numbered("unread"))
+    moving.copy(".*")
+    ours.stop(1)
+    for topic, offset in zip((*PURGED, "app-history"), (40, 20, 10, 20), strict=True):
+        source.commit("app", topic, offset)
+        assert source.delete_records(topic, max(offset, 20)) == set()
+    ours.start()
+    eventually(lambda: moving.wait() and [bounds(ours, it)[0] for it in PURGED] == [40, 20, 10], "the purges")
+    source.write(PURGED[0], numbered("later"))
+    assert moving.promote()["notes"] == []
+    assert bounds(ours, "app-history") == [0, 40, 40]
+    assert_same(source, ours, *PURGED[:2])
+
+
+@pytest.mark.long
+@pytest.mark.expected_lines(STOPPED_LINE)
+def test_a_topic_of_a_join_is_copied_again_after_a_purge(source, ours, moving):
+    topic = PURGED[1]
+    source.create(topic, {"retention.ms": -1})
+    moving.copy(".*")
+    ours.stop(1)
+    source.write(topic, numbered("read"))
+    assert source.delete_records(topic, 20) == set()
+    ours.start()
+    eventually(lambda: moving.states() == {topic: "following"}, "the new copy")
+
+
+def test_a_later_denial_of_write_follows_unless_it_is_the_fence(source, ours, moving):
+    source.create("orders")
+    acl(source, "add", "User:*", "write", "--topic", "*")
+    moving.copy(".*", "--acls")
+    denied = {"ann": ("--topic", "orders"), "bob": ("--topic", "future"), "eve": ("--transactional-id", "shop")}
+    for user, resource in denied.items():
+        acl(source, "add", user, "write", "--deny", *resource)
+    acl(source, "add", "User:*", "write", "--deny", "--topic", "ord", "--prefixed")
+    moving.wait()
+    assert [user for user in denied if f"User:{user}" not in acls(ours)] == []
+    assert "ord" not in acls(ours).replace("orders", "")
+    source.kill()
+    notes = moving.promote("--force")["notes"]
+    assert [it for it in notes if "is not copied" in it and "ord*" in it]
+    assert [it for it in notes if "applies here too" in it and "User:ann" in it]
+
+
+def test_a_wide_grant_comes_with_its_denial_of_internal_topics(source, ours, moving):
+    source.create("orders")
+    source.commit("billing", "orders", 0)
+    moving.copy(".*", "--acls")
+    acl(source, "add", "bob", "read", "--topic", "__consumer", "--prefixed", "--deny")
+    acl(source, "add", "bob", "read", "--topic", "*")
+    moving.wait()
+    assert "__consumer" in acls(ours)
+
+
+def test_a_grant_that_outlives_a_cleanup_keeps_its_denials(source, ours, moving):
+    def change(action):
+        for kind in ("topic", "group"):
+            acl(source, action, "bob", "read", f"--{kind}", "orders", "--prefixed")
+            acl(source, action, "bob", "read", f"--{kind}", f"orders.private-{kind}", "--deny")
+        acl(source, action, "bob", "read", "--group", "unrelated", "--deny")
+
+    for topic in ("orders", "payments"):
+        source.create(topic)
+    change("add")
+    moving.copy("orders|payments", "--acls")
+    moving.promote("--topics", "orders")
+    before = acls(ours)
+    change("delete")
+    moving.wait()
+    names = ("private-topic", "private-group", "unrelated")
+    assert [[it in listed for it in names] for listed in (before, acls(ours))] == [[True] * 3, [True, True, False]]
