@@ -44,8 +44,8 @@ pub enum LakeError {
     #[error("cannot use the catalogue: {0}")]
     Catalog(String),
     /// The next snapshot needs the states of all partitions.
-    #[error("the Iceberg table has lost manifests with the partitions of other leaders")]
-    LostManifests,
+    #[error("the Iceberg table lacks the partitions of other leaders")]
+    LacksPartitions,
     /// The catalogue has responded with an error.
     #[error("the catalogue responded with status {status}: {message}")]
     Rejected {

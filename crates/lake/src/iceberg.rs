@@ -46,6 +46,8 @@ use crate::topic_table::TopicTable;
 
 /// A listing costs as much as a write, so a busy table looks for unused manifests only after this many expiries.
 const EXPIRIES_PER_LISTING: u32 = 10;
+/// How often the first snapshot is tried with all partitions. After that, one in trouble must not keep the table empty.
+const FIRST_ATTEMPTS: u32 = 3;
 
 /// The result of an update.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -71,6 +73,8 @@ pub struct IcebergTable {
     checked: HashMap<i32, (u64, bool)>,
     must_verify: bool,
     chains: Option<Chains>,
+    /// The attempts since the table last had a snapshot.
+    first_attempts: u32,
 }
 
 impl IcebergTable {
@@ -90,6 +94,7 @@ impl IcebergTable {
             checked: HashMap::new(),
             must_verify: false,
             chains: None,
+            first_attempts: 0,
         }
     }
 
@@ -98,7 +103,7 @@ impl IcebergTable {
         self.lifecycle.set_name(name);
     }
 
-    /// Lets a repair read the states of all `partitions`. Otherwise its snapshot can lack those of other leaders.
+    /// Lets a first or repaired snapshot have all `partitions`. Otherwise it can lack those of other leaders.
     pub fn set_chains(&mut self, tier: Arc<RemoteTier>, partitions: usize) {
         self.chains = Some(Chains { tier, partitions });
     }
@@ -137,7 +142,7 @@ impl IcebergTable {
             .filter(|it| it.partitions > states.len());
         let updated =
             Box::pin(self.register(states, others.is_some(), settings, is_deleted, now_ms)).await;
-        let (Err(LakeError::LostManifests), Some(others)) = (&updated, others) else {
+        let (Err(LakeError::LacksPartitions), Some(others)) = (&updated, others) else {
             return updated;
         };
         self.topic.suspect();
@@ -145,7 +150,7 @@ impl IcebergTable {
         Box::pin(self.register(&all, false, settings, is_deleted, now_ms)).await
     }
 
-    /// With `has_others`, it leaves a repair to a call with the states of the other partitions.
+    /// With `has_others`, it leaves a first or repaired snapshot to a call with the states of the other partitions.
     async fn register(
         &mut self,
         states: &States,
@@ -161,9 +166,16 @@ impl IcebergTable {
             .lifecycle
             .open(settings.format_version, has_mixed_days, is_deleted)
             .await?;
+        if has_others && table.current().is_none() && self.first_attempts < FIRST_ATTEMPTS {
+            self.first_attempts += 1;
+            return Err(LakeError::LacksPartitions);
+        }
         let has_more = self
             .add_snapshots(&mut table, states, has_others, settings, now_ms)
             .await?;
+        if table.current().is_some() {
+            self.first_attempts = 0;
+        }
         self.expire_snapshots(
             &mut table,
             now_ms.saturating_sub(settings.snapshot_retention_ms),
@@ -239,7 +251,7 @@ impl IcebergTable {
             let (changes, failed) = commit.prepare(table, groups, states, &unchecked).await?;
             let is_partial = base.is_older || changes.iter().any(Change::omits_partitions);
             if is_partial && (has_others || failed.is_some()) {
-                return Err(failed.unwrap_or(LakeError::LostManifests));
+                return Err(failed.unwrap_or(LakeError::LacksPartitions));
             }
             let versions = commit.run(table, base, &changes).await?;
             for (&partition, share) in changes.iter().flat_map(|it| &it.shares) {

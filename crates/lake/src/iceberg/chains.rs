@@ -1,4 +1,4 @@
-//! Reads the states of other leaders' partitions, so that the repair of a snapshot omits none of them.
+//! Reads the states of other leaders' partitions, so that a first or repaired snapshot omits none of them.
 //!
 //! **Consistency**: a state counts only once its files are published. The broker then acts like a former leader of the partition.
 
