@@ -10,6 +10,7 @@ import wire
 from checks import wait_until
 from cluster import Cluster
 from iceberg_catalog import IcebergCatalog
+from json_server import json_server
 from s3_server import S3Server
 from strandline import DEFAULTS, Strandline
 from table_readers import FAST_TIERING
@@ -138,3 +139,43 @@ def test_snapshot_that_replaces_lost_manifests_has_the_partitions_of_all_leaders
         topic.repair()
         assert {it.summary["total-records"] for it in topic.table().snapshots()[known:]} == {"6"}
         topic.send({"n": 2}).rows()
+
+
+@pytest.mark.long
+@pytest.mark.expected_lines(*EXPECTED)
+def test_first_snapshot_after_a_drop_has_the_partitions_of_all_leaders(operate):
+    with IcebergCatalog() as catalog:
+        topic = TableTopic(operate(3, {**FAST_TIERING, **catalog.settings()}).start().cluster, "t", catalog.url, 3)
+        for partition in range(3):
+            topic.send({"n": 1}, partition=partition)
+        topic.rows()
+        for _ in range(4):
+            topic.client().drop_table("kafka.t")
+            topic.rows()
+            assert {it.summary["total-records"] for it in topic.table().snapshots()} == {"3"}
+        for partition in range(3):
+            topic.send({"n": 2}, partition=partition).rows()
+
+
+@pytest.mark.expected_lines("a rewrite keeps")
+@pytest.mark.parametrize("lost", [1, 2], ids=["key", "value"])
+def test_rewrite_keeps_the_rows_whose_schema_the_registry_has_lost(operate, lost):
+    known = {1, 2}
+
+    def schema(request, _):
+        is_known = any(f"/ids/{it}" in request.path for it in known)
+        return (200, {"schemaType": "JSON", "schema": "{}"}) if is_known else (404, {"error_code": 40403})
+
+    with json_server(schema) as url:
+        site = operate(1, {**FAST_TIERING, "strandline.schema.registry.url": url}).start()
+        topic = TableTopic(site.cluster, "t", key="registry", value="registry")
+        key, value, unknown = (number.to_bytes(5) + b'{"n":1}' for number in (1, 2, 3))
+        rows = topic.send(value, unknown, key=key).rows()
+        assert topic.repair("--rewrite")["repaired_files"] > 0
+        known.remove(lost)
+        site.stop(1)
+        site.start(1)
+        assert topic.repair("--rewrite", code=1)["undecodable_files"] > 0
+        assert topic.rows() == rows
+        topic.repair("--rewrite --accept-loss")
+        assert topic.rows() != rows

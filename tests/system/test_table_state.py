@@ -144,3 +144,61 @@ def test_changes_that_expire_before_their_conversion_count_as_lost(site, topic):
     topic.files.await_offsets([0, 2])
     assert "has lost 1 row" in topic.commands.error("topics current-state t")
     assert topic.repair("--accept-loss")["lost_rows"] == 0
+
+
+def test_omitted_value_is_the_newest_one_if_its_key_returns_to_a_partition(topic):
+    for op, note, partition in [("c", "old", 0), ("u", "new", 1), ("u", OMITTED, 0)]:
+        change(topic, op, {"id": 1, "note": note}, partition=partition)
+    assert state(topic) == [(1, "new")]
+
+
+def test_state_stays_the_same_once_the_log_is_empty(site, topic):
+    for number in (1, 2):
+        change(topic, "c", {"id": number, "note": "dropped"})
+    change(topic, "d", {"id": "1"})
+    assert state(topic) == [("2",)]
+    site.delete_records("t", topic.count)
+    eventually(lambda: "cannot be converted again" in topic.commands.warnings("topics repair-table t --rewrite"), "the trim")
+    assert state(topic) == [("2",)]
+
+
+def test_column_stays_dropped_once_compaction_has_removed_the_later_events(site, topic):
+    site.alter("t", QUICKLY_COMPACTED)
+    change(topic, "c", {"id": 1, "note": "dropped"})
+    change(topic, "d", {"id": 2})
+    eventually(lambda: 1 not in site.read("t"), "compaction")
+    assert state(topic) == [(1,)]
+
+
+def schemaless(topic, row, op="c", source="connector"):
+    topic.send({"after": None if op == "d" else row, "source": {source: "postgresql"}, "op": op}, key=str(row["id"]))
+
+
+def test_events_without_schemas_drop_a_column(site):
+    topic = TableTopic(site.cluster, "t", columns="after struct<id long>")
+    schemaless(topic, {"id": 1, "note": "dropped"})
+    schemaless(topic, {"id": 2, "note": None})
+    assert state(topic) == [(1, "dropped"), (2, None)]
+    schemaless(topic, {"id": 2}, "u")
+    assert state(topic) == [(1,), (2,)]
+    schemaless(topic, {"id": 2}, "d")
+    assert state(topic) == [(1,)]
+    schemaless(topic, {"id": 3, "note": "new"})
+    assert state(topic, "--allow-misfits") == [(1, None, True), (3, "new", False)]
+
+
+def test_other_producer_than_debezium_may_omit_its_nulls(site):
+    topic = TableTopic(site.cluster, "t", columns="after struct<id long>")
+    for row in ({"id": 1, "note": "kept"}, {"id": 2}):
+        schemaless(topic, row, source="db")
+    assert state(topic) == [(1, "kept"), (2, None)]
+
+
+def test_fraction_is_not_rounded_to_an_inferred_type(site):
+    topic = TableTopic(site.cluster, "t", columns="after struct<id long>")
+    schemaless(topic, {"id": 1, "n": 1.5})
+    assert state(topic) == [(1, 1.5)]
+    schemaless(topic, {"id": 2, "n": 2**53 + 1})
+    schemaless(topic, {"id": 2, "n": 2}, "u")
+    with pytest.raises(duckdb.Error, match="offset 0 lacks a value"):
+        print(state(topic))

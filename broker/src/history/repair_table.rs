@@ -68,6 +68,7 @@ pub(crate) fn describe(broker: &Broker, request: &RepairTable) -> Result<Vec<Rep
             lost_rows: status.lost.iter().map(|it| it.1.rows).sum(),
             lost,
             unchanged_files: request.must_rewrite.then_some(status.final_files as u64),
+            undecodable_files: Some(status.undecodable_files as u64).filter(|it| *it > 0),
             error: status.error,
         });
     }

@@ -9,6 +9,7 @@ mod numbers;
 pub(crate) mod record;
 pub(crate) mod rows;
 mod shred;
+pub(crate) mod stored;
 mod tree;
 
 #[cfg(test)]

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use parquet::errors::ParquetError;
 use strandline_env::yield_processor;
-use strandline_schemas::{Resolved, Wanted};
+use strandline_schemas::{Part, Resolved, Wanted};
 use strandline_tiering::TableFile;
 use strandline_types::Offset;
 
@@ -64,6 +64,8 @@ pub(crate) struct Covered {
     pub(crate) source_bytes: u64,
     pub(crate) misfits: u64,
     pub(crate) unreadable: u64,
+    /// The keys and values of which the columns hold nothing. Only a repair collects them.
+    pub(crate) undecoded: Vec<(Part, Offset)>,
 }
 
 /// A conversion in progress.
@@ -230,11 +232,14 @@ impl Conversion {
                 yield_processor();
             }
         }
-        let misfits = writer.misfits;
+        let (misfits, undecoded) = (writer.misfits, std::mem::take(&mut writer.undecoded));
         if let Some(requests) = writer.requests() {
             return Ok(Some(requests));
         }
         self.covered.misfits += misfits;
+        if matches!(self.task.placement, Placement::Again { .. }) {
+            self.covered.undecoded.extend(undecoded);
+        }
         self.write(&layout, days, count, end).map(|()| None)
     }
 

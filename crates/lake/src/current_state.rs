@@ -12,16 +12,20 @@ use strandline_tiering::RemotePartition;
 use strandline_types::DataType;
 
 use crate::columns::record::ValueFormat;
+use crate::columns::stored::{self, KeyedRow};
 use crate::committed::{Committed, Transactions};
 use crate::error::LakeError;
 use crate::schema::Role;
 use crate::topic_table::TopicTable;
+use fields::Newest;
 use key_schema::KeySchema;
 pub use sql::{Origin, Query};
 pub use syntax::Dialect;
 
 /// How many offsets are searched for the newest value, at first and at most.
 const SEARCHED_OFFSETS: [i64; 2] = [16, 10_000];
+/// How many files are searched if the log cannot tell.
+const SEARCHED_FILES: usize = 16;
 
 /// Returns the SQL. The newest converted value of this partition shows which columns a database still has.
 /// Also returns its timestamp, which is `i64::MAX` if the query does not depend on it.
@@ -34,10 +38,31 @@ pub async fn current_state(
 ) -> Result<(i64, String), LakeError> {
     let schema = topic.recent_schema().await?;
     if fields::Changes::of(&schema).is_none() {
-        return Ok((i64::MAX, query.text(&schema, [None; 2], None)));
+        return Ok((i64::MAX, query.text(&schema, &Newest::default(), None)));
     }
-    let Some(record) = newest_value(topic, remote, log).await? else {
-        return Ok((i64::MIN, query.text(&schema, [None; 2], None)));
+    let (mut record, mut newest) = (newest_value(topic, remote, log).await?, Newest::default());
+    if let Some(record) = &record {
+        let value = type_of(topic, record, Part::Value, format).await?;
+        newest.row = value.as_ref().and_then(fields::row_of);
+    }
+    let offset = record.as_ref().map(|it| it.offset);
+    let lists_fields = schema.columns.iter().any(|it| it.role == Role::AfterFields);
+    let may_be_older = offset < Some(remote.view().manifest().cleaned_end() - 1);
+    if (record.is_none() || lists_fields && (newest.row.is_none() || may_be_older))
+        && let Some(row) = newest_row(topic, remote, lists_fields).await?
+    {
+        let is_newer = Some(row.record.offset) > offset;
+        if let Some(names) = row
+            .after_fields
+            .filter(|_| is_newer || newest.row.is_none())
+        {
+            newest.row = Some(names.into_iter().map(|it| (it, None)).collect());
+            record = None;
+        }
+        record = record.or(Some(row.record));
+    }
+    let Some(record) = record else {
+        return Ok((i64::MIN, query.text(&schema, &newest, None)));
     };
     // The keys may be in the registry although the values are not.
     let has_key_data = schema.columns.iter().any(|it| it.role == Role::Key);
@@ -46,13 +71,44 @@ pub async fn current_state(
     } else {
         format
     };
-    let key = type_of(topic, &record, Part::Key, key_format).await?;
+    newest.key = type_of(topic, &record, Part::Key, key_format).await?;
     let key_schema = KeySchema::of(&record, query.dialect);
-    let value = type_of(topic, &record, Part::Value, format).await?;
-    Ok((
-        record.timestamp,
-        query.text(&schema, [key.as_ref(), value.as_ref()], key_schema.as_ref()),
-    ))
+    // Another partition may know the columns.
+    let at_ms = if lists_fields && newest.row.is_none() {
+        i64::MIN + 1
+    } else {
+        record.timestamp
+    };
+    Ok((at_ms, query.text(&schema, &newest, key_schema.as_ref())))
+}
+
+/// The table keeps the events that have expired or were compacted.
+async fn newest_row(
+    topic: &TopicTable,
+    remote: &RemotePartition,
+    lists_fields: bool,
+) -> Result<Option<KeyedRow>, LakeError> {
+    let mut files = remote.table()?.unwrap_or_default().files;
+    files.retain(|it| !it.is_lost);
+    files.sort_by_key(|it| it.last_offset);
+    let rank = |it: &KeyedRow| (it.after_fields.is_some(), it.record.offset);
+    let (_memory, mut newest) = (topic.lake.workers.acquire().await, None);
+    for file in files.iter().rev().take(SEARCHED_FILES) {
+        if newest.as_ref().map(rank) > Some((lists_fields, file.last_offset)) {
+            break;
+        }
+        // If a merge has replaced the file, the command asks again. If it is lost, a check reports that.
+        let content = remote
+            .read_table_file(file)
+            .await
+            .inspect_err(|_| topic.suspect())?;
+        let row = topic
+            .lake
+            .compute(move || stored::last_keyed(content))
+            .await??;
+        newest = newest.into_iter().chain(row).max_by_key(rank);
+    }
+    Ok(newest)
 }
 
 async fn newest_value(

@@ -77,6 +77,11 @@ impl PartitionTable {
             .then(|| self.findings.open_files())
     }
 
+    /// Returns the number of files that the last rewrite has kept, because their records can no longer be decoded.
+    pub fn undecodable_files(&self) -> usize {
+        self.findings.undecodable_files
+    }
+
     /// Records that no record is tiered yet. If the table is enabled by now, it has no history.
     pub fn note_nothing_tiered(&mut self, is_converting: bool) {
         self.has_no_history = is_converting;
@@ -191,7 +196,7 @@ impl PartitionTable {
         else {
             return Ok(None);
         };
-        let repaired = Repair::new(turn)
+        let repaired = Repair::new(turn, findings.accepts_loss)
             .run(fault, &files, &mut self.converter, log)
             .await;
         for file in &files {
@@ -204,7 +209,14 @@ impl PartitionTable {
         if findings.open_files() == 0 && fault != Fault::Outdated {
             turn.topic.suspect();
         }
-        repaired.map(Some)
+        let repaired = repaired?;
+        for file in &repaired.undecodable {
+            findings.undecodable_files += 1;
+            // Only its copy may be intact, and its replacement is still staged.
+            findings.suspect(file, Depth::Content);
+            self.must_sweep = true;
+        }
+        Ok(Some(repaired.files))
     }
 
     /// Commits the first state, once the partition has tiered records.

@@ -51,7 +51,7 @@ pub(crate) enum Role {
     KeyError,
     /// Why the columns do not hold the value.
     ValueError,
-    /// The fields that a change event's schema gives `after`, as a JSON array. It tells an absent field from a null.
+    /// The fields of a change event's `after`, as a JSON array. It tells an absent field from a null.
     AfterFields,
 }
 

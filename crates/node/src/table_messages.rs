@@ -45,6 +45,9 @@ pub struct Repairing {
     /// After a rewrite, the files whose records have left the log or were compacted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unchanged_files: Option<u64>,
+    /// The files that a rewrite has kept, because their records can no longer be decoded.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub undecodable_files: Option<u64>,
     /// The rows that cannot return.
     pub lost_rows: u64,
     /// The first files of these rows.

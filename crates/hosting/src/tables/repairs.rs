@@ -31,6 +31,8 @@ pub struct RepairStatus {
     pub repaired_files: u64,
     /// The files that the log cannot provide again.
     pub final_files: usize,
+    /// The files that a rewrite has kept, because their records can no longer be decoded.
+    pub undecodable_files: usize,
     /// The lost files with their keys.
     pub lost: Vec<(String, TableFile)>,
     /// A repeated failure.

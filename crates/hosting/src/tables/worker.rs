@@ -254,6 +254,7 @@ impl Worker {
                     .iter()
                     .filter(|it| !it.is_lost && it.first_offset < start)
                     .count();
+                status.undecodable_files = self.table.undecodable_files();
                 let lost = state.files.iter().filter(|it| it.is_lost);
                 status.lost = lost
                     .map(|it| (remote.table_keys().data(index, it), it.clone()))

@@ -5,6 +5,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use strandline_records::Record;
+use strandline_schemas::json::for_each_field;
 use strandline_schemas::{
     ConnectSchema, Datum, Envelope, FieldName, Frame, Part, Resolved, SchemaId, Shape, Undecodable,
     without_bom,
@@ -23,6 +24,9 @@ pub(super) struct Described<'a> {
     schemas: &'a Resolved,
     declared: Vec<DataField>,
     has_format_3: bool,
+    /// Whether the topic declares `after` as a struct, so that events without a schema list their fields too.
+    lists_fields: bool,
+    has_listed: bool,
     registered: BTreeMap<TypeKey<'a>, Form>,
     carried: HashMap<&'a str, Rc<Carried<'a>>>,
     last: Option<Rc<Carried<'a>>>,
@@ -58,8 +62,11 @@ impl<'a> Described<'a> {
             .cloned()
             .map(ColumnRequest::declared)
             .collect();
+        let is_row = |it: &DataField| it.name == "after" && matches!(it.kind, DataType::Struct(_));
         Self {
             schemas,
+            lists_fields: has_format_3 && declared.iter().any(is_row),
+            has_listed: false,
             declared,
             has_format_3,
             registered: BTreeMap::new(),
@@ -134,9 +141,15 @@ impl<'a> Described<'a> {
         let Some((envelope, carried)) =
             envelope.and_then(|it| Some((it, self.carried(it.schema)?)))
         else {
-            return out
-                .object(table, text, Level::default())
-                .map_err(|it| invalid(&it));
+            out.object(table, text, Level::default())
+                .map_err(|it| invalid(&it))?;
+            if self.lists_fields
+                && let Some(names) = after_fields_in(text)
+            {
+                self.request_after_fields();
+                out.whole(table, Role::AfterFields, &Datum::Text(names));
+            }
+            return Ok(());
         };
         out.envelope(table, envelope);
         let decoded = carried.schema.decode(envelope.payload)?;
@@ -191,14 +204,20 @@ impl<'a> Described<'a> {
         let after_fields = after_fields(&kind).filter(|_| self.has_format_3 && role == Role::Value);
         let has_fields = self.request(role, kind, sample);
         if after_fields.is_some() {
-            self.requests.push(ColumnRequest::of_role(
-                Role::AfterFields,
-                DataType::Scalar(Scalar::String),
-            ));
+            self.request_after_fields();
         }
         Form {
             has_fields,
             after_fields: after_fields.map(Datum::Text),
+        }
+    }
+
+    fn request_after_fields(&mut self) {
+        if !std::mem::replace(&mut self.has_listed, true) {
+            self.requests.push(ColumnRequest::of_role(
+                Role::AfterFields,
+                DataType::Scalar(Scalar::String),
+            ));
         }
     }
 
@@ -259,6 +278,21 @@ fn after_fields(kind: &DataType) -> Option<String> {
         }
         _ => after_fields(field("payload")?),
     }
+}
+
+/// The same for an event without a schema. Only Debezium, which names its connector, is known to write each null.
+fn after_fields_in(event: &str) -> Option<String> {
+    let (mut source, mut after) = (None, None);
+    for_each_field(event, |name, text| match &*name {
+        "source" => source = Some(text),
+        "after" => after = Some(text),
+        _ => {}
+    })
+    .ok()?;
+    let (mut has_connector, mut names) = (false, Vec::new());
+    for_each_field(source?, |name, _| has_connector |= name == "connector").ok()?;
+    for_each_field(after.filter(|_| has_connector)?, |name, _| names.push(name)).ok()?;
+    serde_json::to_string(&names).ok()
 }
 
 /// A declared type replaces the schema's. A struct keeps the fields that its declaration omits.

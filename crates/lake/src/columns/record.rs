@@ -2,7 +2,7 @@
 
 use strandline_records::Record;
 use strandline_schemas::{Datum, Part, Resolved};
-use strandline_types::{DataType, Scalar, parse_declaration};
+use strandline_types::{DataType, Offset, Scalar, parse_declaration};
 
 use super::described::Described;
 use super::inference::Inference;
@@ -65,6 +65,8 @@ pub(crate) struct RowWriter<'a> {
     described: Described<'a>,
     /// The rows whose columns do not hold the whole key or value.
     pub(crate) misfits: u64,
+    /// The keys and values of which the columns hold nothing.
+    pub(crate) undecoded: Vec<(Part, Offset)>,
     has_value_errors: bool,
     /// How many of the described requests the schema is known to fulfil.
     checked: usize,
@@ -87,6 +89,7 @@ impl<'a> RowWriter<'a> {
             inference: Inference::new(schema.leaves()),
             described: Described::new(schemas, declared, decoding.has_format_3),
             misfits: 0,
+            undecoded: Vec::new(),
             checked: 0,
             has_value_errors: decoding.value == ValueFormat::Registry,
         }
@@ -148,6 +151,7 @@ impl<'a> RowWriter<'a> {
 
     /// Returns `true` if the columns do not hold the whole part.
     fn part(&mut self, rows: &mut Rows, record: &'a Record, part: Part) -> bool {
+        let before = rows.bytes;
         let mut out = Shredder::new(rows, &mut self.inference);
         let decoded = match (part, self.decoding.value) {
             (Part::Value, ValueFormat::Json) => self.described.write_json(
@@ -158,6 +162,9 @@ impl<'a> RowWriter<'a> {
             ),
             _ => self.described.write(&mut out, &self.table, record, part),
         };
+        if decoded.is_err() && out.bytes() == before {
+            self.undecoded.push((part, record.offset));
+        }
         let Some(why) = decoded.err().map(|it| it.to_string()).or(out.take_misfit()) else {
             return false;
         };

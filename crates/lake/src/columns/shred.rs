@@ -49,6 +49,11 @@ impl<'a> Shredder<'a> {
         }
     }
 
+    /// Returns the size of all cells so far.
+    pub(super) fn bytes(&self) -> usize {
+        self.rows.bytes
+    }
+
     pub(super) fn take_misfit(&mut self) -> Option<String> {
         self.misfit.take().or(self.old_misfit.take())
     }

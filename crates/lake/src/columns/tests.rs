@@ -385,6 +385,20 @@ fn samples_of_all_formats_stay_readable() {
     }
 }
 
+#[test]
+fn sample_of_a_change_event_keeps_its_list_of_fields() {
+    let content = include_bytes!("../../tests/samples/3/changes.parquet");
+    let file = [(Default::default(), content[..].into())];
+    let stored = Schema::decode(include_bytes!("../../tests/samples/3/changes.json")).unwrap();
+    for schema in [stored, Schema::default()] {
+        let file = merged(&schema, &file);
+        assert_eq!(read(&file)[0]["_after_fields"], r#"["id","a.b"]"#);
+        let row = super::stored::last_keyed(file.1).unwrap().unwrap();
+        assert_eq!(row.after_fields.unwrap(), ["id", "a.b"]);
+        assert_eq!(row.record.headers, [("h".into(), Some("v".into()))]);
+    }
+}
+
 fn nested() -> impl Strategy<Value = Value> {
     let flags =
         || prop::collection::btree_map("[xyz]", any::<bool>(), 0..3).prop_map(|it| json!(it));

@@ -7,6 +7,16 @@ use crate::schema::{Column, Kind, REST, Schema};
 
 const TEXT: Kind = Kind::Scalar(Scalar::String);
 
+/// A column that the database has, with its type if a schema gives that.
+type Live = (String, Option<DataType>);
+
+/// What the newest event shows about the database.
+#[derive(Default)]
+pub(super) struct Newest {
+    pub(super) key: Option<DataType>,
+    pub(super) row: Option<Vec<Live>>,
+}
+
 /// The columns of Debezium's events.
 pub(super) struct Changes<'s> {
     payload: Option<&'s Column>,
@@ -84,8 +94,8 @@ impl<'s> Changes<'s> {
         )
     }
 
-    /// Returns the fields of the `newest` event, or all.
-    pub(super) fn fields(&self, newest: Option<&DataType>, dialect: Dialect) -> Vec<Field> {
+    /// Returns the `live` fields, or all.
+    pub(super) fn fields(&self, live: Option<&[Live]>, dialect: Dialect) -> Vec<Field> {
         let parts = &self.after.parts;
         if self.after.kind != Kind::Struct {
             return vec![Field {
@@ -96,13 +106,7 @@ impl<'s> Changes<'s> {
                 mismatch: None,
             }];
         }
-        let live = newest
-            .and_then(|it| fields_of(&fields_of(it)?.iter().find(|it| it.name == "after")?.kind));
-        let mut names = Vec::from_iter(
-            live.into_iter()
-                .flatten()
-                .map(|it| (&it.name, Some(&it.kind))),
-        );
+        let mut names = Vec::from_iter(live.into_iter().flatten().map(|it| (&it.0, it.1.as_ref())));
         for column in parts.iter().filter(|it| live.is_none() || it.field == REST) {
             names.extend(
                 names
@@ -118,12 +122,7 @@ impl<'s> Changes<'s> {
                 dialect,
             )
         };
-        let mut fields = Vec::from_iter(names.into_iter().filter_map(field));
-        if live.is_none() {
-            // The dropped columns are among them.
-            fields.iter_mut().for_each(|it| it.listed_as = None);
-        }
-        fields
+        names.into_iter().filter_map(field).collect()
     }
 
     /// Returns the text of the row's columns that the newest `key` has, in their newest types.
@@ -190,11 +189,15 @@ impl<'s> Changes<'s> {
             if let (Kind::Scalar(from), Kind::Scalar(to)) = (other.kind, main.kind)
                 && is_convertible(from, to)
             {
-                values.push(format!(
-                    "try_cast({} AS {})",
-                    path(other),
-                    dialect.type_name(to)
-                ));
+                let (old, [source, target]) =
+                    (path(other), [from, to].map(|it| dialect.type_name(it)));
+                let new = format!("try_cast({old} AS {target})");
+                // Only a schema shows that the database has rounded its values too.
+                values.push(if newest.is_some() || to == Scalar::String {
+                    new
+                } else {
+                    format!("CASE WHEN try_cast({new} AS {source}) = {old} THEN {new} END")
+                });
             }
         }
         let value = if values.len() == 1 {
@@ -213,7 +216,7 @@ impl<'s> Changes<'s> {
         ) {
             let (text, number) = (path(main), path(number));
             *condition += &format!(
-                " OR {text} IS NULL AND {number} IS NOT NULL AND (SELECT count(*) FROM changes WHERE {text} LIKE '%:%' AND {number} IS NOT NULL) > 0"
+                " OR {text} IS NULL AND {number} IS NOT NULL AND (SELECT count(*) FROM keyed WHERE {text} LIKE '%:%' AND {number} IS NOT NULL) > 0"
             );
         }
         Some(Field {
@@ -236,6 +239,13 @@ impl<'s> Changes<'s> {
         )
         .join(".")
     }
+}
+
+/// Returns the columns that the type of an event gives its row.
+pub(super) fn row_of(event: &DataType) -> Option<Vec<Live>> {
+    let after = fields_of(event)?.iter().find(|it| it.name == "after")?;
+    let live = |it: &DataField| (it.name.clone(), Some(it.kind.clone()));
+    Some(fields_of(&after.kind)?.iter().map(live).collect())
 }
 
 fn fields_of(kind: &DataType) -> Option<&[DataField]> {

@@ -2,7 +2,7 @@
 
 use strandline_types::{DataType, Scalar};
 
-use super::fields::{Changes, Field};
+use super::fields::{Changes, Field, Newest};
 use super::key_schema::{CARRIED, KeySchema};
 use super::marks::Marks;
 use super::syntax::Dialect;
@@ -15,7 +15,7 @@ const UNCHANGED_BYTES: &str = "X19kZWJleml1bV91bmF2YWlsYWJsZV92YWx1ZQ==";
 
 const LACKS_VALUE: &str = " lacks a value: see its value_error, run repair-table --rewrite";
 const DROPPED: &str =
-    " has a value of a column that was dropped and added again: let Debezium take a new snapshot";
+    " has a value of a column that was dropped later: let Debezium take a new snapshot";
 const TIED: &str =
     " has the same time as a TRUNCATE in another partition: let Debezium take a new snapshot";
 const FORMER_KEY: &str = " has a key with a former schema, and compaction may have removed its deletion: let Debezium fill a new topic";
@@ -52,8 +52,8 @@ struct Parts {
     columns: String,
     /// What the newest changes are joined with.
     join: String,
-    /// Further columns over all changes of a key.
-    windows: String,
+    /// For each field that an update can omit, that condition and the aggregate of its earlier value.
+    omissions: Vec<(String, String)>,
     /// The condition for the changes that count.
     relevant: String,
     /// Branches that also apply to deletions.
@@ -63,32 +63,23 @@ struct Parts {
 }
 
 impl Query {
-    /// `newest` has the types of the newest key and value.
     pub(super) fn text(
         &self,
         schema: &Schema,
-        newest: [Option<&DataType>; 2],
+        newest: &Newest,
         key_schema: Option<&KeySchema>,
     ) -> String {
-        let [partition, offset, timestamp, id, age, rank] =
-            self.names(["partition", "offset", "timestamp", "#key", "#age", "#rank"]);
-        let of_value = schema
-            .columns
-            .iter()
-            .filter(|it| matches!(it.role, Role::Field | Role::Value));
-        let tombstone = Vec::from_iter(
-            std::iter::once("value")
-                .chain(of_value.map(|it| &*it.name))
-                .map(|it| format!("{} IS NULL", self.dialect.name(it))),
-        )
-        .join(" AND ");
+        let [partition, offset, timestamp, id] =
+            self.names(["partition", "offset", "timestamp", "#key"]);
+        let [time, rank, omits, is_open] = self.names(["#time", "#rank", "#omits", "#open"]);
+        let tombstone = self.tombstone(schema);
         let changes = Changes::of(schema);
         let Parts {
             selected,
             row_key,
             columns,
             join,
-            windows,
+            omissions,
             relevant,
             guards,
             branches,
@@ -106,25 +97,54 @@ impl Query {
             }
             None => format!("SELECT *, {bytes} AS {id} FROM keyed"),
         };
-        // A key is in two partitions if partitions were added. Only the timestamps order these.
+        let (any_omitted, earlier) = self.earlier(omissions);
+        // A key is in several partitions if partitions were added. Only the timestamps order these.
+        // The engine sorts only a few columns, and joins the others later.
         format!("{set_up}WITH keyed AS (
-  SELECT *, {identity} AS {bytes}{columns}
+  SELECT *, {identity} AS {bytes}{columns},
+    {any_omitted} AS {omits}
   FROM {origin}
 ), changes AS (
   {joined}
-), aged AS (
-  SELECT *, row_number() OVER (PARTITION BY {id}, {partition} ORDER BY {offset} DESC) AS {age}{windows}
+), timed AS (
+  SELECT {partition}, {offset}, {id}, {omits}, min({timestamp}) OVER (PARTITION BY {id}, {partition} ORDER BY {offset} DESC ROWS UNBOUNDED PRECEDING) AS {time}
   FROM changes c WHERE {relevant}
+), ranked AS (
+  SELECT {partition}, {offset}, {id}, row_number() OVER w AS {rank}, first_value({omits}) OVER w AS {is_open}
+  FROM timed WINDOW w AS (PARTITION BY {id} ORDER BY {time} DESC, {partition} DESC, {offset} DESC)
 ), newest AS (
-  SELECT *, row_number() OVER (PARTITION BY {id} ORDER BY {timestamp} DESC, {partition} DESC) AS {rank}
-  FROM aged WHERE {age} = 1
+  SELECT * FROM keyed JOIN ranked USING ({partition}, {offset}) WHERE {rank} = 1 OR {is_open}
 )
 SELECT
   {selected}
-FROM newest{join}
+FROM newest{earlier}{join}
 WHERE CASE{guards}
   WHEN {rank} > 1 OR {tombstone} THEN false{branches}
   ELSE true END")
+    }
+
+    fn tombstone(&self, schema: &Schema) -> String {
+        let names = std::iter::once(self.dialect.name("value"))
+            .chain(self.of_role(schema, Role::Field))
+            .chain(self.of_role(schema, Role::Value));
+        Vec::from_iter(names.map(|it| format!("{it} IS NULL"))).join(" AND ")
+    }
+
+    /// Returns the condition that a change omits any value, and the join that finds these for the newest changes.
+    fn earlier(&self, omissions: Vec<(String, String)>) -> (String, String) {
+        if omissions.is_empty() {
+            return ("false".to_owned(), String::new());
+        }
+        let (conditions, values): (Vec<_>, Vec<_>) = omissions.into_iter().unzip();
+        let [id, of, is_open] = self.names(["#key", "#of", "#open"]);
+        let values = values.join(",\n    ");
+        let join = format!(
+            " LEFT JOIN (
+  SELECT {id} AS {of}, {values}
+  FROM newest WHERE {is_open} GROUP BY 1
+) earlier ON {of} = {id}"
+        );
+        (conditions.join("\n    OR "), join)
     }
 
     /// Gives all changes of a key the identity that its last row has under the newest key.
@@ -162,7 +182,7 @@ WHERE CASE{guards}
         &self,
         schema: &Schema,
         changes: &Changes<'_>,
-        newest: [Option<&DataType>; 2],
+        newest: &Newest,
         key_schema: Option<&KeySchema>,
     ) -> Parts {
         let [key, source, micros, former] = self.names(["key", "#source", "#micros", "#former"]);
@@ -173,7 +193,7 @@ WHERE CASE{guards}
             self.of_role(schema, Role::ValueError)
                 .map(|it| format!("{it} NOT LIKE '{IN_OLD_ROW}%'")),
         );
-        parts.row_key = newest[0].and_then(|it| changes.key(it, dialect));
+        parts.row_key = newest.key.as_ref().and_then(|it| changes.key(it, dialect));
         misfits.extend(parts.row_key.iter().map(|it| format!("({it}) IS NULL")));
         let is_former = key_schema
             .filter(|_| self.lacks_compacted)
@@ -183,16 +203,18 @@ WHERE CASE{guards}
             changes.source(dialect),
             changes.micros(dialect)
         );
-        let fields = changes.fields(newest[1], dialect);
+        let fields = changes.fields(newest.row.as_deref(), dialect);
         let names = self.of_role(schema, Role::AfterFields).next();
         let marks = Marks::new(changes, &fields, names.as_deref(), dialect);
         let mut dropped = Vec::new();
         for (at, field) in fields.into_iter().enumerate() {
-            let mut value = self.complete(&field, &op, &mut parts.windows, &mut misfits);
+            let mut value = self.complete(&field, &op, &mut parts.omissions, &mut misfits);
             misfits.extend(field.mismatch);
             if let Some(is_dropped) = marks.dropped.get(at) {
                 dropped.push(format!("{is_dropped} AND {} IS NOT NULL", field.value));
-                value = format!("CASE WHEN {is_dropped} THEN NULL ELSE {value} END");
+                if self.allows_misfits {
+                    value = format!("CASE WHEN {is_dropped} THEN NULL ELSE {value} END");
+                }
             }
             let name = dialect.name(&field.name);
             parts.selected.push(format!("{value} AS {name}"));
@@ -204,7 +226,10 @@ WHERE CASE{guards}
         );
         if !self.allows_misfits
             && parts.row_key.is_some()
-            && newest[0].is_some_and(|it| changes.has_retyped(it))
+            && newest
+                .key
+                .as_ref()
+                .is_some_and(|it| changes.has_retyped(it))
         {
             let [id, bytes] = self.names(["#key", "#bytes"]);
             let failure = dialect.failure(" has no row, and the type of the key has changed: a deleted row may remain with --allow-misfits");
@@ -250,17 +275,11 @@ WHERE CASE{guards}
         &self,
         field: &Field,
         op: &str,
-        windows: &mut String,
+        omissions: &mut Vec<(String, String)>,
         misfits: &mut Vec<String>,
     ) -> String {
-        let [partition, offset, timestamp, id, former, earlier] = self.names([
-            "partition",
-            "offset",
-            "timestamp",
-            "#key",
-            "#former",
-            &format!("##{}", field.name),
-        ]);
+        let [rank, former, earlier] =
+            self.names(["#rank", "#former", &format!("##{}", field.name)]);
         let value = &field.value;
         let placeholder = |kind: &DataType| match kind {
             DataType::Scalar(Scalar::String) => Some(format!("'{UNCHANGED}'")),
@@ -291,18 +310,12 @@ WHERE CASE{guards}
         let Some(is_omitted) = is_omitted else {
             return value.clone();
         };
-        // Only an update continues a row, so any other change ends the search. The array keeps a null from being skipped.
-        let (array, first) = self.dialect.either(("list_value", 1), ("array", 0));
-        let known = format!(
-            "CASE WHEN NOT coalesce({is_omitted} AND {op} = 'u', false) THEN {array}(CASE WHEN NOT ({is_omitted} OR {former}) THEN {value} END) END"
+        // Only an update continues a row, so any other change ends the search.
+        let (first, never) = (self.dialect.either("arg_min_null", "min_by"), i64::MAX);
+        let aggregate = format!(
+            "{first}(CASE WHEN NOT ({is_omitted} OR {former}) THEN {value} END, CASE WHEN {is_omitted} AND {op} = 'u' THEN {never} ELSE {rank} END) AS {earlier}"
         );
-        *windows += &format!(
-            ",\n    (coalesce({},\n      {}))[{first}] AS {earlier}",
-            self.dialect
-                .last(&known, &format!("{id}, {partition}"), &offset),
-            self.dialect
-                .last(&known, &id, &format!("{timestamp}, {offset}"))
-        );
+        omissions.push((is_omitted.clone(), aggregate));
         misfits.push(format!("{is_omitted} AND {earlier} IS NULL"));
         format!("CASE WHEN {is_omitted} THEN {earlier} ELSE {value} END")
     }

@@ -40,7 +40,7 @@ pub(super) enum Fault {
 pub struct RepairOptions {
     /// Converts the files again whose records are all in the log.
     pub must_rewrite: bool,
-    /// Forgets the lost files.
+    /// Forgets the lost files, and lets a rewrite replace decoded rows with undecodable ones.
     pub accepts_loss: bool,
     /// Deletes all files, and converts what the log has now.
     pub must_start_over: bool,
@@ -52,6 +52,10 @@ pub(super) struct Findings {
     /// The last round that this partition took part in.
     round: u64,
     pub(super) requested: Option<RepairOptions>,
+    /// Whether the last request has accepted losses.
+    pub(super) accepts_loss: bool,
+    /// The files that its rewrite has kept, because their records can no longer be decoded.
+    pub(super) undecodable_files: usize,
     suspects: HashMap<u64, Depth>,
     pub(super) faults: HashMap<u64, Fault>,
 }
@@ -97,6 +101,9 @@ impl Findings {
         };
         let (requested, has_conflicts) = (self.requested.take(), turn.topic.has_conflicts());
         let options = requested.unwrap_or_default();
+        if requested.is_some() {
+            (self.accepts_loss, self.undecodable_files) = (options.accepts_loss, 0);
+        }
         for file in &turn.state.files {
             match (file.is_lost, inventory.has(file)) {
                 (true, true) => self.suspect(file, Depth::Content),

@@ -5,11 +5,14 @@
 //! if the log lacks any of its records.
 
 use bytes::Bytes;
+use strandline_schemas::Part;
 use strandline_tiering::{TableFile, TableState, TieringError};
+use strandline_types::Offset;
 
 use super::check::{Depth, Fault, Findings, examine};
 use super::converter::{Converter, task};
 use super::turn::Turn;
+use crate::columns::stored;
 use crate::committed::Transactions;
 use crate::error::LakeError;
 use crate::placement::Placement;
@@ -41,32 +44,41 @@ pub(super) fn choose(turn: &Turn<'_>, findings: &Findings) -> Option<(Fault, Vec
     Some((fault, files))
 }
 
+/// The result of one commit.
+pub(super) struct Repaired {
+    /// The number of files that have their rows again.
+    pub(super) files: u64,
+    /// The files that a rewrite has kept, because their records can no longer be decoded.
+    pub(super) undecodable: Vec<TableFile>,
+}
+
 /// One commit in preparation.
 pub(super) struct Repair<'a> {
     turn: &'a Turn<'a>,
+    accepts_loss: bool,
     next: TableState,
     repaired_files: u64,
     lost_rows: u64,
 }
 
 impl<'a> Repair<'a> {
-    pub(super) fn new(turn: &'a Turn<'a>) -> Self {
+    pub(super) fn new(turn: &'a Turn<'a>, accepts_loss: bool) -> Self {
         Self {
             turn,
+            accepts_loss,
             next: turn.state.successor(),
             repaired_files: 0,
             lost_rows: 0,
         }
     }
 
-    /// Returns the number of files that have their rows again.
     pub(super) async fn run(
         mut self,
         fault: Fault,
         files: &[TableFile],
         converter: &mut Converter,
         log: &impl Transactions,
-    ) -> Result<u64, LakeError> {
+    ) -> Result<Repaired, LakeError> {
         let (turn, mut from_log) = (self.turn, Vec::new());
         for file in files {
             turn.reserve().await;
@@ -84,12 +96,13 @@ impl<'a> Repair<'a> {
                 .filter(|it| fault == Fault::Abandoned || !has_compacted(it))
                 .cloned(),
         );
-        let mut new = convert(turn, &wanted, converter, log).await?;
+        let (mut new, undecoded) = convert(turn, &wanted, converter, log).await?;
         let cleaned_end = turn.remote.view().manifest().cleaned_end();
         if cleaned_end > turn.cleaned_end && new.iter().any(|it| it.first_offset < cleaned_end) {
             // Compaction has overtaken the conversion.
             return Err(TieringError::SegmentsChanged.into());
         }
+        let mut undecodable = Vec::new();
         for old in &from_log {
             let parts = new
                 .extract_if(.., |it| {
@@ -97,9 +110,29 @@ impl<'a> Repair<'a> {
                         && (old.first_offset..=old.last_offset).contains(&it.first_offset)
                 })
                 .collect();
-            self.replace(fault, old, parts).await?;
+            if fault == Fault::Outdated
+                && !self.accepts_loss
+                && has_decoded(turn, old, &undecoded).await?
+            {
+                tracing::warn!(
+                    file = turn.key(old),
+                    "a rewrite keeps a file whose records can no longer be decoded: check the schema registry and strandline.table.value"
+                );
+                undecodable.push(old.clone());
+            } else {
+                self.replace(fault, old, parts).await?;
+            }
         }
         turn.commit(&self.next).await?;
+        self.report(fault, files);
+        Ok(Repaired {
+            files: self.repaired_files,
+            undecodable,
+        })
+    }
+
+    fn report(&self, fault: Fault, files: &[TableFile]) {
+        let turn = self.turn;
         let (topic, partition, first_offset) = (
             &turn.remote.id().topic,
             turn.partition(),
@@ -130,7 +163,6 @@ impl<'a> Repair<'a> {
                 "repaired files of the table"
             );
         }
-        Ok(self.repaired_files)
     }
 
     /// Returns `None` if the file needs its records.
@@ -246,6 +278,38 @@ impl<'a> Repair<'a> {
     }
 }
 
+/// Returns `true` if the file's columns hold one of these keys or values.
+async fn has_decoded(
+    turn: &Turn<'_>,
+    file: &TableFile,
+    undecoded: &[(Part, Offset)],
+) -> Result<bool, LakeError> {
+    let range = file.first_offset..=file.last_offset;
+    for part in [Part::Value, Part::Key] {
+        let within = undecoded
+            .iter()
+            .filter(|it| it.0 == part && range.contains(&it.1));
+        let mut offsets = Vec::from_iter(within.map(|it| it.1));
+        if offsets.is_empty() {
+            continue;
+        }
+        turn.reserve().await;
+        let content = match turn.remote.read_table_file(file).await {
+            Err(error) if error.is_gone() || error.is_corruption() => read_copy(turn, file).await?,
+            content => Some(content?),
+        };
+        let Some(content) = content else { break };
+        let compare = move || {
+            offsets.sort_unstable();
+            stored::has_decoded(content, part, &offsets)
+        };
+        if turn.topic.lake.compute(compare).await?? {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
 /// Returns the intact copy that Iceberg's snapshots have of a small file.
 async fn read_copy(turn: &Turn<'_>, file: &TableFile) -> Result<Option<Bytes>, LakeError> {
     if !file.is_small {
@@ -264,20 +328,20 @@ async fn read_copy(turn: &Turn<'_>, file: &TableFile) -> Result<Option<Bytes>, L
     }
 }
 
-/// Stages new files for the records of `files` that the log still has.
+/// Stages new files for the records of `files` that the log still has. Also returns the keys and values that it cannot decode.
 async fn convert(
     turn: &Turn<'_>,
     files: &[TableFile],
     converter: &mut Converter,
     log: &impl Transactions,
-) -> Result<Vec<TableFile>, LakeError> {
+) -> Result<(Vec<TableFile>, Vec<(Part, Offset)>), LakeError> {
     let mut open = Vec::from_iter(
         files
             .iter()
             .filter(|it| it.last_offset >= turn.repeatable_start())
             .cloned(),
     );
-    let mut staged = Vec::new();
+    let (mut staged, mut undecoded) = (Vec::new(), Vec::new());
     while !open.is_empty() {
         // A conversion would join two files of one day.
         let mut days = std::collections::HashSet::new();
@@ -305,7 +369,8 @@ async fn convert(
                 .await?;
             staged.extend(turn.stage(encoded).await?);
             start = covered.offsets.end;
+            undecoded.extend(covered.undecoded);
         }
     }
-    Ok(staged)
+    Ok((staged, undecoded))
 }

@@ -118,15 +118,17 @@ impl Progress {
 
     fn listing(&self, topic: &str, repaired: u64, is_detached: bool) -> Listing {
         let (files, lost_rows) = (self.sum(|it| it.files), self.sum(|it| it.lost_rows));
+        let undecodable = self.sum(|it| it.undecodable_files.unwrap_or(0));
         let errors = Vec::from_iter(self.0.iter().filter_map(|it| {
             Some(json!({"partition": it.partition, "error": it.error.as_ref()?}))
         }));
         let mut listing = Listing::new(json!({
             "topic": topic, "done": self.is_done(), "files": files, "repaired_files": repaired, "errors": errors,
-            "lost_rows": lost_rows, "lost": Vec::from_iter(self.0.iter().flat_map(|it| &it.lost)),
+            "undecodable_files": undecodable, "lost_rows": lost_rows, "lost": Vec::from_iter(self.0.iter().flat_map(|it| &it.lost)),
         }));
-        listing.has_problems =
-            lost_rows > 0 || !(self.is_done() || is_detached && self.is_accepted());
+        listing.has_problems = lost_rows > 0
+            || undecodable > 0
+            || !(self.is_done() || is_detached && self.is_accepted());
         listing = listing.line(&match (self.is_done(), self.is_working()) {
             (true, _) => format!(
                 "the table of topic {topic} has {}; repaired {}",
@@ -138,6 +140,9 @@ impl Progress {
                 "the repair has failed so far, and the brokers keep trying".to_owned()
             }
         });
+        if undecodable > 0 {
+            listing = listing.line(&format!("the rewrite has kept {} whose records can no longer be decoded: restore their schemas in the registry, or correct strandline.table.value. With --accept-loss, such rows keep only their bytes", count(undecodable, "file")));
+        }
         if lost_rows > 0 {
             listing = listing.line(&format!("the table lacks {}, whose records have left the log or were compacted: restore the files that have a key here and repeat the command, or use --accept-loss", count(lost_rows, "row")));
         }
