@@ -7,7 +7,7 @@ import pytest
 from life.history import History, draw
 from life.known import Known, Observed
 from life.mix import DAY
-from life.oracle import consumers, records, space
+from life.oracle import consumers, records, space, state
 from life.oracle.facts import NEVER, Content, Place, Risk, Topic, Transaction, View, Write
 from life.oracle.ledger import Ledger
 from life.runner import shortest
@@ -93,6 +93,13 @@ def test_a_table_has_each_tiered_and_committed_record_once(offsets, expected):
     ledger = written("abc", {1: Transaction()})
     rows = [(at, ledger.writes[at].content) for at in offsets]
     assert rules(records.judge_table(ledger, served(ledger, range(3), aborted={1}), rows, 2, 0)) == expected
+
+
+@pytest.mark.parametrize("found", [["new"], ["old"], [], ["new", "new"], ["new", "deleted"]])
+def test_current_state_has_the_last_known_value_of_each_remaining_key(found):
+    events = zip("aaabb", ["old", "new", state.OMITTED, "deleted", None], strict=True)
+    changes = [{"offset": at, "key": key, "after": it and {"large": it}} for at, (key, it) in enumerate(events)]
+    assert bool(state.judge_state("t", changes, [{"large": it, "_is_misfit": False} for it in found])) == (found != ["new"])
 
 
 def test_a_queue_passes_only_records_that_are_done_or_have_a_dead_letter():

@@ -10,13 +10,14 @@ IMPORTED = ("imported-events", "imported-state")
 DEAD_LETTERS = "dlq.jobs"
 MIN_LAG, MIN_LAG_DAYS = "log.cleaner.min.compaction.lag.ms", 4
 COMPACT = {"cleanup.policy": "compact"}
+CHANGE_EVENTS = {"strandline.table.value": "json", "strandline.table.columns": "after struct<text string>"}
 TOPICS: dict[str, dict[str, dict[str, object]]] = {
     "compaction": {STATE: {**COMPACT}},
     "erasure": {ERASED: {**COMPACT, "min.compaction.lag.ms": 0, "max.compaction.lag.ms": 1000 * DAY}},
     "local_compaction": {LOCAL: {**COMPACT, "remote.storage.enable": "false", "segment.ms": 1000 * DAY}},
     "recompression": {PACKED: {"strandline.cold.compression": "zstd"}},
     "table": {ROWS: {"strandline.table.format": "parquet"}},
-    "compacted_table": {CHANGES: {**COMPACT, "strandline.table.format": "parquet"}},
+    "compacted_table": {CHANGES: {**COMPACT, **CHANGE_EVENTS, "strandline.table.format": "parquet"}},
     "import": {IMPORTED[0]: {"strandline.cold.compression": "zstd"}, IMPORTED[1]: {**COMPACT}},
 }
 CLIENTS = ("transactions", "groups", "queues", "librdkafka", "quiet_topics")

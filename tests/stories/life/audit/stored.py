@@ -3,18 +3,22 @@
 import base64
 import contextlib
 import functools
+import json
 import os
 import re
+import tempfile
 import time
 from collections import Counter
 from pathlib import Path
 
+import duckdb
 import pyarrow
 import pyarrow.parquet
 import zstandard
 
-from life.clients.payloads import MARK, content_of
-from life.oracle import records, space
+from life.clients.payloads import MARK, change_event, content_of
+from life.mix import CHANGES
+from life.oracle import records, space, state
 from life.oracle.facts import Content, Finding, View
 from life.stage import Stage
 
@@ -26,6 +30,8 @@ CACHED_OBJECTS = 4096
 def rows_of(data: bytes) -> list[tuple[int, Content]]:
     table = pyarrow.parquet.ParquetFile(pyarrow.BufferReader(data)).read(use_threads=False)
     offsets, keys, values, headers = (table[name].to_pylist() for name in ("offset", "key", "value", "headers"))
+    if "after" in table.column_names:
+        values = [value or (row and change_event(row)) for value, row in zip(values, table["after"].to_pylist(), strict=True)]
     # Converting the timestamps to datetime would import pandas.
     times_us = [each.value for each in table["timestamp"]]
     return [
@@ -53,11 +59,32 @@ def check_table(stage: Stage, log: View, converted_end: int) -> None:
     name = re.compile(f"/tables/{topic}/{base64.urlsafe_b64encode(topic_id).decode().rstrip('=')}/.*/data/.*parquet$")
 
     def judge() -> list[Finding]:
-        rows = [row for key, it in stage.site.bucket.snapshot().items() if name.search(key) for row in rows_of(it.data)]
-        return records.judge_table(stage.ledger, log, rows, converted_end, time.time())
+        files = [it.data for key, it in stage.site.bucket.snapshot().items() if name.search(key)]
+        rows = [row for data in files for row in rows_of(data)]
+        findings = records.judge_table(stage.ledger, log, rows, converted_end, time.time())
+        has_events = topic == CHANGES and any(content.checksum is not None for _, content in rows)
+        return findings or (judge_query(stage, files) if has_events else [])
 
     # A merge of files hides their rows for a moment.
     stage.waits.until_right(judge)
+
+
+def judge_query(stage: Stage, files: list[bytes]) -> list[Finding]:
+    """Runs the query of the current state on a copy of the files."""
+    # After a loss of rows, the command ends with 1 and still prints the query.
+    done = stage.operator.try_command("topics", "current-state", CHANGES, "--allow-misfits", "--json")
+    if not done.stdout:
+        return [Finding("command_fails", CHANGES, done.stderr[-300:])]
+    with tempfile.TemporaryDirectory() as folder, duckdb.connect(config={"threads": 1}) as database:
+        for number, data in enumerate(files):
+            Path(folder, str(number)).write_bytes(data)
+
+        def run(query: str) -> list[state.Row]:
+            result = database.sql(re.sub(r"read_parquet\(.*?\)", f"read_parquet('{folder}/*', union_by_name = true)", query))
+            return [dict(zip(result.columns, row, strict=True)) for row in result.fetchall()]
+
+        changes = run('SELECT "offset", key, after FROM read_parquet()')
+        return state.judge_state(CHANGES, changes, run(json.loads(done.stdout)["sql"]))
 
 
 def check_bucket(stage: Stage) -> None:

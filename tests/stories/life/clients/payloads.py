@@ -1,6 +1,7 @@
 """Makes records that can be recognised anywhere: in a response, in a table and in an object's bytes."""
 
 import itertools
+import json
 import random
 import re
 import time
@@ -9,8 +10,10 @@ from collections import Counter
 from collections.abc import Iterable
 from typing import NamedTuple
 
+from life.mix import CHANGES
 from life.oracle.facts import Content, Place, Transaction, Write
 from life.oracle.ledger import Ledger
+from life.oracle.state import OMITTED, Row
 
 HEADER = "number"
 MARK = re.compile(rb"<value (\d+)>")
@@ -33,6 +36,11 @@ def content_of(key: bytes | None, value: bytes | None, timestamp_ms: int, header
     return Content(number, key, None if value is None else zlib.crc32(value), timestamp_ms)
 
 
+def change_event(row: Row) -> bytes:
+    """Returns Debezium's update, without a schema."""
+    return json.dumps({"after": row, "source": {"connector": "life"}, "op": "u"}).encode()
+
+
 class Payloads:
     def __init__(self, ledger: Ledger, seed: int) -> None:
         self.ledger, self.chance, self.numbers = ledger, random.Random(seed), itertools.count()
@@ -45,6 +53,8 @@ class Payloads:
         key = b"key-%d" % ((self.counts[place] // RECORDS_PER_KEY + self.chance.randrange(ACTIVE_KEYS)) % KEYS)
         is_tombstone = self.ledger.topics[place.topic].is_compacted and self.chance.random() < 0.25
         value = None if is_tombstone else (b"<value %d>" % number + self.chance.randbytes(size * is_noise)).ljust(size, b".")
+        if value and place.topic == CHANGES:
+            value = change_event({"text": value.decode("latin-1"), "large": OMITTED if number % 2 else str(number)})
         content = content_of(key, value, int(time.time() * 1000), [(HEADER, b"%d" % number)])
         write = Write(place, content, time.monotonic(), transaction)
         self.ledger.add(write)
