@@ -227,3 +227,30 @@ fn the_level_3_sample_opens() {
     assert!(image.past().outcome(id, 0, 7).unwrap().is_commit);
     assert_eq!(image.past().restored(id).unwrap().former_name.as_str(), "s");
 }
+
+#[test]
+fn the_samples_of_a_deleted_copy_keep_their_bytes() {
+    let topic = [
+        &[1; 16][..],
+        &[1, b't'],
+        &[0; 16],
+        &[2, 4, 0, 0, 2, 1, 8, 1, 1, 2, 1, b'p'],
+    ]
+    .concat();
+    let copy = [&[1, 1, b'c'][..], &[2; 16], &[10, 1, 14, 0, 0, 1]].concat();
+    // The nested import has version 0 or 1.
+    for (size, version, rest) in [(72, 0, &[][..]), (76, 1, &[1, 1, 4, 10])] {
+        let sample = [&[0xee, 0x07, 2, size][..], &topic, &[version], &copy, rest].concat();
+        let records = decode_records(&sample).unwrap();
+        let [record @ Record::KeptTopic(kept)] = &records[..] else {
+            panic!("{records:?}");
+        };
+        let import = kept.import.as_ref().unwrap();
+        assert_eq!((&*kept.deleted_by, &*import.cluster_id), ("p", "c"));
+        assert_eq!((import.since_ms, &import.starts[..]), (5, &[7][..]));
+        assert_eq!((import.is_cancelled, import.is_exact), (true, version == 1));
+        assert_eq!(import.skipped.get(&2), (version == 1).then_some(&5));
+        assert_eq!(record.required_level(), 3);
+        assert_eq!(encode_records(&records), sample);
+    }
+}
