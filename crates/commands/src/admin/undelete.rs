@@ -206,10 +206,9 @@ async fn restored_topic(
     let mut text = format!("topic {name} is restored with {}.", offsets(entry));
     let losses = rewinds::losses(&changed.rewound);
     if entry.cause == Cause::Deletion && !losses.is_empty() {
-        let why = entry
-            .unexported
-            .as_deref()
-            .unwrap_or("no running broker still had its logs, for example because a disk was full");
+        let why = entry.unexported.as_deref().unwrap_or(
+            "no running broker had intact logs, for example because a disk was full or damaged",
+        );
         text += &format!("\nIts newest records did not return, because {why}:{losses}");
     } else if entry.cause == Cause::Deletion && changed.rewound.len() >= partitions {
         text +=

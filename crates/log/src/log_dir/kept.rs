@@ -119,23 +119,30 @@ impl LogDir {
         partition: TopicPartition,
         config: LogConfig,
     ) -> Result<OpenKeptLog, LogError> {
-        let parts = loader::load(LoadRequest {
-            partition,
-            topic_id: kept.topic_id,
-            folder: kept.folder.as_path().into(),
-            config,
-            is_clean: false,
-            power_was_lost: true,
-            may_truncate: true,
-            is_strict: false,
-            stop_summary: &StopSummary::default(),
-            recovery_point: kept.recovery_point,
-            is_recovery_point_known: true,
-            log_start: kept.log_start,
-            high_watermark: None,
-            cleaned_to: None,
-            recovered: &AtomicUsize::new(0),
-        })?;
+        let load = |may_truncate| {
+            loader::load(LoadRequest {
+                partition: partition.clone(),
+                topic_id: kept.topic_id,
+                folder: kept.folder.as_path().into(),
+                config: config.clone(),
+                is_clean: false,
+                power_was_lost: true,
+                may_truncate,
+                is_strict: false,
+                stop_summary: &StopSummary::default(),
+                recovery_point: kept.recovery_point,
+                is_recovery_point_known: true,
+                log_start: kept.log_start,
+                high_watermark: None,
+                cleaned_to: None,
+                recovered: &AtomicUsize::new(0),
+            })
+        };
+        // A wrong checksum must not cost the later batches: the bucket may have the damaged one.
+        let parts = match load(false) {
+            Err(LogError::Corrupt { .. }) => load(true),
+            loaded => loaded,
+        }?;
         let log = Log::assemble(parts, &self.shared);
         let is_intact = kept.was_intact && log.log_end_offset() >= kept.end;
         Ok(OpenKeptLog { log, is_intact })
