@@ -4,6 +4,7 @@ import json
 import os
 import shutil
 import struct
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -14,6 +15,7 @@ from broker import TOOLS
 from operated import COLD, COMPACTED, EXPECTED_AFTER_LOST_LOGS, LIMIT_S, LOCAL, WARM, eventually, numbered, succeeded
 
 RARE_CUTS = {"strandline.recovery.interval.ms": 600_000, "transaction.state.log.num.partitions": 1}
+ONE_VOTER = {1: "broker,controller", 2: "broker", 3: "broker"}
 UNCLEAN = {"unclean.leader.election.enable": "true", "min.insync.replicas": 1}
 
 
@@ -154,6 +156,27 @@ def test_a_kept_log_without_its_checkpoint_costs_no_tiered_records(operate, expe
     assert site.read("orders") == written
 
 
+@pytest.mark.parametrize("damaged", [b"value of exported", b"value of middle"])
+def test_damage_in_the_only_kept_log_destroys_no_later_records(operate, expected_lines, damaged):
+    expected_lines.append("cannot export the last records")
+    site = operate(1, RARE_CUTS).start()
+    site.create("orders")
+    exported = site.write("orders", numbered("exported"))
+    site.cut()
+    later = site.write("orders", numbered("middle")) | site.write("orders", numbered("last"))
+    with open(min(site.disk(1, "log").glob("orders-0/*.log")), "r+b") as file:
+        os.pwrite(file.fileno(), b"damaged", file.read().index(damaged))
+    site.delete("orders")
+    text = succeeded(site.command("undelete", "orders", "--restore"))
+    if b"exported" in damaged:
+        assert site.read("orders") == exported | later
+    else:
+        assert site.read("orders") == exported
+        assert "did not return" in text
+        [path] = eventually(lambda: list(site.disk(1, "log").glob("*-stray/*.log")), "the stray log")
+        assert b"value of last" in path.read_bytes()
+
+
 def test_an_undelete_turns_from_a_damaged_log_to_an_intact_one(operate, expected_lines):
     expected_lines.append("cannot export the last records")
     site = operate(3, RARE_CUTS).start()
@@ -260,10 +283,62 @@ def test_an_unclean_election_loads_the_cut_and_settles_what_came_later(operate, 
     assert site.committed("group", "orders") == later
 
 
+def shift_clocks(site, path, seconds, *numbers):
+    path.write_bytes(struct.pack("q", seconds))
+    for node in site.chosen(numbers):
+        node.env = {**node.env, "LD_PRELOAD": f"{TOOLS}/bin/shifted-clock.so", "CLOCK_SHIFT_FILE": str(path)}
+
+
+def test_a_commit_that_has_long_waited_for_its_marker_survives(operate, tmp_path):
+    site = operate(3, RARE_CUTS, roles=ONE_VOTER)
+    shift_clocks(site, tmp_path / "shift", 0)
+    site.start().create("orders", UNCLEAN | {"min.insync.replicas": 2}, replicas=[2, 3])
+    producer = begin(site, "orders", value=b"committed")
+    site.assign("__transaction_state", [1, 2, 3])
+    site.stop(3)
+    producer.commit_transaction(LIMIT_S)
+    with open(tmp_path / "shift", "r+b") as file:
+        file.write(struct.pack("q", 300))
+    site.cut()
+    site.empty(2, 3, part="log")
+    assert committed_values(site.start(2, 3), "orders") == [b"committed"]
+
+
+def test_an_exporter_with_a_fast_clock_changes_no_outcome(operate, tmp_path):
+    site = operate(3, RARE_CUTS, roles=ONE_VOTER)
+    shift_clocks(site, tmp_path / "shift", 30, 1)
+    site.start().create("orders", UNCLEAN, replicas=[3])
+    producer = begin(site, "orders", value=b"committed")
+    site.assign("__transaction_state", [2, 1, 3])
+    site.cut()
+    producer.commit_transaction(LIMIT_S)
+    send(producer, "orders", value=b"lost")
+    site.empty(3, part="log")
+    assert committed_values(site.start(3), "orders") == [b"committed"]
+
+
+def test_a_distant_marker_tells_two_transactions_apart(operate):
+    site = operate(3, RARE_CUTS, roles=ONE_VOTER).start()
+    site.create("orders", UNCLEAN, replicas=[2, 3])
+    producer = begin(site, "orders", value=b"committed")
+    site.assign("__transaction_state", [1, 2, 3])
+    site.cut()
+    event_ms = int(time.time() * 1000)
+    producer.commit_transaction(LIMIT_S)
+    eventually(lambda: site.offset("orders", wire.LATEST) == 2, "the marker")
+    site.write("orders", [(None, b"other")] * 11_000)
+    producer.begin_transaction()
+    producer.produce("orders", b"aborted", timestamp=event_ms)
+    assert producer.flush(LIMIT_S) == 0
+    site.stop(3)
+    producer.abort_transaction(LIMIT_S)
+    site.kill(2)
+    assert set(committed_values(site.start(3), "orders")) == {b"committed", b"other"}
+
+
 def test_a_leader_with_a_slow_clock_changes_no_outcome(operate, tmp_path):
-    site, shift = operate(3, RARE_CUTS, roles={1: "broker,controller", 2: "broker", 3: "broker"}), tmp_path / "shift"
-    shift.write_bytes(struct.pack("q", -1))
-    site.nodes[2].env = {**site.nodes[2].env, "LD_PRELOAD": f"{TOOLS}/bin/shifted-clock.so", "CLOCK_SHIFT_FILE": str(shift)}
+    site = operate(3, RARE_CUTS, roles=ONE_VOTER)
+    shift_clocks(site, tmp_path / "shift", -1, 2)
     site.start().create("orders", UNCLEAN, replicas=[2, 3])
     producer = begin(site, "orders", value=b"committed")
     site.assign("__transaction_state", [1, 2, 3])

@@ -33,6 +33,9 @@ pub struct History {
 }
 
 impl History {
+    /// The brokers' clocks may differ by this much.
+    pub const MAX_SKEW_MS: i64 = 60_000;
+
     /// Creates an empty history of these partitions.
     pub fn of(wanted: BTreeSet<TopicPartition>) -> Self {
         Self {
@@ -106,6 +109,11 @@ impl History {
             let has_epoch = match it.has_own_epoch {
                 true => is_raised,
                 false => it.epoch == open.epoch || is_raised && !it.is_commit,
+            };
+            // `ended_ms` is from other brokers' clocks. The producer's own marker is better evidence.
+            let ended_ms = match open.previous_marker_ms.is_some() && it.has_partitions {
+                true => ended_ms.saturating_sub(Self::MAX_SKEW_MS),
+                false => ended_ms,
             };
             has_epoch
                 && (it.has_own_epoch
@@ -193,6 +201,16 @@ mod tests {
         let mut open = open();
         evidence(&mut open);
         history.outcome(&[partition()], &open)
+    }
+
+    #[test]
+    fn other_clocks_do_not_overrule_the_previous_marker() {
+        let mixed = history(&[true, false, true], TransactionVersion::V0);
+        let ahead: fn(&mut OpenTransaction) = |it| {
+            it.previous_marker_ms = Some(65);
+            (it.unfinished_ms, it.later_marker_ms) = (200, Some(210));
+        };
+        assert_eq!(outcome(&mixed, ahead), Some(Outcome::Aborted));
     }
 
     #[test]

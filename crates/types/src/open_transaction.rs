@@ -17,7 +17,7 @@ pub struct OpenTransaction {
     pub first_offset: Offset,
     /// The timestamp of its first batch, which the client has chosen.
     pub written_ms: i64,
-    /// The time of the producer's previous marker in the log, if that was found.
+    /// The time of the producer's previous marker in the log, if that was found. 0 if there never was one.
     pub previous_marker_ms: Option<i64>,
     /// The time of any marker after the first record. The transaction was open then.
     pub later_marker_ms: Option<i64>,

@@ -20,7 +20,7 @@ use crate::coordinators::runtime::Runtime;
 type Shard = Runtime<TransactionShard>;
 
 /// The history is read from this long before the first time in question, because a decision precedes its end.
-const LEAD_MS: i64 = 60_000;
+const LEAD_MS: i64 = 60_000 + History::MAX_SKEW_MS;
 
 /// The rewinds of the newest image.
 #[derive(Debug)]
@@ -107,6 +107,9 @@ pub(super) fn answer(
     let times = questions
         .iter()
         .flat_map(|it| it.open.iter().map(known_ms).chain(it.lost_since_ms));
+    // A decision can wait for its markers for any length of time, and has no later record until then.
+    let oldest_ms = shard.read(|it| it.oldest_open_start_ms());
+    let times = times.chain(oldest_ms.filter(|_| questions.iter().any(|it| !it.open.is_empty())));
     let mut history = History::of(names.iter().flatten().cloned().collect());
     if let Some(since_ms) = times.min() {
         read(
