@@ -13,6 +13,7 @@ pub(crate) mod housekeeping;
 mod logs;
 mod metadata;
 mod older_cluster;
+mod older_metadata;
 mod open;
 mod registration;
 mod replay;

@@ -21,12 +21,15 @@ use crate::broker::Broker;
 use crate::export;
 use crate::server::error::ServerError;
 use crate::server::formation::Gate;
+use crate::server::older_metadata;
 use crate::server::twin::TwinCheck;
 
 /// How long startup waits for a remote store.
 pub(super) const START_WAIT: Duration = Duration::from_secs(3);
 /// A new node has no records to serve, so it waits for the result of the check even if the store is slow.
 const FIRST_START_WAIT: Duration = Duration::from_secs(30);
+/// How long startup waits for the newest cut and its metadata, once the store has responded.
+const CUT_WAIT: Duration = Duration::from_secs(10);
 /// Interval between checks after startup.
 const RETRY: Duration = Duration::from_secs(2);
 /// Minimum interval between log lines about failed checks.
@@ -81,9 +84,15 @@ pub(super) async fn check_at_start<'t>(
         }
     };
     match waits.await {
-        Err(error) if is_outage(&error) => Ok(None),
-        waited => waited.map(|()| Some((tier, found))),
+        Err(error) if is_outage(&error) => return Ok(None),
+        waited => waited?,
     }
+    let compared = older_metadata::compare(&twins, found.last_run, found.may_be_copy);
+    let Some(changes) = if_reachable(tier, &config.store_url, CUT_WAIT, compared).await? else {
+        return Ok(None);
+    };
+    older_metadata::correct(metadata, &changes).await?;
+    Ok(Some((tier, found)))
 }
 
 /// Probes the store, then reads the bucket's identity and its record of this broker's last run.
@@ -205,6 +214,17 @@ async fn try_unlock(
         url.to_owned(),
     );
     used.await?;
+    let changes = older_metadata::compare(&twins, last_run, may_be_copy).await?;
+    older_metadata::correct(metadata, &changes).await?;
+    // The partitions must have these settings before they can change the bucket.
+    while !changes.is_empty()
+        && !broker
+            .controller
+            .has_applied(metadata.image().offset())
+            .await
+    {
+        broker.clock.sleep(RETRY).await;
+    }
     // Compare the log directories with the bucket's record of the last run. Do so only once,
     // because a failed `unlock` may already have replaced that record with the current run.
     if std::mem::take(must_compare)

@@ -1,6 +1,7 @@
 //! Controller logic for the undo window: keeps, restores and purges records.
 
 mod keep;
+mod rollback;
 
 use std::sync::Arc;
 
@@ -20,6 +21,7 @@ use crate::record::{
 };
 
 pub(crate) use keep::keep;
+pub use rollback::SaferSettings;
 
 /// A table in an Iceberg catalogue has the name of its first topic, which another topic may have now.
 const ICEBERG: &str = "strandline.table.iceberg.enable";

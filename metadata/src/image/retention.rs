@@ -13,13 +13,15 @@ pub(super) fn defaults(
     cluster: &ClusterImage,
     configs: &ConfigsImage,
 ) -> impl Iterator<Item = (BrokerId, Retention)> {
-    cluster.brokers().filter_map(|broker| {
-        let shared = overridden(broker.retention?, configs.default_broker(), "log.");
-        Some((
-            broker.id,
-            overridden(shared, configs.broker(broker.id), "log."),
-        ))
-    })
+    cluster
+        .brokers()
+        .filter_map(|it| Some((it.id, of_broker(configs, (it.id, it.retention?)))))
+}
+
+/// Applies the dynamic settings to the default in a broker's own file.
+pub(crate) fn of_broker(configs: &ConfigsImage, (id, own): (BrokerId, Retention)) -> Retention {
+    let shared = overridden(own, configs.default_broker(), "log.");
+    overridden(shared, configs.broker(id), "log.")
 }
 
 /// Returns the values that the brokers have for each registered default.

@@ -178,6 +178,13 @@ pub(super) async fn undo(
     broker.metadata.undo(request).await.map_err(refusal)?;
     let principal = context.client.principal.to_string();
     tracing::info!(topic = entry.topic, %topic_id, new_name = short_name(name), undone = ?entry.cause, principal, "restored records from the undo window");
+    if entry.cause == Cause::LoweredRetention {
+        // A rebuild from the last cut would lower the retention again. The next regular cut repeats a failed one.
+        let _ = broker
+            .clock
+            .timeout(TIMEOUT, broker.ask_exporter(DemandCut, TIMEOUT))
+            .await;
+    }
     Ok(())
 }
 

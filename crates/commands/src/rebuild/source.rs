@@ -4,10 +4,11 @@ use std::sync::Arc;
 
 use strandline_bucket::Bucket;
 use strandline_config::{BrokerConfig, Secret};
-use strandline_metadata::{Image, Record};
+use strandline_metadata::{Image, Record, SaferSettings};
 use strandline_node::exported_image::{self, ImageError};
 use strandline_node::features;
 use strandline_recovery::{Catalogue, Cut, KeptCuts, ObjectId, RecoveryError, StoredObject};
+use strandline_types::BrokerId;
 
 use crate::rebuild::access;
 use crate::rebuild::error::RebuildError;
@@ -68,6 +69,15 @@ pub(super) async fn read(
     let mut cut = KeptCuts(catalogue).read(number).await?;
     let (image, _) = image_of(&catalogue.get(&cut.metadata).await?, cluster_id, config)?;
     let image = access::with_newest(&image, &newest.image, config.settings.allows_without_acl)?;
+    // H-1: the chains also have the records that only later settings have kept.
+    let node = (
+        BrokerId(config.settings.node_id),
+        exported_image::own_retention(config),
+    );
+    let safer = SaferSettings::find(&image, &newest.image, node);
+    let image = image.after(&Vec::from_iter(
+        safer.iter().flat_map(SaferSettings::records),
+    ))?;
     // The new cluster's epochs and ids must also be above those of the cuts that it skips.
     let generations = newest.image.generation().saturating_sub(image.generation());
     cut.rebuilds = newest

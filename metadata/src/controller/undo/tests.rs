@@ -241,3 +241,35 @@ fn a_rewind_applies_to_older_progress_until_its_topic_is_purged() {
         None
     );
 }
+
+// H-1
+#[test]
+fn older_metadata_keeps_what_newer_metadata_has_kept() {
+    let with =
+        |image: &Image, ms: &str| change(image, vec![set("t", "retention.ms", ms.to_owned())]);
+    let node = (
+        BrokerId(1),
+        Retention {
+            ms: 1000,
+            bytes: -1,
+        },
+    );
+    let merged = |older: &Image, newer: &Image| {
+        let found = SaferSettings::find(older, newer, node).pop()?;
+        let image = older.after(&Vec::from_iter(found.records())).unwrap();
+        assert!(image.undo().hold(ID).is_none());
+        assert_eq!(SaferSettings::find(&image, newer, node), []);
+        image.configs().topic("t")?["retention.ms"].parse().ok()
+    };
+    let first = cluster(3);
+    let (raised, lowered) = (with(&first, "5000"), with(&first, "10"));
+    assert_eq!(merged(&first, &raised), Some(5000));
+    assert_eq!(merged(&first, &delete(&raised)), Some(5000));
+    assert_eq!(merged(&first, &with(&raised, "10")), Some(5000));
+    assert_eq!(merged(&first, &lowered), None);
+    assert_eq!(merged(&lowered, &lowered), None);
+    let restored = undo(&lowered, Undo::RestoreRetention(ID)).unwrap();
+    assert_eq!(merged(&lowered, &restored), Some(1000));
+    let purged = undo(&lowered, Undo::Purge(vec![UndoKey::Retention(ID)])).unwrap();
+    assert_eq!(merged(&lowered, &purged), None);
+}

@@ -200,6 +200,28 @@ def forget_undelete(turn: Turn) -> None:
     topic.exists = True
 
 
+@action(TOPICS, MACHINES, STORE, OBJECTS, TIME, needs="one_broker")
+def forget_retention(turn: Turn) -> None:
+    """A single node gets a backup of its metadata from before the undo of a lowered retention."""
+    if not (topic := turn.topic(lambda it: it.is_uploading and LOWERED_S < it.retention_s < NEVER)):
+        return
+    turn.did(topic)
+    node, backup = turn.node, turn.node.disk().parent / "metadata-backup"
+    with turn.stage.metadata:
+        alter(turn, topic, {"retention.ms": 1000 * LOWERED_S})
+        turn.stop(node)
+        shutil.copytree(node.disk("metadata"), backup)
+        spawn([node])
+        for entry in undo_entries(turn, "lowered_retention"):
+            undelete(turn, entry, "--restore")
+        turn.operator.cut()
+        turn.stop(node)
+        empty([node], "metadata")
+        backup.rename(node.disk("metadata"))
+        spawn([node])
+        turn.waits.until("not_whole", node.ready)
+
+
 @action(TOPICS, MACHINES)
 def delete_for_good(turn: Turn) -> None:
     """A topic is deleted, and a new one takes its name."""
