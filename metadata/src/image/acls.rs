@@ -31,6 +31,12 @@ impl AclsImage {
         Arc::ptr_eq(&self.0, &other.0)
     }
 
+    /// Returns `true` if an ACL of any principal applies to the resource.
+    pub fn covers(&self, resource: Resource<'_>) -> bool {
+        let own = self.entries(resource.kind, PatternType::Literal, resource.name);
+        own.is_some() || self.inherited(resource).next().is_some()
+    }
+
     /// Returns every pattern with its entries, sorted.
     pub fn iter(&self) -> impl Iterator<Item = (Resource<'_>, PatternType, &[AclEntry])> {
         self.0.iter().flat_map(|(&(kind, pattern_type), names)| {

@@ -38,6 +38,7 @@ fn version_of(record: &Record) -> u64 {
     match record {
         Record::Partition(it) => partition::version(it),
         Record::PartitionChange(it) => partition::change_version(it),
+        Record::KeptTopic(it) if it.had_acls => 3,
         Record::KeptTopic(it) if it.import.is_some() => 2,
         Record::KeptTopic(it) => it.has_new_fields().into(),
         Record::RetentionHold(it) => it.delays_compaction.into(),

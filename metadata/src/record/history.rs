@@ -58,12 +58,17 @@ pub struct KeptTopicRecord {
     pub deleted_by: String,
     /// The state of its import, if it was not promoted. `None` below `REWIND_LEVEL`.
     pub import: Option<Box<TopicImport>>,
+    /// Whether an ACL applied to the topic when the window began. `false` below `REWIND_LEVEL`.
+    pub had_acls: bool,
 }
 
 impl KeptTopicRecord {
     /// Returns `true` if the record needs version 1 or later.
     pub(crate) fn has_new_fields(&self) -> bool {
-        !self.holders.is_empty() || !self.deleted_by.is_empty() || self.import.is_some()
+        !self.holders.is_empty()
+            || !self.deleted_by.is_empty()
+            || self.import.is_some()
+            || self.had_acls
     }
 }
 

@@ -54,7 +54,7 @@ pub(super) const BALANCE: Kind = Kind::new(1004, "BalanceRecord").level(1);
 pub(super) const BROKER_RETENTION: Kind =
     Kind::new(1005, "BrokerRetentionRecord").level(HISTORY_LEVEL);
 pub(super) const KEPT_TOPIC: Kind = Kind::new(1006, "KeptTopicRecord")
-    .newest(2)
+    .newest(3)
     .level(HISTORY_LEVEL);
 pub(super) const RETENTION_HOLD: Kind = Kind::new(1007, "RetentionHoldRecord")
     .newest(1)

@@ -92,6 +92,25 @@ pub(super) fn refuse(context: &RequestContext) -> Serving<'_> {
     Box::pin(async { Err(Refusal::TooOld) })
 }
 
+/// A topic's ACLs are often removed with it. That must not open its records to all clients.
+fn check_former_protection(
+    context: &RequestContext,
+    operation: AclOperation,
+    key: UndoKey,
+) -> Result<(), Refusal> {
+    let image = context.broker.metadata.image();
+    let (UndoKey::Topic(id) | UndoKey::Retention(id)) = key;
+    let Some(kept) = image.undo().topic(id).filter(|it| it.had_acls) else {
+        return Ok(());
+    };
+    let access = context.require_some_acl(operation, Resource::topic(&kept.name));
+    access.map_err(|_| {
+        Refusal::Denied(
+            "the topic had ACLs, and has none now: add them again, or use a super user".to_owned(),
+        )
+    })
+}
+
 /// Counts and audits a call when it is dropped.
 struct Record<'a> {
     context: &'a RequestContext,
@@ -140,6 +159,7 @@ impl<'a> Record<'a> {
                 ""
             };
             require(context, operation, Resource::topic(&topic), detail)?;
+            check_former_protection(context, operation, key)?;
         }
         Ok(None)
     }

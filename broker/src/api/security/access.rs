@@ -48,6 +48,21 @@ impl RequestContext {
         Err(self.deny(operation, resource))
     }
 
+    /// Denies what only `allow.everyone.if.no.acl.found` would allow.
+    pub(crate) fn require_some_acl(
+        &self,
+        operation: AclOperation,
+        resource: Resource<'_>,
+    ) -> Result<(), ErrorCode> {
+        let is_exempt = self
+            .authorizer()
+            .is_none_or(|it| it.is_super_user(&self.client.principal));
+        if is_exempt || self.broker.image().acls().covers(resource) {
+            return Ok(());
+        }
+        Err(self.deny(operation, resource))
+    }
+
     /// Like `require`, for Produce and Fetch. It uses the connection's earlier decisions, and finds
     /// the topic by `id` unless that is zero.
     pub(crate) fn require_for_records(

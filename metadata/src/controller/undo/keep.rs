@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use strandline_types::{Retention, TIERED_COMPACTION, TopicId};
+use strandline_types::{Resource, Retention, TIERED_COMPACTION, TopicId};
 use uuid::Uuid;
 
 use crate::controller::cluster::draft;
@@ -125,6 +125,7 @@ fn kept(image: &Image, topic: &TopicImage, window: UndoWindow) -> KeptTopicRecor
         holders: Vec::new(),
         deleted_by: String::new(),
         import: None,
+        had_acls: can_rewind(image) && image.acls().covers(Resource::topic(topic.name())),
     }
 }
 

@@ -49,6 +49,9 @@ pub(super) fn encode_topic(it: &KeptTopicRecord, out: &mut Writer) {
         });
         out.str(&it.deleted_by);
     }
+    if it.had_acls {
+        out.bool(it.import.is_some());
+    }
     if let Some(copy) = it.import.as_deref() {
         out.bool(copy.has_new_fields());
         import::encode_copy(Some(copy), out);
@@ -67,12 +70,13 @@ pub(super) fn decode_topic(version: u64, from: &mut Reader<'_>) -> Decoded<KeptT
         holders: Vec::new(),
         deleted_by: String::new(),
         import: None,
+        had_acls: version >= 3,
     };
     if version >= 1 {
         record.holders = from.list(|from| from.list(|from| from.i32().map(BrokerId)))?;
         record.deleted_by = from.string()?;
     }
-    if version >= 2 {
+    if version == 2 || version >= 3 && from.bool()? {
         record.import = import::decode_topic(from.bool()?.into(), from)?;
     }
     Ok(record)
