@@ -20,6 +20,7 @@ use crate::cluster::peers::Peers;
 use crate::history::calls::ReplicaStarts;
 use crate::history::orphans::end_orphans;
 use crate::history::rewinds::AllCoordinators;
+use crate::security::authorization::registered_settings;
 
 const SUMMARY_INTERVAL: Duration = Duration::from_secs(10);
 const RETRY_DELAY: Duration = Duration::from_secs(1);
@@ -104,7 +105,7 @@ async fn compare_defaults(broker: &Broker) {
     let (mut images, mut known) = (broker.metadata.subscribe(), BTreeMap::new());
     loop {
         let image = Arc::clone(&images.borrow_and_update());
-        let (broker_id, defaults) = (broker.node_id, broker.config.get().own_defaults());
+        let (broker_id, defaults) = (broker.node_id, registered_settings(&broker.config.get()));
         // The level may have been raised after the registration.
         let registered = image.cluster().broker(broker_id);
         let is_news = image.features().level(METADATA_VERSION) >= REWIND_LEVEL

@@ -39,6 +39,10 @@ pub(crate) enum ServerError {
         path: String,
         source: std::io::Error,
     },
+    #[error(
+        "the other brokers enforce ACLs, but this one would give every client full access: set authorizer.class.name and super.users as on them"
+    )]
+    NoAuthorizer,
     #[error("cannot open the metadata")]
     Metadata(#[from] OpenError),
     #[error("cannot open the log directories")]

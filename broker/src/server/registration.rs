@@ -9,7 +9,7 @@ use strandline_env::random_uuid;
 use strandline_hosting::LogDirs;
 use strandline_hosting::disks::doubts::{Doubts, PreviousRun};
 use strandline_hosting::disks::vouching;
-use strandline_metadata::{BrokerRegistration, Listener as RegisteredListener, Metadata};
+use strandline_metadata::{BrokerRegistration, Image, Listener as RegisteredListener, Metadata};
 use strandline_net::BoundListener;
 use strandline_node::exported_image::own_retention;
 use strandline_node::features;
@@ -18,6 +18,7 @@ use strandline_tiering::RemoteTier;
 use strandline_types::{BrokerId, TopicId};
 use uuid::Uuid;
 
+use crate::security::authorization::{has_authorizer, registered_settings};
 use crate::server::bucket_check::{self, CheckedBucket, if_reachable};
 use crate::server::error::ServerError;
 use crate::server::twin::TwinCheck;
@@ -46,6 +47,7 @@ pub(super) async fn begin_run(
     bucket: Option<(&RemoteTier, CheckedBucket)>,
 ) -> Result<(Run, Doubts), ServerError> {
     let node_id = BrokerId(config.settings.node_id);
+    check_authorizer(&metadata.image(), config, log_dirs)?;
     let registered = metadata.image().cluster().broker(node_id).map(|b| b.epoch);
     let previous = previous_run(metadata, (node_id, registered), log_dirs, bucket.as_ref()).await;
     let PreviousRun {
@@ -78,7 +80,7 @@ pub(super) async fn begin_run(
         last_epoch: seen_epoch,
         vouches_for: vouching::vouched(log_dirs, last_epoch, has_ended),
         retention: Some(own_retention(config)),
-        defaults: config.own_defaults(),
+        defaults: registered_settings(config),
     };
     let broker_epoch = metadata.register_broker(registration).await?;
     vouching::raise_epochs_above_logs(metadata, log_dirs, node_id, broker_epoch).await?;
@@ -114,6 +116,33 @@ pub(super) async fn begin_run(
         has_checked_bucket: bucket.is_some(),
     };
     Ok((run, doubts))
+}
+
+/// Refuses a new broker that would be the only one to ignore the ACLs. A broker that has run before
+/// starts, so that a rolling restart can remove the authorizer.
+fn check_authorizer(
+    image: &Image,
+    config: &BrokerConfig,
+    log_dirs: &LogDirs,
+) -> Result<(), ServerError> {
+    let (cluster, me) = (image.cluster(), BrokerId(config.settings.node_id));
+    if !config.settings.authorizer_class_name.is_empty()
+        || image.acls().iter().next().is_none()
+        || !cluster
+            .brokers()
+            .any(|it| it.id != me && has_authorizer(it))
+    {
+        return Ok(());
+    }
+    let has_run = log_dirs.last_broker_epoch() >= 0
+        || config.strandline.instance_disks_enable && cluster.broker(me).is_some();
+    if !has_run && cluster.brokers().all(|it| has_authorizer(it)) {
+        return Err(ServerError::NoAuthorizer);
+    }
+    tracing::warn!(
+        "other brokers enforce ACLs, but this one gives every client full access: set authorizer.class.name on all nodes or on none"
+    );
+    Ok(())
 }
 
 /// Combines the broker's last registration with the bucket's record of its last run.
