@@ -8,6 +8,7 @@ pub(crate) mod configs;
 pub(crate) mod contacts;
 pub(crate) mod departures;
 pub(crate) mod heartbeat;
+pub(crate) mod identities;
 pub(crate) mod leader_balance;
 pub(crate) mod links;
 pub(crate) mod peers;

@@ -8,6 +8,7 @@ from certificates import Authority, replace
 from client_commands import Commands
 from console_api import Api, basic
 from operated import eventually, numbered, succeeded
+from share_queue import SHORT_SHARE_WAITS, Queue
 from test_cuts import GOING_BACK, give_up_an_object
 
 AUTHORIZER = access.authorizer("ANONYMOUS")
@@ -17,7 +18,7 @@ BETWEEN_BROKERS = {"inter.broker.listener.name": "USERS", "sasl.mechanism.inter.
 
 @pytest.fixture
 def with_logins(operate):
-    def create(size, settings, protocol="SASL_PLAINTEXT"):
+    def create(size, settings, protocol="SASL_PLAINTEXT", users=()):
         logins = {
             "listener.security.protocol.map": f"CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,USERS:{protocol}",
             "sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-512",
@@ -26,9 +27,17 @@ def with_logins(operate):
         site = operate(size, logins | settings)
         for node, port in zip(site.nodes.values(), free_ports(size), strict=True):
             node.settings["listeners"] += f",USERS://127.0.0.1:{port}"
+        for number, user in enumerate(users, 1):
+            site.nodes[number].settings["sasl.jaas.config"] = access.jaas(users, user)
         return site.start()
 
     return create
+
+
+def as_bob(site):
+    file = site.nodes[1].dir / "bob"
+    file.write_text(f"security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.jaas.config={access.jaas([], 'bob')}")
+    return Commands(site.nodes[1].settings["listeners"].rpartition("/")[2], "--command-config", file)
 
 
 @pytest.mark.parametrize(("protocol", "name"), [("SASL_PLAINTEXT", "broker"), ("SSL", "CN=broker")])
@@ -43,7 +52,10 @@ def test_the_brokers_keep_their_permission(with_logins, tmp_path, protocol, name
     commands, refusal = Commands(site.bootstrap), f"User:{name}, which would lose ClusterAction"
     first = "acls add --principal monitor --cluster --operation describe"
     assert refusal in commands.error(first)
+    own = f"acls add --principal {name} --cluster --operation cluster-action"
+    assert refusal in commands.error(f"{own} --host 127.0.0.9")
     access.grant(site.bootstrap, name, "ClusterAction Cluster")
+    assert refusal in commands.error(f"{own} --host 127.0.0.1 --deny")
     commands.run(first)
     assert refusal in commands.error("acls add --principal * --cluster --operation all --deny")
     access.grant(site.bootstrap, name, "ClusterAction Cluster", host="127.0.0.0/8")
@@ -61,7 +73,70 @@ def test_the_brokers_keep_their_user(with_logins):
     for number in site.nodes:
         commands.run(f"configs set --broker {number} sasl.mechanism.inter.broker.protocol=SCRAM-SHA-512")
     assert "logs in to the other brokers" in commands.error("users delete broker")
+    assert "logs in to the other brokers" in commands.error("users set broker", stdin=b"another")
+    commands.run("users set broker", stdin=access.PASSWORD.encode())
     commands.run("users delete other")
+
+
+def test_brokers_with_their_own_principals_keep_their_access(with_logins):
+    site = with_logins(3, OPEN | BETWEEN_BROKERS, users=("one", "two", "three"))
+    first, grants = site.nodes[1].bootstrap, [access.creation(it, "ClusterAction Cluster") for it in ("one", "two", "three")]
+    assert "User:three, which would lose" in str(site.call("CreateAcls", 3, {"Creations": grants[:2]}, first))
+    access.create(site.bootstrap, grants)
+    Commands(first).run("users set two", stdin=access.PASSWORD.encode())
+    Commands(first).run("configs set --broker 2 sasl.mechanism.inter.broker.protocol=SCRAM-SHA-512")
+    deletion = {"Deletions": [{"Name": "two", "Mechanism": 2}]}
+    assert "broker 2 logs in" in str(site.call("AlterUserScramCredentials", 0, deletion, first))
+
+
+def test_a_quorum_of_one_node_needs_no_permission(operate):
+    site, address = operate(1, OPEN | {"super.users": "User:admin"}), f"127.0.0.1:{free_ports(1)[0]}"
+    settings = site.nodes[1].settings
+    settings["listeners"] += f",CONTROLLER://{address}"
+    settings.update({"controller.listener.names": "CONTROLLER", "controller.quorum.voters": f"1@{address}"})
+    access.grant(site.start().bootstrap, "ANONYMOUS", "Describe Cluster")
+    site.edit_files({})
+    site.create("orders")
+    assert site.write("orders", numbered("order"))
+
+
+def test_no_setting_separates_the_brokers(with_logins, tmp_path):
+    site = with_logins(3, OPEN | BETWEEN_BROKERS)
+    commands, file = Commands(site.bootstrap), tmp_path / "jaas"
+
+    def change(number, own, *accepted):
+        file.write_text(access.jaas(accepted, own))
+        return f"configs set --broker {number} --from-file sasl.jaas.config={file}"
+
+    access.grant(site.bootstrap, "broker", "ClusterAction Cluster")
+    assert "rejects the new login" in commands.error(change(1, "new", "broker", "new"))
+    assert "User:bob lacks ClusterAction" in commands.error(change(1, "bob", "broker", "bob"))
+    access.grant(site.bootstrap, "bob", "ClusterAction Cluster")
+    assert "would reject broker" in commands.error(change(1, "bob", "bob"))
+    for accepted in (("broker", "bob"), ("bob",)):
+        for number in site.nodes:
+            commands.run(change(number, "bob", *accepted))
+    for target in ("--cluster", "--broker 1"):
+        assert "cannot be 0" in commands.error(f"configs set {target} listener.name.users.max.connections=0")
+    site.create("orders")
+    assert site.write("orders", numbered("order"))
+
+
+@pytest.mark.expected_lines("every client full access")
+def test_a_new_broker_needs_the_authorizer_of_the_others(operate):
+    site = operate(2, AUTHORIZER, roles={1: "broker,controller", 2: "broker"}).start(1)
+    access.grant(site.bootstrap, "alice", "Read Topic orders")
+    new, without = site.nodes[2], {"authorizer.class.name": None}
+    new.settings.update(without)
+    for _ in range(2):
+        new.spawn()
+        eventually(lambda: not new.running or new.ready(), "the end of the start")
+        assert not new.running
+        assert "set authorizer.class.name" in new.log_tail()
+    new.settings.update(AUTHORIZER)
+    site.start(2).edit_files(without, 2, 1)
+    site.empty(2)
+    site.start(2)
 
 
 def test_no_limit_refuses_all_connections(operate):
@@ -84,16 +159,50 @@ def test_a_visitor_without_a_login_cannot_create_one(with_logins):
     Api(site.nodes[1].http, basic("bob", access.PASSWORD))("PUT users", eve)
 
 
-def test_dead_letters_need_a_right_on_their_topic(with_logins, tmp_path):
-    site, file = with_logins(1, AUTHORIZER), tmp_path / "bob"
-    file.write_text(f"security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.jaas.config={access.jaas([], 'bob')}")
-    bob = Commands(site.nodes[1].settings["listeners"].rpartition("/")[2], "--command-config", file)
+def test_dead_letters_need_a_right_on_their_topic(with_logins):
+    site = with_logins(1, AUTHORIZER)
+    bob = as_bob(site)
     access.grant(site.bootstrap, "bob", "All Group jobs", "Write Topic dlq.written", "AlterConfigs Topic dlq.managed")
     change = "configs set --group jobs errors.deadletterqueue.topic.name="
     assert "TopicAuthorizationFailed" in bob.error(change + "dlq.other")
     Commands(site.bootstrap).run(change + "dlq.other")
     for name in ("dlq.other", "dlq.written", "dlq.managed"):
         bob.run(change + name)
+
+
+@pytest.mark.parametrize("size", [1, pytest.param(3, marks=pytest.mark.long)])
+def test_copies_in_dead_letters_need_read_on_the_originals(with_logins, size):
+    site = with_logins(size, AUTHORIZER | SHORT_SHARE_WAITS)
+    bob, change = as_bob(site), "configs set --group jobs"
+    name, copy = "errors.deadletterqueue.topic.name=", "errors.deadletterqueue.copy.record.enable=true"
+    access.grant(site.bootstrap, "bob", "AlterConfigs Group jobs", "All Topic dlq.bob", "Write Topic dlq.unread")
+    assert "GroupAuthorizationFailed" in bob.error(f"{change} {name}dlq.bob {copy}")
+    Queue(site, "jobs").create().subscribe()
+    access.grant(site.bootstrap, "bob", "Read Group jobs")
+    bob.run(f"{change} {name}dlq.bob")
+    assert "TopicAuthorizationFailed" in bob.error(f"{change} {copy}")
+    bob.run(f"{change} {name}dlq.unread {copy}")
+    assert "TopicAuthorizationFailed" in bob.error(f"{change} {name}dlq.bob")
+    access.grant(site.bootstrap, "bob", "Read Topic jobs")
+    bob.run(f"{change} {name}dlq.bob")
+
+
+def test_a_deleted_topic_stays_closed_without_its_acls(with_logins):
+    site = with_logins(1, OPEN)
+    bob = as_bob(site)
+    access.grant(site.bootstrap, "alice", "Read Topic pay*")
+    for topic in ("payments", "payroll", "public"):
+        site.create(topic)
+        site.write(topic, numbered(topic))
+        site.delete(topic)
+    access.revoke(site.bootstrap, "alice")
+    site.edit_files({})
+    for action in ("--restore", "--purge"):
+        assert "had ACLs" in bob.error(f"undelete payments {action}")
+    bob.run("undelete public --restore")
+    succeeded(site.command("undelete", "payroll", "--restore"))
+    access.grant(site.bootstrap, "bob", "All Topic payments")
+    bob.run("undelete payments --restore")
 
 
 def test_pruning_opens_no_topic_without_the_flag(operate):

@@ -175,6 +175,16 @@ impl LinkTest for Links {
     }
 }
 
+/// Returns why a broker rejects a new connection, or `None` if it accepts it or does not respond.
+pub(crate) async fn rejection(peers: &Peers, to: BrokerId, clock: &Clock) -> Option<String> {
+    let (is_rejected, why) = clock
+        .timeout(TEST_TIMEOUT, log_in(peers, to))
+        .await
+        .ok()?
+        .err()?;
+    is_rejected.then_some(why)
+}
+
 /// Fails with whether the other broker has responded, and with the cause.
 async fn log_in(peers: &Peers, to: BrokerId) -> Result<(), (bool, String)> {
     peers.connect(to).await.map_err(|error| {

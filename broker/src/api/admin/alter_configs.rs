@@ -7,7 +7,7 @@ use strandline_metadata::{
     AlterConfigs, ConfigAlteration, ConfigChange, ConfigMap, ConfigOp, ConfigResource,
     ConfigResourceType, RequestError, altered,
 };
-use strandline_types::{AclOperation, Resource};
+use strandline_types::AclOperation;
 use strandline_wire::messages::alter_configs_response::{
     AlterConfigsResourceResponse, AlterConfigsResponse,
 };
@@ -20,6 +20,7 @@ use strandline_wire::{ErrorCode, StrBytes};
 use crate::api::admin::loggers::{self, BROKER_LOGGER};
 use crate::api::context::{RequestContext, some_text};
 use crate::api::security::access::{DENIED, message_of};
+use crate::api::security::{dead_letters, lockout};
 use crate::cluster::configs::Validator;
 use crate::error_codes::{Failure, failure};
 use crate::history::calls::{HasTableFiles, OnlyInBucket};
@@ -142,18 +143,30 @@ async fn validate_locally(context: &RequestContext, change: Change) -> Change {
         check_bucket(context, &resource, &alteration).await?;
     }
     if resource.kind == ConfigResourceType::Group {
-        check_dead_letter_topic(context, &resource, &alteration)?;
+        dead_letters::check(context, &resource, &alteration).await?;
     }
     if resource.kind == ConfigResourceType::Broker {
         check_default_deadline(context, &resource, &alteration).await?;
     }
-    if resource.kind != ConfigResourceType::Broker || resource.name.is_empty() {
+    if resource.kind != ConfigResourceType::Broker {
         return Ok(Some((resource, alteration)));
     }
     let image = context.broker.metadata.image();
     let validator = Validator::new(Arc::clone(&context.broker.config));
-    let stored = altered(&image, &resource, &alteration, &validator).map_err(|e| failure(&e))?;
+    let stored = altered(&image, &resource, &alteration, &validator);
+    let mut dynamic = context.broker.config.get().dynamic().clone();
+    if resource.name.is_empty() {
+        // The controller reports the other errors.
+        if let Ok(stored) = stored {
+            dynamic.cluster = stored;
+            lockout::check_settings(&context.broker, &dynamic).await?;
+        }
+        return Ok(Some((resource, alteration)));
+    }
+    let stored = stored.map_err(|e| failure(&e))?;
     check_security(context, &stored).await?;
+    dynamic.broker.clone_from(&stored);
+    lockout::check_settings(&context.broker, &dynamic).await?;
     match &mut alteration {
         ConfigAlteration::Replace(entries) => {
             entries.retain(|(name, _)| stored.contains_key(name));
@@ -164,38 +177,6 @@ async fn validate_locally(context: &RequestContext, change: Change) -> Change {
         }
     }
     Ok(Some((resource, alteration)))
-}
-
-/// Brokers write dead letters without a check, so the client that chooses their topic needs a right on it.
-fn check_dead_letter_topic(
-    context: &RequestContext,
-    group: &ConfigResource,
-    alteration: &ConfigAlteration,
-) -> Result<(), Failure> {
-    const NAME: &str = "errors.deadletterqueue.topic.name";
-    let wanted = match alteration {
-        ConfigAlteration::Replace(all) => all.iter().find(|it| it.0 == NAME).map(|it| &it.1),
-        ConfigAlteration::Incremental(all) => all
-            .iter()
-            .find(|it| it.name == NAME && it.op != ConfigOp::Delete)
-            .map(|it| &it.value),
-    };
-    let name = wanted.and_then(Option::as_deref).unwrap_or_default().trim();
-    let (image, topic) = (context.broker.metadata.image(), Resource::topic(name));
-    let old = image.configs().get(group).and_then(|it| it.get(NAME));
-    if name.is_empty()
-        || old.is_some_and(|it| it.trim() == name)
-        || context.may_quietly(AclOperation::AlterConfigs, topic)
-    {
-        return Ok(());
-    }
-    let access = context.require(AclOperation::Write, topic);
-    access.map_err(|code| {
-        (
-            code,
-            format!("{NAME} needs Write or AlterConfigs on that topic"),
-        )
-    })
 }
 
 /// Refuses a new default deadline for erasure while a topic that would inherit it has files of a table.

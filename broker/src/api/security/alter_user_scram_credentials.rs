@@ -38,11 +38,13 @@ pub(crate) async fn handle(
                 ErrorCode::PolicyViolation,
                 "the request has too many changes".to_owned(),
             )),
-            false => change(context, user, mechanism, upsertion),
+            false => change(user, mechanism, upsertion),
         };
         let entry = by_user.entry(user).and_modify(|(_, count)| *count = 2);
         entry.or_insert_with(|| (first(), 1_usize));
     }
+    let firsts = by_user.values_mut().map(|it| &mut it.0).collect();
+    lockout::check_users(&context.broker, firsts).await;
     // As in Kafka, an error in the first change hides the repetition. The controller decides that.
     let repeated = by_user
         .values()
@@ -92,7 +94,6 @@ pub(crate) fn failed(
 }
 
 fn change(
-    context: &RequestContext,
     user: &str,
     mechanism: i8,
     upsertion: Option<&ScramCredentialUpsertion>,
@@ -108,9 +109,6 @@ fn change(
         )
     };
     let mechanism = ScramMechanism::from_id(mechanism).ok_or_else(unknown)?;
-    if upsertion.is_none() {
-        lockout::check_deletion(&context.broker.config.get(), user, mechanism)?;
-    }
     let credential = upsertion
         .map(|it| credential_of_salted(mechanism, &it.salted_password, &it.salt, it.iterations));
     Ok(UserScramCredentialRecord {

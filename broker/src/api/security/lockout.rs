@@ -1,21 +1,27 @@
-//! Refuses changes of ACLs and users after which the other nodes would reject this broker.
+//! Refuses changes of ACLs, users and settings after which the nodes would reject a broker.
 //!
-//! This broker's settings stand for those of the others. Another broker with a different principal
-//! can still revoke this one's access.
+//! **Consistency**: the checks cover this broker and the others that respond. They do not see
+//! concurrent changes.
 
 use std::collections::BTreeSet;
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 
-use strandline_config::BrokerConfig;
-use strandline_metadata::{AclFilter, Authorizer, Image, PatternFilter, Record, Requester};
+use futures::future::join_all;
+use strandline_config::{BrokerConfig, DynamicConfigs, LiveConfig};
+use strandline_metadata::{
+    AclFilter, Authorizer, Image, PatternFilter, Record, Requester, UserScramCredentialRecord,
+};
 use strandline_security::NodeLogin;
 use strandline_types::AclOperation::ClusterAction;
-use strandline_types::{Acl, Permission, Principal, Resource, ResourceType, ScramMechanism};
+use strandline_types::{Acl, Permission, Principal, Resource, ResourceType};
 use strandline_wire::ErrorCode;
 
 use crate::api::context::RequestContext;
 use crate::broker::Broker;
+use crate::cluster::identities::{self, inter_broker_listener, login};
+use crate::cluster::links::rejection;
+use crate::cluster::peers::Peers;
 use crate::error_codes::Failure;
 
 const ON_CLUSTER: AclFilter = AclFilter {
@@ -28,7 +34,8 @@ const ON_CLUSTER: AclFilter = AclFilter {
     permission: None,
 };
 
-/// Fails if the change takes ClusterAction from one of this broker's principals.
+/// Fails if the change takes ClusterAction from a broker. An ACL that names the principal of another
+/// broker may do so, because an operator evicts a broker that way.
 pub(super) async fn check_acls(
     context: &RequestContext,
     added: &[Acl],
@@ -49,16 +56,6 @@ pub(super) async fn check_acls(
     let Some(authorizer) = context.authorizer().filter(|_| matters) else {
         return Ok(());
     };
-    let own = Arc::clone(broker);
-    let mut principals = broker
-        .io
-        .run(move || principals(&own))
-        .await
-        .unwrap_or_default();
-    principals.retain(|it| !authorizer.is_super_user(it));
-    if principals.is_empty() {
-        return Ok(());
-    }
     // Another broker may just have added a replacement.
     broker.controller.has_newest_metadata().await;
     let before = BTreeSet::from_iter(ON_CLUSTER.select(broker.metadata.image().acls()));
@@ -67,72 +64,202 @@ pub(super) async fn check_acls(
         after.remove(&acl);
     }
     after.extend(added.into_iter().cloned());
-    let loses =
-        |it: &&Principal| admits(authorizer, &before, it) && !admits(authorizer, &after, it);
-    match principals.iter().find(loses) {
-        None => Ok(()),
-        Some(principal) => Err((
-            ErrorCode::InvalidRequest,
-            format!(
-                "this broker connects to the other nodes as {principal}, which would lose ClusterAction on the cluster: \
-                allow that with an ACL that stays, or add it to super.users"
-            ),
-        )),
+    let mut changed = before.symmetric_difference(&after);
+    let only_grants =
+        changed.all(|it| after.contains(it) && it.entry.permission == Permission::Allow);
+    if before == after || only_grants && !before.is_empty() {
+        return Ok(());
     }
-}
-
-/// Fails if this broker logs in to the other brokers with this credential.
-pub(super) fn check_deletion(
-    config: &BrokerConfig,
-    user: &str,
-    mechanism: ScramMechanism,
-) -> Result<(), Failure> {
-    let listener = inter_broker_listener(config).filter(|it| config.has_sasl(it));
-    match listener.and_then(|it| NodeLogin::load(config, it).ok()) {
-        Some(login) if login.user() == user && login.mechanism() == mechanism.name() => Err((
-            ErrorCode::InvalidRequest,
-            format!(
-                "this broker logs in to the other brokers as {user}: first give all brokers another user in sasl.jaas.config"
-            ),
-        )),
-        _ => Ok(()),
-    }
-}
-
-fn inter_broker_listener(config: &BrokerConfig) -> Option<&str> {
-    let mut names = config.listeners.iter().map(|it| it.name.as_str());
-    names.find(|it| config.connects_through(it))
-}
-
-/// Omits a plain controller listener, which needs the cluster's secret or a super user.
-fn principals(broker: &Broker) -> Vec<Principal> {
-    let config = broker.config.get();
-    let to_voters = config
-        .controller_sasl_listener
-        .as_deref()
-        .or(config.controller_tls_listener.as_deref());
-    let names = inter_broker_listener(&config).into_iter().chain(to_voters);
-    let each = names.filter_map(|name| match broker.network.tls.get(name) {
-        _ if config.has_sasl(name) => {
-            Some(Principal::user(NodeLogin::load(&config, name).ok()?.user()))
+    let mut all = identities::of_others(broker).await;
+    let own = identities::own(broker, all.first().map(|it| it.0)).await;
+    all.insert(0, (broker.node_id, own));
+    for (id, identity) in all {
+        for (user, address) in [
+            (identity.user, identity.address),
+            (identity.controller_user, None),
+        ] {
+            let Some(principal) = user.as_deref().map(Principal::user) else {
+                continue;
+            };
+            let is_evicted =
+                id != broker.node_id && is_revoked_by_name(&before, &after, &principal);
+            let is_admitted = |acls| admits(authorizer, acls, &principal, address);
+            if !is_evicted && is_admitted(&before) && !is_admitted(&after) {
+                let from = address.map(|it| format!(" from {it}")).unwrap_or_default();
+                return Err(refusal(format!(
+                    "broker {id} connects to the other nodes{from} as {principal}, which would lose ClusterAction on the cluster: \
+                     allow that for all brokers in one request or first for User:*, or add them to super.users"
+                )));
+            }
         }
-        Some(tls) => tls.own_principal(),
-        None => Some(Principal::anonymous()),
-    });
-    each.collect()
+    }
+    Ok(())
 }
 
-/// Returns `true` if the principal may have ClusterAction. The address that the others see is unknown.
-fn admits(authorizer: &Authorizer, acls: &BTreeSet<Acl>, principal: &Principal) -> bool {
+/// Fails each change that deletes a broker's credential, or gives this broker's another password.
+pub(super) async fn check_users(
+    broker: &Broker,
+    changes: Vec<&mut Result<UserScramCredentialRecord, Failure>>,
+) {
+    let config = broker.config.get();
+    let Some(own) = inter_broker_listener(broker, &config)
+        .and_then(|it| login(&config, it))
+        .map(Arc::new)
+    else {
+        return;
+    };
+    let deletes = changes
+        .iter()
+        .any(|it| it.as_ref().is_ok_and(|it| it.credential.is_none()));
+    let others = if deletes {
+        identities::of_others(broker).await
+    } else {
+        Vec::new()
+    };
+    for change in changes {
+        let Ok(record) = &*change else { continue };
+        let (user, mechanism) = (record.user.as_str(), record.mechanism.name());
+        let is_own = (own.user(), own.mechanism()) == (user, mechanism);
+        let affected = match record.credential.clone() {
+            None if is_own => Some(broker.node_id),
+            None => others
+                .iter()
+                .find(|(_, it)| {
+                    it.user.as_deref().zip(it.mechanism.as_deref()) == Some((user, mechanism))
+                })
+                .map(|it| it.0),
+            Some(new) if is_own => {
+                let old = broker
+                    .metadata
+                    .image()
+                    .scram()
+                    .get(user, record.mechanism)
+                    .cloned();
+                let own = Arc::clone(&own);
+                let breaks = move || old.is_some_and(|it| own.fits(&it)) && !own.fits(&new);
+                broker
+                    .cpu
+                    .run(breaks)
+                    .await
+                    .unwrap_or(true)
+                    .then_some(broker.node_id)
+            }
+            Some(_) => None,
+        };
+        if let Some(id) = affected {
+            *change = Err(refusal(format!(
+                "broker {id} logs in to the other brokers as {user}: first give all brokers another user in sasl.jaas.config"
+            )));
+        }
+    }
+}
+
+/// Fails if, with these dynamic settings, this broker and another one could no longer connect.
+pub(crate) async fn check_settings(
+    broker: &Broker,
+    dynamic: &DynamicConfigs,
+) -> Result<(), Failure> {
+    let old = broker.config.get();
+    let Some(listener) = inter_broker_listener(broker, &old) else {
+        return Ok(());
+    };
+    let next = Arc::new(LiveConfig::new(old.with_dynamic(dynamic).0));
+    let new = next.get();
+    let is_closed = |config: &BrokerConfig| config.connection_limits_of(listener).max_open == 0;
+    if is_closed(&new) && !is_closed(&old) {
+        return Err(refusal(format!(
+            "the brokers connect to each other through listener {listener}, so its max.connections cannot be 0"
+        )));
+    }
+    let Some((before, after)) = login(&old, listener).zip(login(&new, listener)) else {
+        return Ok(());
+    };
+    if !before.is_same(&after) {
+        Box::pin(try_login(broker, &next)).await?;
+    }
+    if [None, Some("PLAIN")]
+        .into_iter()
+        .all(|it| old.sasl(listener, it) == new.sasl(listener, it))
+    {
+        return Ok(());
+    }
+    for (id, other) in identities::of_others(broker).await {
+        if let (Some(user), Some(mechanism), Some(_)) = (other.user, other.mechanism, other.address)
+            && !NodeLogin::stays_valid((&old, &new), listener, &mechanism, &user)
+        {
+            return Err(refusal(format!(
+                "this broker would reject broker {id}, which logs in as {user} with {mechanism}: first give that broker another login"
+            )));
+        }
+    }
+    Ok(())
+}
+
+/// Fails if a broker that accepts the current login rejects the one in `next`.
+async fn try_login(broker: &Broker, next: &Arc<LiveConfig>) -> Result<(), Failure> {
+    let (clock, old) = (&broker.clock, &broker.peers());
+    let new = &Peers::new(
+        next,
+        &broker.controller,
+        &broker.metadata,
+        &broker.network.tls,
+        clock,
+    );
+    let each = identities::live_others(broker)
+        .into_iter()
+        .map(|id| async move {
+            rejection(new, id, clock).await?;
+            if rejection(old, id, clock).await.is_some() {
+                return None;
+            }
+            // At the first attempt, a new user may not have reached that broker.
+            let why = rejection(new, id, clock).await?;
+            Some(refusal(format!(
+                "broker {id} rejects the new login, so first make all brokers accept it: {why}"
+            )))
+        });
+    join_all(each)
+        .await
+        .into_iter()
+        .flatten()
+        .next()
+        .map_or(Ok(()), Err)
+}
+
+fn refusal(why: String) -> Failure {
+    (ErrorCode::InvalidRequest, why)
+}
+
+fn is_revoked_by_name(
+    before: &BTreeSet<Acl>,
+    after: &BTreeSet<Acl>,
+    principal: &Principal,
+) -> bool {
+    let denials = after
+        .difference(before)
+        .filter(|it| it.entry.permission == Permission::Deny);
+    before
+        .difference(after)
+        .chain(denials)
+        .any(|it| it.entry.principal == principal.as_str())
+}
+
+/// Returns `true` if the principal has ClusterAction. Without an address, a grant for any host counts.
+fn admits(
+    authorizer: &Authorizer,
+    acls: &BTreeSet<Acl>,
+    principal: &Principal,
+    address: Option<IpAddr>,
+) -> bool {
     let widened = acls.iter().cloned().map(|mut it| {
-        if it.entry.permission == Permission::Allow {
+        if address.is_none() && it.entry.permission == Permission::Allow {
             "*".clone_into(&mut it.entry.host);
         }
         it
     });
     let node = Requester {
         principal,
-        address: Ipv4Addr::UNSPECIFIED.into(),
+        address: address.unwrap_or(Ipv4Addr::UNSPECIFIED.into()),
     };
     let image = image_of(widened.collect());
     authorizer

@@ -12,7 +12,7 @@ use strandline_types::{ScramCredential, ScramMechanism};
 use crate::sasl::error::{LoginError, SaslError};
 use crate::sasl::jaas::Jaas;
 use crate::sasl::mechanism::{Mechanism, escape};
-use crate::sasl::scram::{hash, salt_password, sign, xor};
+use crate::sasl::scram::{credential_of_password, hash, salt_password, sign, xor};
 
 /// A salt, a number of iterations, and the salted password for them.
 type Salted = (Vec<u8>, i32, Vec<u8>);
@@ -70,6 +70,37 @@ impl NodeLogin {
     pub fn is_same(&self, other: &Self) -> bool {
         (self.mechanism, &self.user, &self.password)
             == (other.mechanism, &other.user, &other.password)
+    }
+
+    /// Returns `true` if the SCRAM credential has this login's password. Takes milliseconds of CPU time.
+    pub fn fits(&self, credential: &ScramCredential) -> bool {
+        let Mechanism::Scram(mechanism) = self.mechanism else {
+            return false;
+        };
+        ScramCredential::ITERATIONS.contains(&credential.iterations)
+            && credential_of_password(
+                mechanism,
+                &self.password,
+                &credential.salt,
+                credential.iterations,
+            ) == *credential
+    }
+
+    /// Returns `true` if a login that the listener accepts with the `old` settings also works with the `new` ones.
+    pub fn stays_valid(
+        (old, new): (&BrokerConfig, &BrokerConfig),
+        listener: &str,
+        mechanism: &str,
+        user: &str,
+    ) -> bool {
+        let password = |config| {
+            let jaas = Jaas::load(config, listener, Mechanism::Plain).ok()?;
+            let found = jaas.users().filter(|it| it.0 == user).last();
+            found.map(|it| it.1.to_owned())
+        };
+        let enabled = new.sasl(listener, None).enabled_mechanisms;
+        enabled.iter().any(|it| it == mechanism)
+            && (mechanism != Mechanism::Plain.name() || password(old) == password(new))
     }
 
     /// Returns the user's name.

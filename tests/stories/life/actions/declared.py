@@ -20,9 +20,12 @@ def apply_file(turn: Turn) -> None:
             del each["replication_factor"]
         wanted["topics"][topic.name].setdefault("settings", {})["index.interval.bytes"] = f"{number}KiB"
         wanted["quotas"] = [{"user": f"idle-{number}", "producer_byte_rate": "1MiB"}]
-        file.write_text(json.dumps({"cluster": {"settings": {"max.connections.per.ip": 0}}}))
+        # With logins, the brokers' listener is not the only one.
+        has_two_listeners = turn.stage.mix.has("acls") and turn.stage.mix.brokers > 1
+        limit = "listener.name.plaintext.max.connections" if has_two_listeners else "max.connections.per.ip"
+        file.write_text(json.dumps({"cluster": {"settings": {limit: 0}}}))
         closing = turn.operator.try_command("apply", file, "--dry-run", "--allow-removal")
-        require(closing.returncode, "the cluster takes a limit that refuses all connections")
+        require(closing.returncode, "the cluster takes a limit that locks it out")
         file.write_text(json.dumps(wanted))
         turn.operator.command("apply", file, "--prune")
         again = turn.operator.query("apply", file, "--prune")["changes"]

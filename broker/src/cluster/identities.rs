@@ -1,0 +1,118 @@
+//! Finds out with which principals and addresses the brokers connect to the other nodes.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::join_all;
+use serde::{Deserialize, Serialize};
+use strandline_config::BrokerConfig;
+use strandline_security::NodeLogin;
+use strandline_types::{BrokerId, Principal};
+
+use crate::broker::Broker;
+
+strandline_node::calls! {
+    /// Asks a broker from which address the caller connects.
+    pub(crate) AskAddress -> IpAddr, Peer "caller_address";
+    /// Asks a broker how it connects to the caller and to the voters.
+    pub(crate) AskIdentity -> Identity, Peer "identity";
+}
+
+const ADDRESS_TIMEOUT: Duration = Duration::from_millis(1500);
+const IDENTITY_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// How one broker appears to the other nodes.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(crate) struct Identity {
+    /// Its user on the inter-broker listener, unless it is the only broker.
+    pub(crate) user: Option<String>,
+    /// That user's SASL mechanism.
+    pub(crate) mechanism: Option<String>,
+    /// The address that another broker sees, or `None` if a new connection to that broker fails.
+    pub(crate) address: Option<IpAddr>,
+    /// Its user on the controller listener of other nodes, if that needs a permission.
+    pub(crate) controller_user: Option<String>,
+}
+
+/// Returns this broker's identity, with the address that broker `seen_by` reports.
+pub(crate) async fn own(broker: &Arc<Broker>, seen_by: Option<BrokerId>) -> Identity {
+    let of = Arc::clone(broker);
+    let mut identity = broker
+        .io
+        .run(move || from_settings(&of))
+        .await
+        .unwrap_or_default();
+    if let Some(id) = seen_by {
+        identity.address = broker
+            .peers()
+            .ask(id, &AskAddress, ADDRESS_TIMEOUT)
+            .await
+            .ok();
+    }
+    identity
+}
+
+/// Returns the identities of the other brokers that respond. Those of 0.4.0 do not.
+pub(crate) async fn of_others(broker: &Broker) -> Vec<(BrokerId, Identity)> {
+    let peers = &broker.peers();
+    let each = live_others(broker).into_iter().map(|id| async move {
+        Some((
+            id,
+            peers.ask(id, &AskIdentity, IDENTITY_TIMEOUT).await.ok()?,
+        ))
+    });
+    join_all(each).await.into_iter().flatten().collect()
+}
+
+pub(crate) fn live_others(broker: &Broker) -> Vec<BrokerId> {
+    let all = broker.metadata.image().cluster().alive_ids();
+    all.into_iter().filter(|id| *id != broker.node_id).collect()
+}
+
+/// Returns `None` while no other broker is registered.
+pub(crate) fn inter_broker_listener<'c>(
+    broker: &Broker,
+    config: &'c BrokerConfig,
+) -> Option<&'c str> {
+    let has_others = broker.metadata.image().cluster().brokers().count() > 1;
+    let mut names = config.listeners.iter().map(|it| it.name.as_str());
+    names.find(|it| has_others && config.connects_through(it))
+}
+
+/// Returns `None` for a listener without SASL.
+pub(crate) fn login(config: &BrokerConfig, listener: &str) -> Option<NodeLogin> {
+    config
+        .has_sasl(listener)
+        .then(|| NodeLogin::load(config, listener))?
+        .ok()
+}
+
+/// Blocks while certificates are reloaded.
+fn from_settings(broker: &Broker) -> Identity {
+    let config = broker.config.get();
+    let anonymous = || Principal::anonymous().name().to_owned();
+    let user = |name: &str| match (login(&config, name), broker.network.tls.get(name)) {
+        (Some(login), _) => Some(login.user().to_owned()),
+        (None, Some(tls)) => Some(tls.own_principal()?.name().to_owned()),
+        (None, None) => Some(anonymous()),
+    };
+    let to_brokers = inter_broker_listener(broker, &config);
+    let to_voters = config
+        .controller_sasl_listener
+        .as_deref()
+        .or(config.controller_tls_listener.as_deref());
+    let secret = config.strandline.cluster_secret.as_ref();
+    Identity {
+        user: to_brokers.and_then(user),
+        mechanism: to_brokers.and_then(|it| Some(login(&config, it)?.mechanism().to_owned())),
+        address: None,
+        controller_user: match to_voters {
+            _ if config.voters.iter().all(|it| it.node_id == broker.node_id) => None,
+            Some(name) => user(name),
+            None => secret
+                .is_none_or(|it| it.expose().is_empty())
+                .then(anonymous),
+        },
+    }
+}
