@@ -106,7 +106,8 @@ impl LeaderEpochs {
         self.entries.get(after.checked_sub(1)?).map(|e| e.epoch)
     }
 
-    /// Returns `true` if one epoch ends and the next begins at `offset`.
+    /// Returns `true` if an epoch other than 0 begins at `offset`. Another replica may have records
+    /// of an earlier epoch, even if this log has none.
     ///
     /// Compaction keeps a batch there, because a follower learns the epochs from the batches. With
     /// a later end of the epoch, it would let other replicas keep diverging records (L-42).
@@ -114,7 +115,7 @@ impl LeaderEpochs {
         let found = self
             .entries
             .binary_search_by_key(&offset, |e| e.start_offset);
-        found.is_ok_and(|at| at > 0)
+        found.is_ok_and(|at| self.entries.get(at).is_some_and(|e| e.epoch > 0))
     }
 
     /// Returns the end offset of `epoch` (O-21).

@@ -201,3 +201,19 @@ fn a_copy_of_a_compacted_log_has_its_epochs_and_no_open_transaction() {
     assert_eq!(follower.log().leader_epochs(), leader.log().leader_epochs());
     assert_eq!(offsets(&committed(follower.log(), 0)), [0, 6]);
 }
+
+// L-42
+#[test]
+fn a_compacted_log_keeps_the_start_of_a_first_epoch_above_zero() {
+    let leader = Fixture::new(compacted(), 0);
+    for round in 0..3 {
+        leader
+            .log()
+            .append_as_leader(keyed(&[("a", Some("1"))]), 1, 0)
+            .unwrap();
+        leader.written();
+        roll_and_clean(&leader, round * 10_000);
+    }
+    let first = batches(leader.log(), 0)[0].header();
+    assert_eq!((first.base_offset, first.record_count), (0, 0));
+}
