@@ -15,8 +15,11 @@ pub(crate) fn plan(model: &mut Model<'_>) {
         let leaving: Vec<_> = leaving.filter(|id| model.is_leaving(*id)).collect();
         // A running move may finish first, unless it waits for a broker that must leave.
         let may_change = partition.state.reassignment.as_ref().is_none_or(|moving| {
-            let is_awaited = |id| leaving.contains(&id) && !partition.state.isr.contains(&id);
+            let is_in_sync = |id| partition.state.isr.contains(&id);
+            let is_awaited = |id| leaving.contains(&id) && !is_in_sync(id);
+            // Once the new replicas are in sync, the move can only wait for one that stays.
             moving.adding().any(is_awaited)
+                || moving.adding().all(is_in_sync) && leaving.iter().copied().any(is_awaited)
         });
         // Without balancing, an unregistered broker is replaced only together with a draining one.
         let is_due = |id: &BrokerId| {

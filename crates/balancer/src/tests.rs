@@ -223,6 +223,16 @@ fn a_stuck_move_is_redirected_when_its_target_is_drained() {
 }
 
 #[test]
+fn a_move_that_waits_for_a_staying_replica_is_redirected_when_that_is_drained() {
+    let mut cluster = cluster("aaa", &[&[0, 1, 2]]);
+    stop(&mut cluster, 1);
+    let state = &mut cluster.partitions[0].state;
+    *state = state.reassigned(ids(&[0, 1])).finish_reassignment();
+    let plan = plan(&draining(cluster, 1), DRAIN);
+    assert_eq!(plan.next_moves(1)[0].to, *ids(&[0, 2]));
+}
+
+#[test]
 fn balancing_pauses_while_an_isr_is_short() {
     let mut cluster = cluster("aaa", &[&[0, 1][..]; 6]);
     cluster.partitions[5].state.isr = ids(&[0]);
