@@ -1,5 +1,7 @@
 //! The commands `strandline quorum` and `strandline unregister`.
 
+use std::time::Duration;
+
 use clap::{Args, Subcommand, value_parser};
 use serde_json::{Value, json};
 use strandline_client::{Client, Error, Router, To, check, metadata_request, only, string};
@@ -16,6 +18,10 @@ use crate::admin::manage::listing::Listing;
 use crate::admin::options::ConnectOptions;
 use crate::exit::Output;
 use crate::progress::{count, time};
+
+/// How long a dry run waits for the other voters, as the controller does, and how often it checks them.
+const MAJORITY_TIMEOUT: Duration = Duration::from_secs(3);
+const MAJORITY_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The arguments of `strandline quorum`.
 #[derive(Debug, Args)]
@@ -73,6 +79,8 @@ pub(crate) fn quorum(options: &QuorumOptions) -> Result<Output, AdminError> {
                     let member = find(&log, *node, directory_id.as_deref())?;
                     if !dry_run {
                         router.change(async || remove(router, member).await).await?;
+                    } else if log.current_voters.contains(member) {
+                        check_majority_without(router, member).await?;
                     }
                     let done = format!(
                         "removed node {node} with directory {} from the quorum",
@@ -180,6 +188,44 @@ fn find<'a>(log: &'a Quorum, node: i32, id: Option<&str>) -> Result<&'a ReplicaS
     Err(AdminError::Refused(format!(
         "node {node}: the quorum has {why}"
     )))
+}
+
+/// Repeats the controller's check, because RemoveRaftVoter has no dry run.
+async fn check_majority_without(router: &Router, member: &ReplicaState) -> Result<(), AdminError> {
+    let (clock, node) = (router.clock(), member.replica_id.0);
+    let began = clock.instant();
+    loop {
+        let waited = clock.since(began);
+        let mut others = router
+            .retry(async || describe_quorum(router).await)
+            .await?
+            .current_voters;
+        // The newest contact is the responder's present time.
+        let now_ms = others
+            .iter()
+            .map(|it| it.last_fetch_timestamp)
+            .max()
+            .unwrap_or(0);
+        others.retain(|it| it.replica_directory_id != member.replica_directory_id);
+        let remaining = others.len();
+        others
+            .retain(|it| u128::from(now_ms.abs_diff(it.last_fetch_timestamp)) > waited.as_millis());
+        if remaining == 0 {
+            return Err(AdminError::Refused(format!(
+                "node {node} is the last voter of the metadata quorum"
+            )));
+        }
+        if 2 * others.len() < remaining {
+            return Ok(());
+        }
+        if waited >= MAJORITY_TIMEOUT {
+            let silent = Vec::from_iter(others.iter().map(|it| it.replica_id.0));
+            return Err(AdminError::Refused(format!(
+                "the metadata quorum would have no majority without node {node}: first start or remove the voters {silent:?}, which do not respond"
+            )));
+        }
+        clock.sleep(MAJORITY_CHECK_INTERVAL).await;
+    }
 }
 
 async fn remove(router: &Router, member: &ReplicaState) -> Result<(), Error> {
