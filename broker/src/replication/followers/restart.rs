@@ -131,6 +131,7 @@ async fn restart_with(
         };
         let position = FollowerPosition {
             offset: first.offset,
+            may_diverge: false,
             ..position
         };
         let taken =

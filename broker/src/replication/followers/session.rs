@@ -34,12 +34,16 @@ pub(super) fn request(
             forgotten.entry(key.0).or_default().push(key.1);
             continue;
         };
+        let log_start = match position.is_uncompared() {
+            true => position.offset + 1,
+            false => position.log_start,
+        };
         let sent = FetchPartition::default()
             .with_partition(key.1)
             .with_current_leader_epoch(position.leader_epoch)
             .with_fetch_offset(position.offset)
             .with_last_fetched_epoch(position.last_epoch)
-            .with_log_start_offset(position.log_start)
+            .with_log_start_offset(log_start)
             .with_partition_max_bytes(round_bytes.unwrap_or(settings.replica_fetch_max_bytes));
         topics.entry(key.0).or_default().push(sent);
     }

@@ -52,7 +52,7 @@ pub async fn learn_tiered_end(partition: &Partition) -> Result<Option<FollowerPo
         log_start: log.log_start_offset(),
         needs_copy: false,
         is_outdated: false,
-        is_uncompared: false,
+        may_diverge: false,
     }))
 }
 

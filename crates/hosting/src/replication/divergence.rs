@@ -21,6 +21,14 @@ pub(super) fn outlasts_truncation(partition: &Partition, to: Offset, leader_star
     (starts_too_late || shares_nothing || may_lack_keys) && !partition.members().is_electable()
 }
 
+/// Returns `true` if the log ends at the leader's start with an open transaction. The leader has no
+/// epochs below its start, so it reports no divergence, and it may have deleted the marker.
+pub(super) fn may_lack_marker(partition: &Partition, leader_start: Offset) -> bool {
+    partition.log.log_end_offset() == leader_start
+        && partition.log.open_transactions().count > 0
+        && !set_aside::is_skipped(partition, leader_start)
+}
+
 /// Stops the fetches until the replica has a new log.
 pub(super) fn copy_again(partition: &Partition, (leader, epoch): (BrokerId, LeaderEpoch)) {
     tracing::info!(partition = %partition.id, %leader, "a truncation cannot make the log match the leader's: copying it again");

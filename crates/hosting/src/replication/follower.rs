@@ -38,8 +38,15 @@ pub struct FollowerPosition {
     pub needs_copy: bool,
     /// Whether the log has missed a tombstone or a marker, and must be copied again (H-7).
     pub is_outdated: bool,
-    /// Whether the log may diverge, but has no epoch by which the leader could notice that.
-    pub is_uncompared: bool,
+    /// Whether this replica is not electable, and has not matched this leader yet.
+    pub may_diverge: bool,
+}
+
+impl FollowerPosition {
+    /// Returns `true` if the log may diverge, but has no epoch by which the leader could notice that.
+    pub fn is_uncompared(&self) -> bool {
+        self.may_diverge && self.last_epoch < 0 && self.offset > 0
+    }
 }
 
 /// The offsets that the leader sends with the records.
@@ -168,7 +175,7 @@ impl<'p> Follower<'p> {
             log_start,
             needs_copy,
             is_outdated: false,
-            is_uncompared: may_diverge && last_epoch < 0,
+            may_diverge,
         })
     }
 
@@ -223,7 +230,10 @@ impl<'p> Follower<'p> {
         if !self.is_following(position) || self.partition.log.log_end_offset() != position.offset {
             return Ok(Followed::Stale);
         }
-        if position.is_uncompared && offsets.log_start < position.offset {
+        if position.is_uncompared() && offsets.log_start < position.offset
+            || position.may_diverge
+                && divergence::may_lack_marker(self.partition, offsets.log_start)
+        {
             divergence::copy_again(self.partition, (position.leader, position.leader_epoch));
             return Ok(Followed::Stale);
         }

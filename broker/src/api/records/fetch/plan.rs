@@ -58,6 +58,13 @@ pub(super) fn plan<'a>(wanted: &'a RequestedPartition, limits: &Limits) -> Plan<
         Ok(planned) => planned,
         Err(error) => return Plan::NoRecords(Reason::Rejected(error_codes::for_partition(error))),
     };
+    if limits.is_follower && lacks_older_records(wanted, &visible) {
+        let start = EpochEnd {
+            epoch: -1,
+            end_offset: visible.log_start_offset,
+        };
+        return Plan::NoRecords(Reason::Diverging(visible, start));
+    }
     let is_throttled = wanted.is_throttled && limits.is_over_rate;
     let may_read = wanted.read_replica.is_none() && !is_throttled && !limits.awaits_round;
     match tier {
@@ -68,4 +75,11 @@ pub(super) fn plan<'a>(wanted: &'a RequestedPartition, limits: &Limits) -> Plan<
         }
         ReadPlan::Diverging(at) => Plan::NoRecords(Reason::Diverging(visible, at)),
     }
+}
+
+/// Returns `true` for an empty follower that must copy the log again before it joins the ISR.
+/// It has no epoch to compare, and asks for this check with a log start just above its fetch offset.
+fn lacks_older_records(wanted: &RequestedPartition, visible: &Visible) -> bool {
+    let offset = wanted.fetch.fetch_offset;
+    wanted.fetch.log_start_offset == offset + 1 && visible.log_start_offset < offset
 }
