@@ -333,7 +333,8 @@ impl ReplicaManager {
                             .is_some_and(|p| p.replicas.contains(&self.node_id))
                     };
                     if before.is_none_or(was_here) {
-                        self.remove_moved(topic, index, p);
+                        let old = before.and_then(|t| t.image.partition(index));
+                        self.remove_moved(topic, index, old, p);
                     }
                 } else if let Some(partition) = known {
                     // End the term first, because new settings could let it commit.

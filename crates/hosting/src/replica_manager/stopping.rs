@@ -1,5 +1,5 @@
 //! Removes the partitions of deleted topics and the replicas that moved to other brokers. Rules:
-//! R-18, S-24, X-58.
+//! H-5, R-18, S-24, X-58.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -61,14 +61,31 @@ impl ReplicaManager {
     }
 
     /// Removes the local log of a partition that has no replica here. The objects in the bucket stay for the other replicas.
-    pub(super) fn remove_moved(&self, topic: &TopicImage, index: i32, image: &PartitionImage) {
+    pub(super) fn remove_moved(
+        &self,
+        topic: &TopicImage,
+        index: i32,
+        old: Option<&PartitionImage>,
+        image: &PartitionImage,
+    ) {
         let id = TopicPartition::new(topic.name().clone(), index);
         let log = self.log_dirs.log(&id, topic.id());
         // Removing a replica raises the leader epoch. If the metadata's epoch is not above the
         // log's epoch, the metadata may be outdated, so the log must not be deleted.
         let is_newer = log.as_ref().and_then(|log| log.latest_epoch()) < Some(image.leader_epoch);
         if is_newer && image.former_replicas().contains(&self.node_id) {
-            if log.is_some() {
+            if let Some(log) = log {
+                if self.may_have_lost_records(&log, old, image) {
+                    tracing::error!(
+                        partition = %id, folder = ?log.set_aside(), is_certain = false,
+                        "the new leader lacks committed records: they are set aside"
+                    );
+                    self.neighbours
+                        .isr
+                        .has_new_strays
+                        .store(true, Ordering::Relaxed);
+                    return;
+                }
                 tracing::info!(partition = %id, replicas = ?image.replicas, "the replica moved to other brokers: deleting its local log");
             }
             self.delete_unserved(topic, index, None);
@@ -78,6 +95,28 @@ impl ReplicaManager {
                 "the metadata does not list this broker as a current or former replica (a restored backup?): the log is set aside"
             );
         }
+    }
+
+    /// Returns `true` if the partition has continued without this log's records, and the replica has
+    /// not matched a leader since. `old` is the last state that listed the replica.
+    fn may_have_lost_records(
+        &self,
+        log: &Log,
+        old: Option<&PartitionImage>,
+        image: &PartitionImage,
+    ) -> bool {
+        let end = log.log_end_offset();
+        let matched = old.filter(|it| {
+            it.isr.contains(&self.node_id)
+                || !it.state().original_replicas().contains(&self.node_id)
+        });
+        let matched_in = matched
+            .map(|it| it.leader_epoch)
+            .max(log.leader_epochs().latest_before(end));
+        let rewound_in = (self.neighbours.past.lock().as_ref())
+            .and_then(|it| it.last_rewind(log.topic_id(), log.partition().partition))
+            .map(|it| it.leader_epoch);
+        log.local_log_start_offset() < end && matched_in < rewound_in.max(image.unclean_epoch())
     }
 
     /// Deletes a log, unless the image `deleted_in` asks this broker to keep it.

@@ -6,7 +6,7 @@
 //! **Stale peers**: removing a replica starts a new leader epoch. This prevents a leader from
 //! counting old fetches of a replica that has deleted its log.
 
-use strandline_types::BrokerList;
+use strandline_types::{BrokerId, BrokerList};
 
 use super::PartitionState;
 use crate::partition::Reassignment;
@@ -59,19 +59,19 @@ impl PartitionState {
 
     /// Finishes the reassignment if all new replicas are in sync. The controller calls this on every new state.
     ///
-    /// Enough target replicas must also be in sync. The required number is the number of original
-    /// replicas that have all committed records, capped at the size of the target. A reassignment
-    /// therefore never takes a partition below `min.insync.replicas`.
+    /// Enough target replicas must also be in sync. The required number is the number of earlier
+    /// replicas that have all committed records, capped at the size of the target. This includes those
+    /// that a replaced reassignment has added. A reassignment therefore never takes a partition below
+    /// `min.insync.replicas`.
     pub fn finish_reassignment(self) -> Self {
         let Some(moving) = &self.reassignment else {
             return self;
         };
         let in_sync = |list: &BrokerList| list.iter().filter(|id| self.isr.contains(id)).count();
+        let is_earlier = |id: &BrokerId| moving.adding().all(|new| new != *id);
+        let earlier = self.replicas.iter().copied().filter(is_earlier).collect();
         let is_ready = moving.adding().all(|id| self.isr.contains(&id))
-            && in_sync(&moving.target)
-                >= self
-                    .complete_among(&moving.original)
-                    .min(moving.target.len());
+            && in_sync(&moving.target) >= self.complete_among(&earlier).min(moving.target.len());
         self.reduced_to(&moving.target)
             .filter(|_| is_ready)
             .unwrap_or(self)
