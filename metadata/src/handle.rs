@@ -202,16 +202,19 @@ impl Metadata {
     }
 
     /// Reports that these replicas of the broker are no longer reliable because a disk has failed.
+    /// `offline` lists the partitions that it leads, but cannot serve until it restarts.
     pub async fn give_up_replicas(
         &self,
         id: BrokerId,
         epoch: i64,
         partitions: Vec<(TopicId, i32)>,
+        offline: Vec<(TopicId, i32)>,
     ) -> Result<(), RequestError> {
         let request = GiveUpReplicas {
             id,
             epoch,
             partitions,
+            offline,
         };
         self.member.submit(request).await
     }
@@ -251,12 +254,13 @@ impl Metadata {
         let request = ElectLeaders {
             election,
             partitions,
+            known: Vec::new(),
         };
         self.member.submit(request).await
     }
 
-    /// Reports a broker's log ends for partitions that have no leader because all ISR members may
-    /// have lost records. Returns the brokers that have not reported yet.
+    /// Reports a broker's log ends for partitions that have no live leader. Returns the brokers
+    /// for whose reports an election waits.
     pub async fn report_log_ends(
         &self,
         id: BrokerId,

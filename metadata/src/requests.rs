@@ -161,17 +161,17 @@ requests! {
     /// Reports replicas on a failed disk.
     GiveUpReplicas(GiveUpReplicas) -> (), true,
         |request, image, _validator| {
-            partitions::give_up(image, (request.id, request.epoch), &request.partitions)
+            partitions::give_up(image, (request.id, request.epoch), &request.partitions, &request.offline)
         };
     ElectLeaders(ElectLeaders) -> Vec<(String, i32, ElectionResult)>, true,
         |request, image, _validator| {
-            partitions::elect(image, request.election, request.partitions.as_deref())
+            partitions::elect(image, request.election, request.partitions.as_deref(), &request.known)
         };
     Reassign(Reassign) -> Vec<Result<(), RequestError>>, false,
         |request, image, _validator| reassignments::reassign(image, request);
     /// Reports a broker's log ends for leaderless partitions.
     ReportLogEnds(ReportLogEnds) -> BTreeSet<BrokerId>, true,
-        |request, image, _validator| partitions::elect_longest(image, &request.known);
+        |request, image, validator| partitions::elect_longest(image, &request.known, validator);
     UseBucket(UseBucket) -> (), true,
         |request, image, _validator| {
             let bucket = BucketRecord { id: request.bucket, url: request.url.clone() };
@@ -326,6 +326,8 @@ pub(crate) struct GiveUpReplicas {
     pub(crate) id: BrokerId,
     pub(crate) epoch: i64,
     pub(crate) partitions: Vec<(TopicId, i32)>,
+    #[serde(default)]
+    pub(crate) offline: Vec<(TopicId, i32)>,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -333,6 +335,9 @@ pub(crate) struct ElectLeaders {
     pub(crate) election: Election,
     /// Topic names and partition indexes, or `None` for all partitions.
     pub(crate) partitions: Option<Vec<(String, i32)>>,
+    /// The reported log ends. The controller fills this in.
+    #[serde(skip)]
+    pub(crate) known: Vec<(BrokerId, i64, ReplicaEnd)>,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]

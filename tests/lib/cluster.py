@@ -22,7 +22,7 @@ EXPECTED_IN_A_CLUSTER = (
     r"could not move leadership before shutdown",
     r"cannot fetch from a leader",
     r"cannot restart the follower's log yet.*(the request was not sent|no valid response was received|the leader did not return its start offset)",
-    r"partitions have no leader, because only absent brokers",
+    r"partitions have no leader, because only absent",
 )
 
 # Warnings about transactions that involve unavailable brokers.

@@ -5,14 +5,15 @@ from confluent_kafka import Producer
 
 import messages
 import wire
-from operated import EXPECTED_AFTER_LOST_LOGS, LIMIT_S, LOCAL, QUICKLY_COMPACTED, eventually, numbered, succeeded
+from checks import wait_until
+from operated import EXPECTED_AFTER_LOST_LOGS, LIMIT_S, LOCAL, QUICKLY_COMPACTED, batch_of, eventually, numbered, succeeded
 
-PREFERRED_LEADER_NOT_AVAILABLE = 80
+KAFKA_STORAGE_ERROR, PREFERRED_LEADER_NOT_AVAILABLE = 56, 80
 
 
 @pytest.fixture
 def expected_lines():
-    return [*EXPECTED_AFTER_LOST_LOGS, "may lack committed records", "set aside"]
+    return [*EXPECTED_AFTER_LOST_LOGS, "may lack committed records", "set aside", "log directory goes offline"]
 
 
 @pytest.fixture
@@ -62,7 +63,8 @@ def test_a_compacted_replica_gets_the_values_that_lost_records_had_replaced(site
     assert_the_old_leader_serves_the_same(site)
 
 
-def test_a_replica_that_diverges_below_the_leaders_start_keeps_no_transaction_open(site):
+@pytest.mark.parametrize("lost", [2, 10], ids=["ends-at-the-start", "ends-later"])
+def test_a_replica_that_diverges_below_the_leaders_start_keeps_no_transaction_open(site, lost):
     create(site, {})
     producer = Producer({"bootstrap.servers": site.bootstrap, "transactional.id": "app", "log_level": 0})
     producer.init_transactions(LIMIT_S)
@@ -70,7 +72,7 @@ def test_a_replica_that_diverges_below_the_leaders_start_keeps_no_transaction_op
     producer.begin_transaction()
     producer.produce("t", b"open")
     assert producer.flush(LIMIT_S) == 0
-    for _ in range(10):
+    for _ in range(lost):
         site.write("t", numbered("lost", 1))
     elect_the_absent_node(site)
     eventually(lambda: site.offset("t", wire.LATEST) > 20, "the abort marker")
@@ -90,6 +92,72 @@ def test_a_preferred_election_fails_while_the_last_leader_is_down(site):
 
 def test_a_voter_stays_if_the_others_have_no_majority(site):
     site.stop(3)
-    assert "first start or remove the voters [3]" in site.command("quorum", "remove", 2).stderr
+    for options in (["--dry-run"], []):
+        assert "first start or remove the voters [3]" in site.command("quorum", "remove", 2, *options).stderr
+    succeeded(site.command("quorum", "remove", 3, "--dry-run"))
     site.create("t", replicas=[1, 2])
     succeeded(site.command("quorum", "remove", 3))
+
+
+def test_an_empty_trimmed_replica_joins_the_isr_only_with_its_new_copy(site):
+    create(site, LOCAL)
+    site.stop(2)
+    site.write("t", numbered("trimmed"))
+    assert not site.delete_records("t", 40)
+    elect_the_absent_node(site)
+    site.write("t", numbered("new"))
+    served = site.read("t")
+    site.spawn(1)
+    wait_until(lambda: 1 in wire.partitions(site.nodes[2].bootstrap)["t", 0].isr, "node 1 in the ISR", LIMIT_S, 0.005)
+    site.kill(2)
+    assert site.read("t") == served
+
+
+def await_isr(site, *numbers):
+    eventually(lambda: set(site.partitions()["t"].isr) == set(numbers), f"the ISR {numbers}")
+
+
+@pytest.mark.long
+def test_an_unclean_election_takes_the_longest_log(operate):
+    site = operate(5).start()
+    site.create("t", {"min.insync.replicas": 1, **LOCAL}, [1, 2, 3])
+    written = site.write("t", numbered("first"))
+    site.stop(2)
+    site.stop(3)
+    await_isr(site, 1)
+    site.empty(2, part="log")
+    site.kill(1)
+    site.start(2, 3)
+    for number in (2, 3):
+        eventually(lambda number=number: site.nodes[number].logged("partitions have no leader"), "the warning")
+    succeeded(site.command("partitions", "elect", "t", "--unclean"))
+    assert site.read("t") == written
+
+
+@pytest.mark.parametrize("is_automatic", [False, True], ids=["manual", "automatic"])
+def test_an_unclean_election_replaces_a_running_leader_whose_disk_has_failed(operate, is_automatic):
+    site = operate(3)
+    site.nodes[1].settings["log.dirs"] = f"{site.disk(1, 'log')},{site.disk(1, 'second')}"
+    create(site.start(), {"unclean.leader.election.enable": str(is_automatic).lower(), "segment.ms": 1, **LOCAL})
+    served = site.read("t")
+    site.stop(2)
+    [disk] = (path.parent for path in site.disk(1).glob("*/t-0"))
+    disk.rename(disk.with_name("failed"))
+    disk.touch()
+    with wire.Connection(site.nodes[1].bootstrap) as connection:
+        eventually(lambda: wire.produce(connection, "t", 0, batch_of(numbered("lost")))[0] == KAFKA_STORAGE_ERROR, "the failure")
+    site.start(2)
+    if not is_automatic:
+        eventually(lambda: "elected 1" in site.command("partitions", "elect", "t", "--unclean").stdout, "the election")
+    assert site.read("t") == served
+
+
+def test_a_replica_that_moves_away_after_an_unclean_election_sets_its_records_aside(site):
+    create(site, {})
+    site.stop(2)
+    site.write("t", numbered("lost"))
+    elect_the_absent_node(site)
+    site.assign("t", [2, 3])
+    site.start(1)
+    eventually(lambda: not site.disk(1, "log/t-0").exists(), "the removal")
+    assert any(b"value of lost-0" in path.read_bytes() for path in site.disk(1, "log").glob("t-0.*-stray/*.log"))

@@ -194,9 +194,12 @@ impl Controller {
     pub(crate) async fn give_up_replicas(
         &self,
         partitions: Vec<(TopicId, i32)>,
+        offline: Vec<(TopicId, i32)>,
     ) -> Result<(), RequestError> {
         let (id, epoch) = (self.node_id, self.broker_epoch);
-        let given_up = self.metadata.give_up_replicas(id, epoch, partitions);
+        let given_up = self
+            .metadata
+            .give_up_replicas(id, epoch, partitions, offline);
         self.await_applied(DEFAULT_TIMEOUT, given_up).await
     }
 

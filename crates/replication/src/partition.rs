@@ -147,6 +147,29 @@ impl PartitionState {
         })
     }
 
+    /// Ends the leadership of a running broker whose log is offline, if an unclean election could
+    /// replace it. It stays eligible if it `is_complete`, so a repair loses nothing.
+    pub fn resigned(
+        &self,
+        broker: BrokerId,
+        is_complete: bool,
+        may_lead: impl Fn(BrokerId) -> bool,
+    ) -> Option<Self> {
+        let has_other = self
+            .replicas
+            .iter()
+            .any(|id| *id != broker && may_lead(*id));
+        (has_other && self.leader == Some(broker) && self.isr.len() == 1).then(|| Self {
+            leader: None,
+            isr: BrokerList::default(),
+            eligible: match is_complete {
+                true => with(&self.eligible, broker),
+                false => self.eligible.clone(),
+            },
+            ..self.clone()
+        })
+    }
+
     /// Returns `true` if no replica can lead because all of them may have lost records.
     pub fn awaits_log_ends(&self) -> bool {
         self.leader.is_none() && self.isr.is_empty() && self.eligible.is_empty()
@@ -174,12 +197,25 @@ impl PartitionState {
 
     /// Elects a replica that may lack committed records, if the partition has no live leader.
     pub fn elect_unclean(&self, may_lead: impl Fn(BrokerId) -> bool) -> Option<Self> {
+        self.elect_unclean_by(may_lead, |_| None)
+    }
+
+    /// Like [`Self::elect_unclean`], and prefers the longest of the reported logs.
+    pub fn elect_unclean_by(
+        &self,
+        may_lead: impl Fn(BrokerId) -> bool,
+        ends: impl Fn(BrokerId) -> Option<LogEnd>,
+    ) -> Option<Self> {
         if self.leader.is_some_and(&may_lead) {
             return None;
         }
         // Prefer the original replicas. Replicas that a reassignment adds may still be empty.
         let candidates = self.original_replicas().iter().chain(self.replicas.iter());
-        let leader = candidates.copied().find(|id| may_lead(*id))?;
+        // A live eligible replica would lead unless it had resigned.
+        let candidates = candidates
+            .copied()
+            .filter(|id| may_lead(*id) && !self.eligible.contains(id));
+        let leader = candidates.min_by_key(|id| std::cmp::Reverse(ends(*id)))?;
         Some(self.only(leader))
     }
 

@@ -196,15 +196,17 @@ pub(crate) fn alter(
 /// Handles a broker's report of failed replicas. Moves leadership away from them and removes them
 /// from the ISR.
 ///
-/// A partition stays unchanged if no other replica can lead it, because an operator may still
-/// repair the failed replica.
+/// If no other replica can lead, the failed one stays electable, because an operator may still
+/// repair it. An `offline` leader then resigns, which allows an unclean election.
 pub(crate) fn give_up(
     image: &Image,
     (broker, epoch): (BrokerId, i64),
     partitions: &[(TopicId, i32)],
+    offline: &[(TopicId, i32)],
 ) -> Decision<()> {
     check_epoch(image, broker, epoch)?;
     let may_lead = may_lead_without(image.cluster(), broker);
+    let mut offline = BTreeSet::from_iter(offline.iter().copied());
     let records = partitions.iter().filter_map(|(topic_id, index)| {
         let partition = image.topics().by_id(*topic_id)?.partition(*index)?;
         let state = partition.state();
@@ -213,6 +215,7 @@ pub(crate) fn give_up(
             .unwrap_or(state)
             .finish_reassignment();
         let leader = next.leader.filter(|leader| *leader != broker)?;
+        offline.remove(&(*topic_id, *index));
         // Always bump the leader epoch, so that the failed replica cannot rejoin the ISR based on
         // its earlier fetches. The replica can then safely delete its log.
         Some(Record::PartitionChange(PartitionChangeRecord {
@@ -220,7 +223,48 @@ pub(crate) fn give_up(
             ..change(*topic_id, *index, partition, next)
         }))
     });
-    Ok((records.collect(), ()))
+    let mut records = Vec::from_iter(records);
+    records.extend(offline.into_iter().filter_map(|(topic_id, index)| {
+        let partition = image.topics().by_id(topic_id)?.partition(index)?;
+        // The winner of an unclean election may not have loaded the bucket's records yet.
+        let is_complete = partition.unclean_epoch().is_none();
+        let next = partition.state().resigned(broker, is_complete, may_lead)?;
+        Some(record(topic_id, index, partition, next))
+    }));
+    Ok((records, ()))
+}
+
+/// The current reports about one partition.
+#[derive(Default)]
+struct Reports {
+    ends: BTreeMap<BrokerId, LogEnd>,
+    has_disk: bool,
+}
+
+fn current_reports(
+    image: &Image,
+    ends: &[(BrokerId, i64, ReplicaEnd)],
+) -> BTreeMap<(TopicId, i32), Reports> {
+    let mut known = BTreeMap::<_, Reports>::new();
+    for (from, epoch, report) in ends {
+        let broker = image.cluster().broker(*from);
+        let topic = image.topics().by_id(report.topic_id);
+        let partition = topic.and_then(|it| it.partition(report.partition));
+        let is_current = broker.is_some_and(|broker| broker.epoch == *epoch)
+            && partition.is_some_and(|it| it.partition_epoch == report.partition_epoch);
+        if is_current {
+            let end = LogEnd {
+                epoch: report.epoch,
+                offset: report.offset,
+            };
+            let reports = known
+                .entry((report.topic_id, report.partition))
+                .or_default();
+            reports.ends.insert(*from, end);
+            reports.has_disk |= !report.is_emptied;
+        }
+    }
+    known
 }
 
 /// Elects the replica with the longest log in partitions where all replicas may have lost records.
@@ -230,34 +274,14 @@ pub(crate) fn give_up(
 pub(crate) fn elect_longest(
     image: &Image,
     ends: &[(BrokerId, i64, ReplicaEnd)],
+    validator: &dyn ConfigValidator,
 ) -> Decision<BTreeSet<BrokerId>> {
     let find = |topic_id: TopicId, index: i32| {
         let topic = image.topics().by_id(topic_id)?;
         Some((topic, topic.partition(index)?))
     };
-    let mut known: BTreeMap<(TopicId, i32), BTreeMap<BrokerId, LogEnd>> = BTreeMap::new();
-    let mut with_disk = BTreeSet::new();
-    for (from, epoch, report) in ends {
-        let broker = image.cluster().broker(*from);
-        let partition = find(report.topic_id, report.partition);
-        let is_current = broker.is_some_and(|broker| broker.epoch == *epoch)
-            && partition.is_some_and(|(_, known)| known.partition_epoch == report.partition_epoch);
-        if is_current {
-            let end = LogEnd {
-                epoch: report.epoch,
-                offset: report.offset,
-            };
-            let ends = known
-                .entry((report.topic_id, report.partition))
-                .or_default();
-            ends.insert(*from, end);
-            if !report.is_emptied {
-                with_disk.insert((report.topic_id, report.partition));
-            }
-        }
-    }
     let (mut records, mut awaited) = (Vec::new(), BTreeSet::new());
-    for ((topic_id, index), ends) in known {
+    for ((topic_id, index), Reports { ends, has_disk }) in current_reports(image, ends) {
         let Some((topic, partition)) = find(topic_id, index) else {
             continue;
         };
@@ -273,13 +297,20 @@ pub(crate) fn elect_longest(
             end.or_else(|| is_gone(id).then_some(nothing))
         };
         let Some(next) = state.elect_longest_log(end_of) else {
-            if state.awaits_log_ends() {
+            // Only a report shows which live replica can succeed an offline leader.
+            if state.leader.is_none()
+                && rules_of(image, topic, validator.replica_rules()).allows_unclean_election
+            {
+                let may_lead = |id| ends.contains_key(&id) && image.cluster().is_alive(id);
+                let next = state.elect_unclean_by(may_lead, end_of);
+                records.extend(next.map(|next| record(topic_id, index, partition, next)));
+            } else if state.awaits_log_ends() {
                 let silent = state.replicas.iter().copied();
                 awaited.extend(silent.filter(|id| end_of(*id).is_none()));
             }
             continue;
         };
-        if !with_disk.contains(&(topic_id, index)) {
+        if !has_disk {
             // H-3: only an operator can tell an emptied disk from one that is not mounted.
             continue;
         }
@@ -323,9 +354,11 @@ pub(crate) fn elect(
     image: &Image,
     election: Election,
     partitions: Option<&[(String, i32)]>,
+    ends: &[(BrokerId, i64, ReplicaEnd)],
 ) -> Decision<Vec<(String, i32, ElectionResult)>> {
     let may_lead = |id| image.cluster().is_alive(id);
     let mut records = Vec::new();
+    let reports = current_reports(image, ends);
     let mut elect_one = |topic: &TopicImage, index: i32| {
         let Some(partition) = topic.partition(index) else {
             return ElectionResult::Unknown;
@@ -333,6 +366,7 @@ pub(crate) fn elect(
         let state = partition.state();
         let fitness = |id| image.cluster().fitness(id, (topic.id(), index));
         let is_as_fit = |id| fitness(id) >= state.leader.and_then(fitness);
+        let end_of = |id| reports.get(&(topic.id(), index))?.ends.get(&id).copied();
         let (has_wanted, next) = match election {
             Election::Preferred => (
                 state.leader.filter(|id| may_lead(*id)) == state.replicas.first().copied(),
@@ -340,7 +374,7 @@ pub(crate) fn elect(
             ),
             Election::Unclean => (
                 state.leader.is_some_and(may_lead),
-                state.elect_unclean(may_lead),
+                state.elect_unclean_by(may_lead, end_of),
             ),
         };
         match next {

@@ -85,6 +85,7 @@ impl Sessions {
 
     /// Records a heartbeat or registration as contact with the broker. For a [`ReportLogEnds`]
     /// request, stores the log ends and attaches the log ends of all brokers to the request.
+    /// An election gets them too.
     pub(crate) fn observe_request(&self, request: &mut AnyRequest, image: &Image, now: Instant) {
         if let AnyRequest::Heartbeat(Heartbeat { id, epoch }) = &*request {
             match image.cluster().broker(*id) {
@@ -100,14 +101,21 @@ impl Sessions {
         if let AnyRequest::RegisterBroker(new) = request {
             self.record_contact(new.broker_id, Some(new.incarnation_id), now);
         }
-        if let AnyRequest::ReportLogEnds(report) = request {
-            let mut ends = self.ends.lock();
-            ends.insert(report.id, (report.epoch, report.ends.clone()));
-            let all = ends.iter();
-            let all = all
-                .flat_map(|(id, (epoch, ends))| ends.iter().map(|end| (*id, *epoch, end.clone())));
-            report.known = all.collect();
-        }
+        let known = match request {
+            AnyRequest::ReportLogEnds(report) => {
+                self.ends
+                    .lock()
+                    .insert(report.id, (report.epoch, report.ends.clone()));
+                &mut report.known
+            }
+            AnyRequest::ElectLeaders(election) => &mut election.known,
+            _ => return,
+        };
+        let ends = self.ends.lock();
+        let all = ends
+            .iter()
+            .flat_map(|(id, (epoch, ends))| ends.iter().map(|end| (*id, *epoch, end.clone())));
+        *known = all.collect();
     }
 
     /// Records a heartbeat or registration.

@@ -14,8 +14,8 @@ use crate::replication::follower::Follower;
 use crate::restore::waiting::Obstacle;
 
 impl ReplicaManager {
-    /// Returns the log ends of partitions that have no leader because every ISR member may have
-    /// lost records. The controller uses the log ends to choose a leader.
+    /// Returns the log ends of partitions that have no live leader. The controller uses them if it
+    /// must elect a replica that may lack committed records.
     ///
     /// Offline logs are omitted, because they may hold more records than can be read now.
     pub(crate) fn leaderless_log_ends(&self) -> Vec<ReplicaEnd> {
@@ -26,8 +26,7 @@ impl ReplicaManager {
                 let Some(image) = topic.image.partition(*index) else {
                     continue;
                 };
-                if image.leader.is_none()
-                    && image.state().awaits_log_ends()
+                if !image.leader.is_some_and(|id| self.neighbours.is_alive(id))
                     && !partition.log.is_offline()
                 {
                     ends.push(Follower::of(partition).end(image.partition_epoch));
@@ -57,6 +56,9 @@ impl ReplicaManager {
             else {
                 continue;
             };
+            if !image.state().awaits_log_ends() {
+                continue;
+            }
             let absent = image
                 .replicas
                 .iter()
@@ -104,6 +106,33 @@ impl ReplicaManager {
             }
         }
         (partitions, awaited)
+    }
+
+    /// Returns the replicated partitions that this broker leads, but cannot serve until it restarts.
+    pub(crate) fn offline_leaders(&self) -> Vec<(TopicId, i32)> {
+        let mut offline = Vec::new();
+        for topic in self
+            .index
+            .load()
+            .by_name
+            .values()
+            .filter(|it| it.is_replicated)
+        {
+            for index in topic.partitions.keys() {
+                let id = TopicPartition::new(topic.image.name().clone(), *index);
+                let is_offline = match topic.find(*index) {
+                    Ok(partition) => partition.log.is_offline(),
+                    Err(_) => self
+                        .log_dirs
+                        .log(&id, topic.image.id())
+                        .is_some_and(|it| it.is_offline()),
+                };
+                if is_offline || self.broken.lock().contains(&id) {
+                    offline.push((topic.image.id(), *index));
+                }
+            }
+        }
+        offline
     }
 
     /// Returns the partitions whose local log has failed or cannot be opened, if another replica

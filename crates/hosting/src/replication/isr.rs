@@ -75,7 +75,7 @@ async fn log_absent_leaders(host: &Host) {
             tracing::warn!(
                 partitions,
                 ?awaited,
-                "partitions have no leader, because only absent brokers have all committed records: start one of them, or accept \
+                "partitions have no leader, because only absent or failed brokers have all committed records: start one of them, or accept \
                  the loss with strandline partitions elect --unclean"
             );
         }
@@ -98,8 +98,9 @@ pub async fn report_failed(host: &Host) {
         return;
     }
     let failed = host.replicas.failed_replicas();
-    if !failed.is_empty()
-        && let Err(error) = host.controller.give_up_replicas(failed).await
+    let offline = host.replicas.offline_leaders();
+    if !(failed.is_empty() && offline.is_empty())
+        && let Err(error) = host.controller.give_up_replicas(failed, offline).await
     {
         tracing::debug!(%error, "cannot report failed replicas to the controller");
     }

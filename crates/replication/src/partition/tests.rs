@@ -174,3 +174,35 @@ fn a_reassignment_never_stops_commits() {
     let replacing = state(&[1, 3], &[]).reassigned(list(&[1, 2, 4]));
     assert_eq!(with_isr(replacing, &[1, 3, 4]).isr, list(&[1, 4]));
 }
+
+//
+#[test]
+fn a_move_back_keeps_the_copies_that_a_cancellation_would_keep() {
+    let moving = with_isr(state(&[1, 2, 3], &[]).reassigned(list(&[4, 5, 6])), &[1, 4]);
+    let back = moving.reassigned(list(&[1, 2, 3])).finish_reassignment();
+    assert_eq!(back.isr, list(&[1, 4]));
+    assert_eq!(with_isr(back, &[1, 2, 3, 4]), state(&[1, 2, 3], &[]));
+}
+
+//
+#[test]
+fn an_offline_leader_resigns_until_its_repair_or_an_unclean_election() {
+    let (before, all) = (state(&[1], &[]), |_| true);
+    assert_eq!(before.resigned(BrokerId(1), true, alive(&[1])), None);
+    assert!(
+        before
+            .resigned(BrokerId(1), false, all)
+            .unwrap()
+            .awaits_log_ends()
+    );
+    let now = before.resigned(BrokerId(1), true, all).unwrap();
+    assert_eq!(now.returned(all), Some(before));
+    assert_eq!(now.elect_unclean(all), Some(state(&[2], &[])));
+    let end = |id: BrokerId| {
+        Some(LogEnd {
+            epoch: 0,
+            offset: id.0.into(),
+        })
+    };
+    assert_eq!(now.elect_unclean_by(all, end), Some(state(&[3], &[])));
+}

@@ -66,6 +66,7 @@ fn work(image: &Image, topic: &str, id: i32) -> (usize, usize) {
 
 fn preferred() -> ElectLeaders {
     ElectLeaders {
+        known: Vec::new(),
         election: Election::Preferred,
         partitions: None,
     }

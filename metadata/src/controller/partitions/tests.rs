@@ -78,13 +78,13 @@ fn replica_on_a_failed_disk_loses_leadership() {
     let leader = partition(&before).leader.unwrap();
     let topic_id = before.topics().by_name("a").unwrap().id();
     let failed = (leader, epoch(&before, leader));
-    let (records, ()) = give_up(&before, failed, &[(topic_id, 0)]).unwrap();
+    let (records, ()) = give_up(&before, failed, &[(topic_id, 0)], &[]).unwrap();
     let after = apply(&before, &records);
     let next = partition(&after);
     assert!(next.leader.is_some_and(|next| next != leader) && !next.isr.contains(&leader));
     // Reporting the failure again bumps the leader epoch. This invalidates any pending proposal to
     // add the failed replica back to the ISR.
-    let (records, ()) = give_up(&after, failed, &[(topic_id, 0)]).unwrap();
+    let (records, ()) = give_up(&after, failed, &[(topic_id, 0)], &[]).unwrap();
     let again = apply(&after, &records);
     assert_eq!(partition(&again).state(), next.state());
     assert_eq!(partition(&again).leader_epoch, next.leader_epoch + 1);
@@ -201,7 +201,7 @@ fn longest_log_is_elected_when_all_replicas_may_have_lost_records() {
     };
     let ends = [end(0, 5), end(1, 9), end(2, 7)];
     let waits_for = |ends: &[(BrokerId, i64, ReplicaEnd)]| {
-        let (records, awaited) = elect_longest(&now, ends).unwrap();
+        let (records, awaited) = elect_longest(&now, ends, &Validator).unwrap();
         assert!(records.is_empty());
         awaited.into_iter().map(|id| id.0).collect::<Vec<_>>()
     };
@@ -211,6 +211,6 @@ fn longest_log_is_elected_when_all_replicas_may_have_lost_records() {
     old[2].1 -= 1;
     old[1].2.partition_epoch -= 1;
     assert_eq!(waits_for(&old), [1, 2]);
-    let after = apply(&now, &elect_longest(&now, &ends).unwrap().0);
+    let after = apply(&now, &elect_longest(&now, &ends, &Validator).unwrap().0);
     assert_eq!(partition(&after).leader, Some(BrokerId(1)));
 }
