@@ -11,6 +11,9 @@ from life.oracle.facts import Finding, Place
 from life.waits import SESSION_S
 from life.world.site import SPARE, empty, kill, spawn
 
+# The first records after an election count as at risk, so the reused offsets must reach beyond them.
+TRIMMED_AFTER_CUT = 25
+
 
 @action(MACHINES)
 def crash(turn: Turn) -> None:
@@ -103,11 +106,17 @@ def unclean_election(turn: Turn) -> None:
             return bool(wire.partitions(turn.node.bootstrap)[place].leader == turn.number)
 
         turn.waits.until("not_whole", leads)
-        operator.alter(EVENTS, dict.fromkeys(settings))
+        operator.alter(EVENTS, {"unclean.leader.election.enable": None})
     if trimmed_end:
         # The old leader returns after the new one has used the trimmed offsets again.
         now, writes = time.monotonic(), partial(turn.ledger.of, place)
         turn.waits.at_most(SESSION_S, lambda: any(it.sent_at > now and (it.offset or 0) > trimmed_end for it in writes()))
+    elif len(turn.episode) == 1:
+        operator.assign(place, [number for number, node in turn.site.nodes.items() if node is not leader])
+        turn.waits.until("not_whole", lambda: leader.settings["node.id"] not in operator.partitions()[place].replicas)
+    operator.alter(EVENTS, dict.fromkeys(settings))
+    strays = partial(leader.log_dir().glob, f"{EVENTS}-{place.partition}.*-stray")
+    earlier = set(strays())
     spawn([leader])
     if trimmed_end:
 
@@ -117,15 +126,21 @@ def unclean_election(turn: Turn) -> None:
 
         turn.waits.at_most(SESSION_S, leads_again)
         turn.let_clients_work()
+    elif len(turn.episode) == 1:
+        # The replica has moved away, but may have the only copy of the lost records.
+        turn.waits.until("silent_loss", lambda: set(strays()) - earlier)
     operator.assign(place, list(turn.site.nodes))
 
 
 def trim_after_cut(turn: Turn, place: Place) -> int:
-    """Deletes a few records that the last cut lacks, and all earlier ones. Returns the new start."""
+    """Deletes records that the last cut lacks, and all earlier ones. Returns the new start."""
     cut_at = time.monotonic()
-    turn.let_clients_work()
-    later = sorted(write.offset for write in turn.ledger.of(place) if write.offset and write.sent_at > cut_at)
-    end = max(later[:5], default=0)
+
+    def later() -> list[int]:
+        return [write.offset for write in turn.ledger.of(place) if write.offset and write.sent_at > cut_at]
+
+    turn.waits.at_most(SESSION_S, lambda: len(later()) >= TRIMMED_AFTER_CUT)
+    end = max(later(), default=-1) + 1
     turn.did(detail=f"trims {place} below {end}")
     for write in turn.ledger.of(place):
         write.may_go |= (write.offset or 0) < end
