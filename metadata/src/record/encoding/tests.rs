@@ -151,6 +151,7 @@ fn bytes_of_level_2_stay_as_they_are() {
             holders: Vec::new(),
             deleted_by: String::new(),
             import: None,
+            had_acls: false,
         })),
         Record::RetentionHold(RetentionHoldRecord {
             topic_id: held,
@@ -251,6 +252,16 @@ fn the_samples_of_a_deleted_copy_keep_their_bytes() {
         assert_eq!((import.is_cancelled, import.is_exact), (true, version == 1));
         assert_eq!(import.skipped.get(&2), (version == 1).then_some(&5));
         assert_eq!(record.required_level(), 3);
+        assert_eq!(encode_records(&records), sample);
+    }
+    // Version 3 stands for a topic that had ACLs, and says whether an import follows.
+    for (size, rest) in [(47, vec![0]), (73, [&[1, 0][..], &copy].concat())] {
+        let sample = [&[0xee, 0x07, 3, size][..], &topic, &rest].concat();
+        let records = decode_records(&sample).unwrap();
+        let [Record::KeptTopic(kept)] = &records[..] else {
+            panic!("{records:?}");
+        };
+        assert_eq!((kept.had_acls, kept.import.is_some()), (true, rest[0] == 1));
         assert_eq!(encode_records(&records), sample);
     }
 }

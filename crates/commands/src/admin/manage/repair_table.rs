@@ -26,7 +26,7 @@ pub(super) struct RepairOptions {
     /// Replaces the table in the Iceberg catalogue, and keeps its files. It loses its snapshots, its grants and the changes of other writers.
     #[arg(long, conflicts_with = "no_wait")]
     recreate: bool,
-    /// Forgets the lost files that an earlier check has reported. This is final.
+    /// Forgets the lost files that an earlier check has reported, and lets --rewrite replace rows whose schema is lost. This is final.
     #[arg(long)]
     accept_loss: bool,
     /// Deletes all files of the table, and converts what the log has now. Rows that have expired or were compacted are lost for good. A database's current state can depend on them: read database-changes.md first.
