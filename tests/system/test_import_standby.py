@@ -1,10 +1,13 @@
 """An import that runs for long meets outages, purges and new denials at its source (I-4, I-8, I-11)."""
 
+import threading
+
 import pytest
 
 from import_source import AUTHORIZER
 from import_steps import STOPPED_LINE, Import, assert_same, bounds, read, send, transactional
-from operated import COLD, COMPACTED, LIMIT_S, eventually, numbered, succeeded
+from operated import COLD, COMPACTED, DAY_MS, LIMIT_S, eventually, numbered, succeeded
+from relayed_source import relayed
 
 AT_ONCE = COLD | {"max.compaction.lag.ms": 1}
 PURGED = ("app-counts-repartition", "app-join-subscription-response-topic", "app-FK-SUBSCRIPTION-REGISTRATION-0000000006-topic")
@@ -78,7 +81,92 @@ def test_compaction_during_an_outage_stops_no_copy(source, ours, moving):
     eventually(lambda: len(read(source, "state")) == 21, "the compaction")
     ours.start()
     ours.await_line("has missed no tombstone")
-    moving.promote()
+    assert [it for it in moving.promote()["notes"] if "tombstones" in it] == []
+
+
+@pytest.mark.long
+@pytest.mark.expected_lines(STOPPED_LINE)
+def test_the_next_leader_completes_the_check_for_missed_tombstones(operate, ours):
+    is_comparing = threading.Event()
+
+    def refuse_comparison(call):
+        if call.api == "Fetch" and call.request["IsolationLevel"]:
+            is_comparing.set()
+            raise OSError
+
+    with relayed(operate(1)) as relay:
+        source, moving = relay.site, Import(ours, relay.address)
+        source.create("state", COMPACTED)
+        kept = source.write("state", numbered("kept"))
+        source.write("state", [(b"deleted", b"value")])
+        moving.copy("state")
+        ours.stop(1)
+        source.write("state", [(b"deleted", None)])
+        source.alter("state", AT_ONCE | {"delete.retention.ms": 1})
+        eventually(lambda: source.read("state") == kept, "the compaction")
+        source.alter("state", {"delete.retention.ms": None})
+        relay.change = refuse_comparison
+        ours.start()
+        assert is_comparing.wait(LIMIT_S)
+        notes = moving.wait()["notes"]
+        ours.stop(1)
+        relay.change = lambda _: None
+        ours.start()
+        assert not moving.report("promote", "--quiet-period", "200ms", "--timeout", 10, code=None)["is_applied"]
+        assert "missed the tombstone" in moving.await_reason("state", "stopped")
+        assert "missed tombstones" in " ".join(notes)
+
+
+@pytest.mark.long
+def test_records_arrive_during_the_checks_for_missed_tombstones(operate, ours):
+    topics, compared = [f"state-{it}" for it in range(4)], []
+
+    def note_comparison(call):
+        if call.api == "Fetch" and call.request["IsolationLevel"]:
+            compared.append(call)
+
+    with relayed(operate(1)) as relay:
+        source, moving = relay.site, Import(ours, relay.address)
+        source.create("orders")
+        for topic in topics:
+            source.create(topic, COMPACTED)
+            for key, _ in numbered("large", 8):
+                source.write(topic, [(key, bytes(600_000))])
+        moving.copy(".*")
+        moving.start(".*", "--rate", "2MB")
+        ours.stop(1)
+        for topic in topics:
+            source.write(topic, 2 * [(b"replaced", b"value")])
+            source.alter(topic, AT_ONCE)
+        eventually(lambda: all(len(source.read(it)) == 9 for it in topics), "the compaction")
+        relay.change = note_comparison
+        ours.start()
+        eventually(lambda: compared, "the comparisons")
+        while len(ours.cluster.logged("has missed no tombstone")) < len(topics):
+            end = max(source.write("orders", numbered("order"))) + 1
+            compared.clear()
+            eventually(lambda end=end: bounds(ours, "orders")[2] == end, "the new records")
+            assert len(compared) < 12
+        moving.promote()
+
+
+@pytest.mark.long
+def test_a_standby_lags_if_it_has_expired_records_that_the_source_now_keeps(operate):
+    source = operate(1, {"log.retention.check.interval.ms": DAY_MS}).start()
+    ours = operate(1).start()
+    moving = Import(ours, source.bootstrap)
+    source.create("orders", {"retention.ms": DAY_MS, "remote.storage.enable": "false"})
+    source.write("orders", numbered("old"), 2 * DAY_MS)
+    moving.copy("orders")
+    ours.alter("orders", COLD)
+    eventually(lambda: bounds(ours, "orders")[0] == 20, "the expiry")
+    assert (bounds(source, "orders")[0], moving.wait()["problems"]) == (0, [])
+    source.alter("orders", {"retention.ms": 30 * DAY_MS})
+    assert "offsets 0 to 19" in moving.refusal("status")
+    eventually(lambda: ours.nodes[1].metric("strandline_import_lag_seconds") > 3, "the lag")
+    succeeded(ours.command("topics", "delete", "orders"))
+    moving.wait()
+    assert_same(source, ours, "orders")
 
 
 @pytest.mark.long

@@ -34,6 +34,10 @@ pub enum ChangeImport {
     /// Lets partitions continue at a later offset of the source, and ends their stops. Each has the
     /// first offset that it lacks, and the new start. An empty range only removes copied records.
     Skip(TopicId, BTreeMap<i32, Range<Offset>>),
+    /// Notes that a partition's records below this offset need a comparison. It needs level 3.
+    Doubt(TopicId, i32, Offset),
+    /// Notes that they have passed it.
+    Confirm(TopicId, i32, Offset),
     /// Follows the source's ACLs.
     Acls(AclChanges),
     /// Deletes a topic, so that it is copied again.
@@ -59,26 +63,7 @@ pub(crate) fn decide(
 ) -> Decision<Vec<String>> {
     let mut records = Vec::new();
     match request {
-        ChangeImport::Start(import, resumed) => {
-            if image
-                .import()
-                .is_some_and(|it| it.cluster_id != import.cluster_id)
-            {
-                return Err(RequestError::InvalidRequest(
-                    "an import from another cluster is running".to_owned(),
-                ));
-            }
-            let are_first = import.copies_acls && !image.import().is_some_and(|it| it.copies_acls);
-            if are_first && image.features().level(METADATA_VERSION) >= REWIND_LEVEL {
-                records.extend(copied_acls::begin(image, &import.cluster_id));
-            }
-            records.push(Record::Import(Some(import.clone())));
-            records.extend(resumed.iter().filter_map(|id| {
-                changed(image, *id, |it| {
-                    it.is_cancelled = it.cluster_id != import.cluster_id
-                })
-            }));
-        }
+        ChangeImport::Start(import, resumed) => records = start(image, import, resumed)?,
         ChangeImport::Add(topics) => return add(image, topics, validator),
         ChangeImport::Follow(id, count, settings) => {
             let topic = image.topics().by_id(*id).filter(|it| {
@@ -104,6 +89,13 @@ pub(crate) fn decide(
                 .map_or(0, |it| it.partitions().len());
             records.extend(changed(image, *id, |it| skip(it, gaps, count)));
         }
+        ChangeImport::Doubt(id, index, end) => records.extend(changed(image, *id, |it| {
+            let known = it.doubted.entry(*index).or_default();
+            *known = (*known).max(*end);
+        })),
+        ChangeImport::Confirm(id, index, end) => records.extend(changed(image, *id, |it| {
+            it.doubted.retain(|at, known| at != index || *known > *end);
+        })),
         ChangeImport::Acls(changes) => {
             let mut valid = changes.clone();
             let invalid = valid.granted.extract_if(.., |it| acls::check(it).is_err());
@@ -126,6 +118,33 @@ pub(crate) fn decide(
         } => records = end(image, topics, *promotes, *is_last, *at_ms),
     }
     Ok((records, Vec::new()))
+}
+
+fn start(
+    image: &Image,
+    import: &ImportRecord,
+    resumed: &[TopicId],
+) -> Result<Vec<Record>, RequestError> {
+    if image
+        .import()
+        .is_some_and(|it| it.cluster_id != import.cluster_id)
+    {
+        return Err(RequestError::InvalidRequest(
+            "an import from another cluster is running".to_owned(),
+        ));
+    }
+    let mut records = Vec::new();
+    let are_first = import.copies_acls && !image.import().is_some_and(|it| it.copies_acls);
+    if are_first && image.features().level(METADATA_VERSION) >= REWIND_LEVEL {
+        records.extend(copied_acls::begin(image, &import.cluster_id));
+    }
+    records.push(Record::Import(Some(Box::new(import.clone()))));
+    records.extend(resumed.iter().filter_map(|id| {
+        changed(image, *id, |it| {
+            it.is_cancelled = it.cluster_id != import.cluster_id
+        })
+    }));
+    Ok(records)
 }
 
 fn skip(copy: &mut TopicImport, gaps: &BTreeMap<i32, Range<Offset>>, partitions: usize) {
@@ -233,14 +252,16 @@ mod tests {
                 TopicImport::default(),
             )]),
             ChangeImport::Stop(id, [(0, "why".into())].into()),
+            ChangeImport::Doubt(id, 0, 9),
+            ChangeImport::Doubt(id, 0, 5),
+            ChangeImport::Confirm(id, 0, 5),
         ];
         let importing = earlier.iter().fold(brokers(1), after);
         let reloaded = Image::empty("c").after(&importing.records()).unwrap();
         assert!(reloaded.import().is_some());
-        assert_eq!(
-            reloaded.topics().by_id(id).unwrap().import().unwrap().stops[&0],
-            "why"
-        );
+        let copy = reloaded.topics().by_id(id).unwrap().import().unwrap();
+        assert_eq!(copy.doubted, [(0, 9)].into());
+        assert_eq!(copy.stops[&0], "why");
         let promoted = after(
             importing,
             &ChangeImport::End {

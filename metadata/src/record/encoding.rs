@@ -42,7 +42,7 @@ fn version_of(record: &Record) -> u64 {
         Record::KeptTopic(it) if it.import.is_some() => 2,
         Record::KeptTopic(it) => it.has_new_fields().into(),
         Record::RetentionHold(it) => it.delays_compaction.into(),
-        Record::TopicImport(_, Some(it)) => it.has_new_fields().into(),
+        Record::TopicImport(_, Some(it)) => it.version(),
         _ => 0,
     }
 }

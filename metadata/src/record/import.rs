@@ -79,11 +79,22 @@ pub struct TopicImport {
     /// How many offsets of each partition the source has deleted before they were copied.
     #[serde(default)]
     pub skipped: BTreeMap<i32, i64>,
+    /// The partitions that may have missed a tombstone, each with the end of the records to compare (I-4).
+    #[serde(default)]
+    pub doubted: BTreeMap<i32, Offset>,
 }
 
 impl TopicImport {
     pub(crate) fn has_new_fields(&self) -> bool {
-        self.is_exact || !self.skipped.is_empty()
+        self.version() > 0
+    }
+
+    /// Returns the oldest version of the encoding that can represent it.
+    pub(crate) fn version(&self) -> u64 {
+        match self.doubted.is_empty() {
+            true => (self.is_exact || !self.skipped.is_empty()).into(),
+            false => 2,
+        }
     }
 
     /// Returns the first offset that the copy of a partition must have.

@@ -64,7 +64,7 @@ pub(super) const END_UNDO: Kind = Kind::new(1009, "EndUndoRecord").level(HISTORY
 pub(super) const BROKER_HEALTH: Kind = Kind::new(1010, "BrokerHealthRecord").level(HISTORY_LEVEL);
 pub(super) const IMPORT: Kind = Kind::new(1011, "ImportRecord").level(HISTORY_LEVEL);
 pub(super) const TOPIC_IMPORT: Kind = Kind::new(1012, "TopicImportRecord")
-    .newest(1)
+    .newest(2)
     .level(HISTORY_LEVEL);
 pub(super) const BROKER_DEFAULTS: Kind =
     Kind::new(1013, "BrokerDefaultsRecord").level(REWIND_LEVEL);

@@ -135,10 +135,17 @@ impl Copier {
                 strandline_env::random::<u32>(),
             )
         });
-        let doubts = Vec::from_iter(copies.iter().filter_map(|it| {
+        let mut doubts = Vec::from_iter(copies.iter().filter_map(|it| {
             let why = it.state.lock().doubt.obstacle()?;
             Some(format!("partition {}: {why}", it.partition.id))
         }));
+        // A partition may have stopped or moved here since the promotion's round.
+        let running = BTreeSet::from_iter(copies.iter().map(|it| it.partition.identity()));
+        let idle = self.led().into_iter().filter_map(|(it, _)| {
+            (topics.contains(&it.identity().0) && !running.contains(&it.identity()))
+                .then(|| format!("partition {}: it is not being copied", it.id))
+        });
+        doubts.extend(idle);
         let mut samples = 0..SAMPLES;
         copies.retain(|it| it.is_compacted(&self.node) || samples.next().is_some());
         copies.retain(|it| {
@@ -164,8 +171,13 @@ impl Copier {
     }
 
     async fn find_missed(&self, source: &Source) {
-        let (node, pace) = (&self.node, &self.pace);
-        let search = Search { node, source, pace };
+        let (node, pace, turn) = (&self.node, &self.pace, tokio::sync::Mutex::new(()));
+        let search = Search {
+            node,
+            source,
+            pace,
+            turn,
+        };
         loop {
             let due = Vec::from_iter(self.copies.lock().values().filter_map(|it| search.due(it)));
             futures::stream::iter(due)

@@ -1,7 +1,8 @@
 //! Tracks whether a copy may have missed a tombstone or a marker. It does no I/O. Rules: I-4.
 //!
 //! Nothing shows which `delete.retention.ms` the source had during an outage. So a gap after one
-//! makes the copy compare its earlier records with the source.
+//! makes the copy compare its earlier records with the source. From level 3 on, the metadata keeps
+//! that duty for the next leader.
 
 use strandline_types::Offset;
 
@@ -19,7 +20,7 @@ pub(super) struct Doubt {
     end: Option<Offset>,
     /// The source's last stable offset, and a later high watermark that the copy must reach first.
     pub(super) goal: Option<(Offset, Offset)>,
-    /// The first record that only the copy had in the last comparison.
+    /// The first record that only the copy had in the last comparison, unless it has met a gap since.
     extra: Option<Offset>,
     fault: Option<Fault>,
     pause_ms: i64,
@@ -27,10 +28,11 @@ pub(super) struct Doubt {
 }
 
 impl Doubt {
-    pub(super) fn note_gap(&mut self) {
-        if let Some(end) = self.outage_end.take() {
-            self.raise(end);
-        }
+    /// Returns the end of the records that this gap puts in doubt.
+    pub(super) fn note_gap(&mut self) -> Option<Offset> {
+        // The gap may have had the extra record's successor, which a still later one has replaced.
+        self.extra = None;
+        self.outage_end.take().inspect(|end| self.raise(*end))
     }
 
     pub(super) fn raise(&mut self, end: Offset) {
@@ -93,7 +95,7 @@ mod tests {
 
     // I-4
     #[test]
-    fn only_a_record_that_is_extra_twice_stops_the_copy() {
+    fn only_a_record_that_is_extra_twice_without_a_gap_stops_the_copy() {
         let mut doubt = Doubt::default();
         doubt.note_gap();
         assert_eq!(doubt.due(0, 0), None);
@@ -103,6 +105,9 @@ mod tests {
             doubt.note(end, Ok(extra), 0);
             assert_eq!(doubt.due(0, 0), Some(20));
         }
+        doubt.note_gap();
+        doubt.note(20, Ok(Some(7)), 0);
+        assert!(doubt.check().is_ok());
         doubt.note(20, Ok(Some(7)), 0);
         assert!(doubt.check().is_err() && doubt.obstacle().is_some());
     }

@@ -8,6 +8,7 @@ use parking_lot::Mutex;
 use strandline_client::Router;
 use strandline_client::partitions::{EARLIEST, LATEST};
 use strandline_client::slow_reads::{Alone, FIRST_WAIT_MS, has_records};
+use strandline_metadata::ChangeImport;
 use strandline_node::comparison::{Comparison, Side};
 use strandline_types::Offset;
 
@@ -20,13 +21,15 @@ use crate::copy::rules::Fault;
 use crate::copy::{doubt, own_log};
 use crate::source::connections::{Result, Source, describing};
 
-/// The longest wait for the rate limit, which the operator can lift.
-const MAX_PAUSE: Duration = Duration::from_secs(10);
+/// A wait reads the rate limit this often, because the operator can lift it.
+const MAX_PAUSE: Duration = Duration::from_secs(1);
 
 pub(super) struct Search<'a> {
     pub(super) node: &'a Node,
     pub(super) source: &'a Source,
     pub(super) pace: &'a Mutex<Pace>,
+    /// Held by the comparison that waits for the rate limit.
+    pub(super) turn: tokio::sync::Mutex<()>,
 }
 
 impl Search<'_> {
@@ -44,7 +47,7 @@ impl Search<'_> {
     pub(super) async fn step(&self, routed: Routed, end: Offset) {
         let (copy, clock) = (&routed.0, &self.node.host.clock);
         let goal = copy.state.lock().doubt.goal;
-        let found = match goal {
+        let mut found = match goal {
             Some((stable_end, _)) => Box::pin(self.find(&routed, end, stable_end)).await,
             None => match Box::pin(self.goal(&routed)).await {
                 Ok(goal) => {
@@ -55,12 +58,23 @@ impl Search<'_> {
             },
         };
         if end > 0 && found == Ok(None) {
-            tracing::info!(partition = %copy.partition.id, "the copy has missed no tombstone in its outage");
+            found = Box::pin(self.confirm(copy, end)).await.map(|()| None);
         }
         copy.state
             .lock()
             .doubt
             .note(end, found, clock.monotonic_ms());
+    }
+
+    async fn confirm(&self, copy: &PartitionCopy, end: Offset) -> Result<(), Fault> {
+        if self.node.has_import_level() {
+            let (id, index) = copy.partition.identity();
+            let change = ChangeImport::Confirm(id, index, end);
+            let stored = self.node.metadata.change_import(change).await;
+            stored.map_err(|it| it.to_string())?;
+        }
+        tracing::info!(partition = %copy.partition.id, "the copy has missed no tombstone in its outage");
+        Ok(())
     }
 
     /// Each transaction below the first offset has its marker below the second.
@@ -104,7 +118,7 @@ impl Search<'_> {
         stable_end: Offset,
     ) -> Result<Option<Offset>> {
         let (node, partition, alone) = (self.node, &routed.0.partition, self.alone(routed, true));
-        let (clock, mut wait_ms) = (&node.host.clock, FIRST_WAIT_MS);
+        let mut wait_ms = FIRST_WAIT_MS;
         let mut comparison = Comparison::new(offsets, true).with_max_keys(MAX_KEYS);
         comparison.extend(Side::Copy, partition.log.offsets().last_stable);
         while let Some((side, offsets)) = comparison.wanted() {
@@ -117,9 +131,7 @@ impl Search<'_> {
                         .iter()
                         .flat_map(|it| &it.records)
                         .map(|it| it.len() as u64);
-                    self.pace.lock().charge(bytes.sum(), clock.monotonic());
-                    let pause = self.pace.lock().pause(clock.monotonic());
-                    clock.sleep(pause.min(MAX_PAUSE)).await;
+                    self.pay(bytes.sum()).await;
                     data
                 }
                 Side::Copy => {
@@ -133,6 +145,20 @@ impl Search<'_> {
             comparison = check::accept(comparison, side, data).await?;
         }
         Ok(comparison.differences().extra.first_offset)
+    }
+
+    /// All comparisons together get half of the rate, because a fetch starts only while there is no debt.
+    async fn pay(&self, bytes: u64) {
+        let (_turn, clock) = (self.turn.lock().await, &self.node.host.clock);
+        let began = clock.monotonic();
+        self.pace.lock().charge(bytes, began);
+        loop {
+            let left = (began + self.pace.lock().cost(2 * bytes)).saturating_sub(clock.monotonic());
+            if left.is_zero() {
+                return;
+            }
+            clock.sleep(left.min(MAX_PAUSE)).await;
+        }
     }
 
     async fn offset(&self, routed: &Routed, timestamp: i64, is_committed: bool) -> Result<Offset> {

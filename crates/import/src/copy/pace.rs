@@ -37,6 +37,11 @@ impl Pace {
         self.wait(0, CREDIT, now)
     }
 
+    /// Returns how long these bytes take at the limit.
+    pub(super) fn cost(&self, bytes: u64) -> Duration {
+        Duration::from_micros((bytes * 1_000_000).checked_div(self.limit).unwrap_or(0))
+    }
+
     pub(super) fn charge(&mut self, bytes: u64, now: Duration) {
         self.rate(now);
         self.window.1 += bytes;

@@ -8,7 +8,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use strandline_client::partitions::Route;
 use strandline_hosting::{Appender, Leader, Partition};
-use strandline_metadata::TopicImport;
+use strandline_metadata::{ChangeImport, TopicImport};
 use strandline_records::Batch;
 use strandline_types::{LeaderEpoch, Offset};
 use strandline_wire::messages::fetch_response::PartitionData;
@@ -114,6 +114,9 @@ impl PartitionCopy {
         // The previous leader may have ended before it noticed a missed marker.
         if is_compacted(import) && !partition.log.imported_transactions().is_empty() {
             doubt.raise(0);
+        }
+        if let Some(end) = import.doubted.get(&partition.id.partition) {
+            doubt.raise(*end);
         }
         let state = State {
             route: None,
@@ -258,6 +261,8 @@ impl PartitionCopy {
                 .max(self.start())
                 .max(self.partition.log.log_start_offset());
         state.doubt.outage_end = has_overlap.then_some(next);
+        // The source may have lost the records up to the goal.
+        state.doubt.goal.take_if(|it| it.1 > source.end);
         state.stage = if has_overlap {
             Stage::LastBatch
         } else {
@@ -317,7 +322,7 @@ impl PartitionCopy {
         if next == start {
             self.state.lock().horizon = Horizon::new(now_ms);
         } else if batches::has_gap(next, &all) {
-            self.check_tombstones(&import, now_ms)?;
+            Box::pin(self.check_tombstones(node, &import, now_ms)).await?;
         }
         self.append(node, all, end).await?;
         let (reached, mut state) = (self.next(), self.state.lock());
@@ -371,13 +376,27 @@ impl PartitionCopy {
     }
 
     /// Fails if a gap may have had tombstones that the copy needs (I-4).
-    fn check_tombstones(&self, import: &TopicImport, now_ms: i64) -> Result<(), Fault> {
-        let mut state = self.state.lock();
-        let limit_ms = tombstone_ms(import).min(state.lowered_tombstone_ms.unwrap_or(i64::MAX));
-        if is_compacted(import) || state.lowered_tombstone_ms.is_some() {
-            state.doubt.note_gap();
+    async fn check_tombstones(
+        &self,
+        node: &Node,
+        import: &TopicImport,
+        now_ms: i64,
+    ) -> Result<(), Fault> {
+        let doubted_end = {
+            let mut state = self.state.lock();
+            let limit_ms = tombstone_ms(import).min(state.lowered_tombstone_ms.unwrap_or(i64::MAX));
+            state.horizon.check_gap(limit_ms, now_ms)?;
+            let compacts = is_compacted(import) || state.lowered_tombstone_ms.is_some();
+            compacts.then(|| state.doubt.note_gap()).flatten()
+        };
+        // This precedes the append, after which no later leader meets the gap.
+        if let Some(end) = doubted_end.filter(|_| node.has_import_level()) {
+            let (id, index) = self.partition.identity();
+            let change = ChangeImport::Doubt(id, index, end);
+            let stored = within(node, "the controller", node.metadata.change_import(change));
+            stored.await?.map_err(|it| it.to_string())?;
         }
-        state.horizon.check_gap(limit_ms, now_ms)
+        Ok(())
     }
 
     /// Removes the offsets below the source's start, once all replicas have passed it.

@@ -12,7 +12,7 @@ use crate::backend::Node;
 use crate::manage::round::{Memory, Round};
 use crate::manage::selection::Selection;
 use crate::manage::start::Plan;
-use crate::manage::{promote, restart};
+use crate::manage::{promote, restart, trimmed};
 
 const INTERVAL: Duration = Duration::from_secs(5);
 const MAX_INTERVAL: Duration = Duration::from_secs(60);
@@ -98,9 +98,17 @@ async fn execute(node: &Node, memory: &mut Memory, command: Command) -> Result<R
         Command::Cancel(pattern) => promote::cancel(node, memory, pattern.as_deref()).await,
         Command::Restart(request) => restart::run(node, memory, &request).await,
         Command::Status => {
-            let mut report = Round::run(node, memory, &Selection::new(None, "")?, false)
-                .await
-                .report;
+            let round = Round::run(node, memory, &Selection::new(None, "")?, false).await;
+            let mut report = round.report;
+            if let Some(source) = &memory.source {
+                let starts = trimmed::Starts {
+                    node,
+                    source,
+                    survey: &round.survey,
+                    partitions: &round.partitions,
+                };
+                Box::pin(memory.trimmed.check(&starts, &mut report)).await;
+            }
             report.seconds_left = report.remaining.and_then(|it| {
                 memory
                     .tracker

@@ -45,9 +45,7 @@ pub(super) async fn promote(node: &Node, memory: &mut Memory, request: &Promote)
         return Err("the topics' import was cancelled: resume it with 'strandline import start', or use --force".to_owned());
     } else {
         add_obstacles(&image, &mut round, &topics, request.allows_consumers);
-        if let Some(source) = &memory.source {
-            Box::pin(trimmed::check(node, source, &mut round)).await;
-        }
+        add_trimmed(node, memory, &mut round).await;
         if round.report.problems.is_empty() {
             add_acl_notes(node, memory, &mut round).await;
             add_comparisons(node, &topics, &mut round.report).await;
@@ -141,6 +139,18 @@ async fn end(node: &Node, topics: &[TopicId], promotes: bool, is_last: bool) -> 
     changed
         .map(drop)
         .map_err(|it| format!("{it}; 'strandline import status' shows whether the change was made"))
+}
+
+async fn add_trimmed(node: &Node, memory: &Memory, round: &mut Round) {
+    if let Some(source) = &memory.source {
+        let starts = trimmed::Starts {
+            node,
+            source,
+            survey: &round.survey,
+            partitions: &round.partitions,
+        };
+        Box::pin(starts.check(&mut round.report)).await;
+    }
 }
 
 async fn add_acl_notes(node: &Node, memory: &Memory, round: &mut Round) {

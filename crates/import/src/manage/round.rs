@@ -13,7 +13,7 @@ use crate::backend::{GroupOffsets, Node};
 use crate::manage::progress::{Partitions, Tracker};
 use crate::manage::selection::Selection;
 use crate::manage::survey::{self, Offsets, Survey};
-use crate::manage::{follow, groups, purges};
+use crate::manage::{follow, groups, purges, trimmed};
 use crate::source::connections::{Result, Source};
 use crate::source::{self, acls};
 
@@ -25,6 +25,7 @@ const CATCH_UP: Duration = Duration::from_millis(200);
 pub(super) struct Memory {
     pub(super) source: Option<Arc<Source>>,
     pub(super) tracker: Tracker,
+    pub(super) trimmed: trimmed::Watch,
     /// On the monotonic clock.
     next_purge_ms: i64,
 }
@@ -212,6 +213,9 @@ impl Round {
         if !copy.skipped.is_empty() {
             let (offsets, partitions) = (copy.skipped.values().sum::<i64>(), copy.skipped.len());
             notes.push(format!("topic {name}: the source deleted {offsets} offsets in {partitions} of its partitions before they were copied, so the copy starts after them"));
+        }
+        if let count @ 1.. = copy.doubted.len() {
+            notes.push(format!("topic {name}: {count} of its partitions have not passed the check for missed tombstones, and may have keys that the source has deleted"));
         }
         let mut ours = (0..topic.partitions().len() as i32)
             .filter_map(|it| self.partitions.get(&(topic.id(), it)));

@@ -53,7 +53,7 @@ pub(super) fn encode_topic(it: &KeptTopicRecord, out: &mut Writer) {
         out.bool(it.import.is_some());
     }
     if let Some(copy) = it.import.as_deref() {
-        out.bool(copy.has_new_fields());
+        out.uvarint(copy.version());
         import::encode_copy(Some(copy), out);
     }
 }
@@ -77,7 +77,7 @@ pub(super) fn decode_topic(version: u64, from: &mut Reader<'_>) -> Decoded<KeptT
         record.deleted_by = from.string()?;
     }
     if version == 2 || version >= 3 && from.bool()? {
-        record.import = import::decode_topic(from.bool()?.into(), from)?;
+        record.import = import::decode_topic(from.uvarint()?, from)?;
     }
     Ok(record)
 }

@@ -74,10 +74,10 @@ pub(super) fn encode_copy(import: Option<&TopicImport>, out: &mut Writer) {
     out.bool(it.is_cancelled);
     if it.has_new_fields() {
         out.bool(it.is_exact);
-        out.list(it.skipped.iter(), |(index, count), out| {
-            out.varint((*index).into());
-            out.varint(*count);
-        });
+        encode_numbers(&it.skipped, out);
+    }
+    if it.version() >= 2 {
+        encode_numbers(&it.doubted, out);
     }
 }
 
@@ -98,16 +98,28 @@ pub(super) fn decode_topic(
         stops: from.list(|from| Ok((from.i32()?, from.string()?)))?,
         is_cancelled: from.bool()?,
         is_exact: version > 0 && from.bool()?,
-        skipped: match version {
-            0 => BTreeMap::new(),
-            _ => from.list(|from| Ok((from.i32()?, from.varint()?)))?,
-        },
+        skipped: decode_numbers(version >= 1, from)?,
+        doubted: decode_numbers(version >= 2, from)?,
     })))
 }
 
 pub(super) fn encode_promotion(id: TopicId, at_ms: i64, out: &mut Writer) {
     out.uuid(id.0);
     out.varint(at_ms);
+}
+
+fn encode_numbers(by_partition: &BTreeMap<i32, i64>, out: &mut Writer) {
+    out.list(by_partition.iter(), |(index, number), out| {
+        out.varint((*index).into());
+        out.varint(*number);
+    });
+}
+
+fn decode_numbers(are_present: bool, from: &mut Reader<'_>) -> Decoded<BTreeMap<i32, i64>> {
+    match are_present {
+        true => from.list(|from| Ok((from.i32()?, from.varint()?))),
+        false => Ok(BTreeMap::new()),
+    }
 }
 
 fn encode_pairs(pairs: &BTreeMap<String, String>, out: &mut Writer) {
@@ -167,6 +179,32 @@ mod tests {
         assert_eq!(encode_records(&records), sample);
         assert_eq!(decode_records(&sample).unwrap(), records);
         assert!(records.iter().all(|it| it.required_level() == 2));
+    }
+
+    #[test]
+    fn the_samples_of_a_doubted_copy_keep_their_bytes() {
+        let copy = [&[1][..], &[0; 24], &[1, 4, 10]].concat();
+        let kept = [2, 4, 0, 0, 2, 1, 8, 1, 1, 2, 1, b'p', 2];
+        let sample = [
+            &b"\xf4\x07\x02\x2c"[..],
+            &[1; 16],
+            &copy,
+            b"\xee\x07\x02\x4b",
+            &[1; 16],
+            b"\x01t",
+            &[0; 16],
+            &kept,
+            &copy,
+        ]
+        .concat();
+        let records = decode_records(&sample).unwrap();
+        let [Record::TopicImport(_, Some(topic)), Record::KeptTopic(kept)] = &records[..] else {
+            panic!("{records:?}");
+        };
+        assert_eq!(topic.doubted, [(2, 5)].into());
+        assert_eq!(kept.import.as_ref(), Some(topic));
+        assert_eq!(encode_records(&records), sample);
+        assert!(records.iter().all(|it| it.required_level() == 3));
     }
 
     #[test]

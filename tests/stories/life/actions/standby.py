@@ -8,7 +8,7 @@ from typing import Any
 import access
 import wire
 from checks import equal, require
-from life.actions.turn import MACHINES, OBJECTS, SOURCE, TOPICS, Turn, action
+from life.actions.turn import MACHINES, OBJECTS, OVERLAP_S, SOURCE, TOPICS, Turn, action
 from life.clients.protocol import Client
 from life.mix import COMPACT, DAY
 from life.operator import UNKNOWN_TOPIC
@@ -43,10 +43,12 @@ class Original:
         acls = ["--acls"] if self.turn.stage.mix.has("acls") else []
         self.turn.operator.command("import", "start", "--from", self.address, "--topics", self.name, *acls)
 
+    def has_same_offset(self, which: int) -> bool:
+        """Returns whether the copy has the same start or end."""
+        return Client([self.address]).offset(self.place, which) == self.turn.operator.client().offset(self.place, which)
+
     def await_offset(self, which: int) -> None:
-        """Waits until the copy has the same start or end."""
-        sides = Client([self.address]), self.turn.operator.client()
-        self.turn.waits.until(RULE, lambda: len({side.offset(self.place, which) for side in sides}) == 1)
+        self.turn.waits.until(RULE, lambda: self.has_same_offset(which))
 
     def await_setting(self, name: str, value: object) -> None:
         def has_followed() -> bool:
@@ -118,6 +120,12 @@ def source_drops_tombstones(turn: Turn) -> None:
         turn.waits.until("work_stalls", is_empty)
         topic.alter({"delete.retention.ms": 30_000 * DAY})
         topic.start_import()
+        if turn.chance.random() < 0.5:
+            # As after a change of leader, the copy continues beyond the gap with only what the metadata knows.
+            turn.did(variant="interrupted")
+            turn.waits.at_most(OVERLAP_S, lambda: topic.has_same_offset(wire.LATEST))
+            turn.operator.command("import", "cancel", "--topics", topic.name)
+            topic.start_import()
         turn.waits.until(RULE, has_stopped)
 
 
