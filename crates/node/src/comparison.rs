@@ -67,6 +67,7 @@ pub struct Comparison {
     doubted: HashMap<u64, (Side, Offset)>,
     /// The keys that have a value in the copy.
     live: HashSet<u64>,
+    unfollowed: Option<Offset>,
     found: Differences,
 }
 
@@ -120,6 +121,7 @@ impl Comparison {
             hasher: RandomState::new(),
             doubted: HashMap::new(),
             live: HashSet::new(),
+            unfollowed: None,
             found: Differences::default(),
         }
     }
@@ -187,6 +189,12 @@ impl Comparison {
     pub fn extend(&mut self, side: Side, end: Offset) {
         let cursor = &mut self.readers[side as usize].0;
         cursor.end = cursor.end.max(end);
+    }
+
+    /// Returns the first record on one side only whose key was over the limit. Another comparison
+    /// from there finds the remaining extra records.
+    pub fn first_unfollowed(&self) -> Option<Offset> {
+        self.unfollowed
     }
 
     /// Returns the differences so far.
@@ -270,6 +278,7 @@ impl Comparison {
         } else if self.doubted.len() < self.max_keys {
             self.doubted.insert(key, (side, record.offset));
         } else {
+            self.unfollowed.get_or_insert(record.offset);
             self.found.is_incomplete = true;
         }
     }
@@ -294,9 +303,13 @@ mod tests {
 
     /// A lower-case letter is a key with a value, an upper-case one its tombstone, and `_` a gap.
     fn compare(source: &str, copy: &str, is_compacted: bool) -> [Option<Offset>; 3] {
+        let offsets = 0..source.len().min(copy.len()) as Offset;
+        let found = run(Comparison::new(offsets, is_compacted), source, copy).differences();
+        [found.missing, found.extra, found.changed].map(|it| it.first_offset)
+    }
+
+    fn run(mut comparison: Comparison, source: &str, copy: &str) -> Comparison {
         let logs = [source, copy].map(str::as_bytes);
-        let mut comparison =
-            Comparison::new(0..source.len().min(copy.len()) as Offset, is_compacted);
         for is_extended in [false, true] {
             for side in [Side::Source, Side::Copy]
                 .into_iter()
@@ -319,8 +332,25 @@ mod tests {
                 comparison.accept(side, data).unwrap();
             }
         }
-        let found = comparison.differences();
-        [found.missing, found.extra, found.changed].map(|it| it.first_offset)
+        comparison
+    }
+
+    // I-4
+    #[test]
+    fn a_second_comparison_follows_the_keys_over_the_limit() {
+        let from = |start| {
+            let done = run(
+                Comparison::new(start..5, true).with_max_keys(2),
+                "___ab",
+                "abcab",
+            );
+            (
+                done.differences().extra.first_offset,
+                done.first_unfollowed(),
+            )
+        };
+        assert_eq!(from(0), (None, Some(2)));
+        assert_eq!(from(2), (Some(2), None));
     }
 
     // I-10

@@ -101,14 +101,23 @@ impl Search<'_> {
         if let Some(first) = firsts.find(|it| (start..stable_end).contains(it)) {
             return Err(doubt::missed("marker of the transaction", first));
         }
-        let offsets = start.max(log.log_start_offset())..end.min(stable_end);
+        let mut offsets = start.max(log.log_start_offset())..end.min(stable_end);
         if offsets.is_empty() {
             return Ok(None);
         }
         if log.offsets().last_stable < stable_end {
             return Err("a transaction is open here".to_owned().into());
         }
-        Ok(self.compare(routed, offsets, stable_end).await?)
+        loop {
+            let done = self.compare(routed, offsets.clone(), stable_end).await?;
+            match (
+                done.differences().extra.first_offset,
+                done.first_unfollowed(),
+            ) {
+                (None, Some(rest)) => offsets.start = rest,
+                (extra, _) => return Ok(extra),
+            }
+        }
     }
 
     async fn compare(
@@ -116,7 +125,7 @@ impl Search<'_> {
         routed: &Routed,
         offsets: Range<Offset>,
         stable_end: Offset,
-    ) -> Result<Option<Offset>> {
+    ) -> Result<Comparison> {
         let (node, partition, alone) = (self.node, &routed.0.partition, self.alone(routed, true));
         let mut wait_ms = FIRST_WAIT_MS;
         let mut comparison = Comparison::new(offsets, true).with_max_keys(MAX_KEYS);
@@ -144,7 +153,7 @@ impl Search<'_> {
             };
             comparison = check::accept(comparison, side, data).await?;
         }
-        Ok(comparison.differences().extra.first_offset)
+        Ok(comparison)
     }
 
     /// All comparisons together get half of the rate, because a fetch starts only while there is no debt.
