@@ -29,6 +29,14 @@ use crate::server::sasl::unusable;
 use crate::server::security::NodeSecurity;
 use crate::server::tls::open_context;
 
+/// A plain listener has no principals, so the secret identifies the nodes if there is one.
+pub(super) fn relies_on_secret(config: &BrokerConfig) -> bool {
+    let secret = config.strandline.cluster_secret.as_ref();
+    config.controller_tls_listener.is_none()
+        && config.controller_sasl_listener.is_none()
+        && secret.is_some_and(|it| !it.expose().is_empty())
+}
+
 /// The security of one node's controller listener.
 #[derive(Debug)]
 pub(super) struct ControllerListener {
@@ -54,10 +62,8 @@ impl ControllerListener {
             &config.controller_sasl_listener,
         );
         let is_plain = tls.is_none() && sasl.is_none();
-        // A plain listener has no principals, so the secret identifies the nodes if there is one.
-        let secret = config.strandline.cluster_secret.as_ref();
-        let relies_on_secret = is_plain && secret.is_some_and(|it| !it.expose().is_empty());
-        let is_authorized = security.authorization.authorizer.is_some() && !relies_on_secret;
+        let is_authorized =
+            security.authorization.authorizer.is_some() && !relies_on_secret(config);
         if is_plain && !is_authorized {
             return Ok(None);
         }

@@ -40,7 +40,7 @@ pub(crate) enum ServerError {
         source: std::io::Error,
     },
     #[error(
-        "the other brokers enforce ACLs, but this one would give every client full access: set authorizer.class.name and super.users as on them"
+        "the cluster's brokers enforce ACLs, but this node would give every client full access: set authorizer.class.name and super.users as on them, and start it again with the same data, because the quorum may already need its vote"
     )]
     NoAuthorizer,
     #[error("cannot open the metadata")]
