@@ -314,7 +314,12 @@ async fn run(route: &'static Route, mut call: Call) -> Result<Response> {
         let (_slot, clock, mut busy) = (slot, &node.host.clock, Duration::ZERO);
         // A change through another broker decides what this one removes.
         if route.access.is_change() {
-            if !node.host.controller.has_newest_metadata().await {
+            let is_current = match route.access {
+                // A hanging disk must not block a revocation.
+                Access::Security => node.host.controller.has_newest_image().await,
+                _ => node.host.controller.has_newest_metadata().await,
+            };
+            if !is_current {
                 return Err(unavailable(
                     "the controller does not respond, so nothing was changed",
                 ));

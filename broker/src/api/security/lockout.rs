@@ -57,7 +57,7 @@ pub(super) async fn check_acls(
         return Ok(());
     };
     // Another broker may just have added a replacement.
-    broker.controller.has_newest_metadata().await;
+    broker.controller.has_newest_image().await;
     let before = BTreeSet::from_iter(ON_CLUSTER.select(broker.metadata.image().acls()));
     let (image, mut after) = (image_of(before.clone()), before.clone());
     for acl in deleted.iter().flat_map(|it| it.select(image.acls())) {
