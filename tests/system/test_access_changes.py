@@ -1,14 +1,18 @@
 """No ordinary change locks the cluster out, or grants access that its ACLs and logins deny."""
 
+import contextlib
+
 import pytest
 
 import access
+import messages
+import wire
 from broker import free_ports
 from certificates import Authority, replace
 from client_commands import Commands
 from console_api import Api, basic
+from histories import ailments
 from operated import eventually, numbered, succeeded
-from share_queue import SHORT_SHARE_WAITS, Queue
 from test_cuts import GOING_BACK, give_up_an_object
 
 AUTHORIZER = access.authorizer("ANONYMOUS")
@@ -139,6 +143,24 @@ def test_a_new_broker_needs_the_authorizer_of_the_others(operate):
     site.start(2)
 
 
+@pytest.mark.expected_lines("every client full access", "admits nodes without ClusterAction")
+def test_a_new_controller_needs_the_authorizer_of_the_brokers(operate):
+    site = operate(3, AUTHORIZER, roles={1: "broker,controller", 2: "controller", 3: "controller"}).start()
+    access.grant(site.nodes[1].bootstrap, "alice", "Read Topic orders")
+    new, without = site.nodes[3], {"authorizer.class.name": None}
+    site.empty(3)
+    new.settings.update(without)
+    for _ in range(2):
+        new.spawn()
+        eventually(lambda: not new.running or new.ready(), "the end of the start")
+        assert not new.running
+        assert "set authorizer.class.name" in new.log_tail()
+    for settings in (AUTHORIZER, without):
+        new.settings.update(settings)
+        site.start(3).stop(3)
+    site.await_line("admits nodes without ClusterAction")
+
+
 def test_no_limit_refuses_all_connections(operate):
     site = operate(1).start()
     for name in ("max.connections", "max.connections.per.ip", "listener.name.plaintext.max.connections"):
@@ -170,21 +192,59 @@ def test_dead_letters_need_a_right_on_their_topic(with_logins):
         bob.run(change + name)
 
 
-@pytest.mark.parametrize("size", [1, pytest.param(3, marks=pytest.mark.long)])
-def test_copies_in_dead_letters_need_read_on_the_originals(with_logins, size):
-    site = with_logins(size, AUTHORIZER | SHORT_SHARE_WAITS)
+@pytest.mark.parametrize("settings", [AUTHORIZER, OPEN], ids=["closed", "open"])
+def test_copies_in_dead_letters_need_read_on_all_topics(with_logins, settings):
+    site = with_logins(1, settings)
     bob, change = as_bob(site), "configs set --group jobs"
-    name, copy = "errors.deadletterqueue.topic.name=", "errors.deadletterqueue.copy.record.enable=true"
-    access.grant(site.bootstrap, "bob", "AlterConfigs Group jobs", "All Topic dlq.bob", "Write Topic dlq.unread")
-    assert "GroupAuthorizationFailed" in bob.error(f"{change} {name}dlq.bob {copy}")
-    Queue(site, "jobs").create().subscribe()
-    access.grant(site.bootstrap, "bob", "Read Group jobs")
-    bob.run(f"{change} {name}dlq.bob")
-    assert "TopicAuthorizationFailed" in bob.error(f"{change} {copy}")
-    bob.run(f"{change} {name}dlq.unread {copy}")
-    assert "TopicAuthorizationFailed" in bob.error(f"{change} {name}dlq.bob")
-    access.grant(site.bootstrap, "bob", "Read Topic jobs")
-    bob.run(f"{change} {name}dlq.bob")
+    name, copy = "errors.deadletterqueue.topic.name=", "errors.deadletterqueue.copy.record.enable="
+    access.grant(site.bootstrap, "bob", "All Group jobs", "All Topic dlq.*", "Describe Cluster")
+    assert "Read on all topics" in bob.error(f"{change} {name}dlq.a {copy}true")
+    bob.run(f"{change} {name}dlq.a")
+    access.grant(site.bootstrap, "alice", "Read Topic *")
+    assert "Read on all topics" in bob.error(f"{change} {copy}true")
+    access.grant(site.bootstrap, "bob", "Read Topic *")
+    bob.run(f"{change} {copy}true")
+    access.grant(site.bootstrap, "bob", "-Read Topic pay*")
+    assert "Read on all topics" in bob.error(f"{change} {name}dlq.b")
+    bob.run(f"{change} {name}dlq.a {copy}true share.auto.offset.reset=earliest")
+    bob.run(f"{change} {name}dlq.b {copy}false")
+
+
+def test_another_name_opens_no_restored_topic(operate):
+    site = operate(1, OPEN).start()
+    commands = Commands(site.bootstrap)
+    access.grant(site.bootstrap, "alice", "Read Topic payments")
+    for topic in ("payments", "public"):
+        site.create(topic)
+        site.write(topic, numbered(topic))
+        site.delete(topic)
+    commands.run("undelete public --restore --as news")
+    restore = "undelete payments --restore --as old"
+    assert "first add an ACL" in commands.error(restore)
+    access.revoke(site.bootstrap, "alice")
+    assert "first add an ACL" in commands.error(restore)
+    access.grant(site.bootstrap, "alice", "Read Topic old")
+    commands.run(restore)
+
+
+@pytest.mark.expected_lines("this broker is unhealthy", "the disk hangs")
+def test_a_hanging_disk_delays_no_revocation(operate):
+    console = {"strandline.console.enable": "true", "strandline.console.read.only": "false"}
+    site = operate(2, AUTHORIZER | console, roles={1: "broker,controller", 2: "broker"})
+    node = site.nodes[1]
+    with ailments.own_disk(node.dir / "disk") as disk, contextlib.ExitStack() as stack:
+        stack.callback(site.kill)
+        node.settings["log.dirs"] = f"{disk.path}/log"
+        site.start().create("orders", replicas=[1])
+        site.write("orders", numbered("order"))
+        Commands(site.bootstrap).run("users set eve", stdin=b"secret")
+        access.grant(site.bootstrap, "eve", "Read Topic orders")
+        with ailments.hanging(disk):
+            site.call("DeleteTopics", 4, {"TopicNames": ["orders"], "TimeoutMs": 1000}, node.bootstrap)
+            Api(node.http)("DELETE users", name="eve")
+            with wire.Connection(node.bootstrap, timeout=8) as connection:
+                messages.call(connection, "DeleteAcls", 3, {"Filters": [access.ANY_ACL]})
+            assert not access.stored(node.bootstrap)
 
 
 def test_a_deleted_topic_stays_closed_without_its_acls(with_logins):

@@ -124,7 +124,6 @@ BETWEEN_BROKERS = {
     "has_table_files": peer(PEER, {"has_table_files": ID}),
     "caller_address": peer(PEER, "caller_address"),
     "identity": peer(PEER, "identity"),
-    "queue_topics": peer(PEER, {"queue_topics": "g"}),
     "producer_snapshot": peer(PEER, {"producers": [ID, 0, 5]}),
     "exporter_import": peer(PEER, {"import": {"command": "status"}}),
     "import_progress": peer(PEER, {"import": {"progress": 0}}),
@@ -173,7 +172,6 @@ OF_THE_UNDO_WINDOW = ("undelete_list", "undelete", "undelete_replace", "rewind_l
 AFTER_LAST_RELEASE = (
     "caller_address",
     "identity",
-    "queue_topics",
     "settle_rewinds",
     "kept_logs",
     "groups_at",

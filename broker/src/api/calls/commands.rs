@@ -150,6 +150,7 @@ pub(super) async fn undo(
             )?;
         }
         let image = broker.metadata.image();
+        check_new_name(context, &image, &entry, name)?;
         let replaced = image.topics().by_name(name).filter(|_| replaces);
         if let Some(replaced) = replaced {
             check_replacement(context, &image, replaced.name(), undo.accepts_loss)?;
@@ -184,6 +185,28 @@ pub(super) async fn undo(
             .clock
             .timeout(TIMEOUT, broker.ask_exporter(DemandCut, TIMEOUT))
             .await;
+    }
+    Ok(())
+}
+
+/// ACLs belong to a name, so another name could open the records to all clients.
+fn check_new_name(
+    context: &RequestContext,
+    image: &Image,
+    entry: &Undoable,
+    name: &str,
+) -> Result<(), Refusal> {
+    let has_acls = |name: &str| image.acls().covers(Resource::topic(name));
+    let kept = image.undo().topic(entry.topic_id);
+    let was_closed = has_acls(&entry.topic) || kept.is_some_and(|it| it.had_acls);
+    let is_open = context.authorizer().is_some()
+        && context.broker.config.get().settings.allows_without_acl
+        && !has_acls(name);
+    if name != entry.topic && was_closed && is_open {
+        return Err(Refusal::Invalid(format!(
+            "ACLs protected this topic, but '{}' has none, so allow.everyone.if.no.acl.found would open it to all clients: first add an ACL for that name",
+            short_name(name)
+        )));
     }
     Ok(())
 }

@@ -21,7 +21,6 @@ use crate::api::calls::dispatcher::Permission::{
 use crate::api::calls::dispatcher::{self, Operation, Permission, Serving};
 use crate::api::context::RequestContext;
 use crate::api::delegated::{self, AskConsole, Delegate};
-use crate::api::security::dead_letters::{QueueTopics, queue_topics};
 use crate::broker;
 use crate::cluster::balancer::AskUsage;
 use crate::cluster::calls::{LONG_TIMEOUT, Local};
@@ -92,7 +91,6 @@ table! {
     ListBrokenLinks: "broken_links", Registered, Ok(broker.links().own_broken_links().await);
     AskAddress: "caller_address", Broker, Ok(context.client.peer.ip());
     AskIdentity: "identity", Broker, Ok(identities::own(broker, sender.map(|it| it.broker_id)).await);
-    QueueTopics as Local: "queue_topics", Broker, Ok(queue_topics(broker, &call.0));
     ExportStep: "export_step", Broker, broker.export.handle(call.0).await.map_err(Refusal::Unavailable);
     AskUsage: "disk_usage", Gate(ClusterAction), broker.balancer.own_usage().await;
     AskConsole: "console_question", Broker, delegated::answer(broker, call).await;

@@ -2,8 +2,14 @@
 
 import json
 
+import access
 from checks import require
 from life.actions.turn import SOURCE, TOPICS, Turn, action
+from life.clients.protocol import Client, Refused
+from life.operator import GROUP_RESOURCE
+from life.world.node import GUEST
+
+POLICY_VIOLATION = 44
 
 
 @action(TOPICS, SOURCE, "change_acls", "switch_replication_path")
@@ -30,3 +36,19 @@ def apply_file(turn: Turn) -> None:
         turn.operator.command("apply", file, "--prune")
         again = turn.operator.query("apply", file, "--prune")["changes"]
         require(not again, f"the second run changes {again}")
+        if turn.stage.mix.has("acls"):
+            own = [access.creation(GUEST, each) for each in ("All Topic dlq.guest", f"All Group {GUEST}")]
+            turn.operator.request(None, "CreateAcls", 3, {"Creations": own})
+            turn.stage.waits.until("wrong_access", lambda: refuses_copies(turn))
+
+
+def refuses_copies(turn: Turn) -> bool:
+    """The guest's own queue and dead-letter topic must not give it the records of other topics."""
+    settings = {"topic.name": "dlq.guest", "copy.record.enable": "true"}
+    configs = [{"Name": f"errors.deadletterqueue.{name}", "Value": value} for name, value in settings.items()]
+    request = {"Resources": [{"ResourceType": GROUP_RESOURCE, "ResourceName": GUEST, "Configs": configs}], "ValidateOnly": True}
+    try:
+        Client([it.app_address for it in turn.site.brokers], GUEST).ask(None, "IncrementalAlterConfigs", 1, request)
+    except Refused as error:
+        return error.codes == {POLICY_VIOLATION}
+    return False
