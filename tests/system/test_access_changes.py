@@ -13,6 +13,8 @@ from client_commands import Commands
 from console_api import Api, basic
 from histories import ailments
 from operated import eventually, numbered, succeeded
+from share_queue import SHORT_SHARE_WAITS, Queue
+from share_session import REJECT, Ack
 from test_cuts import GOING_BACK, give_up_an_object
 
 AUTHORIZER = access.authorizer("ANONYMOUS")
@@ -192,22 +194,29 @@ def test_dead_letters_need_a_right_on_their_topic(with_logins):
         bob.run(change + name)
 
 
-@pytest.mark.parametrize("settings", [AUTHORIZER, OPEN], ids=["closed", "open"])
-def test_copies_in_dead_letters_need_read_on_all_topics(with_logins, settings):
-    site = with_logins(1, settings)
-    bob, change = as_bob(site), "configs set --group jobs"
-    name, copy = "errors.deadletterqueue.topic.name=", "errors.deadletterqueue.copy.record.enable="
-    access.grant(site.bootstrap, "bob", "All Group jobs", "All Topic dlq.*", "Describe Cluster")
-    assert "Read on all topics" in bob.error(f"{change} {name}dlq.a {copy}true")
-    bob.run(f"{change} {name}dlq.a")
-    access.grant(site.bootstrap, "alice", "Read Topic *")
-    assert "Read on all topics" in bob.error(f"{change} {copy}true")
-    access.grant(site.bootstrap, "bob", "Read Topic *")
-    bob.run(f"{change} {copy}true")
-    access.grant(site.bootstrap, "bob", "-Read Topic pay*")
-    assert "Read on all topics" in bob.error(f"{change} {name}dlq.b")
-    bob.run(f"{change} {name}dlq.a {copy}true share.auto.offset.reset=earliest")
-    bob.run(f"{change} {name}dlq.b {copy}false")
+@pytest.mark.expected_lines("may read the copies")
+@pytest.mark.parametrize("way_out", ["grant", "denial", "administrator"])
+def test_dead_letters_give_their_owner_no_record_of_a_later_topic(with_logins, way_out):
+    site = with_logins(1, AUTHORIZER | SHORT_SHARE_WAITS)
+    bob, admin, change = as_bob(site), Commands(site.bootstrap), "configs set --group jobs"
+    copies = f"{change} errors.deadletterqueue.topic.name=dlq.bob errors.deadletterqueue.copy.record.enable=true"
+    access.grant(site.bootstrap, "bob", "All Group jobs", "All Topic dlq.bob")
+    site.create("dlq.bob", {"errors.deadletterqueue.group.enable": "true"})
+    for _ in range(2):
+        bob.run(copies)
+    assert "only brokers" in bob.error(f"{change} strandline.deadletterqueue.owner=x")
+    queue = Queue(site, "jobs").create().subscribe()
+    queue.write(1)
+    member = queue.session()
+    member.take(1)
+    member.acknowledge(Ack(0, 0, [REJECT]))
+    site.await_line("may read the copies")
+    assert not admin.values("dlq.bob")
+    if way_out == "administrator":
+        admin.run(copies)
+    else:
+        access.grant(site.bootstrap, "bob", "Read Topic jobs" if way_out == "grant" else "-Read Topic dlq.bob")
+    eventually(lambda: admin.values("dlq.bob") == admin.values("jobs"), "the copy")
 
 
 def test_another_name_opens_no_restored_topic(operate):

@@ -50,10 +50,7 @@ pub(super) async fn begin_run(
     check_authorizer(&metadata.image(), config, log_dirs)?;
     let registered = metadata.image().cluster().broker(node_id).map(|b| b.epoch);
     let previous = previous_run(metadata, (node_id, registered), log_dirs, bucket.as_ref()).await;
-    let PreviousRun {
-        epoch: last_epoch,
-        has_ended,
-    } = previous;
+    let (last_epoch, has_ended) = (previous.epoch, previous.has_ended);
     let in_bucket = bucket.as_ref().and_then(|(_, found)| found.last_run);
     let seen_epoch = log_dirs
         .last_broker_epoch()

@@ -5,6 +5,7 @@
 
 mod letters;
 mod originals;
+pub(crate) mod owner;
 pub(crate) mod topic;
 
 use std::convert::Infallible;
@@ -35,6 +36,10 @@ enum Error {
     Read(#[from] PartitionError),
     #[error(transparent)]
     Batch(#[from] BatchError),
+    #[error(
+        "{0:?} chose the group's settings, and may read the copies but not their topic: allow that, or set the dead-letter topic again as an administrator"
+    )]
+    Owner(String),
 }
 
 /// Writes the queue's dead letters as they arise.
@@ -67,6 +72,7 @@ pub(super) async fn forward(broker: &Broker, queue: &Queue) -> Infallible {
                 failures = failures.saturating_add(1);
                 broker.queues.metrics.dead_letter_errors.inc();
                 let is_lasting = failures > QUIET_ATTEMPTS
+                    || matches!(error, Error::Owner(_))
                     || matches!(&error, Error::Topic(it) if it.needs_operator());
                 queue
                     .are_dead_letters_failing
@@ -88,10 +94,18 @@ pub(super) async fn forward(broker: &Broker, queue: &Queue) -> Infallible {
 async fn write(broker: &Broker, queue: &Queue, due: &[DeadLetters]) -> Result<Offset, Error> {
     static OMISSION_LOG: Throttle = Throttle::new(10_000);
     let (group_id, source) = (&*queue.key.group_id, &queue.partition);
-    let settings = settings::of_group(&broker.config, &broker.image(), group_id);
+    let image = broker.image();
+    let settings = settings::of_group(&broker.config, &image, group_id);
     let (Some(name), Some(first)) = (&settings.deadletterqueue_topic_name, due.first()) else {
         return Ok(Offset::MAX);
     };
+    if settings.deadletterqueue_copy_record_enable
+        && let Some(authorizer) = &broker.authorization.authorizer
+        && let Some(owner) =
+            owner::gaining_access(authorizer, &image, group_id, (&source.id.topic, name))
+    {
+        return Err(Error::Owner(owner.to_string()));
+    }
     let target = Target::find(broker, name, &source.id).await?;
     let (originals, end) = match settings.deadletterqueue_copy_record_enable {
         true => originals::read(broker, source, first.offsets.start, due)

@@ -13,7 +13,7 @@ use std::sync::LazyLock;
 use crate::def::Setting;
 use crate::error::ConfigErrors;
 use crate::group::consumer::{CONSUMER_OVERRIDES, ConsumerGroupSettings};
-use crate::group::share::{SHARE_OVERRIDES, ShareGroupSettings};
+use crate::group::share::{DEAD_LETTER_OWNER, SHARE_OVERRIDES, ShareGroupSettings};
 use crate::table::parse_overrides;
 
 /// The settings of one group, for all types of groups.
@@ -28,7 +28,9 @@ pub fn validate_group(
 ) -> Result<(), ConfigErrors> {
     let (consumer, share) = (consumer.limits(), share.limits());
     let settings = [consumer.narrowed(), share.narrowed()].concat();
-    let mut errors = parse_overrides(&settings, overrides);
+    let mut public = overrides.clone();
+    public.remove(DEAD_LETTER_OWNER);
+    let mut errors = parse_overrides(&settings, &public);
     if errors.0.is_empty() {
         errors.0.extend(consumer.check_group(overrides));
         errors.0.extend(share.check_group(overrides));

@@ -143,7 +143,7 @@ async fn validate_locally(context: &RequestContext, change: Change) -> Change {
         check_bucket(context, &resource, &alteration).await?;
     }
     if resource.kind == ConfigResourceType::Group {
-        dead_letters::check(context, &resource, &alteration).await?;
+        dead_letters::check(context, &resource, &mut alteration).await?;
     }
     if resource.kind == ConfigResourceType::Broker {
         check_default_deadline(context, &resource, &alteration).await?;

@@ -1,44 +1,54 @@
 //! The permissions for a group's dead-letter settings.
 //!
-//! Brokers read the failed records and write their letters without a check. So the client that changes
-//! these settings needs the permissions. The group can later subscribe to any topic, so copies need Read on all.
+//! Brokers write the letters without a check, so the client that chooses their topic needs a right on it.
+//! The group can later subscribe to any topic, so `share/dead_letters/owner.rs` checks the copies.
 
 use std::sync::Arc;
 
-use strandline_metadata::{ConfigAlteration, ConfigResource, altered};
-use strandline_types::AclOperation::{Alter, AlterConfigs, Read, Write};
-use strandline_types::{Resource, ResourceType};
+use strandline_config::{DEAD_LETTER_OWNER, DEAD_LETTER_TOPIC};
+use strandline_metadata::{
+    ConfigAlteration, ConfigChange, ConfigOp, ConfigResource, METADATA_VERSION, REWIND_LEVEL,
+    altered,
+};
+use strandline_types::AclOperation::{Alter, AlterConfigs, Write};
+use strandline_types::Resource;
 use strandline_wire::ErrorCode;
 
 use crate::api::context::RequestContext;
 use crate::cluster::configs::Validator;
 use crate::error_codes::{Failure, failure};
+use crate::share::dead_letters::owner;
 
-/// Fails if the change would let the client write or read records without the permission.
+/// Fails if the change would let the client write records without the permission. Otherwise adds the
+/// owner of the settings to it.
 pub(crate) async fn check(
     context: &RequestContext,
     group: &ConfigResource,
-    alteration: &ConfigAlteration,
+    alteration: &mut ConfigAlteration,
 ) -> Result<(), Failure> {
+    if names(alteration, DEAD_LETTER_OWNER) {
+        let why = format!("only brokers can change {DEAD_LETTER_OWNER}");
+        return Err((ErrorCode::InvalidConfig, why));
+    }
+    let names_topic = names(alteration, DEAD_LETTER_TOPIC);
     // Such a client can give itself any permission.
     if context.may_quietly(Alter, Resource::CLUSTER) {
+        if names_topic {
+            set_owner(alteration, None);
+        }
         return Ok(());
     }
     let broker = &context.broker;
     // Another broker may just have changed the other setting.
     if !broker.controller.has_newest_image().await {
-        return Err((
-            ErrorCode::RequestTimedOut,
-            "the controller does not respond".to_owned(),
-        ));
+        let why = "the controller does not respond".to_owned();
+        return Err((ErrorCode::RequestTimedOut, why));
     }
     let (image, config) = (broker.metadata.image(), broker.config.get());
     let validator = Validator::new(Arc::clone(&broker.config));
     let wanted = altered(&image, group, alteration, &validator).map_err(|it| failure(&it))?;
-    let old = config
-        .share_groups
-        .of_group(image.configs().get(group).map(AsRef::as_ref));
-    let new = config.share_groups.of_group(Some(&wanted));
+    let stored = image.configs().get(group).map(AsRef::as_ref);
+    let [old, new] = [stored, Some(&wanted)].map(|it| config.share_groups.of_group(it));
     let name = new.deadletterqueue_topic_name.as_ref();
     let new_name = name.filter(|_| name != old.deadletterqueue_topic_name.as_ref());
     if let Some(topic) = new_name.map(|it| Resource::topic(it))
@@ -49,22 +59,39 @@ pub(crate) async fn check(
             .require(Write, topic)
             .map_err(|code| (code, why.to_owned()))?;
     }
-    let starts_copies = new.deadletterqueue_copy_record_enable
-        && (new_name.is_some() || !old.deadletterqueue_copy_record_enable);
-    if starts_copies {
-        let why = "dead letters would copy the records of any topic that this group reads, so this needs Read on all topics or Alter on the cluster: \
-            ask an administrator, or leave errors.deadletterqueue.copy.record.enable off";
-        // The commands hide the message of a denial, and the user needs this one.
-        require_all_topics(context).map_err(|_| (ErrorCode::PolicyViolation, why.to_owned()))?;
+    if image.features().level(METADATA_VERSION) < REWIND_LEVEL {
+        return Ok(());
+    }
+    let starts_copies =
+        new.deadletterqueue_copy_record_enable && !old.deadletterqueue_copy_record_enable;
+    if new_name.is_some() || starts_copies {
+        let client = &context.client;
+        set_owner(
+            alteration,
+            Some(owner::encode(&client.principal, client.peer.ip())),
+        );
+    } else if names_topic {
+        // Both are written together, so a concurrent change cannot pair the topic with another owner.
+        let kept = name.and(stored).and_then(|it| it.get(DEAD_LETTER_OWNER));
+        set_owner(alteration, kept.cloned());
     }
     Ok(())
 }
 
-/// Requires an ACL that allows Read on `*`, and no denial on a name or prefix.
-fn require_all_topics(context: &RequestContext) -> Result<(), ErrorCode> {
-    context.require_some_acl(Read, Resource::topic("*"))?;
-    let image = context.broker.metadata.image();
-    let patterns = image.acls().iter().map(|it| it.0);
-    let mut topics = patterns.filter(|it| it.kind == ResourceType::Topic);
-    topics.try_for_each(|it| context.require(Read, it))
+fn names(alteration: &ConfigAlteration, name: &str) -> bool {
+    match alteration {
+        ConfigAlteration::Incremental(changes) => changes.iter().any(|it| it.name == name),
+        ConfigAlteration::Replace(entries) => entries.iter().any(|it| it.0 == name),
+    }
+}
+
+fn set_owner(alteration: &mut ConfigAlteration, value: Option<String>) {
+    let name = DEAD_LETTER_OWNER.to_owned();
+    match alteration {
+        ConfigAlteration::Incremental(changes) => {
+            let op = value.as_ref().map_or(ConfigOp::Delete, |_| ConfigOp::Set);
+            changes.push(ConfigChange { name, op, value });
+        }
+        ConfigAlteration::Replace(entries) => entries.extend(value.map(|it| (name, Some(it)))),
+    }
 }

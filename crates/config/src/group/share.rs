@@ -94,8 +94,11 @@ pub struct ShareGroupConfig {
 const OFFSET_RESET: &str = "share.auto.offset.reset";
 const ISOLATION: &str = "share.isolation.level";
 const RENEW: &str = "share.renew.acknowledge.enable";
-const DEAD_LETTER_TOPIC: &str = "errors.deadletterqueue.topic.name";
+/// The setting that names the dead-letter topic.
+pub const DEAD_LETTER_TOPIC: &str = "errors.deadletterqueue.topic.name";
 const DEAD_LETTER_COPY: &str = "errors.deadletterqueue.copy.record.enable";
+/// The client that chose the dead-letter settings. Only brokers set it, and no description lists it.
+pub const DEAD_LETTER_OWNER: &str = "strandline.deadletterqueue.owner";
 
 /// The settings of one group. The first ones have the order of [`ShareGroupSettings::limits`].
 pub(super) const SHARE_OVERRIDES: &[Setting] = &[

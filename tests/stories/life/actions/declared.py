@@ -9,7 +9,7 @@ from life.clients.protocol import Client, Refused
 from life.operator import GROUP_RESOURCE
 from life.world.node import GUEST
 
-POLICY_VIOLATION = 44
+TOPIC_AUTHORIZATION_FAILED = 29
 
 
 @action(TOPICS, SOURCE, "change_acls", "switch_replication_path")
@@ -39,16 +39,16 @@ def apply_file(turn: Turn) -> None:
         if turn.stage.mix.has("acls"):
             own = [access.creation(GUEST, each) for each in ("All Topic dlq.guest", f"All Group {GUEST}")]
             turn.operator.request(None, "CreateAcls", 3, {"Creations": own})
-            turn.stage.waits.until("wrong_access", lambda: refuses_copies(turn))
+            turn.stage.waits.until("wrong_access", lambda: refuses_letters(turn))
 
 
-def refuses_copies(turn: Turn) -> bool:
-    """The guest's own queue and dead-letter topic must not give it the records of other topics."""
-    settings = {"topic.name": "dlq.guest", "copy.record.enable": "true"}
+def refuses_letters(turn: Turn) -> bool:
+    """The guest's own queue must not write into a topic of others."""
+    settings = {"topic.name": "dlq.others", "copy.record.enable": "true"}
     configs = [{"Name": f"errors.deadletterqueue.{name}", "Value": value} for name, value in settings.items()]
     request = {"Resources": [{"ResourceType": GROUP_RESOURCE, "ResourceName": GUEST, "Configs": configs}], "ValidateOnly": True}
     try:
         Client([it.app_address for it in turn.site.brokers], GUEST).ask(None, "IncrementalAlterConfigs", 1, request)
     except Refused as error:
-        return error.codes == {POLICY_VIOLATION}
+        return error.codes == {TOPIC_AUTHORIZATION_FAILED}
     return False
