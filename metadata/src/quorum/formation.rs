@@ -140,6 +140,7 @@ mod tests {
             last_entry: None,
             now_ms: None,
             is_stalled: false,
+            votes_alone: false,
             has_kafka_settings: None,
             voters: voters().iter().map(ToString::to_string).collect(),
             leader: None,

@@ -69,6 +69,9 @@ pub(crate) struct Status {
     /// Whether the voter is waiting for its disk.
     #[serde(default)]
     pub(crate) is_stalled: bool,
+    /// Whether the voter's log lists no other voter. 0.4.0 does not say.
+    #[serde(default)]
+    pub(crate) votes_alone: bool,
     /// Whether the voter has level 1 of `strandline.settings.version`. 0.3.3 does not say.
     #[serde(default)]
     pub(crate) has_kafka_settings: Option<bool>,

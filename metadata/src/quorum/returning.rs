@@ -90,6 +90,14 @@ pub(super) fn rejoin_step(own: &OwnLog, statuses: &[(VoterAddress, Option<Status
         }
         return RejoinStep::Join(leaders().map(|(voter, _)| voter.address.clone()).collect());
     }
+    // Each of them would elect itself. A voter reports its status before it polls, so at least one sees the other.
+    let rival = responses().find(|(_, s)| s.votes_alone && s.generation == own.generation);
+    if let Some((voter, _)) = rival.filter(|_| was_alone && own.generation > 0) {
+        return RejoinStep::Wait(format!(
+            "the metadata was recovered both on this node and on {voter}: stop all voters except the one with \
+             the newest metadata, and start them again when it is ready"
+        ));
+    }
     // The log may date from when this node was the only voter, although the quorum has since grown.
     // A member with newer entries reveals that case.
     let is_outdated = was_alone && members().any(|(_, s)| s.offset > own.last_entry);
@@ -128,6 +136,7 @@ mod tests {
             last_entry: None,
             now_ms: None,
             is_stalled: false,
+            votes_alone: false,
             has_kafka_settings: None,
             voters: Vec::new(),
             leader: None,

@@ -91,6 +91,7 @@ impl ControllerService {
             last_entry: quorum.as_ref().and_then(|q| q.node.last_entry()),
             now_ms: Some(self.0.peers.clock.now_ms()),
             is_stalled: quorum.as_ref().is_some_and(|q| q.node.stall.is_stalled()),
+            votes_alone: quorum.as_ref().is_some_and(|q| q.node.votes_alone()),
             has_kafka_settings: Some(self.0.directory.has_kafka_settings()),
             has_quorum: quorum.is_some_and(|q| !q.node.voters().is_empty()),
             voters: self.0.voters.iter().map(ToString::to_string).collect(),
