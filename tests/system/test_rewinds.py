@@ -136,7 +136,8 @@ def test_a_shortened_log_does_not_count_as_whole(operate):
     site.delete("orders")
     os.truncate(segment, size)
     site.start(3)
-    text = succeeded(site.command("undelete", "orders", "--restore"))
+    assert "no broker had an intact log" in site.command("undelete", "orders", "--restore").stderr
+    text = succeeded(site.command("undelete", "orders", "--restore", "--accept-loss"))
     assert site.read("orders") == first
     assert "did not return" in text
     assert "Every acknowledged record" not in text
@@ -156,25 +157,28 @@ def test_a_kept_log_without_its_checkpoint_costs_no_tiered_records(operate, expe
     assert site.read("orders") == written
 
 
-@pytest.mark.parametrize("damaged", [b"value of exported", b"value of middle"])
+@pytest.mark.parametrize("damaged", [b"value of exported", b"value of middle", b"framing"])
 def test_damage_in_the_only_kept_log_destroys_no_later_records(operate, expected_lines, damaged):
-    expected_lines.append("cannot export the last records")
+    expected_lines += ["cannot export the last records", "truncated the log"]
     site = operate(1, RARE_CUTS).start()
     site.create("orders")
     exported = site.write("orders", numbered("exported"))
     site.cut()
     later = site.write("orders", numbered("middle")) | site.write("orders", numbered("last"))
     with open(min(site.disk(1, "log").glob("orders-0/*.log")), "r+b") as file:
-        os.pwrite(file.fileno(), b"damaged", file.read().index(damaged))
+        data = file.read()
+        second_length_at = 12 + int.from_bytes(data[8:12]) + 8
+        os.pwrite(file.fileno(), b"damaged", second_length_at if damaged == b"framing" else data.index(damaged))
     site.delete("orders")
-    text = succeeded(site.command("undelete", "orders", "--restore"))
+    done = site.command("undelete", "orders", "--restore")
     if b"exported" in damaged:
         assert site.read("orders") == exported | later
     else:
+        assert done.returncode == 1
+        assert "did not return" in succeeded(site.command("undelete", "orders", "--restore", "--accept-loss"))
         assert site.read("orders") == exported
-        assert "did not return" in text
-        [path] = eventually(lambda: list(site.disk(1, "log").glob("*-stray/*.log")), "the stray log")
-        assert b"value of last" in path.read_bytes()
+        paths = eventually(lambda: list(site.disk(1, "log").glob("*-stray/**/*.log")), "the stray log")
+        assert any(b"value of last" in path.read_bytes() for path in paths)
 
 
 def test_an_undelete_turns_from_a_damaged_log_to_an_intact_one(operate, expected_lines):

@@ -7,6 +7,7 @@ use strandline_config::{BrokerConfig, TopicConfig, TopicKind};
 use strandline_hosting::exported_config;
 use strandline_metadata::KeptTopicRecord;
 use strandline_node::call::Refusal;
+use strandline_recovery::Cut;
 use strandline_types::BrokerId;
 
 use crate::broker::Broker;
@@ -49,7 +50,7 @@ pub(crate) async fn export_last_records(
         let cut = listing::newest_cut(broker).await?;
         let open: Vec<_> = unfinished(kept, &cut).collect();
         if open.is_empty() {
-            return Ok(());
+            return check_whole(kept, &cut);
         }
         // Before the first cut, a holder may not have applied the deletion yet. The second cut
         // turns to another holder if the first has found a damaged log.
@@ -60,7 +61,7 @@ pub(crate) async fn export_last_records(
                     kept.name,
                     failure.map(|why| format!(" ({why})")).unwrap_or_default(),
                 ))),
-                None => Ok(()),
+                None => check_whole(kept, &cut),
             };
         }
         failure = broker.ask_exporter(DemandCut, LONG_TIMEOUT).await.err();
@@ -69,6 +70,21 @@ pub(crate) async fn export_last_records(
         }
     }
     Ok(())
+}
+
+/// Fails if a partition's last export came from a log that had lost records.
+fn check_whole(kept: &KeptTopicRecord, cut: &Cut) -> Result<(), Refusal> {
+    let short = (0..).zip(&kept.leader_epochs).find(|(index, epoch)| {
+        cut.log(kept.topic_id, *index).is_some_and(|it| {
+            it.is_final_in(**epoch) && it.complete_ms < Some(kept.window.since_ms)
+        })
+    });
+    short.map_or(Ok(()), |(index, _)| {
+        Err(Refusal::Invalid(format!(
+            "no broker had an intact log of {}-{index}, so its last records may be lost: add --accept-loss to restore the others",
+            kept.name
+        )))
+    })
 }
 
 /// Returns a partition whose log a registered broker has, or may have.

@@ -3,6 +3,7 @@
 //! **Crash safety**: one rename keeps a log. The folder's name, `<topic>-<n>.<uuid>-<numbers>-kept`, has
 //! all that the checkpoints had, because a new topic may take the log's place in them.
 
+use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
@@ -15,10 +16,13 @@ use crate::error::LogError;
 use crate::janitor::Task;
 use crate::loader::{self, LoadRequest};
 use crate::log::Log;
+use crate::segment::SegmentFile;
 use crate::stop_summary::StopSummary;
 use crate::{partition_metadata, sys};
 
 pub(super) const KEPT: &str = "-kept";
+/// The folder in a damaged kept log that has its segments from before their truncation.
+const ORIGINALS: &str = "originals";
 
 /// The folder of a log that [`Log::keep`] has renamed.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -100,7 +104,7 @@ impl LogDir {
     /// Lists the kept logs. Blocks.
     pub fn kept_logs(&self) -> Result<Vec<KeptLog>, LogError> {
         let entries =
-            std::fs::read_dir(self.path()).map_err(|e| LogError::io("list", self.path(), e))?;
+            fs::read_dir(self.path()).map_err(|e| LogError::io("list", self.path(), e))?;
         Ok(entries
             .flatten()
             .filter_map(|it| KeptLog::parse(&it.path()))
@@ -140,12 +144,41 @@ impl LogDir {
         };
         // A wrong checksum must not cost the later batches: the bucket may have the damaged one.
         let parts = match load(false) {
-            Err(LogError::Corrupt { .. }) => load(true),
+            Err(LogError::Corrupt { .. }) => Self::save_unflushed(kept).and_then(|()| load(true)),
             loaded => loaded,
         }?;
         let log = Log::assemble(parts, &self.shared);
         let is_intact = kept.was_intact && log.log_end_offset() >= kept.end;
         Ok(OpenKeptLog { log, is_intact })
+    }
+
+    /// Copies the segments that a recovery may truncate, once. The copies become a stray with the log.
+    fn save_unflushed(kept: &KeptLog) -> Result<(), LogError> {
+        let target = kept.folder.join(ORIGINALS);
+        if target.try_exists().unwrap_or(false) {
+            return Ok(());
+        }
+        let (bases, draft) = (
+            loader::segment_bases(&kept.folder)?,
+            target.with_extension("part"),
+        );
+        let flushed = bases.partition_point(|it| *it <= kept.recovery_point);
+        let saved = (|| {
+            fs::create_dir_all(&draft).map_err(|e| LogError::io("create", &*draft, e))?;
+            for base in bases.iter().skip(flushed.saturating_sub(1)) {
+                let [from, to] = [&kept.folder, &draft].map(|it| SegmentFile::Log.path(it, *base));
+                fs::copy(&from, &to).map_err(|e| LogError::io("copy", from, e))?;
+                sys::sync_path(&to)?;
+            }
+            sys::sync_folder(&draft)?;
+            sys::rename(&draft, &target).map_err(|e| LogError::io("rename", &*draft, e))?;
+            sys::sync_parent(&target)
+        })();
+        if saved.is_err() {
+            // The disk may be full. Otherwise the next attempt replaces the files.
+            let _ = sys::remove_dir_all(&draft);
+        }
+        saved
     }
 
     /// Removes a kept log, or with `is_unique` turns it into a stray. Blocks.
