@@ -1,9 +1,12 @@
 """Older metadata removes no records that later settings have kept (H-1)."""
 
+import json
+import socket
+
 import pytest
 
 import wire
-from operated import COLD, COMPACTED, DAY_MS, LOCAL, eventually, numbered, succeeded
+from operated import COLD, COMPACTED, DAY_MS, EXPECTED_AFTER_LOST_LOGS, LOCAL, batch_of, decode, eventually, numbered, succeeded
 from test_cuts import GOING_BACK, RARE_CUTS, give_up_an_object
 from test_undelete import listed, lower_retention
 
@@ -20,12 +23,43 @@ CHANGES = {
 
 @pytest.fixture
 def expected_lines(expected_lines):
-    return [*expected_lines, "the metadata is older than", "may lack records", "recovered"]
+    return [*expected_lines, "the metadata is older than", "may lack records", "recovered", "object store"]
 
 
 def write_old_records(site, topic):
     written = site.write(topic, numbered(topic), 3 * DAY_MS)
     site.await_tiered(topic)
+    return written
+
+
+def start_without_store(site, action=lambda: None):
+    """Runs the node once with a store that refuses connections."""
+    node = site.nodes[1]
+    settings = dict(node.settings)
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        node.settings["strandline.store.url"] = "s3://strandline/tests"
+        node.settings["strandline.store.s3.region"] = "us-east-1"
+        node.settings["strandline.store.s3.endpoint"] = f"http://127.0.0.1:{closed.getsockname()[1]}"
+        site.start()
+        action()
+        site.kill()
+    node.settings = settings
+
+
+def forget_a_longer_retention(site, is_deleted=False):
+    """Leaves a stopped node with a backup, and returns the records that the backup's retention would delete."""
+    site.start().create("orders", COLD | BRIEF)
+    if is_deleted:
+        site.delete("orders")
+    site.save(part="metadata")
+    site.start()
+    if is_deleted:
+        succeeded(site.command("undelete", "orders", "--restore"))
+    site.alter("orders", UNLIMITED)
+    written = write_old_records(site, "orders")
+    site.cut()
+    site.put_back(part="metadata")
     return written
 
 
@@ -101,3 +135,147 @@ def test_a_rebuild_right_after_an_undo_has_the_restored_retention(operate):
     site.rebuild("--as-copy")
     site.await_expiry_rounds()
     assert site.read("orders") == written
+
+
+@pytest.mark.long
+def test_a_backup_is_corrected_after_starts_without_the_store(operate):
+    site = operate(1)
+    written = forget_a_longer_retention(site)
+    for _ in range(2):
+        start_without_store(site)
+    site.start().await_expiry_rounds()
+    assert site.read("orders") == written
+
+
+@pytest.mark.long
+def test_a_retention_that_was_lowered_without_the_store_stays(operate):
+    site = operate(1, {"strandline.undo.window.ms": 0}).start()
+    site.history("orders", UNLIMITED, 3 * DAY_MS)
+    site.stop(1)
+    start_without_store(site, lambda: site.alter("orders", BRIEF))
+    site.start()
+    eventually(lambda: site.read("orders") == {}, "the expiry")
+
+
+def test_a_topic_that_is_deleted_in_the_backup_returns_with_its_later_retention(operate):
+    site = operate(1)
+    written = forget_a_longer_retention(site, is_deleted=True)
+    succeeded(site.start().command("undelete", "orders", "--restore"))
+    site.await_expiry_rounds()
+    assert site.read("orders") == written
+
+
+@pytest.mark.parametrize("is_lost", [False, True])
+def test_a_backup_needs_the_secret_of_the_newest_cut(operate, expected_lines, is_lost):
+    expected_lines.append("cannot decrypt")
+    first, second = ({"strandline.recovery.secret": letter * 32} for letter in "ab")
+    site = operate(1, first)
+    written, node = forget_a_longer_retention(site), site.nodes[1]
+    node.settings.update(second)
+    assert "cannot decrypt" in node.refuses()[1]
+    if is_lost:
+        consent = site.disk(1, "metadata") / "accept-older-settings"
+        consent.touch()
+        site.start()
+        assert not consent.exists()
+    else:
+        node.settings.update(first)
+        site.start().edit_files(second)
+        site.await_expiry_rounds()
+        assert site.read("orders") == written
+
+
+@pytest.mark.long
+def test_a_recovered_quorum_keeps_a_compaction_that_began_after_the_last_cut(operate):
+    site = operate(3, RARE_CUTS).start()
+    site.create("orders", COLD | BRIEF)
+    site.write("orders", numbered("first"))
+    site.await_tiered("orders")
+    site.cut()
+    site.alter("orders", COMPACTED)
+    # The exporter stops last, because a new one would take a cut.
+    for number in (3, 2, 1):
+        site.stop(number)
+    succeeded(site.command_on(1, "metadata", "recover"))
+    site.start(1).start(2, 3).await_whole()
+    [result] = site.call("DescribeConfigs", 4, {"Resources": [POLICY_OF_UNDONE | {"ResourceName": "orders"}]})["Results"]
+    assert [it["Value"] for it in result["Configs"]] == ["compact"]
+
+
+@pytest.mark.long
+def test_two_recovered_voters_form_one_quorum(operate):
+    site = operate(3).start()
+    written = site.history("orders")
+    # A silent voter makes each poll last, so the two polls overlap.
+    site.nodes[3].freeze()
+    site.kill(1, 2)
+    for number in (1, 2):
+        succeeded(site.command_on(number, "metadata", "recover"))
+    site.spawn(1, 2)
+    # Either one is early enough to lead the other, or both wait.
+    line = eventually(lambda: site.cluster.logged("recovered both") or site.cluster.logged("its log aside"), "a decision")[0]
+    site.kill(3)
+    if "recovered both" in line:
+        site.kill(2)
+        eventually(site.cluster_id, "the other voter")
+        site.start(2)
+    site.start(3).await_whole()
+    assert site.read("orders") == written
+
+
+def test_a_backup_keeps_the_cut_of_a_later_topic_with_a_known_name(operate, expected_lines):
+    expected_lines += ["that cut is kept", "metadata does not know"]
+    site = operate(1).start()
+    site.create("orders")
+    site.save()
+    site.start().delete("orders")
+    site.create("orders")
+    written = site.write("orders", numbered("later"))
+    site.cut()
+    site.put_back()
+    site.start().cut()
+    [kept] = json.loads(succeeded(site.command("cut", "--list", "--json")))
+    site.rebuild("--as-copy", "--cut", kept["number"])
+    assert site.read("orders") == written
+
+
+@pytest.mark.parametrize("how", ["backup", "stopped", "deleted", pytest.param("quorum", marks=pytest.mark.long)])
+def test_later_partitions_return_with_their_records(operate, expected_lines, how):
+    expected_lines += [*EXPECTED_AFTER_LOST_LOGS, "set aside"]
+    site = operate(3 if how == "quorum" else 1).start()
+
+    def ask(request, *arguments):
+        with wire.Connection(site.nodes[wire.partitions(site.bootstrap)["orders", 1].leader].bootstrap) as connection:
+            response = request(connection, "orders", *arguments)
+        assert not response[0]
+        return response
+
+    def grow_and_write(records):
+        if how == "deleted":
+            succeeded(site.command("undelete", "orders", "--restore"))
+        topic = {"Name": "orders", "Count": 2, "Assignments": None}
+        site.call("CreatePartitions", 2, {"Topics": [topic], "TimeoutMs": 10_000})
+        return eventually(lambda: ask(wire.produce, 1, batch_of(records)), "a write")[1]
+
+    site.create("orders", COLD)
+    if how == "deleted":
+        site.delete("orders")
+    if how in ("stopped", "quorum"):
+        site.stop(max(site.nodes))
+    if how != "quorum":
+        site.save(part="metadata")
+        site.start()
+    grow_and_write(numbered("first"))
+    eventually(site.segment_objects, "the upload")
+    site.cut()
+    if how == "quorum":
+        site.empty(1, 2, part="metadata")
+        succeeded(site.command_on(3, "metadata", "recover"))
+        site.start(3).start(1, 2)
+    else:
+        site.put_back(part="metadata")
+        site.start()
+    assert grow_and_write(numbered("second")) == len(numbered("first"))
+    site.await_whole()
+    fetched = eventually(lambda: ask(wire.fetch, 0, 1)[2], "a read")
+    assert dict(decode(fetched))[0] == numbered("first")[0]

@@ -245,3 +245,19 @@ def test_the_log_sums_up_many_changes(operate):
     site.stop(1)
     site.await_line("INFO", "topics created", "count=")
     assert len(site.cluster.logged("many-", "User:ANONYMOUS")) < len(topics)
+
+
+def test_a_default_that_is_lowered_while_local_topics_are_deleted(operate):
+    site = operate(1, {"log.retention.check.interval.ms": 100}).start()
+    topics = {"table": LOCAL | {"cleanup.policy": "compact,delete"}, "plain": LOCAL}
+    for topic, settings in topics.items():
+        site.create(topic, settings)
+        written = site.write(topic, numbered("old"), 3 * DAY_MS)
+        site.delete(topic)
+    site.alter(None, {"log.retention.ms": DAY_MS})
+    for topic in topics:
+        succeeded(site.command("undelete", topic, "--restore"))
+    eventually(lambda: not listed(site), "the end of the empty window")
+    site.write("plain", numbered("old"), 3 * DAY_MS)
+    eventually(lambda: site.read("plain") == {}, "the expiry")
+    assert site.read("table") == written

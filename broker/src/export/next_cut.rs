@@ -2,7 +2,9 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
-use strandline_metadata::{Image, KeptTopicRecord, METADATA_VERSION, PartitionImage, REWIND_LEVEL};
+use strandline_metadata::{
+    Image, KeptTopicRecord, METADATA_VERSION, PartitionImage, REWIND_LEVEL, is_copy_of,
+};
 use strandline_recovery::invariants::{self, Violation};
 use strandline_recovery::{Content, Cut, ExportedLog, ExportedTopic, ObjectId, Update};
 use strandline_types::{LeaderEpoch, TopicId};
@@ -72,7 +74,7 @@ pub(super) fn combine(
     for (id, topic) in &old.topics {
         let count = topics.get(id).map(|it| it.partitions.len());
         let mut dropped = topic.partitions.iter().skip(count.unwrap_or(0));
-        if count.is_none() && was_removed(image, old, *id) {
+        if count.is_none() && was_removed(image, *id) {
             erased.extend(dropped.flat_map(objects_of));
         } else if dropped
             .any(|it| it.content != Content::Nothing && it.end_offset > it.log_start_offset)
@@ -190,12 +192,13 @@ fn finish(
 }
 
 /// Returns `true` if the metadata explains why a topic of `old` is gone.
-fn was_removed(image: &Image, old: &Cut, id: TopicId) -> bool {
-    let is_known = |id| image.topics().was_removed(id) || image.undo().topic(id).is_some();
-    let name = old.topics.get(&id).map(|it| &it.name);
-    // The kept copy of a compacted topic has that topic's name, and an id that no topic ever had.
-    let mut same_name = old.topics.iter().filter(|it| Some(&it.1.name) == name);
-    is_known(id) || same_name.any(|(id, _)| is_known(*id) || image.topics().by_id(*id).is_some())
+fn was_removed(image: &Image, id: TopicId) -> bool {
+    let is_known = image.topics().was_removed(id) || image.undo().topic(id).is_some();
+    // The kept copy of a compacted topic has an id that no topic ever had.
+    let live = image.topics().iter().map(|it| it.id());
+    let deleted = image.undo().topics().map(|it| it.topic_id);
+    let mut sources = live.chain(deleted).chain(image.topics().removed());
+    is_known || sources.any(|source| is_copy_of(id, source))
 }
 
 /// Returns the topics that have records which the bucket lacks, each with the reason.

@@ -64,6 +64,7 @@ pub(super) async fn check_at_start<'t>(
         tier,
         previous_epoch,
     };
+    older_metadata::note_start(&twins);
     if let Some(why) = tier.bucket().objection() {
         tracing::warn!(url = %config.store_url, "a new node would refuse this object store: {why}");
     }
@@ -91,7 +92,7 @@ pub(super) async fn check_at_start<'t>(
     let Some(changes) = if_reachable(tier, &config.store_url, CUT_WAIT, compared).await? else {
         return Ok(None);
     };
-    older_metadata::correct(metadata, &changes).await?;
+    older_metadata::correct(&twins, &changes).await?;
     Ok(Some((tier, found)))
 }
 
@@ -215,7 +216,7 @@ async fn try_unlock(
     );
     used.await?;
     let changes = older_metadata::compare(&twins, last_run, may_be_copy).await?;
-    older_metadata::correct(metadata, &changes).await?;
+    older_metadata::correct(&twins, &changes).await?;
     // The partitions must have these settings before they can change the bucket.
     while !changes.is_empty()
         && !broker

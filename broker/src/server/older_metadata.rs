@@ -1,15 +1,18 @@
-//! Keeps a backup or a recovered quorum from removing records with outdated settings. Rules: H-1.
+//! Keeps a backup or a recovered quorum from removing records with outdated settings. Rules: H-1, H-3.
 //!
-//! **Crash safety**: this precedes the bucket's record of the new run, and the next cut.
+//! **Crash safety**: this precedes the bucket's record of the new run, and the next cut. Each start advances the
+//! metadata, so a file keeps its first position until the correction is committed.
 
+use std::fs::{self, File};
+use std::io::{self, Write};
 use std::sync::Arc;
 
 use strandline_config::Secret;
 use strandline_metadata::{
-    AlterConfigs, ConfigAlteration, ConfigChange, ConfigOp, ConfigResource, Image, Metadata,
+    AlterConfigs, ConfigAlteration, ConfigChange, ConfigOp, ConfigResource, Growth, Image,
     RequestError, SaferSettings, Undo,
 };
-use strandline_node::exported_image::{self, own_retention};
+use strandline_node::exported_image::{self, ImageError, own_retention};
 use strandline_recovery::{Catalogue, RecoveryError};
 use strandline_tiering::LastRun;
 use strandline_types::BrokerId;
@@ -18,18 +21,75 @@ use crate::server::error::ServerError;
 use crate::server::twin::TwinCheck;
 
 const TOPICS_PER_REQUEST: usize = 500;
+/// Holds the broker's epoch and the metadata's offset at the first start that has not compared them.
+const UNCHECKED: &str = "unchecked-start";
+/// The operator creates this file to start older metadata without the comparison.
+const CONSENT: &str = "accept-older-settings";
+
+/// What older metadata takes from the newest cut.
+#[derive(Debug, Default)]
+pub(super) struct Changes {
+    settings: Vec<SaferSettings>,
+    grown: Vec<Growth>,
+}
+
+impl Changes {
+    pub(super) fn is_empty(&self) -> bool {
+        self.settings.is_empty() && self.grown.is_empty()
+    }
+}
+
+/// Records the metadata's position, unless an earlier start has left its own. Blocks.
+pub(super) fn note_start(node: &TwinCheck<'_>) {
+    let Some(epoch) = node.previous_epoch.filter(|_| first_start(node).is_none()) else {
+        return;
+    };
+    let dir = &node.config.metadata_log_dir;
+    let text = format!("{epoch} {}", node.metadata.image().offset());
+    let written = File::create(dir.join(UNCHECKED)).and_then(|mut file| {
+        file.write_all(text.as_bytes())?;
+        file.sync_all()?;
+        File::open(dir)?.sync_all()
+    });
+    if let Err(error) = written {
+        // A full disk must not prevent the start.
+        tracing::debug!(%error, "cannot record the metadata's position");
+    }
+}
+
+fn first_start(node: &TwinCheck<'_>) -> Option<(i64, i64)> {
+    let text = fs::read_to_string(node.config.metadata_log_dir.join(UNCHECKED)).ok()?;
+    let (epoch, offset) = text.split_once(' ')?;
+    epoch.parse().ok().zip(offset.parse().ok())
+}
+
+fn remove_markers(node: &TwinCheck<'_>) {
+    let dir = &node.config.metadata_log_dir;
+    for path in [UNCHECKED, CONSENT].map(|name| dir.join(name)) {
+        let removed = fs::remove_file(&path).and_then(|()| File::open(dir)?.sync_all());
+        if let Some(error) = removed
+            .err()
+            .filter(|it| it.kind() != io::ErrorKind::NotFound)
+        {
+            tracing::warn!(path = %path.display(), %error, "cannot remove a marker: delete it before the next start");
+        }
+    }
+}
 
 /// Returns the changes that the topics need if the metadata is older than the newest readable cut.
 pub(super) async fn compare(
     node: &TwinCheck<'_>,
     last_run: Option<LastRun>,
     may_be_copy: bool,
-) -> Result<Vec<SaferSettings>, ServerError> {
+) -> Result<Changes, ServerError> {
     let (config, metadata) = (node.config, node.metadata);
-    if config.strandline.recovery_interval_ms == 0 || metadata.image().topics().is_empty() {
-        return Ok(Vec::new());
+    let image = metadata.image();
+    let is_empty = image.topics().is_empty() && image.undo().topics().next().is_none();
+    if config.strandline.recovery_interval_ms == 0 || is_empty {
+        return Ok(Changes::default());
     }
-    let runs = last_run.zip(node.previous_epoch);
+    let (first_epoch, first_offset) = first_start(node).unzip();
+    let runs = last_run.zip(first_epoch.or(node.previous_epoch));
     let lacks_run = runs.is_some_and(|(run, known)| run.broker_epoch > known);
     let catalogue = Catalogue::new(Arc::clone(node.tier.bucket()), metadata.cluster_id());
     for number in catalogue.numbers().await?.into_iter().rev() {
@@ -37,8 +97,12 @@ pub(super) async fn compare(
             continue;
         };
         let own = metadata.image();
-        // The start itself has added an entry.
-        let is_older = lacks_run || cut.metadata_offset >= own.offset();
+        // Other brokers may have taken cuts since the first start.
+        let offset = first_offset.filter(|_| own.cluster().brokers().count() == 1);
+        // A standalone node's start has added an entry. In a cluster, equal offsets are also normal.
+        let offset = offset.unwrap_or(own.offset()) - i64::from(!config.is_in_cluster());
+        let is_certain = lacks_run || cut.metadata_offset > offset;
+        let is_older = is_certain || cut.metadata_offset == own.offset();
         if !is_older && !may_be_copy || own.bucket().is_none_or(|it| it.id != cut.bucket_id) {
             break;
         }
@@ -46,10 +110,24 @@ pub(super) async fn compare(
             continue;
         };
         let secret = config.strandline.recovery_secret.as_ref();
-        let records = exported_image::decode(&object, secret.map(Secret::expose)).ok();
-        let Some(newer) = records.and_then(|it| Image::empty(own.cluster_id()).after(&it).ok())
+        let records = exported_image::decode(&object, secret.map(Secret::expose));
+        if let Err(ImageError::NoSecret | ImageError::WrongSecret) = records {
+            let writer = catalogue.heartbeat().await?.and_then(|it| it.0?.writer);
+            let is_recovered =
+                cut.rebuilds == 0 && writer.is_some_and(|it| it.generation != own.generation());
+            let consent = config.metadata_log_dir.join(CONSENT);
+            if (is_certain || is_recovered) && !consent.try_exists().unwrap_or(false) {
+                return Err(ServerError::Place(io::Error::other(format!(
+                    "it may be older than the bucket's metadata, which this node cannot decrypt. Start once with the last \
+                     strandline.recovery.secret. If that is lost, create the file {}: outdated retentions then delete records",
+                    consent.display()
+                ))));
+            }
+        }
+        let Some(newer) = records
+            .ok()
+            .and_then(|it| Image::empty(own.cluster_id()).after(&it).ok())
         else {
-            // The secret may have changed.
             tracing::info!(
                 cut = number,
                 "cannot decode the metadata of the newest cut, so the topics' settings are not compared with it"
@@ -61,9 +139,12 @@ pub(super) async fn compare(
             break;
         }
         let node = (BrokerId(config.settings.node_id), own_retention(config));
-        return Ok(SaferSettings::find(&own, &newer, node));
+        return Ok(Changes {
+            settings: SaferSettings::find(&own, (&newer, cut.taken_ms), node),
+            grown: Growth::find(&own, &newer),
+        });
     }
-    Ok(Vec::new())
+    Ok(Changes::default())
 }
 
 fn unless_lost<T>(read: Result<T, RecoveryError>) -> Result<Option<T>, RecoveryError> {
@@ -74,37 +155,50 @@ fn unless_lost<T>(read: Result<T, RecoveryError>) -> Result<Option<T>, RecoveryE
 }
 
 /// Commits the changes.
-pub(super) async fn correct(metadata: &Metadata, all: &[SaferSettings]) -> Result<(), ServerError> {
-    for it in all.iter().filter(|it| it.ends_hold) {
+pub(super) async fn correct(node: &TwinCheck<'_>, all: &Changes) -> Result<(), ServerError> {
+    let metadata = node.metadata;
+    let (deleted, live): (Vec<_>, Vec<_>) = all.settings.iter().partition(|it| it.is_deleted);
+    for it in deleted {
+        metadata.undo(Undo::CorrectDeleted(it.clone())).await?;
+        log_change(it);
+    }
+    for it in live.iter().filter(|it| it.ends_hold) {
         match metadata.undo(Undo::RestoreRetention(it.topic_id)).await {
             // Another broker may have been first.
             Ok(()) | Err(RequestError::InvalidRequest(_)) => {}
             Err(error) => return Err(error.into()),
         }
     }
-    for topics in all.chunks(TOPICS_PER_REQUEST) {
+    for topics in live.chunks(TOPICS_PER_REQUEST) {
         let request = AlterConfigs {
-            resources: topics.iter().map(alteration).collect(),
+            resources: topics.iter().copied().map(alteration).collect(),
             validate_only: false,
         };
         for (it, result) in topics.iter().zip(metadata.alter_configs(request).await?) {
             let (topic, settings) = (&it.name, &it.settings);
             match result {
-                Ok(()) => {
-                    tracing::warn!(%topic, ?settings, "the metadata is older than the bucket (a restored backup?): changed the topic's settings to keep its records")
-                }
+                Ok(()) => log_change(it),
                 Err(error) => {
                     tracing::error!(%topic, ?settings, %error, "the topic's outdated settings can remove records, and their correction was refused: change them now")
                 }
             }
         }
     }
+    for it in &all.grown {
+        metadata.undo(Undo::RestorePartitions(it.clone())).await?;
+        tracing::warn!(topic_id = %it.topic_id, partitions = it.leader_epochs.len(), "the metadata is older than the bucket (a restored backup?): added the topic's later partitions");
+    }
+    remove_markers(node);
     Ok(())
+}
+
+fn log_change(change: &SaferSettings) {
+    tracing::warn!(topic = %change.name, settings = ?change.settings, "the metadata is older than the bucket (a restored backup?): changed the topic's settings to keep its records");
 }
 
 fn alteration(topic: &SaferSettings) -> (ConfigResource, ConfigAlteration) {
     let changes = topic.settings.iter().map(|(name, value)| ConfigChange {
-        name: (*name).to_owned(),
+        name: name.clone(),
         op: ConfigOp::Set,
         value: Some(value.clone()),
     });

@@ -1,5 +1,6 @@
 //! Controller logic for the undo window: keeps, restores and purges records.
 
+mod growth;
 mod keep;
 mod rollback;
 
@@ -20,6 +21,8 @@ use crate::record::{
     UndoKey,
 };
 
+pub use growth::Growth;
+pub use keep::is_copy_of;
 pub(crate) use keep::keep;
 pub use rollback::SaferSettings;
 
@@ -53,6 +56,10 @@ pub enum Undo {
     Purge(Vec<UndoKey>),
     /// Removes entries whose records are deleted.
     Purged(Vec<UndoKey>),
+    /// Changes the settings with which a deleted topic returns.
+    CorrectDeleted(SaferSettings),
+    /// Adds the partitions that only the bucket knows.
+    RestorePartitions(Growth),
 }
 
 pub(crate) fn decide(
@@ -85,6 +92,8 @@ pub(crate) fn decide(
             let hold = undo.hold(*id).filter(|it| !it.record.window.is_purging);
             restore_retention(image, hold.ok_or_else(too_late)?)?
         }
+        Undo::CorrectDeleted(change) => change.records(image),
+        Undo::RestorePartitions(growth) => growth.records(image),
         Undo::Purge(keys) => keys.iter().filter_map(|key| purge(image, *key)).collect(),
         Undo::Purged(keys) => keys.iter().flat_map(|key| purged(image, *key)).collect(),
     };

@@ -96,6 +96,11 @@ impl TopicsImage {
         self.removed.contains(&id)
     }
 
+    /// Returns the topics for which [`Self::was_removed`] holds.
+    pub fn removed(&self) -> impl Iterator<Item = TopicId> {
+        self.removed.iter().copied()
+    }
+
     /// Returns all topics, sorted by name.
     pub fn iter(&self) -> impl Iterator<Item = &Arc<TopicImage>> {
         self.by_name.iter().map(|(_, topic)| topic)

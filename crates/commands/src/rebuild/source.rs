@@ -74,9 +74,9 @@ pub(super) async fn read(
         BrokerId(config.settings.node_id),
         exported_image::own_retention(config),
     );
-    let safer = SaferSettings::find(&image, &newest.image, node);
+    let safer = SaferSettings::find(&image, (&newest.image, newest.cut.taken_ms), node);
     let image = image.after(&Vec::from_iter(
-        safer.iter().flat_map(SaferSettings::records),
+        safer.iter().flat_map(|it| it.records(&image)),
     ))?;
     // The new cluster's epochs and ids must also be above those of the cuts that it skips.
     let generations = newest.image.generation().saturating_sub(image.generation());

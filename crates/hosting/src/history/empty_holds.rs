@@ -23,7 +23,8 @@ pub(super) async fn run(host: &Host, metadata: &Metadata, tier: &RemoteTier) {
             .undo()
             .holds()
             .map(|it| it.record)
-            .filter(|it| is_in_charge && !it.window.is_purging);
+            .filter(|it| is_in_charge && !it.window.is_purging)
+            .filter(|it| image.topics().by_id(it.topic_id).is_some());
         let holds: HashSet<_> = holds.map(|it| (it.topic_id, it.window.since_ms)).collect();
         checked.retain(|it| holds.contains(it));
         for hold @ (id, _) in holds.difference(&checked).copied().collect::<Vec<_>>() {

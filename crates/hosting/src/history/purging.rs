@@ -91,7 +91,8 @@ pub(super) async fn end_windows(host: &Host, metadata: &Metadata, tier: &RemoteT
                 .is_some_and(|it| is_over(*window, *it, now.monotonic_ms, confirmed_ms))
         };
         let mut due = Vec::new();
-        if is_in_charge(host, &image) {
+        // Until the tier is unlocked, the metadata may be a backup whose changes were undone.
+        if is_in_charge(host, &image) && !tier.is_locked() {
             due.extend(open.iter().filter(is_due).map(|it| it.0));
         }
         if due.is_empty() && !open.is_empty() {

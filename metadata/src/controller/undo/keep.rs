@@ -18,6 +18,14 @@ use crate::record::{
     REWIND_LEVEL, Record, RetentionHoldRecord, UndoWindow,
 };
 
+/// The id of a compacted topic's copy is that topic's id, XORed with a multiple of this number.
+const COPY_SALT: u128 = 0x9e37_79b9_7f4a_7c15;
+
+/// Returns `true` if `id` was made for a kept copy of the compacted topic `source`.
+pub fn is_copy_of(id: TopicId, source: TopicId) -> bool {
+    id != source && (id.0.as_u128() ^ source.0.as_u128()).is_multiple_of(COPY_SALT)
+}
+
 pub(crate) fn keep<T>(
     image: &Image,
     validator: &dyn ConfigValidator,
@@ -64,7 +72,9 @@ pub(crate) fn keep<T>(
         );
         if defaults.0 != defaults.1 {
             let kept = after.undo().topics().filter(|it| !it.window.is_purging);
-            records.extend(kept.filter_map(|it| lowered_of_deleted(image, defaults, it, window)));
+            records.extend(
+                kept.filter_map(|it| lowered_of_deleted(image, defaults, it, (window, validator))),
+            );
         }
     }
     Ok((records, reply))
@@ -75,12 +85,17 @@ fn lowered_of_deleted(
     image: &Image,
     (old_default, new_default): (Retention, Retention),
     kept: &KeptTopicRecord,
-    window: UndoWindow,
+    (window, validator): (UndoWindow, &dyn ConfigValidator),
 ) -> Option<Record> {
     let own: Arc<ConfigMap> = Arc::new(kept.configs.iter().cloned().collect());
     let previous = retention::of_topic(Some(&own), old_default);
     if !retention::of_topic(Some(&own), new_default).is_shorter_than(previous) {
         return None;
+    }
+    if is_compacted_locally(&kept.name, Some(&own), validator) {
+        // A hold protects only tiered records, so this topic returns with its earlier limits.
+        let limits = previous.longest(retention::of_topic(Some(&own), new_default));
+        return Some(with_limits(kept.clone(), limits));
     }
     let earlier = image.undo().hold(kept.topic_id).map(|it| it.record);
     let earlier = earlier.filter(|it| !it.window.is_purging);
@@ -148,28 +163,13 @@ fn lowered(
     if !starts_compaction && !retention::of_topic(new, new_default).is_shorter_than(previous) {
         return None;
     }
-    let own_policy = old.and_then(|it| it.get(POLICY).cloned());
-    let policy =
-        own_policy.or_else(|| validator.list_default(&ConfigResource::topic(topic.name()), POLICY));
-    let is_off = |value: &String| value.trim().eq_ignore_ascii_case("false");
-    let has_chain = old.is_some_and(|it| {
-        it.contains_key(TIERED_COMPACTION) && !it.get("remote.storage.enable").is_some_and(is_off)
-    });
-    if !has_chain && policy.is_some_and(|list| list.split(',').any(|it| it.trim() == "compact")) {
+    if is_compacted_locally(topic.name(), old, validator) {
         // The bucket has this topic only in the cuts. The exporter keeps its last state as a copy.
         let mut copy = kept(before, topic, window);
-        let salt = u128::from(before.offset().cast_unsigned()).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+        let salt = u128::from(before.offset().cast_unsigned()).wrapping_mul(COPY_SALT);
         copy.topic_id = TopicId(Uuid::from_u128(topic.id().0.as_u128() ^ salt));
         copy.source = Some(topic.id());
-        let limits = [
-            ("retention.ms", previous.ms),
-            ("retention.bytes", previous.bytes),
-        ];
-        copy.configs
-            .retain(|(name, _)| limits.iter().all(|it| it.0 != name));
-        copy.configs
-            .extend(limits.map(|(name, value)| (name.to_owned(), value.to_string())));
-        return Some(Record::KeptTopic(copy.into()));
+        return Some(with_limits(copy, previous));
     }
     let earlier = before.undo().hold(topic.id()).map(|it| it.record);
     let earlier = earlier.filter(|it| !it.window.is_purging);
@@ -179,4 +179,31 @@ fn lowered(
         window,
         delays_compaction: starts_compaction || earlier.is_some_and(|it| it.delays_compaction),
     }))
+}
+
+fn is_compacted_locally(
+    topic: &str,
+    own: Option<&Arc<ConfigMap>>,
+    validator: &dyn ConfigValidator,
+) -> bool {
+    let own_policy = own.and_then(|it| it.get(POLICY).cloned());
+    let policy =
+        own_policy.or_else(|| validator.list_default(&ConfigResource::topic(topic), POLICY));
+    let is_off = |value: &String| value.trim().eq_ignore_ascii_case("false");
+    let has_chain = own.is_some_and(|it| {
+        it.contains_key(TIERED_COMPACTION) && !it.get("remote.storage.enable").is_some_and(is_off)
+    });
+    !has_chain && policy.is_some_and(|list| list.split(',').any(|it| it.trim() == "compact"))
+}
+
+fn with_limits(mut kept: KeptTopicRecord, previous: Retention) -> Record {
+    let limits = [
+        ("retention.ms", previous.ms),
+        ("retention.bytes", previous.bytes),
+    ];
+    kept.configs
+        .retain(|(name, _)| limits.iter().all(|it| it.0 != name));
+    kept.configs
+        .extend(limits.map(|(name, value)| (name.to_owned(), value.to_string())));
+    Record::KeptTopic(kept.into())
 }

@@ -255,10 +255,10 @@ fn older_metadata_keeps_what_newer_metadata_has_kept() {
         },
     );
     let merged = |older: &Image, newer: &Image| {
-        let found = SaferSettings::find(older, newer, node).pop()?;
-        let image = older.after(&Vec::from_iter(found.records())).unwrap();
+        let found = SaferSettings::find(older, (newer, i64::MAX), node).pop()?;
+        let image = older.after(&found.records(older)).unwrap();
         assert!(image.undo().hold(ID).is_none());
-        assert_eq!(SaferSettings::find(&image, newer, node), []);
+        assert_eq!(SaferSettings::find(&image, (newer, i64::MAX), node), []);
         image.configs().topic("t")?["retention.ms"].parse().ok()
     };
     let first = cluster(3);

@@ -110,10 +110,14 @@ def undo_entries(turn: Turn, cause: str) -> list[Any]:
 
 def undelete(turn: Turn, entry: Any, *options: str) -> None:
     """Restores or purges an entry. A command whose response was lost may have succeeded."""
+    words = ("undelete", entry["topic"], f"--id={entry['topic_id']}", *options)
 
     def is_done() -> bool:
         with turn.stage.metadata:
-            done = turn.operator.try_command("undelete", entry["topic"], f"--id={entry['topic_id']}", *options)
+            done = turn.operator.try_command(*words)
+            if "no broker had an intact log" in done.stderr:
+                # The oracle decides whether the records may be lost.
+                done = turn.operator.try_command(*words, "--accept-loss")
             if not done.returncode or all(it["key"] != entry["key"] for it in undo_entries(turn, entry["cause"])):
                 return True
             raise AssertionError(done.stderr)
@@ -182,11 +186,16 @@ def forget_undelete(turn: Turn) -> None:
     node, backup = turn.node, turn.node.disk().parent / "metadata-backup"
     # The later records may go to a new topic with the same name, which the undelete displaces.
     with turn.destroying(topic.places, since_at=time.monotonic(), spares_tiered=False, drops_offsets=True), turn.stage.metadata:
+        is_lowered = LOWERED_S < topic.retention_s < NEVER
+        if is_lowered:
+            alter(turn, topic, {"retention.ms": 1000 * LOWERED_S})
         entry = delete(turn, topic)
         turn.stop(node)
         shutil.copytree(node.disk("metadata"), backup)
         spawn([node])
         undelete(turn, entry, "--restore", "--replace")
+        for hold in undo_entries(turn, "lowered_retention") if is_lowered else ():
+            undelete(turn, hold, "--restore")
         turn.let_clients_work()
         turn.operator.cut()
         turn.stop(node)
