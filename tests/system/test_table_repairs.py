@@ -1,5 +1,6 @@
 """A table's files, schemas and entry in the catalogue are lost or changed, and return."""
 
+import json
 import shutil
 import time
 
@@ -179,3 +180,31 @@ def test_rewrite_keeps_the_rows_whose_schema_the_registry_has_lost(operate, lost
         assert topic.rows() == rows
         topic.repair("--rewrite --accept-loss")
         assert topic.rows() != rows
+
+
+@pytest.mark.expected_lines("a rewrite keeps")
+@pytest.mark.parametrize("reused", [1, 2], ids=["key", "value"])
+def test_rewrite_keeps_the_rows_whose_id_now_names_another_schema(operate, reused):
+    names = {1: "ab", 2: "ab"}
+
+    def schema(request, _):
+        fields = [{"name": it, "type": "long"} for it in names[1 if "/ids/1" in request.path else 2]]
+        fields.append({"name": "deep", "type": {"type": "map", "values": {"type": "array", "items": "float"}}})
+        return 200, {"schema": json.dumps({"type": "record", "name": "Row", "fields": fields})}
+
+    def pairs():
+        return [(it["a"], it["key_data"]["a"]) for it in topic.rows()]
+
+    with json_server(schema) as url:
+        site = operate(1, {**FAST_TIERING, "strandline.schema.registry.url": url}).start()
+        topic = TableTopic(site.cluster, "t", key="registry", value="registry")
+        # 1, 2 and {"k": [NaN]}
+        key, value = (number.to_bytes(5) + b"\2\4\2\2k\2\0\0\xc0\x7f\0\0" for number in (1, 2))
+        topic.send(value, value, key=key).rows()
+        site.alter("t", {"strandline.table.columns": "a double"})
+        assert topic.repair("--rewrite")["repaired_files"] > 0
+        names[reused] = "ba"
+        assert topic.repair("--rewrite", code=1)["undecodable_files"] > 0
+        assert pairs() == [(1, 1)] * 2
+        topic.repair("--rewrite --accept-loss")
+        assert pairs() == [(reused, 3 - reused)] * 2

@@ -65,6 +65,7 @@ def test_records_read_back_equal_before_and_after_a_merge(filled):
             f"{topic.name} -n 1 --schema-registry {topic.site.settings['strandline.schema.registry.url']}"
         )
         assert json.loads(printed[0]).get("id") == expected[0].get("id")
+        assert topic.repair("--rewrite")["repaired_files"] > 0
 
     topic = scattered(topic)
     assert [row["timestamp_day"] is None for row in topic.file_rows()] == [False, True, True]

@@ -1,5 +1,6 @@
 //! Reads back what a file knows about its records, for when the log or the registry no longer does.
 
+use std::iter::zip;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -15,6 +16,8 @@ use strandline_types::Offset;
 
 use crate::schema::Role;
 use crate::schema::physical::schema_of;
+
+const ROWS_PER_YIELD: usize = 1024;
 
 /// A row with a key.
 #[derive(Debug)]
@@ -58,11 +61,7 @@ pub(crate) fn has_decoded(
     offsets: &[Offset],
 ) -> Result<bool, ParquetError> {
     let file = SerializedFileReader::new(content)?;
-    let roles: &[_] = match part {
-        Part::Key => &[Role::Key],
-        Part::Value => &[Role::Field, Role::Value],
-    };
-    let columns = projection(&file, &["offset"], roles)?;
+    let columns = projection(&file, &["offset"], roles(part))?;
     for at in 0..file.num_row_groups() {
         let group = file.get_row_group(at)?;
         for row in RowIter::from_row_group(Some(columns.clone()), &*group)? {
@@ -74,6 +73,70 @@ pub(crate) fn has_decoded(
         yield_processor();
     }
     Ok(false)
+}
+
+/// Returns `true` if a row of `new` lacks or changes a value that `old` has for these parts of the same record.
+pub(crate) fn contradicts(old: Bytes, new: Bytes, parts: &[Part]) -> Result<bool, ParquetError> {
+    let roles = Vec::from_iter(parts.iter().flat_map(|it| roles(*it)).copied());
+    let rows = |content: Bytes| {
+        let file = SerializedFileReader::new(content)?;
+        let columns = projection(&file, &["offset"], &roles)?;
+        RowIter::from_file_into(Box::new(file)).project(Some(columns))
+    };
+    let (mut old, mut new) = (rows(old)?, rows(new)?);
+    let (mut before, mut after) = (old.next().transpose()?, new.next().transpose()?);
+    let mut count = 0_usize;
+    while let (Some(old_row), Some(new_row)) = (&before, &after) {
+        let order = old_row.get_long(0)?.cmp(&new_row.get_long(0)?);
+        if order.is_eq() && !keeps_row(old_row, new_row) {
+            return Ok(true);
+        }
+        if order.is_le() {
+            before = old.next().transpose()?;
+        } else {
+            after = new.next().transpose()?;
+        }
+        count += 1;
+        if count.is_multiple_of(ROWS_PER_YIELD) {
+            yield_processor();
+        }
+    }
+    Ok(false)
+}
+
+/// Later columns follow the earlier ones, so one pass finds them all.
+fn keeps_row(old: &Row, new: &Row) -> bool {
+    let mut cells = new.get_column_iter();
+    old.get_column_iter()
+        .filter(|it| *it.1 != Field::Null)
+        .all(|(name, old)| {
+            cells
+                .find(|it| it.0 == name)
+                .is_some_and(|it| keeps(old, it.1))
+        })
+}
+
+fn keeps(old: &Field, new: &Field) -> bool {
+    match (old, new) {
+        (Field::Null, _) => true,
+        (Field::Group(old), Field::Group(new)) => keeps_row(old, new),
+        (Field::ListInternal(old), Field::ListInternal(new)) => {
+            old.len() == new.len() && zip(old.elements(), new.elements()).all(|(a, b)| keeps(a, b))
+        }
+        (Field::MapInternal(old), Field::MapInternal(new)) => {
+            old.len() == new.len()
+                && zip(old.entries(), new.entries()).all(|(a, b)| a.0 == b.0 && keeps(&a.1, &b.1))
+        }
+        (Field::Double(old), Field::Double(new)) => old.to_bits() == new.to_bits(),
+        _ => old == new,
+    }
+}
+
+fn roles(part: Part) -> &'static [Role] {
+    match part {
+        Part::Key => &[Role::Key],
+        Part::Value => &[Role::Field, Role::Value],
+    }
 }
 
 fn projection(

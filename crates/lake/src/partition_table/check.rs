@@ -40,7 +40,7 @@ pub(super) enum Fault {
 pub struct RepairOptions {
     /// Converts the files again whose records are all in the log.
     pub must_rewrite: bool,
-    /// Forgets the lost files, and lets a rewrite replace decoded rows with undecodable ones.
+    /// Forgets the lost files, and lets a rewrite remove or change decoded values.
     pub accepts_loss: bool,
     /// Deletes all files, and converts what the log has now.
     pub must_start_over: bool,
@@ -52,7 +52,7 @@ pub(super) struct Findings {
     /// The last round that this partition took part in.
     round: u64,
     pub(super) requested: Option<RepairOptions>,
-    /// Whether the last request has accepted losses.
+    /// Whether the last request was a rewrite that accepts losses.
     pub(super) accepts_loss: bool,
     /// The files that its rewrite has kept, because their records can no longer be decoded.
     pub(super) undecodable_files: usize,
@@ -102,7 +102,9 @@ impl Findings {
         let (requested, has_conflicts) = (self.requested.take(), turn.topic.has_conflicts());
         let options = requested.unwrap_or_default();
         if requested.is_some() {
-            (self.accepts_loss, self.undecodable_files) = (options.accepts_loss, 0);
+            // An earlier rewrite may still be in progress.
+            self.accepts_loss = options.accepts_loss && options.must_rewrite;
+            self.undecodable_files = 0;
         }
         for file in &turn.state.files {
             match (file.is_lost, inventory.has(file)) {

@@ -4,6 +4,8 @@
 //! again. An intact file is never replaced by one with fewer records, and a damaged one is kept aside
 //! if the log lacks any of its records.
 
+use std::collections::HashSet;
+
 use bytes::Bytes;
 use strandline_schemas::Part;
 use strandline_tiering::{TableFile, TableState, TieringError};
@@ -12,6 +14,7 @@ use strandline_types::Offset;
 use super::check::{Depth, Fault, Findings, examine};
 use super::converter::{Converter, task};
 use super::turn::Turn;
+use crate::columns::file::Encoded;
 use crate::columns::stored;
 use crate::committed::Transactions;
 use crate::error::LakeError;
@@ -48,7 +51,7 @@ pub(super) fn choose(turn: &Turn<'_>, findings: &Findings) -> Option<(Fault, Vec
 pub(super) struct Repaired {
     /// The number of files that have their rows again.
     pub(super) files: u64,
-    /// The files that a rewrite has kept, because their records can no longer be decoded.
+    /// The files that a rewrite has kept, because their records can no longer be decoded as before.
     pub(super) undecodable: Vec<TableFile>,
 }
 
@@ -96,7 +99,8 @@ impl<'a> Repair<'a> {
                 .filter(|it| fault == Fault::Abandoned || !has_compacted(it))
                 .cloned(),
         );
-        let (mut new, undecoded) = convert(turn, &wanted, converter, log).await?;
+        let must_compare = fault == Fault::Outdated && !self.accepts_loss;
+        let (mut new, changed) = convert(turn, &wanted, must_compare, converter, log).await?;
         let cleaned_end = turn.remote.view().manifest().cleaned_end();
         if cleaned_end > turn.cleaned_end && new.iter().any(|it| it.first_offset < cleaned_end) {
             // Compaction has overtaken the conversion.
@@ -104,19 +108,11 @@ impl<'a> Repair<'a> {
         }
         let mut undecodable = Vec::new();
         for old in &from_log {
-            let parts = new
-                .extract_if(.., |it| {
-                    it.day == old.day
-                        && (old.first_offset..=old.last_offset).contains(&it.first_offset)
-                })
-                .collect();
-            if fault == Fault::Outdated
-                && !self.accepts_loss
-                && has_decoded(turn, old, &undecoded).await?
-            {
+            let parts = new.extract_if(.., |it| replaces(it, old)).collect();
+            if changed.contains(&old.id) {
                 tracing::warn!(
                     file = turn.key(old),
-                    "a rewrite keeps a file whose records can no longer be decoded: check the schema registry and strandline.table.value"
+                    "a rewrite keeps a file whose records can no longer be decoded as before: check the schema registry and strandline.table.value"
                 );
                 undecodable.push(old.clone());
             } else {
@@ -278,36 +274,41 @@ impl<'a> Repair<'a> {
     }
 }
 
-/// Returns `true` if the file's columns hold one of these keys or values.
-async fn has_decoded(
+fn replaces(new: &TableFile, old: &TableFile) -> bool {
+    new.day == old.day && (old.first_offset..=old.last_offset).contains(&new.first_offset)
+}
+
+/// Returns `true` if `new` lacks or changes decoded values of `old`. A registry that has lost its data gives their ids to other schemas.
+async fn changes_values(
     turn: &Turn<'_>,
-    file: &TableFile,
+    old: &TableFile,
+    new: &Encoded,
     undecoded: &[(Part, Offset)],
 ) -> Result<bool, LakeError> {
-    let range = file.first_offset..=file.last_offset;
-    for part in [Part::Value, Part::Key] {
-        let within = undecoded
-            .iter()
-            .filter(|it| it.0 == part && range.contains(&it.1));
-        let mut offsets = Vec::from_iter(within.map(|it| it.1));
-        if offsets.is_empty() {
-            continue;
-        }
-        turn.reserve().await;
-        let content = match turn.remote.read_table_file(file).await {
-            Err(error) if error.is_gone() || error.is_corruption() => read_copy(turn, file).await?,
-            content => Some(content?),
-        };
-        let Some(content) = content else { break };
-        let compare = move || {
-            offsets.sort_unstable();
-            stored::has_decoded(content, part, &offsets)
-        };
-        if turn.topic.lake.compute(compare).await?? {
-            return Ok(true);
-        }
+    let registered = turn.situation.settings.decoding.parts();
+    let range = old.first_offset..=old.last_offset;
+    // JSON has no schema that could change, so only its undecoded values matter.
+    let of_json = undecoded
+        .iter()
+        .filter(|it| !registered.contains(&it.0) && range.contains(&it.1));
+    let mut offsets = Vec::from_iter(of_json.map(|it| it.1));
+    if registered.is_empty() && offsets.is_empty() {
+        return Ok(false);
     }
-    Ok(false)
+    let content = match turn.remote.read_table_file(old).await {
+        Err(error) if error.is_gone() || error.is_corruption() => read_copy(turn, old).await?,
+        content => Some(content?),
+    };
+    let Some(old) = content else { return Ok(false) };
+    let new = new.1.clone();
+    let compare = move || {
+        offsets.sort_unstable();
+        Ok(
+            !offsets.is_empty() && stored::has_decoded(old.clone(), Part::Value, &offsets)?
+                || !registered.is_empty() && stored::contradicts(old, new, registered)?,
+        )
+    };
+    turn.topic.lake.compute(compare).await?
 }
 
 /// Returns the intact copy that Iceberg's snapshots have of a small file.
@@ -328,23 +329,25 @@ async fn read_copy(turn: &Turn<'_>, file: &TableFile) -> Result<Option<Bytes>, L
     }
 }
 
-/// Stages new files for the records of `files` that the log still has. Also returns the keys and values that it cannot decode.
+/// Stages new files for the records of `files` that the log still has.
+/// With `must_compare`, it also returns the ids of the old files whose decoded values would change.
 async fn convert(
     turn: &Turn<'_>,
     files: &[TableFile],
+    must_compare: bool,
     converter: &mut Converter,
     log: &impl Transactions,
-) -> Result<(Vec<TableFile>, Vec<(Part, Offset)>), LakeError> {
+) -> Result<(Vec<TableFile>, HashSet<u64>), LakeError> {
     let mut open = Vec::from_iter(
         files
             .iter()
             .filter(|it| it.last_offset >= turn.repeatable_start())
             .cloned(),
     );
-    let (mut staged, mut undecoded) = (Vec::new(), Vec::new());
+    let (mut staged, mut changed) = (Vec::new(), HashSet::new());
     while !open.is_empty() {
         // A conversion would join two files of one day.
-        let mut days = std::collections::HashSet::new();
+        let mut days = HashSet::new();
         let files = Vec::from_iter(open.extract_if(.., |it| days.insert(it.day)));
         let mut start = files
             .iter()
@@ -354,7 +357,7 @@ async fn convert(
             .max(turn.repeatable_start());
         let end = files.iter().map(|it| it.last_offset + 1).max().unwrap_or(0);
         let placement = Placement::Again {
-            files,
+            files: files.clone(),
             mixed: turn
                 .state
                 .files
@@ -367,10 +370,17 @@ async fn convert(
             let (encoded, covered) = converter
                 .encode(turn, task(turn, start..end, placement.clone()), None, log)
                 .await?;
+            for new in &encoded {
+                if must_compare
+                    && let Some(old) = files.iter().find(|it| replaces(&new.0, it))
+                    && changes_values(turn, old, new, &covered.undecoded).await?
+                {
+                    changed.insert(old.id);
+                }
+            }
             staged.extend(turn.stage(encoded).await?);
             start = covered.offsets.end;
-            undecoded.extend(covered.undecoded);
         }
     }
-    Ok((staged, undecoded))
+    Ok((staged, changed))
 }

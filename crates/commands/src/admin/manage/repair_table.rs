@@ -141,7 +141,7 @@ impl Progress {
             }
         });
         if undecodable > 0 {
-            listing = listing.line(&format!("the rewrite has kept {} whose records can no longer be decoded: restore their schemas in the registry, or correct strandline.table.value. With --accept-loss, such rows keep only their bytes", count(undecodable, "file")));
+            listing = listing.line(&format!("the rewrite has kept {} whose records can no longer be decoded as before: restore their schemas in the registry, or correct strandline.table.value. If the stored values are wrong, add --accept-loss. Rows without a schema then keep only their bytes", count(undecodable, "file")));
         }
         if lost_rows > 0 {
             listing = listing.line(&format!("the table lacks {}, whose records have left the log or were compacted: restore the files that have a key here and repeat the command, or use --accept-loss", count(lost_rows, "row")));
