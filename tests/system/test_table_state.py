@@ -202,3 +202,80 @@ def test_fraction_is_not_rounded_to_an_inferred_type(site):
     schemaless(topic, {"id": 2, "n": 2}, "u")
     with pytest.raises(duckdb.Error, match="offset 0 lacks a value"):
         print(state(topic))
+
+
+def test_rows_from_before_the_declaration_of_their_columns_are_misfits(site, topic):
+    schemaless(topic, {"id": 1})
+    topic.rows()
+    site.alter("t", {"strandline.table.columns": "after struct<id long>"})
+    schemaless(topic, {"id": 2})
+    topic.rows()
+    with pytest.raises(duckdb.Error, match="offset 0 lacks a value"):
+        print(topic.current_state())
+    topic.repair("--rewrite")
+    assert state(topic) == [(1,), (2,)]
+
+
+@pytest.mark.parametrize(("old", "new"), [({"id": 1}, {"id": "1"}), ({"id": '"', "part": "b"}, {"id": '"'}), (1, "1")])
+def test_key_without_a_schema_changes_its_form(site, old, new):
+    topic = TableTopic(site.cluster, "t", columns="after struct<n long>")
+
+    def send(op, key, row, table="a"):
+        source = {"connector": "postgresql", "schema": "public", "table": table}
+        topic.send({"after": row, "source": source, "op": op}, key=json.dumps(key))
+
+    send("c", {"other": 1}, {"n": 0}, table="b")
+    send("c", old, {"n": 1})
+    assert state(topic) == [(0,), (1,)]
+    send("d", new, None)
+    with pytest.raises(duckdb.Error, match="offset 1 precedes a change of the key"):
+        print(state(topic))
+    send("c", new, {"n": 2})
+    assert state(topic, "--allow-misfits") == [(0, False), (1, True), (2, False)]
+
+
+def avro(name, **fields):
+    return {"type": "record", "name": name, "fields": [{"name": field, "type": kind} for field, kind in fields.items()]}
+
+
+@pytest.mark.parametrize("fault", ["lost_key", "reused_key", "reused_value"])
+def test_state_after_the_registry_has_lost_its_schemas(operate, fault):
+    def event(**row):
+        return avro("Event", after=avro("Row", **row), source="string", op="string")
+
+    def schema(request, _):
+        found = [it for number, it in known.items() if f"/ids/{number}" in request.path]
+        return (200, {"schema": json.dumps(found[0])}) if found else (404, {"error_code": 40403})
+
+    known = {1: avro("Key", id="int"), 2: event(id="int", n="int"), 3: avro("Key", id="string"), 4: event(id="string", n="int")}
+    with json_server(schema) as url:
+        site = operate(1, {**FAST_TIERING, "strandline.schema.registry.url": url}).start()
+        topic = TableTopic(site.cluster, "t", key="registry", value="registry")
+        topic.send(bytes(4) + b"\2\2\2\0\2c", key=bytes(4) + b"\1\2")
+        topic.send(bytes(4) + b"\4\x021\4\0\2u", key=bytes(4) + b"\3\x021")
+        assert state(topic) == [("1", 2)]
+        del known[4 if fault == "reused_value" else 3]
+        known |= {"reused_key": {3: avro("Key", n="string")}, "reused_value": {4: event(id="string", m="int")}}.get(fault, {})
+        site.stop(1)
+        site.start(1)
+        doubted = [] if fault == "reused_value" else [("1", 1, True)]
+        assert state(topic, "--allow-misfits") == [*doubted, ("1", 2, False)]
+
+
+OMITTED_UUID = "b68a35a7-17ad-35b3-af2a-ae46edb4545a"
+
+
+def test_omitted_hstore_and_arrays_are_completed_or_misfits(site):
+    columns = "after struct<uuids list<string>, ints list<int>, pairs map<string,string>, raw json>"
+    topic = TableTopic(site.cluster, "t", columns=columns)
+    row = {"id": 1, "uuids": ["a"], "ints": [1], "pairs": {"a": "b"}, "text": "{}", "raw": [1]}
+    schemaless(topic, row)
+    complete = state(topic)
+    pairs, ints = {OMITTED: OMITTED}, list(OMITTED.encode())
+    text = json.dumps(pairs, separators=(",", ":"))
+    schemaless(topic, row | {"uuids": [OMITTED_UUID], "ints": ints, "pairs": pairs, "text": text}, "u")
+    assert state(topic) == complete
+    for raw in (ints, [OMITTED_UUID]):
+        schemaless(topic, row | {"raw": raw}, "u")
+        with pytest.raises(duckdb.Error, match="lacks a value"):
+            state(topic)

@@ -48,13 +48,19 @@ pub async fn current_state(
     let offset = record.as_ref().map(|it| it.offset);
     let lists_fields = schema.columns.iter().any(|it| it.role == Role::AfterFields);
     let may_be_older = offset < Some(remote.view().manifest().cleaned_end() - 1);
-    if (record.is_none() || lists_fields && (newest.row.is_none() || may_be_older))
+    // A registry that has lost its data gives their ids to other schemas.
+    let is_registered = format == ValueFormat::Registry;
+    if (record.is_none() || lists_fields && (newest.row.is_none() || may_be_older || is_registered))
         && let Some(row) = newest_row(topic, remote, lists_fields).await?
     {
         let is_newer = Some(row.record.offset) > offset;
+        let is_contradicted = |names: &[String]| {
+            Some(row.record.offset) == offset
+                && newest.row.iter().flatten().map(|it| &it.0).ne(names)
+        };
         if let Some(names) = row
             .after_fields
-            .filter(|_| is_newer || newest.row.is_none())
+            .filter(|it| is_newer || newest.row.is_none() || is_contradicted(it))
         {
             newest.row = Some(names.into_iter().map(|it| (it, None)).collect());
             record = None;
@@ -73,6 +79,17 @@ pub async fn current_state(
     };
     newest.key = type_of(topic, &record, Part::Key, key_format).await?;
     let key_schema = KeySchema::of(&record, query.dialect);
+    // A key of eight bytes may be a plain number.
+    let has_id = key_format == ValueFormat::Registry
+        && Frame::of(&record, Part::Key).is_some()
+        && (has_key_data || record.key.as_ref().is_some_and(|it| it.len() != 8));
+    if has_id && has_key_data {
+        newest.key = newest.key.filter(|it| fields::is_stored_key(&schema, it));
+    }
+    newest.other_key = match &key_schema {
+        Some(it) => (has_id || newest.key.is_some()).then(|| it.is_former.clone()),
+        None => key_schema::has_other_form(&record, query.dialect),
+    };
     // Another partition may know the columns.
     let at_ms = if lists_fields && newest.row.is_none() {
         i64::MIN + 1
@@ -166,6 +183,7 @@ async fn type_of(
     let resolved = topic.resolve(&wanted).await?;
     Ok(resolved
         .get(part, frame.id)
-        .and_then(|it| it.data_type(frame))
-        .ok())
+        .ok()
+        .filter(|it| part == Part::Value || it.decode(frame).is_ok())
+        .and_then(|it| it.data_type(frame).ok()))
 }

@@ -3,7 +3,7 @@
 use strandline_types::{DataField, DataType, Scalar};
 
 use super::syntax::Dialect;
-use crate::schema::{Column, Kind, REST, Schema};
+use crate::schema::{Column, Kind, REST, Role, Schema};
 
 const TEXT: Kind = Kind::Scalar(Scalar::String);
 
@@ -14,6 +14,8 @@ type Live = (String, Option<DataType>);
 #[derive(Default)]
 pub(super) struct Newest {
     pub(super) key: Option<DataType>,
+    /// The condition that a key has another schema or form.
+    pub(super) other_key: Option<String>,
     pub(super) row: Option<Vec<Live>>,
 }
 
@@ -62,6 +64,11 @@ impl<'s> Changes<'s> {
 
     pub(super) fn op(&self, dialect: Dialect) -> String {
         self.path(&[self.op], dialect)
+    }
+
+    /// Returns the condition that an event has no row in the columns, such as one from before their declaration.
+    pub(super) fn lacks_row(&self, dialect: Dialect) -> String {
+        format!("{} IS NULL", self.path(&[self.after], dialect))
     }
 
     /// Returns the name of the database's table as in a topic's default name, or an empty text. A topic can have several tables.
@@ -246,6 +253,14 @@ pub(super) fn row_of(event: &DataType) -> Option<Vec<Live>> {
     let after = fields_of(event)?.iter().find(|it| it.name == "after")?;
     let live = |it: &DataField| (it.name.clone(), Some(it.kind.clone()));
     Some(fields_of(&after.kind)?.iter().map(live).collect())
+}
+
+/// Returns whether the table has decoded keys with all fields of this type.
+pub(super) fn is_stored_key(schema: &Schema, key: &DataType) -> bool {
+    let columns = schema.columns.iter().filter(|it| it.role == Role::Key);
+    let parts = columns.flat_map(|it| &it.parts);
+    let is_stored = |field: &DataField| parts.clone().any(|it| it.field == field.name);
+    fields_of(key).into_iter().flatten().all(is_stored)
 }
 
 fn fields_of(kind: &DataType) -> Option<&[DataField]> {

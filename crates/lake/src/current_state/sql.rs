@@ -12,12 +12,15 @@ use crate::schema::{IN_OLD_ROW, Role, Schema};
 const UNCHANGED: &str = "__debezium_unavailable_value";
 /// The same in base64, for a binary value in JSON without a schema.
 const UNCHANGED_BYTES: &str = "X19kZWJleml1bV91bmF2YWlsYWJsZV92YWx1ZQ==";
+/// The UUID that Java derives from it, for an array of UUIDs.
+const UNCHANGED_UUID: &str = "b68a35a7-17ad-35b3-af2a-ae46edb4545a";
 
 const LACKS_VALUE: &str = " lacks a value: see its value_error, run repair-table --rewrite";
 const DROPPED: &str =
     " has a value of a column that was dropped later: let Debezium take a new snapshot";
 const TIED: &str =
     " has the same time as a TRUNCATE in another partition: let Debezium take a new snapshot";
+const REKEYED: &str = " precedes a change of the key, and may be outdated: restore the schema of the key if the registry has lost it, let Debezium fill a new topic";
 const FORMER_KEY: &str = " has a key with a former schema, and compaction may have removed its deletion: let Debezium fill a new topic";
 
 /// Where a query finds the rows.
@@ -188,7 +191,7 @@ WHERE CASE{guards}
         let [key, source, micros, former] = self.names(["key", "#source", "#micros", "#former"]);
         let (dialect, mut parts) = (self.dialect, Parts::default());
         let op = changes.op(dialect);
-        let mut misfits = vec![format!("{op} IS NULL")];
+        let mut misfits = vec![format!("{op} IS NULL"), changes.lacks_row(dialect)];
         misfits.extend(
             self.of_role(schema, Role::ValueError)
                 .map(|it| format!("{it} NOT LIKE '{IN_OLD_ROW}%'")),
@@ -205,7 +208,11 @@ WHERE CASE{guards}
         );
         let fields = changes.fields(newest.row.as_deref(), dialect);
         let names = self.of_role(schema, Role::AfterFields).next();
-        let marks = Marks::new(changes, &fields, names.as_deref(), dialect);
+        let is_retyped = newest.key.as_ref().map(|it| changes.has_retyped(it));
+        let may_differ = is_retyped != Some(false) || self.of_role(schema, Role::Key).count() > 1;
+        let is_unmatched = may_differ && parts.row_key.is_none();
+        let unmatched = newest.other_key.as_deref().filter(|_| is_unmatched);
+        let marks = Marks::new(changes, &fields, names.as_deref(), unmatched, dialect);
         let mut dropped = Vec::new();
         for (at, field) in fields.into_iter().enumerate() {
             let mut value = self.complete(&field, &op, &mut parts.omissions, &mut misfits);
@@ -224,19 +231,14 @@ WHERE CASE{guards}
             "\n  WHEN {key} IS NULL THEN {}\n  WHEN {op} IN ('d', 'm') THEN false",
             dialect.failure(" has no key, so the current state is unknown")
         );
-        if !self.allows_misfits
-            && parts.row_key.is_some()
-            && newest
-                .key
-                .as_ref()
-                .is_some_and(|it| changes.has_retyped(it))
-        {
+        if !self.allows_misfits && parts.row_key.is_some() && is_retyped == Some(true) {
             let [id, bytes] = self.names(["#key", "#bytes"]);
             let failure = dialect.failure(" has no row, and the type of the key has changed: a deleted row may remain with --allow-misfits");
             parts.guards = format!("\n  WHEN {id} = {bytes} THEN {failure}");
         }
         let doubts = [
             (vec![former], FORMER_KEY),
+            (vec![marks.is_rekeyed], REKEYED),
             (vec![marks.is_tied], TIED),
             (dropped, DROPPED),
             (misfits, LACKS_VALUE),
@@ -281,33 +283,13 @@ WHERE CASE{guards}
         let [rank, former, earlier] =
             self.names(["#rank", "#former", &format!("##{}", field.name)]);
         let value = &field.value;
-        let placeholder = |kind: &DataType| match kind {
-            DataType::Scalar(Scalar::String) => Some(format!("'{UNCHANGED}'")),
-            DataType::Scalar(Scalar::Binary) => Some(format!("CAST('{UNCHANGED}' AS binary)")),
-            _ => None,
-        };
-        let is_omitted = match &field.kind {
-            DataType::Scalar(Scalar::Json) => {
-                misfits.extend(
-                    [UNCHANGED, UNCHANGED_BYTES]
-                        .map(|it| format!("instr({value}, '\"{it}\"') > 0")),
-                );
-                None
-            }
-            DataType::Scalar(Scalar::String) => {
-                Some(format!("{value} IN ('{UNCHANGED}', '{UNCHANGED_BYTES}')"))
-            }
-            // An array of integers gets the text's bytes.
-            DataType::List(it) if **it == DataType::Scalar(Scalar::Long) => Some(format!(
-                "CAST({value} AS string) = '{:?}'",
-                UNCHANGED.as_bytes()
-            )),
-            DataType::List(it) => {
-                placeholder(it).map(|it| format!("coalesce(array_contains({value}, {it}), false)"))
-            }
-            kind => placeholder(kind).map(|it| format!("{value} = {it}")),
-        };
-        let Some(is_omitted) = is_omitted else {
+        if field.kind == DataType::JSON {
+            let texts = [UNCHANGED, UNCHANGED_BYTES, UNCHANGED_UUID];
+            misfits.extend(texts.map(|it| format!("instr({value}, '\"{it}\"') > 0")));
+            let bytes = format!("{:?}", UNCHANGED.as_bytes()).replace(' ', "");
+            misfits.push(format!("instr(replace({value}, ' ', ''), '{bytes}') > 0"));
+        }
+        let Some(is_omitted) = is_omitted(value, &field.kind) else {
             return value.clone();
         };
         // Only an update continues a row, so any other change ends the search.
@@ -382,4 +364,36 @@ WHERE CASE{guards}
     fn names<const N: usize>(&self, names: [&str; N]) -> [String; N] {
         names.map(|it| self.dialect.name(it))
     }
+}
+
+/// Returns the condition that `value` is Debezium's placeholder, if its type has one.
+fn is_omitted(value: &str, kind: &DataType) -> Option<String> {
+    use Scalar::{Binary, Double, Int, Long};
+    let binary = format!("CAST('{UNCHANGED}' AS binary)");
+    let has = |list: &str, it: &str| format!("coalesce(array_contains({list}, {it}), false)");
+    Some(match kind {
+        // The object is an `hstore` as text.
+        DataType::Scalar(Scalar::String) => format!(
+            r#"{value} IN ('{UNCHANGED}', '{UNCHANGED_BYTES}', '{{"{UNCHANGED}":"{UNCHANGED}"}}')"#
+        ),
+        DataType::Scalar(Binary) => format!("{value} = {binary}"),
+        DataType::Map(_) => has(&format!("map_keys({value})"), &format!("'{UNCHANGED}'")),
+        DataType::List(element) => match **element {
+            // An array of numbers gets the text's bytes.
+            DataType::Scalar(Int | Long | Double) => format!(
+                "replace(CAST({value} AS string), '.0', '') = '{:?}'",
+                UNCHANGED.as_bytes()
+            ),
+            DataType::Scalar(Scalar::String) => {
+                let texts = [UNCHANGED, UNCHANGED_BYTES, UNCHANGED_UUID];
+                format!(
+                    "({})",
+                    texts.map(|it| has(value, &format!("'{it}'"))).join(" OR ")
+                )
+            }
+            DataType::Scalar(Binary) => has(value, &binary),
+            _ => return None,
+        },
+        _ => return None,
+    })
 }
