@@ -102,6 +102,12 @@ def test_current_state_has_the_last_known_value_of_each_remaining_key(found):
     assert bool(state.judge_state("t", changes, [{"large": it, "_is_misfit": False} for it in found])) == (found != ["new"])
 
 
+@pytest.mark.parametrize("extra", [{}, {state.DROPPED: None}])
+def test_current_state_lacks_a_dropped_column(extra):
+    changes = [{"offset": at, "key": "a", "after": {"large": "x", state.DROPPED: it}} for at, it in enumerate(["old", None])]
+    assert bool(state.judge_state("t", changes, [{"large": "x", "_is_misfit": False, **extra}])) == bool(extra)
+
+
 def test_a_queue_passes_only_records_that_are_done_or_have_a_dead_letter():
     ledger, work = written("abc"), consumers.Consumption("workers", True, {0}, accepted_at={0: 5}, dead_letters={(0, 1)})
     view = served(ledger, range(3))

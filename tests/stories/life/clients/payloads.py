@@ -13,12 +13,13 @@ from typing import NamedTuple
 from life.mix import CHANGES
 from life.oracle.facts import Content, Place, Transaction, Write
 from life.oracle.ledger import Ledger
-from life.oracle.state import OMITTED, Row
+from life.oracle.state import DROPPED, OMITTED, Row, without_nulls
 
 HEADER = "number"
 MARK = re.compile(rb"<value (\d+)>")
 # A key gets a few records, and then rests. So its last value or its tombstone has time to be compacted.
 KEYS, ACTIVE_KEYS, RECORDS_PER_KEY = 60, 4, 4
+RECORDS_BEFORE_DROP = 10
 
 
 class Payload(NamedTuple):
@@ -38,7 +39,7 @@ def content_of(key: bytes | None, value: bytes | None, timestamp_ms: int, header
 
 def change_event(row: Row) -> bytes:
     """Returns Debezium's update, without a schema."""
-    return json.dumps({"after": row, "source": {"connector": "life"}, "op": "u"}).encode()
+    return json.dumps({"after": without_nulls(row), "source": {"connector": "life"}, "op": "u"}).encode()
 
 
 class Payloads:
@@ -54,7 +55,8 @@ class Payloads:
         is_tombstone = self.ledger.topics[place.topic].is_compacted and self.chance.random() < 0.25
         value = None if is_tombstone else (b"<value %d>" % number + self.chance.randbytes(size * is_noise)).ljust(size, b".")
         if value and place.topic == CHANGES:
-            value = change_event({"text": value.decode("latin-1"), "large": OMITTED if number % 2 else str(number)})
+            row = {"text": value.decode("latin-1"), "large": OMITTED if number % 2 else str(number)}
+            value = change_event({**row, DROPPED: "old" if self.counts[place] <= RECORDS_BEFORE_DROP else None})
         content = content_of(key, value, int(time.time() * 1000), [(HEADER, b"%d" % number)])
         write = Write(place, content, time.monotonic(), transaction)
         self.ledger.add(write)
