@@ -131,6 +131,8 @@ impl RaftNode {
     /// or if the remaining voters would have no majority.
     pub(crate) fn remove_voter(&self, id: i32, raft_id: u64) -> BoxFuture<'_, ChangeResult> {
         Box::pin(async move {
+            // Two removals that each leave a majority may leave none together.
+            let _running = self.member_changes.lock().await;
             let members = self.voters();
             let (gone, rest): (Vec<_>, Vec<_>) = members.into_iter().partition(|member| {
                 member.raft_id == raft_id && node_id(&member.address) == Some(id)
@@ -154,7 +156,7 @@ impl RaftNode {
                 ChangeMembers::RemoveNodes(ids(false)),
                 ChangeMembers::RemoveVoters(ids(true)),
             ]);
-            self.change_members(change, false).await
+            self.change_locked_members(change, false).await
         })
     }
 
@@ -189,6 +191,15 @@ impl RaftNode {
         retain: bool,
     ) -> ChangeResult {
         let _running = self.member_changes.lock().await;
+        self.change_locked_members(change, retain).await
+    }
+
+    /// The caller must hold `member_changes`.
+    async fn change_locked_members(
+        &self,
+        change: ChangeMembers<u64, BasicNode>,
+        retain: bool,
+    ) -> ChangeResult {
         match self.raft.change_membership(change, retain).await {
             Ok(_) => Ok(()),
             Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_))) => {
