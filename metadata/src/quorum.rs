@@ -5,7 +5,8 @@
 //! request returns only after the requesting node's image contains the result (M-8).
 //!
 //! **Cancellation.** The leader still decides and commits a request after the caller cancels or
-//! times out. Later requests cannot overtake that request (D-15).
+//! times out. Later requests cannot overtake that request (D-15), except an unclean election that
+//! waits for reports.
 
 mod brokers;
 pub(crate) mod calls;
@@ -33,13 +34,14 @@ use strandline_types::BrokerId;
 use tokio::sync::Mutex;
 
 use crate::controller::ConfigValidator;
+use crate::controller::partitions::{Election, lacks_reports};
 use crate::error::RequestError;
 use crate::peers::{Peers, ping};
 use crate::quorum::messages::{Call, decode_json, encode, encode_response};
 use crate::quorum::sessions::Sessions;
 use crate::raft::{Leadership, QuorumState, RaftNode};
 use crate::record::Record;
-use crate::requests::{Answer, AnyReply, AnyRequest, CatchUp, Request};
+use crate::requests::{Answer, AnyReply, AnyRequest, CatchUp, ElectLeaders, Request};
 
 pub(crate) use calls::fetch_status;
 pub(crate) use options::StartOptions;
@@ -60,6 +62,10 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How long the leader may take to describe the quorum.
 const DESCRIBE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// How long an operator's unclean election waits for log ends, and how often it checks them.
+const REPORTS_TIMEOUT: Duration = Duration::from_secs(5);
+const REPORTS_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A voter of the quorum.
 #[derive(Debug)]
@@ -238,6 +244,11 @@ impl Quorum {
         let deciding = Arc::clone(&self.deciding);
         // Use a separate task so that the lock is held until the commit even if the caller cancels.
         let task = strandline_env::spawn("change the metadata", async move {
+            if let AnyRequest::ElectLeaders(election) = &mut request
+                && election.election == Election::Unclean
+            {
+                quorum.attach_log_ends(election).await;
+            }
             let _deciding = deciding.lock_owned().await;
             let Leadership::Here(leader) = quorum.node.leadership() else {
                 return Err(RequestError::NotController);
@@ -270,6 +281,21 @@ impl Quorum {
             )),
             Some(Err(panic)) => Err(RequestError::Unavailable(panic.to_string())),
             Some(Ok(decided)) => decided,
+        }
+    }
+
+    /// Waits a while for the log ends that an unclean election compares.
+    async fn attach_log_ends(&self, election: &mut ElectLeaders) {
+        let clock = &self.peers.clock;
+        let (deadline, partitions) = (clock.after(REPORTS_TIMEOUT), election.partitions.as_deref());
+        loop {
+            election.known = self.sessions.log_ends();
+            if clock.instant() >= deadline
+                || !lacks_reports(&self.node.image(), partitions, &election.known)
+            {
+                return;
+            }
+            clock.sleep(REPORTS_CHECK_INTERVAL).await;
         }
     }
 

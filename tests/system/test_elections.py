@@ -1,5 +1,7 @@
 """Replicas agree after elections, and the quorum keeps its majority. Rules: H-7, R-10, R-17."""
 
+from concurrent.futures import ThreadPoolExecutor
+
 import pytest
 from confluent_kafka import Producer
 
@@ -63,8 +65,8 @@ def test_a_compacted_replica_gets_the_values_that_lost_records_had_replaced(site
     assert_the_old_leader_serves_the_same(site)
 
 
-@pytest.mark.parametrize("lost", [2, 10], ids=["ends-at-the-start", "ends-later"])
-def test_a_replica_that_diverges_below_the_leaders_start_keeps_no_transaction_open(site, lost):
+def diverge_below_the_leaders_start(site, lost):
+    """Leaves node 1 down, with an open transaction whose marker node 2 has deleted."""
     create(site, {})
     producer = Producer({"bootstrap.servers": site.bootstrap, "transactional.id": "app", "log_level": 0})
     producer.init_transactions(LIMIT_S)
@@ -77,6 +79,11 @@ def test_a_replica_that_diverges_below_the_leaders_start_keeps_no_transaction_op
     elect_the_absent_node(site)
     eventually(lambda: site.offset("t", wire.LATEST) > 20, "the abort marker")
     assert not site.delete_records("t", max(site.write("t", numbered("trimmed", 2))) + 1)
+
+
+@pytest.mark.parametrize("lost", [2, 10], ids=["ends-at-the-start", "ends-later"])
+def test_a_replica_that_diverges_below_the_leaders_start_keeps_no_transaction_open(site, lost):
+    diverge_below_the_leaders_start(site, lost)
     end = max(site.write("t", numbered("new"))) + 1
     assert_the_old_leader_serves_the_same(site)
     assert wire.list_offset(site.bootstrap, "t", 0, wire.LATEST, isolation=1) == end
@@ -99,6 +106,12 @@ def test_a_voter_stays_if_the_others_have_no_majority(site):
     succeeded(site.command("quorum", "remove", 3))
 
 
+def elect_the_old_leader_as_it_joins(site):
+    site.spawn(1)
+    wait_until(lambda: 1 in wire.partitions(site.nodes[2].bootstrap)["t", 0].isr, "node 1 in the ISR", LIMIT_S, 0.005)
+    site.kill(2)
+
+
 def test_an_empty_trimmed_replica_joins_the_isr_only_with_its_new_copy(site):
     create(site, LOCAL)
     site.stop(2)
@@ -107,10 +120,17 @@ def test_an_empty_trimmed_replica_joins_the_isr_only_with_its_new_copy(site):
     elect_the_absent_node(site)
     site.write("t", numbered("new"))
     served = site.read("t")
-    site.spawn(1)
-    wait_until(lambda: 1 in wire.partitions(site.nodes[2].bootstrap)["t", 0].isr, "node 1 in the ISR", LIMIT_S, 0.005)
-    site.kill(2)
+    elect_the_old_leader_as_it_joins(site)
     assert site.read("t") == served
+
+
+@pytest.mark.long
+def test_a_replica_that_has_missed_a_marker_joins_the_isr_only_with_its_new_copy(site):
+    diverge_below_the_leaders_start(site, 2)
+    elect_the_old_leader_as_it_joins(site)
+    end = max(site.write("t", numbered("new"))) + 1
+    assert wire.list_offset(site.bootstrap, "t", 0, wire.LATEST, isolation=1) == end
+    assert site.nodes[1].logged("recreating the follower's log", "t-0")
 
 
 def await_isr(site, *numbers):
@@ -118,7 +138,8 @@ def await_isr(site, *numbers):
 
 
 @pytest.mark.long
-def test_an_unclean_election_takes_the_longest_log(operate):
+@pytest.mark.parametrize("is_automatic", [False, True], ids=["manual", "automatic"])
+def test_an_unclean_election_takes_the_longest_log(operate, is_automatic):
     site = operate(5).start()
     site.create("t", {"min.insync.replicas": 1, **LOCAL}, [1, 2, 3])
     written = site.write("t", numbered("first"))
@@ -127,11 +148,37 @@ def test_an_unclean_election_takes_the_longest_log(operate):
     await_isr(site, 1)
     site.empty(2, part="log")
     site.kill(1)
-    site.start(2, 3)
-    for number in (2, 3):
-        eventually(lambda number=number: site.nodes[number].logged("partitions have no leader"), "the warning")
-    succeeded(site.command("partitions", "elect", "t", "--unclean"))
+    site.start(2)
+    eventually(lambda: site.partitions()["t"].leader < 0, "no leader")
+    site.start(3)
+    if is_automatic:
+        site.alter("t", {"unclean.leader.election.enable": "true"})
+    else:
+        succeeded(site.command("partitions", "elect", "t", "--unclean"))
+    assert site.leader("t") is site.nodes[3]
     assert site.read("t") == written
+
+
+@pytest.mark.long
+def test_concurrent_removals_of_voters_leave_a_majority(operate):
+    site = operate(5).start()
+
+    def whole_quorum():
+        response = site.call("DescribeQuorum", 2, {"Topics": [{"TopicName": "__cluster_metadata", "Partitions": [{}]}]})
+        [found] = response["Topics"][0]["Partitions"]
+        return len(found["CurrentVoters"]) == 5 and found
+
+    def remove(voter):
+        request = {"ClusterId": cluster_id, "VoterId": voter["ReplicaId"], "VoterDirectoryId": voter["ReplicaDirectoryId"]}
+        return site.call("RemoveRaftVoter", 0, request, site.nodes[quorum["LeaderId"]].bootstrap)
+
+    quorum, cluster_id = eventually(whole_quorum, "five voters"), site.cluster_id()
+    absent, *running = (voter for voter in quorum["CurrentVoters"] if voter["ReplicaId"] != quorum["LeaderId"])
+    site.stop(absent["ReplicaId"])
+    with ThreadPoolExecutor(3) as pool:
+        refusals = [response["ErrorMessage"] for response in pool.map(remove, running) if response["ErrorCode"]]
+    site.create("t", replicas=[quorum["LeaderId"]])
+    assert ["no majority" in refusal for refusal in refusals] == [True]
 
 
 @pytest.mark.parametrize("is_automatic", [False, True], ids=["manual", "automatic"])
@@ -150,6 +197,25 @@ def test_an_unclean_election_replaces_a_running_leader_whose_disk_has_failed(ope
     if not is_automatic:
         eventually(lambda: "elected 1" in site.command("partitions", "elect", "t", "--unclean").stdout, "the election")
     assert site.read("t") == served
+
+
+@pytest.mark.long
+def test_an_automatic_unclean_election_does_not_wait_for_a_silent_replica_for_good(operate):
+    site = operate(5, {"broker.session.timeout.ms": 600_000}).start()
+    site.create("t", {"min.insync.replicas": 1, **LOCAL}, [1, 3, 2])
+    written = site.write("t", numbered("first"))
+    site.stop(2)
+    site.stop(3)
+    await_isr(site, 1)
+    site.kill(1)
+    site.start(2)
+    eventually(lambda: site.partitions()["t"].leader < 0, "no leader")
+    site.start(3)
+    site.nodes[3].freeze()
+    site.alter("t", {"unclean.leader.election.enable": "true"})
+    assert site.leader("t") is site.nodes[2]
+    site.kill(3)
+    assert site.read("t") == written
 
 
 def test_a_replica_that_moves_away_after_an_unclean_election_sets_its_records_aside(site):

@@ -219,6 +219,17 @@ impl PartitionState {
         Some(self.only(leader))
     }
 
+    /// Returns the replicas whose logs an unclean election must compare, or `None` if there is no
+    /// choice. A reassignment alone creates none, because its new replicas may be empty.
+    pub fn unclean_rivals(&self, may_lead: impl Fn(BrokerId) -> bool) -> Option<BrokerList> {
+        if self.leader.is_some_and(&may_lead) {
+            return None;
+        }
+        let is_rival = |id: &BrokerId| may_lead(*id) && !self.eligible.contains(id);
+        let rivals: BrokerList = self.replicas.iter().copied().filter(is_rival).collect();
+        (rivals.len() > 1 && self.original_replicas().iter().any(is_rival)).then_some(rivals)
+    }
+
     /// Elects the first replica of the assignment.
     pub fn elect_preferred(&self, may_lead: impl Fn(BrokerId) -> bool) -> Option<Self> {
         let preferred = self.replicas.first().copied()?;

@@ -8,7 +8,7 @@ use strandline_types::{BrokerId, Retention, TopicId};
 use uuid::Uuid;
 
 use crate::controller::broker_epoch::check_epoch;
-use crate::controller::partitions::{change_all, may_lead_without};
+use crate::controller::partitions::{change_all, elect_unclean_now, may_lead_without};
 use crate::controller::{ConfigValidator, Decision};
 use crate::error::RequestError;
 use crate::image::{BrokerImage, Image};
@@ -161,11 +161,7 @@ pub(crate) fn draft(image: &Image, records: &[Record]) -> Result<Image, RequestE
 pub(crate) fn elect_missing_leaders(image: &Image, validator: &dyn ConfigValidator) -> Vec<Record> {
     let may_lead = |id| image.cluster().is_alive(id);
     change_all(image, validator, |_, state, rules| {
-        let unclean = || {
-            state
-                .elect_unclean(may_lead)
-                .filter(|_| rules.allows_unclean_election)
-        };
+        let unclean = || elect_unclean_now(image, state, rules, may_lead);
         state.returned(may_lead).or_else(unclean)
     })
 }
@@ -178,11 +174,7 @@ fn fail_over_from(
 ) -> Vec<Record> {
     let may_lead = may_lead_without(image.cluster(), broker_id);
     change_all(image, validator, |_, state, rules| {
-        let unclean = || {
-            state
-                .elect_unclean(may_lead)
-                .filter(|_| rules.allows_unclean_election)
-        };
+        let unclean = || elect_unclean_now(image, state, rules, may_lead);
         let without = state.without(broker_id, rules.min_in_sync, may_lead);
         without.or_else(unclean)
     })

@@ -13,10 +13,14 @@ use crate::controller::broker_epoch::check_epoch;
 use crate::controller::{ConfigValidator, Decision, ReplicaRules};
 use crate::error::RequestError;
 use crate::image::{ClusterImage, Image, PartitionImage, TopicImage};
-use crate::record::{PartitionChangeRecord, Record};
+use crate::record::{METADATA_VERSION, PartitionChangeRecord, REWIND_LEVEL, Record};
 
 const MIN_IN_SYNC: &str = "min.insync.replicas";
 pub(crate) const UNCLEAN: &str = "unclean.leader.election.enable";
+
+/// An automatic unclean election stops waiting for silent replicas once another has repeated its
+/// report this often. A replica reports every second, unless its log is offline.
+const MAX_REPEATS: u32 = 5;
 
 /// Returns the record that moves a partition to the state `next`. If a reassignment can complete in
 /// that state, the record completes it too.
@@ -115,6 +119,23 @@ pub(crate) fn may_lead_without(
     move |id| id != leaving && cluster.is_alive(id)
 }
 
+/// Holds an automatic unclean election, unless [`elect_longest`] must first compare the logs.
+/// Below level 3, a node may run 0.4.0, which neither sends nor uses these reports.
+pub(crate) fn elect_unclean_now(
+    image: &Image,
+    state: &PartitionState,
+    rules: &ReplicaRules,
+    may_lead: impl Fn(BrokerId) -> bool + Copy,
+) -> Option<PartitionState> {
+    let must_compare = || {
+        state.unclean_rivals(may_lead).is_some()
+            && image.features().level(METADATA_VERSION) >= REWIND_LEVEL
+    };
+    state
+        .elect_unclean(may_lead)
+        .filter(|_| rules.allows_unclean_election && !must_compare())
+}
+
 /// The end of a replica's log, as reported by its broker.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct ReplicaEnd {
@@ -131,6 +152,9 @@ pub struct ReplicaEnd {
     /// Whether the log is empty because its disk is gone. That disk may still return (H-3).
     #[serde(default)]
     pub is_emptied: bool,
+    /// How many reports in a row had this partition epoch before. The controller fills this in.
+    #[serde(skip)]
+    pub repeats: u32,
 }
 
 /// An ISR change proposed by a partition leader.
@@ -239,6 +263,13 @@ pub(crate) fn give_up(
 struct Reports {
     ends: BTreeMap<BrokerId, LogEnd>,
     has_disk: bool,
+    is_overdue: bool,
+}
+
+impl Reports {
+    fn awaits_any(&self, rivals: &[BrokerId]) -> bool {
+        !self.is_overdue && rivals.iter().any(|id| !self.ends.contains_key(id))
+    }
 }
 
 fn current_reports(
@@ -262,12 +293,39 @@ fn current_reports(
                 .or_default();
             reports.ends.insert(*from, end);
             reports.has_disk |= !report.is_emptied;
+            reports.is_overdue |= report.repeats >= MAX_REPEATS && image.cluster().is_alive(*from);
         }
     }
     known
 }
 
-/// Elects the replica with the longest log in partitions where all replicas may have lost records.
+/// Returns `true` if an unclean election of these partitions, or of all, should wait for a report.
+pub(crate) fn lacks_reports(
+    image: &Image,
+    partitions: Option<&[(String, i32)]>,
+    ends: &[(BrokerId, i64, ReplicaEnd)],
+) -> bool {
+    let reports = current_reports(image, ends);
+    let lacks = |topic: &TopicImage, index: i32| {
+        let known = reports.get(&(topic.id(), index));
+        topic
+            .partition(index)
+            .and_then(|it| it.state().unclean_rivals(|id| image.cluster().is_alive(id)))
+            .is_some_and(|rivals| known.is_none_or(|it| it.awaits_any(&rivals)))
+    };
+    let topics = image.topics();
+    match partitions {
+        Some(named) => named
+            .iter()
+            .any(|(name, index)| topics.by_name(name).is_some_and(|it| lacks(it, *index))),
+        None => topics
+            .iter()
+            .any(|it| (0..).take(it.partitions().len()).any(|at| lacks(it, at))),
+    }
+}
+
+/// Elects the replica with the longest log in partitions where all replicas may have lost records,
+/// or that allow an unclean election.
 ///
 /// `ends` holds the reported log ends, each with the id and epoch of the reporting broker. The
 /// reply lists the brokers that have not reported yet.
@@ -281,11 +339,12 @@ pub(crate) fn elect_longest(
         Some((topic, topic.partition(index)?))
     };
     let (mut records, mut awaited) = (Vec::new(), BTreeSet::new());
-    for ((topic_id, index), Reports { ends, has_disk }) in current_reports(image, ends) {
+    for ((topic_id, index), reports) in current_reports(image, ends) {
         let Some((topic, partition)) = find(topic_id, index) else {
             continue;
         };
-        let state = partition.state();
+        let (state, ends) = (partition.state(), &reports.ends);
+        let rules = rules_of(image, topic, validator.replica_rules());
         // Do not wait for brokers that an administrator has unregistered.
         let is_gone = |id: BrokerId| image.cluster().broker(id).is_none();
         let end_of = |id| {
@@ -297,10 +356,12 @@ pub(crate) fn elect_longest(
             end.or_else(|| is_gone(id).then_some(nothing))
         };
         let Some(next) = state.elect_longest_log(end_of) else {
-            // Only a report shows which live replica can succeed an offline leader.
-            if state.leader.is_none()
-                && rules_of(image, topic, validator.replica_rules()).allows_unclean_election
-            {
+            let is_due = match state.unclean_rivals(|id| image.cluster().is_alive(id)) {
+                Some(rivals) => !reports.awaits_any(&rivals),
+                // Only a report shows that a live replica can succeed an offline leader.
+                None => state.leader.is_none(),
+            };
+            if is_due && rules.allows_unclean_election {
                 let may_lead = |id| ends.contains_key(&id) && image.cluster().is_alive(id);
                 let next = state.elect_unclean_by(may_lead, end_of);
                 records.extend(next.map(|next| record(topic_id, index, partition, next)));
@@ -310,7 +371,7 @@ pub(crate) fn elect_longest(
             }
             continue;
         };
-        if !has_disk {
+        if !reports.has_disk && !rules.allows_unclean_election {
             // H-3: only an operator can tell an emptied disk from one that is not mounted.
             continue;
         }

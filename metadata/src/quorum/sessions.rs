@@ -64,6 +64,7 @@ impl Sessions {
         timeout: Duration,
     ) {
         self.renewed.lock().clear();
+        self.ends.lock().clear();
         *self.predecessor.lock() = predecessor.and_then(|(id, heard)| {
             let silence = since.saturating_duration_since(heard);
             (silence <= MAX_ELECTION).then(|| (id, heard + silence.saturating_sub(timeout / 2)))
@@ -85,7 +86,6 @@ impl Sessions {
 
     /// Records a heartbeat or registration as contact with the broker. For a [`ReportLogEnds`]
     /// request, stores the log ends and attaches the log ends of all brokers to the request.
-    /// An election gets them too.
     pub(crate) fn observe_request(&self, request: &mut AnyRequest, image: &Image, now: Instant) {
         if let AnyRequest::Heartbeat(Heartbeat { id, epoch }) = &*request {
             match image.cluster().broker(*id) {
@@ -101,21 +101,32 @@ impl Sessions {
         if let AnyRequest::RegisterBroker(new) = request {
             self.record_contact(new.broker_id, Some(new.incarnation_id), now);
         }
-        let known = match request {
-            AnyRequest::ReportLogEnds(report) => {
-                self.ends
-                    .lock()
-                    .insert(report.id, (report.epoch, report.ends.clone()));
-                &mut report.known
+        if let AnyRequest::ReportLogEnds(report) = request {
+            self.record_ends(report.id, report.epoch, report.ends.clone());
+            report.known = self.log_ends();
+        }
+    }
+
+    /// Replaces a broker's log ends, and counts how often it has repeated each.
+    fn record_ends(&self, id: BrokerId, epoch: i64, mut new: Vec<ReplicaEnd>) {
+        let key = |it: &ReplicaEnd| (it.topic_id, it.partition, it.partition_epoch);
+        let mut ends = self.ends.lock();
+        if let Some((_, old)) = ends.get(&id).filter(|it| it.0 == epoch) {
+            let old: HashMap<_, _> = old.iter().map(|it| (key(it), it.repeats)).collect();
+            for end in &mut new {
+                end.repeats = old.get(&key(end)).map_or(0, |it| it.saturating_add(1));
             }
-            AnyRequest::ElectLeaders(election) => &mut election.known,
-            _ => return,
-        };
+        }
+        ends.insert(id, (epoch, new));
+    }
+
+    /// Returns the reported log ends, each with its broker's id and epoch.
+    pub(super) fn log_ends(&self) -> Vec<(BrokerId, i64, ReplicaEnd)> {
         let ends = self.ends.lock();
         let all = ends
             .iter()
             .flat_map(|(id, (epoch, ends))| ends.iter().map(|end| (*id, *epoch, end.clone())));
-        *known = all.collect();
+        all.collect()
     }
 
     /// Records a heartbeat or registration.

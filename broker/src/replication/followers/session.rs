@@ -34,7 +34,7 @@ pub(super) fn request(
             forgotten.entry(key.0).or_default().push(key.1);
             continue;
         };
-        let log_start = match position.is_uncompared() {
+        let log_start = match position.is_uncompared() || position.may_lack_marker {
             true => position.offset + 1,
             false => position.log_start,
         };

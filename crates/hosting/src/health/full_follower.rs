@@ -53,6 +53,7 @@ pub async fn learn_tiered_end(partition: &Partition) -> Result<Option<FollowerPo
         needs_copy: false,
         is_outdated: false,
         may_diverge: false,
+        may_lack_marker: false,
     }))
 }
 

@@ -33,13 +33,14 @@ pub struct FollowerPosition {
     pub last_epoch: LeaderEpoch,
     /// First offset that this replica can serve.
     pub log_start: Offset,
-    /// Whether the local log is damaged. If so, the follower must start a new log instead of
-    /// fetching.
+    /// Whether the local log is damaged. If so, the follower must start a new log instead of fetching.
     pub needs_copy: bool,
     /// Whether the log has missed a tombstone or a marker, and must be copied again (H-7).
     pub is_outdated: bool,
     /// Whether this replica is not electable, and has not matched this leader yet.
     pub may_diverge: bool,
+    /// Whether it also has an open transaction, whose marker the leader may have deleted.
+    pub may_lack_marker: bool,
 }
 
 impl FollowerPosition {
@@ -176,6 +177,7 @@ impl<'p> Follower<'p> {
             needs_copy,
             is_outdated: false,
             may_diverge,
+            may_lack_marker: may_diverge && log.open_transactions().count > 0,
         })
     }
 
@@ -208,6 +210,7 @@ impl<'p> Follower<'p> {
             partition_epoch,
             epoch: epoch.unwrap_or(-1),
             offset,
+            repeats: 0,
             is_emptied: offset == 0
                 && self
                     .partition
@@ -217,8 +220,7 @@ impl<'p> Follower<'p> {
         }
     }
 
-    /// Appends the records fetched at `position`. Fails if a batch is damaged or the log rejects
-    /// it.
+    /// Appends the records fetched at `position`. Fails if a batch is damaged or the log rejects it.
     pub fn append_fetched(
         self,
         position: &FollowerPosition,

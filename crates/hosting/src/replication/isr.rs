@@ -40,11 +40,11 @@ pub fn start(host: &Host, shutdown: &Shutdown) {
 /// reported, the controller elects the replica with the longest log.
 ///
 /// `waits` counts the consecutive calls in which the controller was still waiting for other
-/// brokers.
-async fn report_ends(host: &Host, waits: &mut u32) {
+/// brokers. An empty report follows the last one, so that no later election uses old log ends.
+async fn report_ends(host: &Host, waits: &mut u32, has_reported: &mut bool) {
     let ends = host.replicas.leaderless_log_ends();
     let partitions = ends.len();
-    if partitions == 0 {
+    if !std::mem::replace(has_reported, partitions > 0) && partitions == 0 {
         *waits = 0;
         return;
     }
@@ -149,12 +149,13 @@ fn check_stuck_follower(partition: &Partition) {
 async fn work(host: &Host) {
     let neighbours = host.replicas.neighbours();
     let (mut next_report, mut waits) = (host.clock.after(CHECK_INTERVAL), 0);
+    let mut has_reported = false;
     loop {
         let changed = neighbours.isr.may_change.notified();
         let _ = host.clock.timeout(CHECK_INTERVAL, changed).await;
         // Report at a fixed interval, no matter how often followers wake this loop.
         if host.clock.instant() >= next_report {
-            report_ends(host, &mut waits).await;
+            report_ends(host, &mut waits, &mut has_reported).await;
             report_failed(host).await;
             raise_missing_epochs(host).await;
             count_strays(host).await;

@@ -191,6 +191,7 @@ fn longest_log_is_elected_when_all_replicas_may_have_lost_records() {
     let end = |id: i32, offset: i64| {
         let end = ReplicaEnd {
             is_emptied: false,
+            repeats: 0,
             topic_id,
             partition: 0,
             partition_epoch: partition(&now).partition_epoch,

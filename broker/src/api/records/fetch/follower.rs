@@ -17,7 +17,7 @@ use crate::api::records::fetch::crossing::Route;
 use crate::api::records::fetch::limits::Limits;
 use crate::api::records::fetch::partition_read::RequestedPartition;
 use crate::api::records::fetch::pass::{self, Pass};
-use crate::api::records::fetch::plan::{Plan, Reason, plan};
+use crate::api::records::fetch::plan::{Plan, Reason, is_probe, plan};
 use crate::api::records::fetch::reply;
 use crate::api::records::fetch::resolve::resolve;
 use crate::cluster::peers::Sender;
@@ -108,7 +108,7 @@ fn subscribe(
 
 /// Reports the follower's fetch offset and log start offset to each partition.
 fn record_positions(follower: &Sender, wanted: &mut [RequestedPartition], limits: &Limits) {
-    for w in wanted {
+    for w in wanted.iter_mut().filter(|w| !is_probe(w)) {
         let (Plan::Local(..) | Plan::NoRecords(Reason::AtEnd(_))) = plan(w, limits) else {
             continue;
         };

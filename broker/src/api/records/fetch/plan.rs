@@ -78,8 +78,14 @@ pub(super) fn plan<'a>(wanted: &'a RequestedPartition, limits: &Limits) -> Plan<
 }
 
 /// Returns `true` for an empty follower that must copy the log again before it joins the ISR.
-/// It has no epoch to compare, and asks for this check with a log start just above its fetch offset.
 fn lacks_older_records(wanted: &RequestedPartition, visible: &Visible) -> bool {
-    let offset = wanted.fetch.fetch_offset;
-    wanted.fetch.log_start_offset == offset + 1 && visible.log_start_offset < offset
+    is_probe(wanted)
+        && wanted.fetch.last_fetched_epoch < 0
+        && visible.log_start_offset < wanted.fetch.fetch_offset
+}
+
+/// Returns `true` if a follower's fetch must not count, because the epochs cannot show whether its log
+/// diverges. It says so with a log start just above its fetch offset.
+pub(super) fn is_probe(wanted: &RequestedPartition) -> bool {
+    wanted.fetch.fetch_offset.checked_add(1) == Some(wanted.fetch.log_start_offset)
 }
