@@ -45,6 +45,8 @@ fn large_options(node_id: i32) -> PeerOptions {
 
 #[tokio::test]
 async fn large_call_does_not_block_a_small_call() {
+    // This blocks the runtime, so an open connection would miss its pings.
+    let request: Bytes = (0..60 * MIB).map(|n| (n / 1000) as u8).collect();
     let server = Server::start(large_options(1)).await;
     // The relay forwards only half of the large request. That half exceeds the socket buffers, so
     // the small request is sent before the relay stalls.
@@ -53,7 +55,6 @@ async fn large_call_does_not_block_a_small_call() {
     let client = PeerClient::new(address.to_string(), large_options(2));
     call(&client, "a").await.unwrap();
 
-    let request: Bytes = (0..60 * MIB).map(|n| (n / 1000) as u8).collect();
     let mut large = pin!(client.call(request.clone(), LONG));
     assert!(futures::poll!(large.as_mut()).is_pending());
     assert_eq!(call(&client, "small").await.unwrap(), "small");
