@@ -122,7 +122,7 @@ stop:
   # The further time in which the broker hands over its partitions and flushes its logs.
   graceSeconds: 300
 
-# Runs `strandline apply` after each installation and upgrade.
+# Runs `strandline apply` after the installation, and after each upgrade that changes these values.
 apply:
   # The text of the file. Use `--set-file apply.file=cluster.yaml`, or a block that starts with `|`.
   file: ""

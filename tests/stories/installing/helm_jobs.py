@@ -40,6 +40,12 @@ def check_apply(suite: Suite, release: Release, kubelet: Kubelet) -> None:
         equal(len(kubelet.running), pods + 1, "pods")
         release.upgrade(apply={"file": FILE.replace("partitions: 4", "partitions: 5")})
         equal((definition(kubelet)["topics"]["orders"]["partitions"], release.uids()), (5, uids), "partitions and pods")
+    with suite.check("an unchanged file removes no later topic"):
+        file = command(kubelet, "dump")
+        release.upgrade(apply={"file": file, "options": ["--prune", "--allow-removal"]})
+        command(kubelet, "topics", "create", "later")
+        release.upgrade()
+        require("later" in definition(kubelet)["topics"], "the topic is gone")
         release.upgrade(apply={})
 
 
@@ -95,7 +101,9 @@ def check_rebuild_and_replay(suite: Suite, release: Release, kubelet: Kubelet) -
         done = api.run("kubectl", "wait", "--for=condition=complete", "job", selector, "--timeout=280s", may_fail=True)
         require(not done.returncode, kubelet.newest["rebuild"].log_tail())
         equal(api.call("GET", f"{CORE}/pods?labelSelector=app.kubernetes.io/component=broker")["items"], [], "brokers")
-        release.upgrade()
+        revision = json.loads(api.run("helm", "history", RELEASE, "--output=json", may_fail=True).stdout)[-1]["revision"]
+        release.upgrade(apply={"file": "topics: {private: {}}", "options": ["--prune", "--allow-removal"]})
+        release.values["apply"] = {}
         equal(sorted(command(kubelet, "consume", "orders").split()), ORDERS, "records")
         wait_until(lambda: definition(kubelet) == before, "the topics, their replicas and the ACLs", 120, 1)
     with suite.check("the replay broker follows the rebuilt cluster"):
@@ -104,3 +112,8 @@ def check_rebuild_and_replay(suite: Suite, release: Release, kubelet: Kubelet) -
         wait_until(lambda: sorted(replayed(kubelet, "orders")[1].split()) == ["later", *ORDERS], "the new record", 120, 1)
         release.upgrade(replay={})
         wait_until(lambda: not kubelet.newest["replay"].running, "the replay broker to stop", 120)
+    with suite.check("a rollback to the rebuild cannot stop the cluster"):
+        done = api.run("helm", "rollback", RELEASE, revision, "--force-conflicts", may_fail=True)
+        require(done.returncode and "would stop brokers that are ready" in done.stderr, done.stderr)
+        equal(api.find("StatefulSet", RELEASE)["spec"]["replicas"], release.values["replicas"], "brokers")
+        release.upgrade()

@@ -10,8 +10,13 @@ metadata:
   labels: {{- include "strandline.labels" . | nindent 4 }}
 data:
   cluster.yaml: {{ toJson .Values.apply.file }}
+{{- /* An old file must not remove the topics that were created, undeleted or rebuilt since. */}}
+{{- $hash := toJson .Values.apply | sha256sum }}
+{{- $last := lookup "batch/v1" "Job" .Release.Namespace $name }}
+{{- $isApplied := and $installed (dig "status" "succeeded" 0 $last) (eq $hash (dig "metadata" "annotations" "strandline/file" "" $last)) }}
+{{- $endsRebuild := dig "metadata" "annotations" "strandline/rebuild" "" $installed }}
 {{- /* The repair of a cluster without any ready broker must not wait for it. */}}
-{{- if or $isRunning (not $installed) (not .Values.restart.byHand) }}
+{{- if and (not $isApplied) (not $endsRebuild) (or $isRunning (not $installed) (not .Values.restart.byHand)) }}
 ---
 # Makes the topics, settings, ACLs and quotas match the file. The Job stays, so that its log shows the plan.
 apiVersion: batch/v1
@@ -23,6 +28,7 @@ metadata:
   annotations:
     helm.sh/hook: post-install,post-upgrade
     helm.sh/hook-delete-policy: before-hook-creation
+    strandline/file: {{ quote $hash }}
 spec:
   backoffLimit: 2
   activeDeadlineSeconds: 1800

@@ -38,6 +38,10 @@ spec:
         request.resource.resource != 'statefulsets' ||
         variables.pods == 0 || variables.pods == variables.after || variables.pods == variables.podsBefore
       message: only helm upgrade may add, remove or resume brokers
+    - expression: >-
+        !object.metadata.?annotations[?'strandline/rebuild'].hasValue() ||
+        variables.podsBefore == 0 || oldObject.status.?readyReplicas.orValue(0) == 0
+      message: a rebuild would stop brokers that are ready
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

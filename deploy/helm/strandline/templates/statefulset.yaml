@@ -16,6 +16,9 @@ metadata:
     {{- include "strandline.members" . | nindent 4 }}
     strandline/tls: {{ .Values.tls.enabled | quote }}
     strandline/pod: {{ sha256sum $pod | quote }}
+    {{- if (.Values.rebuild).enabled }}
+    strandline/rebuild: "true"
+    {{- end }}
 spec:
   replicas: {{ if (.Values.rebuild).enabled }}0{{ else }}{{ .Values.replicas }}{{ end }}
   serviceName: {{ $name }}-nodes
