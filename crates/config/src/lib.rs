@@ -65,9 +65,8 @@ pub use describe::{
     describe_group, describe_topic,
 };
 pub use error::{ConfigError, ConfigErrors, ConfigWarning, Conflict, Origin};
-pub use group::share::{
-    DEAD_LETTER_OWNER, DEAD_LETTER_TOPIC, ShareGroupConfig, ShareGroupSettings,
-};
+pub use group::share::{DEAD_LETTER_OWNER, DEAD_LETTER_TOPIC};
+pub use group::share::{ShareGroupConfig, ShareGroupSettings};
 pub use group::{consumer::ConsumerGroupSettings, offset_reset::OffsetReset, validate_group};
 pub use lake::{CatalogAuth, HistoryOrder, TableFormat, TableKey, TableValue};
 pub use layers::{ConfigSource, DynamicConfigs, DynamicFor};
