@@ -10,6 +10,7 @@ mod first_start;
 mod formation;
 mod hanging_disks;
 pub(crate) mod housekeeping;
+mod joining_access;
 mod logs;
 mod metadata;
 mod older_cluster;

@@ -11,7 +11,7 @@ use strandline_types::{
     AclEntry, AclOperation, Operations, PatternType, Permission, Principal, Resource, ResourceType,
 };
 
-use crate::image::{AclsImage, WILDCARD};
+use crate::image::{AclsImage, BrokerImage, Image, WILDCARD};
 
 /// The principal of an ACL that applies to all clients.
 const ANY_PRINCIPAL: &str = "User:*";
@@ -33,6 +33,22 @@ pub struct Authorizer {
 }
 
 impl Authorizer {
+    /// The setting that a broker registers if it has an authorizer.
+    pub const SETTING: &str = "authorizer.class.name";
+
+    /// Returns `true` if the broker has registered an authorizer. None has below feature level 3.
+    pub fn is_on(broker: &BrokerImage) -> bool {
+        broker.defaults.iter().any(|it| it.0 == Self::SETTING)
+    }
+
+    /// Returns `true` if the cluster has ACLs, and each broker enforces them.
+    pub fn is_on_all_brokers(image: &Image) -> bool {
+        let mut brokers = image.cluster().brokers().peekable();
+        image.acls().iter().next().is_some()
+            && brokers.peek().is_some()
+            && brokers.all(|it| Self::is_on(it))
+    }
+
     /// Creates an authorizer from the values of `super.users` and `allow.everyone.if.no.acl.found`.
     pub fn new(super_users: &str, allows_without_acl: bool) -> Self {
         let super_users = super_users.split(';').map(|user| user.trim().to_owned());

@@ -153,6 +153,9 @@ pub enum OpenError {
     /// The empty node has not joined its cluster, and must read its settings in the other way.
     #[error("the cluster has another strandline.settings.version")]
     OtherSettingsVersion,
+    /// The empty node has not joined its cluster, because it would ignore the ACLs.
+    #[error("the cluster enforces ACLs, and this node has no authorizer")]
+    NoAuthorizer,
     /// The directory belongs to another cluster.
     #[error(
         "metadata directory {} belongs to cluster {found}, not to cluster {expected}",

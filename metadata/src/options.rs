@@ -13,7 +13,7 @@ use tokio::net::TcpListener;
 use crate::controller::ConfigValidator;
 use crate::record::SETTINGS_VERSION;
 
-/// Decides whether voters with empty directories may form a new cluster.
+/// Decides whether voters with empty directories may form a new cluster, or join one.
 pub trait FormationGate: Send + Sync + std::fmt::Debug {
     /// Called repeatedly on one voter, and may wait a little. `stranded` is the last log entry of a
     /// minority of voters that still has metadata. No cluster forms in that case.
@@ -21,6 +21,9 @@ pub trait FormationGate: Send + Sync + std::fmt::Debug {
 
     /// Called repeatedly on every voter while all voters are empty. `false` ends the start.
     fn may_stay(&self) -> BoxFuture<'_, bool>;
+
+    /// Returns `true` if this node must not join a cluster that enforces ACLs.
+    fn lacks_authorizer(&self) -> bool;
 }
 
 /// The decision of a [`FormationGate`].

@@ -163,6 +163,24 @@ def test_a_new_controller_needs_the_authorizer_of_the_brokers(operate):
     site.await_line("admits nodes without ClusterAction")
 
 
+@pytest.mark.expected_lines("every client full access")
+@pytest.mark.parametrize("role", ["controller", "broker,controller"])
+def test_refused_nodes_do_not_become_voters(operate, role):
+    site, voters = operate(3, AUTHORIZER, roles={1: "broker,controller", 2: role, 3: role}), "controller.quorum.voters"
+    first, *new = site.nodes.values()
+    first.settings[voters] = first.settings[voters].split(",")[0]
+    first.spawn()
+    eventually(first.ready, "the first voter")
+    access.grant(first.bootstrap, "alice", "Read Topic orders")
+    site.edit_files({voters: new[0].settings[voters]}, 1)
+    for node in new:
+        node.settings["authorizer.class.name"] = None
+        node.spawn()
+    eventually(lambda: not any(it.running for it in new), "the refusals")
+    assert all("set authorizer.class.name" in it.log_tail() for it in new)
+    Commands(first.bootstrap).run("topics create orders --replication-factor 1")
+
+
 def test_no_limit_refuses_all_connections(operate):
     site = operate(1).start()
     for name in ("max.connections", "max.connections.per.ip", "listener.name.plaintext.max.connections"):

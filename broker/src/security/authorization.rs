@@ -5,12 +5,10 @@ use prometheus_client::metrics::family::Family;
 use serde_json::json;
 use strandline_config::{BrokerConfig, BrokerSettings};
 use strandline_env::Clock;
-use strandline_metadata::{Authorizer, BrokerImage};
+use strandline_metadata::Authorizer;
 use strandline_security::{Actor, AuditEvent, AuditLog, short_name};
 use strandline_telemetry::{MetricsRegistry, Throttle};
 use strandline_types::{AclOperation, Principal, Resource};
-
-const AUTHORIZER: &str = "authorizer.class.name";
 
 /// Returns the defaults that the broker registers, and its authorizer if it has one.
 pub(crate) fn registered_settings(config: &BrokerConfig) -> Vec<(String, String)> {
@@ -18,13 +16,8 @@ pub(crate) fn registered_settings(config: &BrokerConfig) -> Vec<(String, String)
         config.own_defaults(),
         &config.settings.authorizer_class_name,
     );
-    all.extend((!class.is_empty()).then(|| (AUTHORIZER.to_owned(), class.clone())));
+    all.extend((!class.is_empty()).then(|| (Authorizer::SETTING.to_owned(), class.clone())));
     all
-}
-
-/// Returns `true` if the broker has registered an authorizer. None has below feature level 3.
-pub(crate) fn has_authorizer(broker: &BrokerImage) -> bool {
-    broker.defaults.iter().any(|it| it.0 == AUTHORIZER)
 }
 
 /// What the client listeners and the controller listener share to control access.

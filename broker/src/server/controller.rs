@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use strandline_config::{BrokerConfig, LiveConfig};
 use strandline_env::{Clock, Shutdown, Tasks};
-use strandline_metadata::{Image, Metadata, has_no_metadata};
+use strandline_metadata::Metadata;
 use strandline_security::TlsContexts;
 use strandline_telemetry::MetricsRegistry;
 use strandline_types::BrokerId;
@@ -16,16 +16,12 @@ use crate::cluster::leader_balance;
 use crate::cluster::links::Links;
 use crate::observability::health::Node;
 use crate::observability::http::HttpState;
-use crate::security::authorization::has_authorizer;
-use crate::server::controller_listener::relies_on_secret;
 use crate::server::error::ServerError;
 use crate::server::formation::Gate;
+use crate::server::joining_access;
 use crate::server::metadata::open_metadata;
 use crate::server::security::{flush_audit, open_security};
 use crate::server::stop::begin_stop;
-
-/// Marks a refused node, which has metadata by then, so that it still counts as new at its next start.
-const REFUSED_FILE: &str = "needs-authorizer";
 
 /// The resources needed to run a controller-only node.
 pub(super) struct ControllerNode {
@@ -54,7 +50,6 @@ impl ControllerNode {
         let security = open_security(&live.get(), self.tls, registry, background)?;
         self.http.0.set_audit(&security.authorization.audit);
         let gate = Gate::new(live.get(), &self.clock);
-        let is_empty = has_no_metadata(&data);
         let metadata = tokio::select! {
             opened = open_metadata(&live, self.socket, &security, (&gate, &self.http.0.health), background) => opened?,
             () = &mut stop => {
@@ -62,7 +57,7 @@ impl ControllerNode {
                 return Ok(());
             }
         };
-        check_authorizer(&metadata.image(), &live.get(), is_empty)?;
+        joining_access::warn_of_open_controller(&metadata.image(), &live.get());
         leader_balance::start(&metadata, &live.get(), background);
         follow_settings(&metadata, &live, background);
         let (http, http_shown) = self.http;
@@ -108,35 +103,6 @@ impl ControllerNode {
         tracing::info!("stopped");
         failure.map_or(Ok(()), Err)
     }
-}
-
-/// Refuses a new controller that would admit nodes without ClusterAction. One that has run before
-/// starts, because the brokers need it to register that they have dropped their authorizer.
-fn check_authorizer(
-    image: &Image,
-    config: &BrokerConfig,
-    was_empty: bool,
-) -> Result<(), ServerError> {
-    let marker = config.metadata_log_dir.join(REFUSED_FILE);
-    let was_refused = marker.try_exists().map_err(ServerError::Place)?;
-    let mut brokers = image.cluster().brokers().peekable();
-    let is_missing = config.settings.authorizer_class_name.is_empty()
-        && !relies_on_secret(config)
-        && image.acls().iter().next().is_some()
-        && brokers.peek().is_some()
-        && brokers.all(|it| has_authorizer(it));
-    if is_missing && (was_empty || was_refused) {
-        std::fs::write(marker, "").map_err(ServerError::Place)?;
-        return Err(ServerError::NoAuthorizer);
-    }
-    if is_missing {
-        tracing::warn!(
-            "the brokers enforce ACLs, but this controller admits nodes without ClusterAction: set authorizer.class.name on all nodes or on none"
-        );
-    } else if was_refused {
-        std::fs::remove_file(marker).map_err(ServerError::Place)?;
-    }
-    Ok(())
 }
 
 /// Applies dynamic settings as they change, because leader elections depend on the topic defaults.

@@ -22,6 +22,7 @@ use strandline_telemetry::Throttle;
 use tokio::sync::Mutex;
 
 use crate::server::error::ServerError;
+use crate::server::joining_access;
 
 const CHECK_TIMEOUT: Duration = Duration::from_secs(3);
 const LONG_TIMEOUT: Duration = Duration::from_secs(30);
@@ -100,6 +101,7 @@ pub(super) struct Gate {
     has_passed: AtomicBool,
     /// Whether `may_stay` has looked at the bucket.
     has_looked: AtomicBool,
+    lacks_authorizer: bool,
     lines: Throttle,
 }
 
@@ -107,6 +109,7 @@ impl Gate {
     pub(super) fn new(config: Arc<BrokerConfig>, clock: &Clock) -> Arc<Self> {
         Arc::new(Self {
             has_passed: AtomicBool::new(!config.settings.remote_log_storage_system_enable),
+            lacks_authorizer: joining_access::is_new_and_open(&config),
             config,
             clock: clock.clone(),
             has_looked: AtomicBool::new(false),
@@ -291,6 +294,10 @@ impl FormationGate for Gate {
     }
 
     /// A voter with the legacy meaning stays only if the bucket may hold its lost cluster.
+    fn lacks_authorizer(&self) -> bool {
+        self.lacks_authorizer
+    }
+
     fn may_stay(&self) -> BoxFuture<'_, bool> {
         Box::pin(async {
             if self.config.meaning == Meaning::Kafka

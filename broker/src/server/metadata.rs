@@ -65,6 +65,7 @@ pub(super) async fn open_metadata(
         let metadata = match Metadata::open_in_cluster(options, cluster).await {
             Err(OpenError::NotFormed) => return Err(gate.abort_error().await),
             Err(OpenError::OtherSettingsVersion) => return Err(ServerError::OtherMeaning),
+            Err(OpenError::NoAuthorizer) => return Err(ServerError::NoAuthorizer),
             opened => opened?,
         };
         if let Some(listener) = listener {

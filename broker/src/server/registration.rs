@@ -9,7 +9,7 @@ use strandline_env::random_uuid;
 use strandline_hosting::LogDirs;
 use strandline_hosting::disks::doubts::{Doubts, PreviousRun};
 use strandline_hosting::disks::vouching;
-use strandline_metadata::{BrokerRegistration, Image, Listener as RegisteredListener, Metadata};
+use strandline_metadata::{BrokerRegistration, Listener as RegisteredListener, Metadata};
 use strandline_net::BoundListener;
 use strandline_node::exported_image::own_retention;
 use strandline_node::features;
@@ -18,9 +18,10 @@ use strandline_tiering::RemoteTier;
 use strandline_types::{BrokerId, TopicId};
 use uuid::Uuid;
 
-use crate::security::authorization::{has_authorizer, registered_settings};
+use crate::security::authorization::registered_settings;
 use crate::server::bucket_check::{self, CheckedBucket, if_reachable};
 use crate::server::error::ServerError;
+use crate::server::joining_access;
 use crate::server::twin::TwinCheck;
 
 const CUT_WAIT: Duration = Duration::from_secs(3);
@@ -47,7 +48,7 @@ pub(super) async fn begin_run(
     bucket: Option<(&RemoteTier, CheckedBucket)>,
 ) -> Result<(Run, Doubts), ServerError> {
     let node_id = BrokerId(config.settings.node_id);
-    check_authorizer(&metadata.image(), config, log_dirs)?;
+    joining_access::check_broker(&metadata.image(), config, log_dirs)?;
     let registered = metadata.image().cluster().broker(node_id).map(|b| b.epoch);
     let previous = previous_run(metadata, (node_id, registered), log_dirs, bucket.as_ref()).await;
     let (last_epoch, has_ended) = (previous.epoch, previous.has_ended);
@@ -113,33 +114,6 @@ pub(super) async fn begin_run(
         has_checked_bucket: bucket.is_some(),
     };
     Ok((run, doubts))
-}
-
-/// Refuses a new broker that would be the only one to ignore the ACLs. A broker that has run before
-/// starts, so that a rolling restart can remove the authorizer.
-fn check_authorizer(
-    image: &Image,
-    config: &BrokerConfig,
-    log_dirs: &LogDirs,
-) -> Result<(), ServerError> {
-    let (cluster, me) = (image.cluster(), BrokerId(config.settings.node_id));
-    if !config.settings.authorizer_class_name.is_empty()
-        || image.acls().iter().next().is_none()
-        || !cluster
-            .brokers()
-            .any(|it| it.id != me && has_authorizer(it))
-    {
-        return Ok(());
-    }
-    let has_run = log_dirs.last_broker_epoch() >= 0
-        || config.strandline.instance_disks_enable && cluster.broker(me).is_some();
-    if !has_run && cluster.brokers().all(|it| has_authorizer(it)) {
-        return Err(ServerError::NoAuthorizer);
-    }
-    tracing::warn!(
-        "other brokers enforce ACLs, but this one gives every client full access: set authorizer.class.name on all nodes or on none"
-    );
-    Ok(())
 }
 
 /// Combines the broker's last registration with the bucket's record of its last run.

@@ -142,6 +142,7 @@ mod tests {
             is_stalled: false,
             votes_alone: false,
             has_kafka_settings: None,
+            enforces_acls: false,
             voters: voters().iter().map(ToString::to_string).collect(),
             leader: None,
         }

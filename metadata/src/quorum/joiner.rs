@@ -214,6 +214,11 @@ impl Joiner<'_> {
             stranded_entry(own, statuses),
         );
         if let Some(gate) = &self.options.gate {
+            // A refusal after the join could leave the quorum without its majority.
+            let newest = members().max_by_key(|it| (it.generation, it.offset));
+            if gate.lacks_authorizer() && newest.is_some_and(|it| it.enforces_acls) {
+                return Err(OpenError::NoAuthorizer);
+            }
             let empty = others().filter(|it| !it.has_quorum && it.last_entry.is_none());
             let are_all_empty = empty.count() == statuses.len();
             if are_all_empty && !gate.may_stay().await {

@@ -75,6 +75,9 @@ pub(crate) struct Status {
     /// Whether the voter has level 1 of `strandline.settings.version`. 0.3.3 does not say.
     #[serde(default)]
     pub(crate) has_kafka_settings: Option<bool>,
+    /// Whether the cluster has ACLs, and all its brokers have an authorizer. 0.4.0 does not say.
+    #[serde(default)]
+    pub(crate) enforces_acls: bool,
 }
 
 impl Status {

@@ -138,6 +138,7 @@ mod tests {
             is_stalled: false,
             votes_alone: false,
             has_kafka_settings: None,
+            enforces_acls: false,
             voters: Vec::new(),
             leader: None,
         };

@@ -10,6 +10,7 @@ use strandline_peer::{NodeIdentity, PeerService};
 use strandline_types::{BrokerId, VoterAddress};
 use tokio::sync::watch;
 
+use crate::authorizer::Authorizer;
 use crate::directory::Directory;
 use crate::error::RequestError;
 use crate::peers::{CONTROL, LINK_REPORT, LINKS, PULL, Peers, RAFT};
@@ -93,6 +94,9 @@ impl ControllerService {
             is_stalled: quorum.as_ref().is_some_and(|q| q.node.stall.is_stalled()),
             votes_alone: quorum.as_ref().is_some_and(|q| q.node.votes_alone()),
             has_kafka_settings: Some(self.0.directory.has_kafka_settings()),
+            enforces_acls: quorum
+                .as_ref()
+                .is_some_and(|q| Authorizer::is_on_all_brokers(&q.node.image())),
             has_quorum: quorum.is_some_and(|q| !q.node.voters().is_empty()),
             voters: self.0.voters.iter().map(ToString::to_string).collect(),
             leader,
