@@ -24,9 +24,10 @@ const TARGETS: [&str; 11] = [
     "table",
 ];
 
-/// Compiles the targets and all tests with clippy. After a linted test build, this takes seconds.
-pub(crate) fn lint_with_tests() -> Result<(), Failure> {
-    program(build_command().arg("--tests"))
+/// Compiles the targets with clippy. After the linted test build of `.ci/run`, this takes seconds.
+pub(crate) fn lint() -> Result<(), Failure> {
+    // Examples give the crates the features of the tests, whose programs `.ci/run` has deleted by now.
+    program(build_command().arg("--examples"))
 }
 
 /// Selecting the whole workspace gives dependencies the same features as in the tests, so they are

@@ -74,7 +74,7 @@ fn ci() -> Result<(), Failure> {
     run::install_tools(&[])?;
     checks::python()?;
     checks::console()?;
-    run::step("clippy", fuzz::lint_with_tests)?;
+    run::step("clippy on the fuzz targets", fuzz::lint)?;
     run::step("audit of the dependencies", audit::offline)?;
     run::step("instruction budgets", || budgets::run(&[]))?;
     tests::run_system_tests(&[])?;
