@@ -11,6 +11,8 @@ use crate::run::{Failure, Profile, install_tools, root, say, target_dir};
 
 /// A count within this percentage of its budget is considered unchanged.
 const TOLERANCE_PERCENT: f64 = 3.0;
+/// `memcmp` takes a longer path near the end of a page, so a small count depends on the addresses.
+const TOLERANCE_INSTRUCTIONS: f64 = 8.0;
 /// Path of the budget file, relative to the workspace root.
 const FILE: &str = "crates/bench/budgets.txt";
 const HEAD: &str = "\
@@ -135,7 +137,7 @@ fn verdict(count: f64, budget: Option<f64>) -> (String, bool) {
         return ("NO BUDGET: run with --update".to_owned(), true);
     };
     let percent = (count / budget - 1.0) * 100.0;
-    if percent > TOLERANCE_PERCENT {
+    if percent > TOLERANCE_PERCENT && count - budget > TOLERANCE_INSTRUCTIONS {
         (format!("{percent:+.1} % OVER BUDGET"), true)
     } else if percent < -TOLERANCE_PERCENT {
         let text = format!("{percent:+.1} %: lower the budget, `cargo xtask budgets --update`");
@@ -159,6 +161,7 @@ mod tests {
         assert!(compare(&counts(&[("append", 1031.0)]), &budgets).is_err());
         assert!(compare(&counts(&[("append", 1029.0)]), &budgets).is_ok());
         assert!(compare(&counts(&[("append", 500.0)]), &budgets).is_ok());
+        assert!(!verdict(147.0, Some(141.0)).1 && verdict(150.0, Some(141.0)).1);
         assert!(verdict(969.0, Some(1000.0)).0.contains("lower the budget"));
         assert!(!verdict(971.0, Some(1000.0)).0.contains("lower the budget"));
     }
