@@ -67,7 +67,9 @@ pub(super) async fn check_acls(
     let mut changed = before.symmetric_difference(&after);
     let only_grants =
         changed.all(|it| after.contains(it) && it.entry.permission == Permission::Allow);
-    if before == after || only_grants && !before.is_empty() {
+    // A grant takes access away only as the first ACL of an open cluster.
+    let is_open = before.is_empty() && broker.config.get().settings.allows_without_acl;
+    if before == after || only_grants && !is_open {
         return Ok(());
     }
     let mut all = identities::of_others(broker).await;
