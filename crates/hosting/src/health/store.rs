@@ -131,11 +131,20 @@ pub(super) async fn compare(host: &Host, siblings: &dyn Siblings) {
             let is_lasting = down_since_ms.is_some_and(|it| now_ms - it >= MIN_OUTAGE_MS);
             let has_other = survey(host, siblings).await;
             // The store may have returned for all brokers, so test it again after their answers.
-            is_alone = has_other && (is_alone || is_lasting && !passes_test(host).await);
+            is_alone = has_other && (is_alone || is_lasting && !has_returned(host).await);
             judge(&mut latch, is_alone);
             next_survey = host.clock.after(TEST_INTERVAL);
         }
     }
+}
+
+/// A broker that started during the outage needs some seconds to repeat its check of the bucket.
+async fn has_returned(host: &Host) -> bool {
+    let deadline = host.clock.after(TEST_TIMEOUT);
+    while host.replicas.tier().is_some_and(|it| it.is_locked()) && host.clock.instant() < deadline {
+        host.clock.sleep(CHECK_INTERVAL).await;
+    }
+    passes_test(host).await
 }
 
 /// Asks all other brokers. Returns `true` if one of them reaches the bucket.
