@@ -388,6 +388,9 @@ impl Partition {
             && let Some(term) = self.replica().term_mut()
         {
             term.tiering.may_purge = false;
+        } else if settings.ends_tiering && self.log.depends_on_bucket() {
+            // H-7: the leader's request for a full copy may have arrived before these settings.
+            self.replica().unconfirm();
         }
         self.note_end_of_tiering();
     }

@@ -324,6 +324,13 @@ impl<W, C: ChainHandle> Replica<W, C> {
         }
     }
 
+    /// Makes a follower ask for the leader's offsets again, even if the partition is idle.
+    pub fn unconfirm(&mut self) {
+        if let Role::Follower(following) = &mut self.role {
+            following.is_confirmed = false;
+        }
+    }
+
     fn following(&self) -> Option<&Following<W>> {
         match &self.role {
             Role::Follower(following) => Some(following),
