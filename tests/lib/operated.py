@@ -370,6 +370,10 @@ class Operated:
 
     # The bucket
 
+    def objects(self, pattern: str) -> list[Path]:
+        """Returns the objects whose keys end with this pattern. A file with `#` is an unfinished upload."""
+        return [path for path in self.cluster.bucket.rglob(pattern) if "#" not in path.name]
+
     def segment_objects(self) -> set[Path]:
         return {Path(key) for key in segment_keys(map(str, self.cluster.bucket.rglob("*")))}
 

@@ -128,7 +128,7 @@ def many_cuts(suite, count):
         clients.end()
         # Otherwise the rebuild would notice that the newer cuts are missing.
         next(cluster.bucket.glob("recovery/*/heartbeat")).unlink()
-        for path in sorted(cluster.bucket.glob("recovery/*/cuts/*[0-9]"))[:-count - 3:-1]:
+        for path in sorted(cluster.bucket.glob("recovery/*/cuts/" + "?" * 20))[:-count - 3:-1]:
             with contextlib.closing(Strandline({"strandline.store.url": f"file://{cluster.bucket}"})) as node:
                 # Earlier copies may have exported their own catalogues.
                 report = Report(rebuilding.rebuild(node, "--as-copy", f"--cluster={path.parents[1].name}"))

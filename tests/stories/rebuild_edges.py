@@ -106,7 +106,7 @@ class Site:
         return node
 
     def cuts(self):
-        return sorted(self.bucket.glob("recovery/*/cuts/*[0-9]"))
+        return sorted(self.bucket.glob("recovery/*/cuts/" + "?" * 20))
 
     def chain(self, topic):
         return self.bucket / Path(self.commands.segments(topic)[0]["location"]).parent
@@ -345,7 +345,7 @@ def name_used_again(check, stack):
         load.create(node, "events", **AT_ONCE)
         send(node, "events", 5)
         await_tiered(node, "events")
-        wait_until(lambda: list((site.bucket / chain).glob("manifest/*")), "the tombstone", LIMIT_S)
+        wait_until(lambda: list((site.bucket / chain).glob("manifest/" + "?" * 20)), "the tombstone", LIMIT_S)
         node.terminate()
         equal(Report(rebuild(Site(stack, site).node())).partitions["events", 0][:2], (0, 5), "offsets")
     with check("without the old topic's tombstone, the new one's records are not dropped silently"):

@@ -90,7 +90,7 @@ def test_a_rebuild_can_choose_the_cut_from_before_an_accepted_loss(operate):
     assert site.read("table") != written
 
     def is_swept():
-        return all(int(path.name) > number for path in site.cluster.bucket.glob("recovery/*/cuts/*"))
+        return all(int(path.name) > number for path in site.objects("cuts/*"))
 
     eventually(lambda: site.write("table", numbered("other", 1)) and is_swept(), "the sweep of the older cuts")
     site.rebuild("--cut", number)

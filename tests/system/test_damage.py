@@ -39,7 +39,7 @@ def move_to_bucket(site, topics):
 def objects_of(site, topic):
     """Returns the partition's first segment object, and its newest manifest."""
     name = len(topic).to_bytes(2, "big") + topic.encode()
-    manifest = max(it for it in site.cluster.bucket.rglob("manifest/*") if name in it.read_bytes())
+    manifest = max(it for it in site.objects("manifest/*") if name in it.read_bytes())
     return min(manifest.parent.parent.glob("0*")), manifest
 
 
@@ -164,7 +164,7 @@ def test_a_leader_replaces_a_damaged_manifest(operate):
     for topic, path in damaged.items():
         flip(path, MANIFEST[topic])
     for topic, path in damaged.items():
-        eventually(lambda path=path: max(path.parent.iterdir()) > path, f"a new manifest of {topic}")
+        eventually(lambda topic=topic, path=path: objects_of(site, topic)[1] > path, f"a new manifest of {topic}")
     site.kill()
     site.start().await_whole()
     assert_whole(site, MANIFEST, written)

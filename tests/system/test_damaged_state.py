@@ -139,9 +139,9 @@ def test_a_damaged_cut_is_replaced(operate):
     for name, place in CUT.items():
         written |= site.write("changes", numbered(name, 1))
         site.stop(1)
-        flip(newest := max(site.cluster.bucket.glob("recovery/*/cuts/*")), place)
+        flip(newest := max(site.objects("cuts/*")), place)
         site.start().cut()
-        assert max(newest.parent.iterdir()) > newest, name
+        assert max(site.objects("cuts/*")) > newest, name
     site.rebuild()
     assert site.read("changes") == written
 

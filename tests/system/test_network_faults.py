@@ -41,9 +41,9 @@ def test_producers_leave_a_controller_that_is_cut_off_and_no_other_broker_is_fen
     with ailments.cut_off(hosts, sick, how):
         producer.produce("orders", b"after")
         assert producer.flush(LIMIT_S) == 0
-        cuts = set(site.cluster.bucket.rglob("cuts/*"))
+        cuts = set(site.objects("cuts/*"))
         producer.produce("orders", b"exported")
-        eventually(lambda: set(site.cluster.bucket.rglob("cuts/*")) - cuts, "a new cut")
+        eventually(lambda: set(site.objects("cuts/*")) - cuts, "a new cut")
         assert producer.flush(LIMIT_S) == 0
     site.await_whole()
     assert site.read("orders", sick) == {0: (None, b"before"), 1: (None, b"after"), 2: (None, b"exported")}

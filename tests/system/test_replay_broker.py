@@ -469,7 +469,7 @@ def test_damage_is_an_error_and_never_a_shorter_log(operate, replay):
     site.cut()
     site.create("newest")
     site.stop(1)
-    max(site.cluster.bucket.glob("recovery/*/cuts/*")).write_bytes(b"damaged")
+    max(site.objects("cuts/*")).write_bytes(b"damaged")
     for path in list(site.cluster.bucket.rglob("manifest")):
         shutil.rmtree(path)
     broker = replay(site).start()
@@ -525,7 +525,7 @@ def test_the_bucket_of_the_last_release_is_served(operate, replay):
     site.start()
     for topic, settings in topics.items():
         site.create(topic, settings)
-    eventually(lambda: list(site.cluster.bucket.glob("recovery/*/cuts/*")), "a cut")
+    eventually(lambda: site.objects("cuts/*"), "a cut")
     broker, workload = replay(site).start(), Workload(site, topics)
     for _ in range(3):
         for _ in range(20):

@@ -29,7 +29,7 @@ def test_pieces_are_joined(operate, brokers, partitions):
                 records.add((partition, offset, hash(value)))
         assert producer.flush(120) == 0
         site.cut()
-        sizes.append(max(site.cluster.bucket.glob("recovery/*/cuts/*")).stat().st_size)
+        sizes.append(max(site.objects("cuts/*")).stat().st_size)
     del producer
     print(max(sizes), "bytes,", len(list(site.cluster.bucket.glob("recovery/*/objects/*"))), "objects")
     # Without joins, a partition takes 400 bytes by now.

@@ -61,7 +61,7 @@ def test_a_restore_continues_when_a_missing_manifest_returns(operate, size):
     site.await_cold("orders")
     site.cut()
     site.empty(part="log")
-    restore = take_away(max(site.cluster.bucket.rglob("manifest/*")))
+    restore = take_away(max(site.objects("manifest/*")))
     assert "its manifests lack the offsets 20..40" in site.start().command("restore").stdout
     restore()
     site.await_whole()
