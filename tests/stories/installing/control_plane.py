@@ -75,7 +75,7 @@ class ControlPlane:
         return self.call("GET", f"{'/apis/apps/v1/namespaces/' + NAMESPACE if kind == 'StatefulSet' else CORE}/{kind.lower()}s/{name}")
 
     def run(self, program, *arguments, **options):
-        return run(tool(program), *arguments, env={"KUBECONFIG": str(self.config), "HOME": str(self.dir)}, **options)
+        return run(tool(program), *arguments, env={"KUBECONFIG": str(self.config), "HOME": str(self.dir), "HELM_MAX_HISTORY": "0"}, **options)
 
 
 class Kubelet(threading.Thread):
