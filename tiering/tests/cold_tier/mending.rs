@@ -1,10 +1,11 @@
-//! Tests of finding and replacing damaged sealed lists (H-14).
+//! Tests of finding and replacing damaged manifests and sealed lists (H-14).
 
 use std::time::Duration;
 
+use strandline_bucket::testing::{Fault, On};
 use strandline_tiering::ChainObject;
 
-use crate::support::{Log, assert_reads, bucket, id, lead, small, tier};
+use crate::support::{Log, assert_reads, bucket, faulty, id, lead, small, tier};
 
 #[tokio::test]
 async fn each_damaged_byte_of_a_sealed_list_is_found_and_replaced_from_memory() {
@@ -38,4 +39,32 @@ async fn each_damaged_byte_of_a_sealed_list_is_found_and_replaced_from_memory() 
         assert!(leader.rewrite(&object, 0, 0).await.unwrap());
         assert_eq!(bucket.get(&key).await.unwrap(), intact);
     }
+}
+
+#[tokio::test]
+async fn a_damaged_manifest_is_replaced_after_an_attempt_with_an_unknown_outcome() {
+    let ((store, bucket), log) = (faulty(), Log::regular(2, 1));
+    let leader = lead(&tier(small(&bucket)), id(0), 0).await;
+    log.upload(&leader).await;
+    let keys = bucket
+        .list("", None)
+        .await
+        .unwrap()
+        .into_iter()
+        .map(|it| it.key);
+    let key = keys.filter(|it| it.contains("/manifest/")).max().unwrap();
+    bucket
+        .put(&key, bytes::Bytes::from("damaged"))
+        .await
+        .unwrap();
+    let object = leader.find_object(&key).await.unwrap().unwrap();
+    store.plan(
+        On::Put,
+        "/manifest/",
+        [Some(Fault::Before), Some(Fault::Denied)],
+    );
+    leader.rewrite(&object, 0, 0).await.unwrap_err();
+    assert!(leader.rewrite(&object, 0, 0).await.unwrap());
+    let next = lead(&tier(small(&bucket)), id(0), 1).await;
+    assert_reads(&next, &log, 0, 1, true).await;
 }

@@ -39,7 +39,9 @@ impl Chain {
                 self.publish(head, Arc::new(self.identity.empty()));
                 return Ok(());
             };
-            if head.certain && number == head.manifest.number {
+            // The head is never written twice, and memory may have its only intact copy.
+            if number == head.manifest.number {
+                head.certain = true;
                 return Ok(());
             }
             if let Some(manifest) = retry_corrupt(|| self.read(&listed, number)).await? {
