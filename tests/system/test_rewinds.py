@@ -321,16 +321,23 @@ def test_an_exporter_with_a_fast_clock_changes_no_outcome(operate, tmp_path):
     assert committed_values(site.start(3), "orders") == [b"committed"]
 
 
-def test_a_distant_marker_tells_two_transactions_apart(operate):
-    site = operate(3, RARE_CUTS, roles=ONE_VOTER).start()
+@pytest.mark.parametrize("tier", ["local", "cold"])
+def test_a_distant_marker_tells_two_transactions_apart(operate, tier):
+    # An upload would wait for a cut, whose time also tells them apart.
+    no_cuts = {"strandline.recovery.interval.ms": 0} if tier == "cold" else {}
+    site = operate(3, RARE_CUTS | no_cuts, roles=ONE_VOTER).start()
     site.create("orders", UNCLEAN, replicas=[2, 3])
     producer = begin(site, "orders", value=b"committed")
     site.assign("__transaction_state", [1, 2, 3])
-    site.cut()
+    if tier == "local":
+        site.cut()
     event_ms = int(time.time() * 1000)
     producer.commit_transaction(LIMIT_S)
     eventually(lambda: site.offset("orders", wire.LATEST) == 2, "the marker")
     site.write("orders", [(None, b"other")] * 11_000)
+    if tier == "cold":
+        site.alter("orders", COLD)
+        site.await_cold("orders")
     producer.begin_transaction()
     producer.produce("orders", b"aborted", timestamp=event_ms)
     assert producer.flush(LIMIT_S) == 0

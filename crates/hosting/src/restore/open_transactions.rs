@@ -1,19 +1,84 @@
 //! Describes the transactions that a log has open, so that their coordinators can recognise them.
 
 use std::ops::Range;
+use std::sync::Arc;
 
+use strandline_env::{Pool, PoolError};
 use strandline_log::{Log, LogError};
 use strandline_records::BatchHeader;
+use strandline_tiering::TieringError;
 use strandline_types::{Offset, OpenTransaction};
+
+use crate::partition::chain::Chain;
 
 /// The search for markers covers this many offsets after a transaction's first record, and goes back in such steps.
 const WINDOW: Offset = 10_000;
-/// A log's searches for previous markers take only their first step after this many bytes.
+/// In each tier, the searches for previous markers take no further step after this many bytes.
 const SEARCH_BYTES: usize = 256 << 20;
 const READ_BYTES: usize = 1 << 20;
 
-/// Returns the open transactions, except those of an import. Each had not ended at `unfinished_ms`. Blocks.
-pub fn open_transactions(log: &Log, unfinished_ms: i64) -> Vec<OpenTransaction> {
+/// Returns the open transactions, except those of an import. Each had not ended at `unfinished_ms`.
+pub async fn open_transactions(
+    io: &Pool,
+    log: &Arc<Log>,
+    chain: &Chain,
+    unfinished_ms: i64,
+) -> Result<Vec<OpenTransaction>, PoolError> {
+    let local = Arc::clone(log);
+    let mut all = io.run(move || search_log(&local, unfinished_ms)).await?;
+    // As with unreadable batches, a failure only leaves less evidence.
+    let _ = search_chain(chain, log.log_start_offset(), &mut all).await;
+    Ok(all.into_iter().map(|it| it.open).collect())
+}
+
+struct Search {
+    open: OpenTransaction,
+    /// Set if the producer's previous marker is below the local log, which starts here.
+    below: Option<Offset>,
+}
+
+/// Continues the searches in the bucket, down to `start`.
+async fn search_chain(
+    chain: &Chain,
+    start: Offset,
+    all: &mut [Search],
+) -> Result<(), TieringError> {
+    let mut budget = SEARCH_BYTES;
+    while let Some(end) = all.iter().filter_map(|it| it.below).max()
+        && end > start
+        && budget > 0
+    {
+        let (remote, from) = (chain.open().await?, start.max(end - WINDOW));
+        let (mut at, mut markers) = (from, Vec::new());
+        while at < end {
+            let read = remote.read_range(at..end, READ_BYTES, true).await?;
+            budget = budget.saturating_sub(read.size_in_bytes);
+            let bytes = read.parts.concat();
+            let mut rest = bytes.as_slice();
+            while let Ok(header) = BatchHeader::parse(rest) {
+                rest = rest.get(header.size_in_bytes()..).unwrap_or_default();
+                markers.extend(header.attributes.is_control().then_some(header));
+            }
+            at = if read.end_offset > at {
+                read.end_offset
+            } else {
+                end
+            };
+        }
+        for it in all.iter_mut() {
+            let Some(below) = it.below else { continue };
+            let found = markers.iter().rfind(|marker| {
+                marker.producer_id == it.open.producer_id && marker.base_offset < below
+            });
+            it.open.previous_marker_ms = found.map(|marker| marker.max_timestamp);
+            it.below = found.is_none().then_some(below.min(from));
+        }
+    }
+    Ok(())
+}
+
+/// Blocks.
+fn search_log(log: &Log, unfinished_ms: i64) -> Vec<Search> {
     let (mut all, mut budget) = (Vec::new(), SEARCH_BYTES);
     for (producer_id, entry) in log.producers() {
         let first_offset = entry.current_txn_first_offset;
@@ -29,16 +94,21 @@ pub fn open_transactions(log: &Log, unfinished_ms: i64) -> Vec<OpenTransaction> 
             ..OpenTransaction::default()
         };
         // Unreadable batches only leave less evidence.
-        let _ = find_markers(log, &mut open, &mut budget);
-        all.push(open);
+        let below = find_markers(log, &mut open, &mut budget).ok().flatten();
+        all.push(Search { open, below });
     }
-    all.sort_by_key(|it| it.first_offset);
+    all.sort_by_key(|it| it.open.first_offset);
     all
 }
 
-fn find_markers(log: &Log, open: &mut OpenTransaction, budget: &mut usize) -> Result<(), LogError> {
+/// Returns the offset below which the search must continue in the bucket.
+fn find_markers(
+    log: &Log,
+    open: &mut OpenTransaction,
+    budget: &mut usize,
+) -> Result<Option<Offset>, LogError> {
     let (first_offset, mut is_first) = (open.first_offset, false);
-    let later = headers(log, first_offset..first_offset + WINDOW, |it| {
+    let _ = headers(log, first_offset..first_offset + WINDOW, |it| {
         if it.base_offset == first_offset {
             (open.written_ms, is_first) = (it.max_timestamp, it.base_sequence == 0);
         } else if it.attributes.is_control() {
@@ -59,12 +129,12 @@ fn find_markers(log: &Log, open: &mut OpenTransaction, budget: &mut usize) -> Re
         })?;
         if found.is_some() || *budget == 0 {
             open.previous_marker_ms = found;
-            return later;
+            return Ok(None);
         }
         end -= WINDOW;
     }
     open.previous_marker_ms = (is_first && log.local_log_start_offset() == 0).then_some(0);
-    later
+    Ok((!is_first).then(|| first_offset.min(log.local_log_start_offset())))
 }
 
 fn headers(

@@ -112,12 +112,10 @@ async fn question(host: &Host, it: &Compared) -> Result<Question, RestoreError> 
         let newest = (point_ms == 0)
             .then(|| log.max_timestamp_record().ok()?)
             .flatten();
-        (
-            open_transactions(&log, point_ms),
-            newest.map_or(point_ms, |it| it.timestamp),
-        )
+        newest.map_or(point_ms, |it| it.timestamp)
     };
-    let (open, lost_since_ms) = host.io.run(read).await?;
+    let lost_since_ms = host.io.run(read).await?;
+    let open = open_transactions(&host.io, &it.log, &it.queued.chain, point_ms).await?;
     Ok(Question {
         partition: (it.queued.topic_id, it.queued.id.partition),
         lost_since_ms: (!it.report.is_whole).then_some(lost_since_ms),
