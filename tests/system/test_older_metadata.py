@@ -11,7 +11,7 @@ from test_cuts import GOING_BACK, RARE_CUTS, give_up_an_object
 from test_undelete import listed, lower_retention
 
 BRIEF, UNLIMITED = {"retention.ms": DAY_MS}, {"retention.ms": -1}
-POLICY_OF_UNDONE = {"ResourceType": wire.TOPIC, "ResourceName": "undone", "ConfigurationKeys": ["cleanup.policy"]}
+NO_CUTS = {"strandline.recovery.interval.ms": 0}
 # Each topic's settings in the backup, and their later change.
 CHANGES = {
     "raised": (BRIEF, UNLIMITED),
@@ -82,8 +82,50 @@ def test_a_backup_keeps_the_records_of_later_settings(operate):
     site.start().await_expiry_rounds()
     assert {topic: site.read(topic) for topic in written} == written
     assert "orders" not in [entry["topic"] for entry in listed(site)]
-    [result] = site.call("DescribeConfigs", 4, {"Resources": [POLICY_OF_UNDONE]})["Results"]
-    assert [it["Value"] for it in result["Configs"]] == ["delete"]
+    assert settings_of(site, "undone", ["cleanup.policy"]) == {"cleanup.policy": "delete"}
+
+
+def settings_of(site, topic, names):
+    resource = {"ResourceType": wire.TOPIC, "ResourceName": topic, "ConfigurationKeys": list(names)}
+    return {it["Name"]: it["Value"] for it in site.call("DescribeConfigs", 4, {"Resources": [resource]})["Results"][0]["Configs"]}
+
+
+def test_a_backup_takes_each_later_setting_that_keeps_more(operate):
+    week = str(7 * DAY_MS)
+    changes = {
+        "lag": (COMPACTED | {"max.compaction.lag.ms": DAY_MS}, {"min.compaction.lag.ms": week, "max.compaction.lag.ms": week}),
+        "table": ({"strandline.table.retention.ms": DAY_MS}, {"strandline.table.retention.ms": "-1"}),
+        "snapshots": ({}, {"strandline.table.iceberg.snapshot.retention.ms": week}),
+        "local": (LOCAL | COMPACTED, {"cleanup.policy": "delete"}),
+        "entered": (LOCAL | COMPACTED, {"remote.storage.enable": "true"}),
+        "outage": ({"strandline.tier.outage.policy": "drop"}, {"strandline.tier.outage.policy": "refuse"}),
+    }
+    site = operate(1).start()
+    for topic, (first, _) in changes.items():
+        site.create(topic, first)
+    site.create("default", {"cleanup.policy": "compact"})
+    site.save(part="metadata")
+    site.start().alter(None, {"log.cleaner.delete.retention.ms": week})
+    for topic, (_, later) in changes.items():
+        site.alter(topic, later)
+    site.cut()
+    site.put_back(part="metadata")
+    site.start()
+    expected = {topic: later for topic, (_, later) in changes.items()} | {"default": {"delete.retention.ms": week}}
+    assert {topic: settings_of(site, topic, later) for topic, later in expected.items()} == expected
+
+
+def test_without_cuts_a_backup_opens_an_undo_window(operate):
+    site = operate(1, NO_CUTS).start()
+    site.create("orders", COLD | BRIEF)
+    site.save(part="metadata")
+    site.start().alter("orders", UNLIMITED)
+    written = write_old_records(site, "orders")
+    assert listed(site) == []
+    site.put_back(part="metadata")
+    site.start().await_expiry_rounds()
+    succeeded(site.command("undelete", "orders", "--restore"))
+    eventually(lambda: site.read("orders") == written, "the records")
 
 
 def test_a_restart_keeps_a_retention_that_was_lowered_after_the_last_cut(operate):
@@ -198,8 +240,7 @@ def test_a_recovered_quorum_keeps_a_compaction_that_began_after_the_last_cut(ope
         site.stop(number)
     succeeded(site.command_on(1, "metadata", "recover"))
     site.start(1).start(2, 3).await_whole()
-    [result] = site.call("DescribeConfigs", 4, {"Resources": [POLICY_OF_UNDONE | {"ResourceName": "orders"}]})["Results"]
-    assert [it["Value"] for it in result["Configs"]] == ["compact"]
+    assert settings_of(site, "orders", ["cleanup.policy"]) == {"cleanup.policy": "compact"}
 
 
 @pytest.mark.long
@@ -239,10 +280,10 @@ def test_a_backup_keeps_the_cut_of_a_later_topic_with_a_known_name(operate, expe
     assert site.read("orders") == written
 
 
-@pytest.mark.parametrize("how", ["backup", "stopped", "deleted", pytest.param("quorum", marks=pytest.mark.long)])
+@pytest.mark.parametrize("how", ["backup", "stopped", "deleted", "no cuts", pytest.param("quorum", marks=pytest.mark.long)])
 def test_later_partitions_return_with_their_records(operate, expected_lines, how):
     expected_lines += [*EXPECTED_AFTER_LOST_LOGS, "set aside"]
-    site = operate(3 if how == "quorum" else 1).start()
+    site = operate(3 if how == "quorum" else 1, NO_CUTS if how == "no cuts" else {}).start()
 
     def ask(request, *arguments):
         with wire.Connection(site.nodes[wire.partitions(site.bootstrap)["orders", 1].leader].bootstrap) as connection:
@@ -266,8 +307,9 @@ def test_later_partitions_return_with_their_records(operate, expected_lines, how
         site.save(part="metadata")
         site.start()
     grow_and_write(numbered("first"))
-    eventually(site.segment_objects, "the upload")
-    site.cut()
+    eventually(lambda: site.cluster.metric("strandline_tiered_bytes"), "the upload")
+    if how != "no cuts":
+        site.cut()
     if how == "quorum":
         site.empty(1, 2, part="metadata")
         succeeded(site.command_on(3, "metadata", "recover"))

@@ -144,7 +144,9 @@ pub enum TieringError {
     #[error("cannot use the local log: {0}")]
     Source(#[from] std::io::Error),
     /// The partition was deleted from the bucket.
-    #[error("the partition was deleted from the bucket")]
+    #[error(
+        "the partition was deleted from the bucket. If a backup has brought its topic back, copy the records to a new topic, and delete this one"
+    )]
     Deleted,
     /// A sweep scheduled an uploaded object for deletion before it was committed.
     #[error("the upload '{0}' was scheduled for deletion before its commit")]

@@ -16,6 +16,7 @@ mod unreferenced;
 mod verify;
 
 pub use describe::{StoredPartition, StoredRange, StoredTopic, describe_topic};
+pub use discover::partition_prefixes;
 pub use finding::{Finding, FindingKind, Findings, InspectError};
 pub use partition::VerifyProgress;
 pub use verify::{VerifyReport, verify_bucket};

@@ -92,8 +92,10 @@ pub(super) async fn check_at_start<'t>(
     let Some(changes) = if_reachable(tier, &config.store_url, CUT_WAIT, compared).await? else {
         return Ok(None);
     };
-    older_metadata::correct(&twins, &changes).await?;
-    Ok(Some((tier, found)))
+    match older_metadata::correct(&twins, &changes).await {
+        Err(error) if is_outage(&error) => Ok(None),
+        corrected => corrected.map(|()| Some((tier, found))),
+    }
 }
 
 /// Probes the store, then reads the bucket's identity and its record of this broker's last run.

@@ -13,9 +13,10 @@ use strandline_metadata::{
     RequestError, SaferSettings, Undo,
 };
 use strandline_node::exported_image::{self, ImageError, own_retention};
+use strandline_node::place;
 use strandline_recovery::{Catalogue, RecoveryError};
-use strandline_tiering::LastRun;
-use strandline_types::BrokerId;
+use strandline_tiering::{LastRun, RemotePartitionId, TieringError, partition_prefixes};
+use strandline_types::{BrokerId, TIERED_COMPACTION};
 
 use crate::server::error::ServerError;
 use crate::server::twin::TwinCheck;
@@ -26,16 +27,19 @@ const UNCHECKED: &str = "unchecked-start";
 /// The operator creates this file to start older metadata without the comparison.
 const CONSENT: &str = "accept-older-settings";
 
-/// What older metadata takes from the newest cut.
+/// What older metadata takes from the bucket.
 #[derive(Debug, Default)]
 pub(super) struct Changes {
     settings: Vec<SaferSettings>,
     grown: Vec<Growth>,
+    /// Whether the metadata has missed changes, which may also be newer than the cut.
+    is_behind: bool,
+    has_cut: bool,
 }
 
 impl Changes {
     pub(super) fn is_empty(&self) -> bool {
-        self.settings.is_empty() && self.grown.is_empty()
+        self.settings.is_empty() && self.grown.is_empty() && !self.is_behind
     }
 }
 
@@ -85,12 +89,19 @@ pub(super) async fn compare(
     let (config, metadata) = (node.config, node.metadata);
     let image = metadata.image();
     let is_empty = image.topics().is_empty() && image.undo().topics().next().is_none();
-    if config.strandline.recovery_interval_ms == 0 || is_empty {
+    if is_empty {
         return Ok(Changes::default());
     }
     let (first_epoch, first_offset) = first_start(node).unzip();
     let runs = last_run.zip(first_epoch.or(node.previous_epoch));
     let lacks_run = runs.is_some_and(|(run, known)| run.broker_epoch > known);
+    let mut uncompared = Changes {
+        is_behind: lacks_run || place::was_recovered(config),
+        ..Changes::default()
+    };
+    if config.strandline.recovery_interval_ms == 0 {
+        return Ok(uncompared);
+    }
     let catalogue = Catalogue::new(Arc::clone(node.tier.bucket()), metadata.cluster_id());
     for number in catalogue.numbers().await?.into_iter().rev() {
         let Some(cut) = unless_lost(catalogue.read(number).await)? else {
@@ -102,6 +113,7 @@ pub(super) async fn compare(
         // A standalone node's start has added an entry. In a cluster, equal offsets are also normal.
         let offset = offset.unwrap_or(own.offset()) - i64::from(!config.is_in_cluster());
         let is_certain = lacks_run || cut.metadata_offset > offset;
+        uncompared.is_behind |= is_certain;
         let is_older = is_certain || cut.metadata_offset == own.offset();
         if !is_older && !may_be_copy || own.bucket().is_none_or(|it| it.id != cut.bucket_id) {
             break;
@@ -115,13 +127,8 @@ pub(super) async fn compare(
             let writer = catalogue.heartbeat().await?.and_then(|it| it.0?.writer);
             let is_recovered =
                 cut.rebuilds == 0 && writer.is_some_and(|it| it.generation != own.generation());
-            let consent = config.metadata_log_dir.join(CONSENT);
-            if (is_certain || is_recovered) && !consent.try_exists().unwrap_or(false) {
-                return Err(ServerError::Place(io::Error::other(format!(
-                    "it may be older than the bucket's metadata, which this node cannot decrypt. Start once with the last \
-                     strandline.recovery.secret. If that is lost, create the file {}: outdated retentions then delete records",
-                    consent.display()
-                ))));
+            if is_certain || is_recovered {
+                require_consent(node)?;
             }
         }
         let Some(newer) = records
@@ -136,15 +143,29 @@ pub(super) async fn compare(
         };
         // The offsets of a recovered quorum do not show what it has missed.
         if !is_older && newer.generation() == own.generation() {
-            break;
+            return Ok(Changes::default());
         }
         let node = (BrokerId(config.settings.node_id), own_retention(config));
         return Ok(Changes {
             settings: SaferSettings::find(&own, (&newer, cut.taken_ms), node),
             grown: Growth::find(&own, &newer),
+            has_cut: true,
+            ..uncompared
         });
     }
-    Ok(Changes::default())
+    Ok(uncompared)
+}
+
+fn require_consent(node: &TwinCheck<'_>) -> Result<(), ServerError> {
+    let consent = node.config.metadata_log_dir.join(CONSENT);
+    if consent.try_exists().unwrap_or(false) {
+        return Ok(());
+    }
+    Err(ServerError::Place(io::Error::other(format!(
+        "it may be older than the bucket's metadata, which this node cannot decrypt. Start once with the last \
+         strandline.recovery.secret. If that is lost, create the file {}: outdated retentions then delete records",
+        consent.display()
+    ))))
 }
 
 fn unless_lost<T>(read: Result<T, RecoveryError>) -> Result<Option<T>, RecoveryError> {
@@ -184,11 +205,46 @@ pub(super) async fn correct(node: &TwinCheck<'_>, all: &Changes) -> Result<(), S
             }
         }
     }
-    for it in &all.grown {
+    if all.is_behind && !all.has_cut {
+        metadata.undo(Undo::HoldRetentions).await?;
+        tracing::warn!(
+            "the metadata is older than the bucket (a restored backup?), and no cut has the later settings: check the topics' retentions. During the undo window, 'strandline undelete' returns the tiered records that they remove"
+        );
+    }
+    let mut grown = all.grown.clone();
+    if all.is_behind {
+        add_chains(node, &mut grown).await?;
+    }
+    for it in &grown {
         metadata.undo(Undo::RestorePartitions(it.clone())).await?;
         tracing::warn!(topic_id = %it.topic_id, partitions = it.leader_epochs.len(), "the metadata is older than the bucket (a restored backup?): added the topic's later partitions");
     }
     remove_markers(node);
+    Ok(())
+}
+
+/// Adds the partitions that have a chain, because no cut may have them.
+async fn add_chains(node: &TwinCheck<'_>, grown: &mut Vec<Growth>) -> Result<(), TieringError> {
+    let stored = partition_prefixes(node.tier.bucket(), node.metadata.cluster_id()).await?;
+    let image = node.metadata.image();
+    for (topic_id, partition) in stored {
+        if !Growth::is_lacking(&image, topic_id, partition) {
+            continue;
+        }
+        let id = RemotePartitionId {
+            topic_id,
+            topic: String::new(),
+            partition,
+        };
+        let view = match node.tier.peek(id).await {
+            // No log takes a damaged chain for its own.
+            Err(error) if error.is_corruption() => continue,
+            chain => chain?.view(),
+        };
+        if view.manifest().number > 0 && !view.manifest().deleted {
+            Growth::add(grown, topic_id, partition, view.manifest().leader_epoch);
+        }
+    }
     Ok(())
 }
 
@@ -197,7 +253,9 @@ fn log_change(change: &SaferSettings) {
 }
 
 fn alteration(topic: &SaferSettings) -> (ConfigResource, ConfigAlteration) {
-    let changes = topic.settings.iter().map(|(name, value)| ConfigChange {
+    // The controller derives this setting from the others.
+    let own = topic.settings.iter().filter(|it| it.0 != TIERED_COMPACTION);
+    let changes = own.map(|(name, value)| ConfigChange {
         name: name.clone(),
         op: ConfigOp::Set,
         value: Some(value.clone()),

@@ -60,6 +60,8 @@ pub enum Undo {
     CorrectDeleted(SaferSettings),
     /// Adds the partitions that only the bucket knows.
     RestorePartitions(Growth),
+    /// Treats every retention as just lowered, because lost metadata may have had a longer one.
+    HoldRetentions,
 }
 
 pub(crate) fn decide(
@@ -94,6 +96,10 @@ pub(crate) fn decide(
         }
         Undo::CorrectDeleted(change) => change.records(image),
         Undo::RestorePartitions(growth) => growth.records(image),
+        Undo::HoldRetentions => validator
+            .undo_window()
+            .map(|window| rollback::hold_all(image, window))
+            .unwrap_or_default(),
         Undo::Purge(keys) => keys.iter().filter_map(|key| purge(image, *key)).collect(),
         Undo::Purged(keys) => keys.iter().flat_map(|key| purged(image, *key)).collect(),
     };

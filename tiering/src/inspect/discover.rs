@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use futures::{StreamExt, stream};
-use strandline_bucket::{Bucket, Children};
+use strandline_bucket::{Bucket, BucketError, Children};
 use strandline_types::TopicId;
 
 use super::finding::{Finding, FindingKind, Findings, InspectError};
@@ -29,6 +29,19 @@ pub(super) struct Discovered {
     pub(super) partitions: Vec<FoundPartition>,
     pub(super) has_tables: bool,
     pub(super) findings: Findings,
+}
+
+/// Returns the partitions of a cluster that have a prefix in the bucket.
+pub async fn partition_prefixes(
+    bucket: &Bucket,
+    cluster_id: &str,
+) -> Result<Vec<(TopicId, i32)>, BucketError> {
+    let found = match discover(bucket).await {
+        Err(InspectError::Bucket(error)) => return Err(error),
+        found => found.unwrap_or_default().partitions.into_iter(),
+    };
+    let own = found.filter(|it| it.cluster_id == cluster_id);
+    Ok(own.map(|it| (it.topic_id, it.partition)).collect())
 }
 
 /// Lists the bucket level by level, down to the prefixes of the partitions.

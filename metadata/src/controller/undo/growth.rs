@@ -3,7 +3,7 @@
 //! If an operator added them again, they would start at offset 0 and take the bucket's records for their own.
 
 use serde::{Deserialize, Serialize};
-use strandline_types::{BrokerList, LeaderEpoch, TopicId};
+use strandline_types::{BrokerList, LeaderEpoch, TopicId, size_or_zero};
 
 use crate::image::Image;
 use crate::record::{PartitionRecord, Record};
@@ -39,6 +39,30 @@ impl Growth {
             })
         });
         grown.collect()
+    }
+
+    /// Returns `true` if `image` has the live or deleted topic, but not this partition.
+    pub fn is_lacking(image: &Image, id: TopicId, partition: i32) -> bool {
+        let live = image.topics().by_id(id).map(|it| it.partitions().len());
+        let count = live.or_else(|| Some(image.undo().topic(id)?.leader_epochs.len()));
+        count.is_some_and(|it| it <= size_or_zero(partition))
+    }
+
+    /// Adds to `all` a partition that has a chain with this leader epoch.
+    pub fn add(all: &mut Vec<Self>, topic_id: TopicId, partition: i32, epoch: LeaderEpoch) {
+        let known = all.iter().position(|it| it.topic_id == topic_id);
+        let mut leader_epochs = known
+            .map(|at| all.swap_remove(at).leader_epochs)
+            .unwrap_or_default();
+        let index = size_or_zero(partition);
+        leader_epochs.resize(leader_epochs.len().max(index + 1), epoch);
+        if let Some(it) = leader_epochs.get_mut(index) {
+            *it = epoch.max(*it);
+        }
+        all.push(Self {
+            topic_id,
+            leader_epochs,
+        });
     }
 
     /// Returns the records of the partitions that `image` still lacks.
