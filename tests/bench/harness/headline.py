@@ -46,7 +46,7 @@ def table(results: Results) -> list[str]:
         ("… with Strandline's uploads to the store in both runs", LATENCY, [mixed[0], {}, same_store] if same_store else []),
         ("startup time in seconds, idle memory in MiB", "{first_ready_s:.2f}, {idle_mib:.0f}", single),
     )
-    lines = ["| workload | Strandline | Strandline, untiered | Kafka, untiered |", "|---|---|---|---|"]
+    lines = ["| workload | Strandline | Strandline, local topics | Kafka, local topics |", "|---|---|---|---|"]
     for label, form, columns in rows:
         if any(columns):
             lines.append(f"| {label} | " + " | ".join(form.format(**each) if each else "–" for each in columns) + " |")
@@ -69,7 +69,7 @@ def goals(results: Results) -> list[str]:
             kafka, source = medians(json.loads(recorded.read_text())["runs"], "kafka", SINGLE[1]), "the recorded run"
         line = f"- Produce with its upload: {cpu:.3f} CPU s/GB, and {ours['uploaded_per_byte']:.3f} uploaded bytes per byte."
         if theirs := kafka.get("cpu_s_per_gb"):
-            line += f" Untiered Kafka in {source}: {theirs:.3f}. {verdict(cpu / theirs, HTTPS_PRODUCE.limit)}"
+            line += f" Kafka with local topics in {source}: {theirs:.3f}. {verdict(cpu / theirs, HTTPS_PRODUCE.limit)}"
         else:
             line += f" For the ratio, add `{SINGLE[1]} --against kafka`."
         lines.append(line)
@@ -100,10 +100,10 @@ def latency_goals(results: Results) -> list[str]:
     line = f"- p99 beside a load, with {ours['uploaded_mb']:.0f} MB uploaded: {ours['p99_ms']:.1f} ms."
     lines = [line if no_store else f"{line} {ADD_KAFKA}"]
     if no_store:
-        lines.append(f"  - Untiered Kafka without a store: {compared(no_store)}")
+        lines.append(f"  - Kafka with local topics without a store: {compared(no_store)}")
     if same_store:
         uploader = f"{same_store['uploaded_mb']:.0f} MB done in time, {same_store['uploader_cpu_share']:.1%} of a core to send"
-        lines.append(f"  - Untiered Kafka beside the same uploads ({uploader}): {compared(same_store)}")
+        lines.append(f"  - Kafka with local topics beside the same uploads ({uploader}): {compared(same_store)}")
     return lines
 
 
