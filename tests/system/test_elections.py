@@ -227,3 +227,30 @@ def test_a_replica_that_moves_away_after_an_unclean_election_sets_its_records_as
     site.start(1)
     eventually(lambda: not site.disk(1, "log/t-0").exists(), "the removal")
     assert any(b"value of lost-0" in path.read_bytes() for path in site.disk(1, "log").glob("t-0.*-stray/*.log"))
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("is_abandoned", [False, True])
+def test_a_trimmed_log_wins_unless_its_history_was_abandoned(operate, is_abandoned):
+    roles = {1: "broker,controller", 2: "broker", 3: "broker", 4: "broker"}
+    site = operate(4, {"strandline.recovery.interval.ms": 0}, roles=roles).start()
+
+    def elect(*numbers):
+        succeeded(site.start(*numbers).command("partitions", "elect", "t", "--unclean"))
+        site.await_whole()
+
+    site.create("t", LOCAL | {"min.insync.replicas": 1}, [2, 3, 4])
+    written = site.write("t", numbered("first", 10))
+    for number in (3, 4) if is_abandoned else (4,):
+        site.stop(number)
+    site.write("t", numbered("trimmed", 40))
+    assert not site.delete_records("t", 50)
+    site.await_cold("t")
+    site.stop(2)
+    if is_abandoned:
+        elect(3, 4)
+        written |= site.write("t", numbered("new"))
+        site.stop(4)
+    site.stop(3)
+    elect(2, 4)
+    assert (site.read("t"), site.offset("t", wire.LATEST)) == ((written, 30) if is_abandoned else ({}, 50))

@@ -38,22 +38,6 @@ pub struct LogEnd {
     pub offset: Offset,
 }
 
-/// Returns the first of the replicas with the longest log.
-fn longest(
-    replicas: impl Iterator<Item = BrokerId>,
-    ends: impl Fn(BrokerId) -> Option<LogEnd>,
-) -> Option<BrokerId> {
-    let all: Vec<_> = replicas.map(|id| (id, ends(id))).collect();
-    // A log whose records are all deleted has no epoch. A shorter one would use committed offsets again.
-    let trimmed = all.iter().filter_map(|it| it.1).filter(|it| it.epoch < 0);
-    let committed = trimmed.map(|it| it.offset).max();
-    let rank = |end: LogEnd| (Some(end.offset) >= committed, end);
-    let best = all
-        .iter()
-        .min_by_key(|it| std::cmp::Reverse(it.1.map(rank)));
-    best.map(|it| it.0)
-}
-
 /// The reason why the controller rejects a leader's proposal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum AlterError {
@@ -200,10 +184,15 @@ impl PartitionState {
         if !self.awaits_log_ends() {
             return None;
         }
-        if self.replicas.iter().any(|id| ends(*id).is_none()) {
-            return None;
+        let mut best: Option<(LogEnd, BrokerId)> = None;
+        for id in self.replicas.iter() {
+            let end = ends(*id)?;
+            if best.is_none_or(|(longest, _)| end > longest) {
+                best = Some((end, *id));
+            }
         }
-        Some(self.only(longest(self.replicas.iter().copied(), ends)?))
+        let (_, leader) = best?;
+        Some(self.only(leader))
     }
 
     /// Elects a replica that may lack committed records, if the partition has no live leader.
@@ -226,7 +215,8 @@ impl PartitionState {
         let candidates = candidates
             .copied()
             .filter(|id| may_lead(*id) && !self.eligible.contains(id));
-        Some(self.only(longest(candidates, ends)?))
+        let leader = candidates.min_by_key(|id| std::cmp::Reverse(ends(*id)))?;
+        Some(self.only(leader))
     }
 
     /// Returns the replicas whose logs an unclean election must compare, or `None` if there is no

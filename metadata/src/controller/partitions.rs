@@ -3,12 +3,15 @@
 //! `strandline_replication` computes the new partition states, and this module turns them into
 //! records. Rules.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod reports;
+
+use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 use strandline_replication::{AlterError, LogEnd, PartitionState};
 use strandline_types::{BrokerId, TopicId};
 
+use self::reports::current_reports;
 use crate::controller::broker_epoch::check_epoch;
 use crate::controller::{ConfigValidator, Decision, ReplicaRules};
 use crate::error::RequestError;
@@ -17,10 +20,6 @@ use crate::record::{METADATA_VERSION, PartitionChangeRecord, REWIND_LEVEL, Recor
 
 const MIN_IN_SYNC: &str = "min.insync.replicas";
 pub(crate) const UNCLEAN: &str = "unclean.leader.election.enable";
-
-/// An automatic unclean election stops waiting for silent replicas once another has repeated its
-/// report this often. A replica reports every second, unless its log is offline.
-const MAX_REPEATS: u32 = 5;
 
 /// Returns the record that moves a partition to the state `next`. If a reassignment can complete in
 /// that state, the record completes it too.
@@ -256,47 +255,6 @@ pub(crate) fn give_up(
         Some(record(topic_id, index, partition, next))
     }));
     Ok((records, ()))
-}
-
-/// The current reports about one partition.
-#[derive(Default)]
-struct Reports {
-    ends: BTreeMap<BrokerId, LogEnd>,
-    has_disk: bool,
-    is_overdue: bool,
-}
-
-impl Reports {
-    fn awaits_any(&self, rivals: &[BrokerId]) -> bool {
-        !self.is_overdue && rivals.iter().any(|id| !self.ends.contains_key(id))
-    }
-}
-
-fn current_reports(
-    image: &Image,
-    ends: &[(BrokerId, i64, ReplicaEnd)],
-) -> BTreeMap<(TopicId, i32), Reports> {
-    let mut known = BTreeMap::<_, Reports>::new();
-    for (from, epoch, report) in ends {
-        let broker = image.cluster().broker(*from);
-        let topic = image.topics().by_id(report.topic_id);
-        let partition = topic.and_then(|it| it.partition(report.partition));
-        let is_current = broker.is_some_and(|broker| broker.epoch == *epoch)
-            && partition.is_some_and(|it| it.partition_epoch == report.partition_epoch);
-        if is_current {
-            let end = LogEnd {
-                epoch: report.epoch,
-                offset: report.offset,
-            };
-            let reports = known
-                .entry((report.topic_id, report.partition))
-                .or_default();
-            reports.ends.insert(*from, end);
-            reports.has_disk |= !report.is_emptied;
-            reports.is_overdue |= report.repeats >= MAX_REPEATS && image.cluster().is_alive(*from);
-        }
-    }
-    known
 }
 
 /// Returns `true` if an unclean election of these partitions, or of all, should wait for a report.

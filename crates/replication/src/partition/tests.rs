@@ -206,19 +206,3 @@ fn an_offline_leader_resigns_until_its_repair_or_an_unclean_election() {
     };
     assert_eq!(now.elect_unclean_by(all, end), Some(state(&[3], &[])));
 }
-
-#[test]
-fn a_trimmed_log_wins_against_shorter_ones() {
-    let waiting = state(&[1], &[])
-        .resigned(BrokerId(1), false, |_| true)
-        .unwrap();
-    for (third, winner) in [(9, 2), (11, 3)] {
-        let end = |id: BrokerId| {
-            let (epoch, offset) = [(-1, 0), (-1, 10), (4, third)][id.0 as usize - 1];
-            Some(LogEnd { epoch, offset })
-        };
-        let elected = Some(state(&[winner], &[]));
-        assert_eq!(waiting.elect_longest_log(end), elected);
-        assert_eq!(waiting.elect_unclean_by(|_| true, end), elected);
-    }
-}
