@@ -1,6 +1,7 @@
 """No ordinary change locks the cluster out, or grants access that its ACLs and logins deny."""
 
 import contextlib
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -350,3 +351,27 @@ def test_a_kept_cut_brings_back_no_revoked_access(operate, is_repeated):
     expected = [access.creation("eve", "-Read Topic deleted"), access.creation("alice", "Read Topic table")]
     assert access.stored(site.bootstrap) == expected
     site.cut()
+
+
+def test_a_repeated_dead_letter_topic_reverses_no_concurrent_change(with_logins):
+    site = with_logins(1, AUTHORIZER)
+    name = "errors.deadletterqueue.topic.name"
+    access.grant(site.bootstrap, "bob", "AlterConfigs Group jobs")
+    group = {"ResourceType": 32, "ResourceName": "jobs"}
+    for topic in ("dlq.first", "dlq.second"):
+        site.create(topic, {"errors.deadletterqueue.group.enable": "true"})
+
+    def choose(connection, topic):
+        resource = group | {"Configs": [{"Name": name, "ConfigOperation": 0, "Value": topic}]}
+        return not messages.errors(messages.call(connection, "IncrementalAlterConfigs", 1, {"Resources": [resource]}))
+
+    address = site.nodes[1].settings["listeners"].rpartition("/")[2]
+    with wire.Connection(site.bootstrap) as admin, access.log_in(address, "bob") as bob, ThreadPoolExecutor(1) as pool:
+        for _ in range(50):
+            assert choose(admin, "dlq.first")
+            assert choose(bob, "dlq.first")
+            repeats = pool.submit(lambda: [choose(bob, "dlq.first") for _ in range(5)])
+            assert choose(admin, "dlq.second")
+            repeats.result()
+            [result] = site.call("DescribeConfigs", 4, {"Resources": [group | {"ConfigurationKeys": [name]}]})["Results"]
+            assert result["Configs"][0]["Value"] == "dlq.second"

@@ -65,7 +65,7 @@ pub use describe::{
     describe_group, describe_topic,
 };
 pub use error::{ConfigError, ConfigErrors, ConfigWarning, Conflict, Origin};
-pub use group::share::{DEAD_LETTER_OWNER, DEAD_LETTER_TOPIC};
+pub use group::share::{DEAD_LETTER_COPY, DEAD_LETTER_OWNER, DEAD_LETTER_TOPIC};
 pub use group::share::{ShareGroupConfig, ShareGroupSettings};
 pub use group::{consumer::ConsumerGroupSettings, offset_reset::OffsetReset, validate_group};
 pub use lake::{CatalogAuth, HistoryOrder, TableFormat, TableKey, TableValue};

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use strandline_config::{DEAD_LETTER_OWNER, DEAD_LETTER_TOPIC};
+use strandline_config::{DEAD_LETTER_COPY, DEAD_LETTER_OWNER, DEAD_LETTER_TOPIC};
 use strandline_metadata::{
     ConfigAlteration, ConfigChange, ConfigOp, ConfigResource, METADATA_VERSION, REWIND_LEVEL,
     altered,
@@ -30,10 +30,10 @@ pub(crate) async fn check(
         let why = format!("only brokers can change {DEAD_LETTER_OWNER}");
         return Err((ErrorCode::InvalidConfig, why));
     }
-    let names_topic = names(alteration, DEAD_LETTER_TOPIC);
+
     // Such a client can give itself any permission.
     if context.may_quietly(Alter, Resource::CLUSTER) {
-        if names_topic {
+        if names(alteration, DEAD_LETTER_TOPIC) {
             set_owner(alteration, None);
         }
         return Ok(());
@@ -59,6 +59,16 @@ pub(crate) async fn check(
             .require(Write, topic)
             .map_err(|code| (code, why.to_owned()))?;
     }
+    if let ConfigAlteration::Incremental(changes) = alteration {
+        // A repeated value passes no check, so it must not reverse a concurrent change.
+        let keeps_copies =
+            old.deadletterqueue_copy_record_enable && new.deadletterqueue_copy_record_enable;
+        changes.retain(|it| match it.name.as_str() {
+            DEAD_LETTER_TOPIC => name.is_none() || new_name.is_some(),
+            DEAD_LETTER_COPY => !keeps_copies,
+            _ => true,
+        });
+    }
     if image.features().level(METADATA_VERSION) < REWIND_LEVEL {
         return Ok(());
     }
@@ -70,7 +80,7 @@ pub(crate) async fn check(
             alteration,
             Some(owner::encode(&client.principal, client.peer.ip())),
         );
-    } else if names_topic {
+    } else if names(alteration, DEAD_LETTER_TOPIC) {
         // Both are written together, so a concurrent change cannot pair the topic with another owner.
         let kept = name.and(stored).and_then(|it| it.get(DEAD_LETTER_OWNER));
         set_owner(alteration, kept.cloned());

@@ -96,7 +96,8 @@ const ISOLATION: &str = "share.isolation.level";
 const RENEW: &str = "share.renew.acknowledge.enable";
 /// The setting that names the dead-letter topic.
 pub const DEAD_LETTER_TOPIC: &str = "errors.deadletterqueue.topic.name";
-const DEAD_LETTER_COPY: &str = "errors.deadletterqueue.copy.record.enable";
+/// The group setting that copies a record into its dead letter.
+pub const DEAD_LETTER_COPY: &str = "errors.deadletterqueue.copy.record.enable";
 /// The client that chose the dead-letter settings. Only brokers set it, and no description lists it.
 pub const DEAD_LETTER_OWNER: &str = "strandline.deadletterqueue.owner";
 
