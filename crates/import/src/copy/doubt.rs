@@ -28,11 +28,13 @@ pub(super) struct Doubt {
 }
 
 impl Doubt {
-    /// Returns the end of the records that this gap puts in doubt.
-    pub(super) fn note_gap(&mut self) -> Option<Offset> {
+    /// After an outage, a gap puts the earlier records in doubt.
+    pub(super) fn note_gap(&mut self) {
         // The gap may have had the extra record's successor, which a still later one has replaced.
         self.extra = None;
-        self.outage_end.take().inspect(|end| self.raise(*end))
+        if let Some(end) = self.outage_end.take() {
+            self.raise(end);
+        }
     }
 
     pub(super) fn raise(&mut self, end: Offset) {

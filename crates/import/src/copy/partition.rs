@@ -382,19 +382,22 @@ impl PartitionCopy {
         import: &TopicImport,
         now_ms: i64,
     ) -> Result<(), Fault> {
-        let doubted_end = {
-            let mut state = self.state.lock();
+        let (compacts, doubted_end) = {
+            let state = self.state.lock();
             let limit_ms = tombstone_ms(import).min(state.lowered_tombstone_ms.unwrap_or(i64::MAX));
             state.horizon.check_gap(limit_ms, now_ms)?;
             let compacts = is_compacted(import) || state.lowered_tombstone_ms.is_some();
-            compacts.then(|| state.doubt.note_gap()).flatten()
+            (compacts, state.doubt.outage_end)
         };
         // This precedes the append, after which no later leader meets the gap.
-        if let Some(end) = doubted_end.filter(|_| node.has_import_level()) {
+        if let Some(end) = doubted_end.filter(|_| compacts && node.has_import_level()) {
             let (id, index) = self.partition.identity();
             let change = ChangeImport::Doubt(id, index, end);
             let stored = within(node, "the controller", node.metadata.change_import(change));
             stored.await?.map_err(|it| it.to_string())?;
+        }
+        if compacts {
+            self.state.lock().doubt.note_gap();
         }
         Ok(())
     }
