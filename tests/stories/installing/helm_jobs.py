@@ -103,6 +103,7 @@ def check_rebuild_and_replay(suite: Suite, release: Release, kubelet: Kubelet) -
         equal(api.call("GET", f"{CORE}/pods?labelSelector=app.kubernetes.io/component=broker")["items"], [], "brokers")
         revision = json.loads(api.run("helm", "history", RELEASE, "--output=json", may_fail=True).stdout)[-1]["revision"]
         release.upgrade(apply={"file": "topics: {private: {}}", "options": ["--prune", "--allow-removal"]})
+        release.upgrade()
         release.values["apply"] = {}
         equal(sorted(command(kubelet, "consume", "orders").split()), ORDERS, "records")
         wait_until(lambda: definition(kubelet) == before, "the topics, their replicas and the ACLs", 120, 1)

@@ -2,21 +2,27 @@
 {{- $name := printf "%s-apply" (include "strandline.name" .) }}
 {{- $installed := include "strandline.installed" . | fromJson }}
 {{- $isRunning := dig "status" "readyReplicas" 0 $installed }}
+{{- /* An old file must not remove the topics that were created, undeleted or rebuilt since. */}}
+{{- $hash := toJson .Values.apply | sha256sum }}
+{{- $last := lookup "batch/v1" "Job" .Release.Namespace $name }}
+{{- $isApplied := and $installed (dig "status" "succeeded" 0 $last) (eq $hash (dig "metadata" "annotations" "strandline/file" "" $last)) }}
+{{- $endsRebuild := dig "metadata" "annotations" "strandline/rebuild" "" $installed }}
+{{- $skipped := dig "metadata" "annotations" "strandline/skipped" "" (lookup "v1" "ConfigMap" .Release.Namespace $name) }}
+{{- $isSkipped := or $endsRebuild (eq $hash $skipped) }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ $name }}
   namespace: {{ .Release.Namespace }}
   labels: {{- include "strandline.labels" . | nindent 4 }}
+  {{- if $isSkipped }}
+  annotations:
+    strandline/skipped: {{ quote $hash }}
+  {{- end }}
 data:
   cluster.yaml: {{ toJson .Values.apply.file }}
-{{- /* An old file must not remove the topics that were created, undeleted or rebuilt since. */}}
-{{- $hash := toJson .Values.apply | sha256sum }}
-{{- $last := lookup "batch/v1" "Job" .Release.Namespace $name }}
-{{- $isApplied := and $installed (dig "status" "succeeded" 0 $last) (eq $hash (dig "metadata" "annotations" "strandline/file" "" $last)) }}
-{{- $endsRebuild := dig "metadata" "annotations" "strandline/rebuild" "" $installed }}
 {{- /* The repair of a cluster without any ready broker must not wait for it. */}}
-{{- if and (not $isApplied) (not $endsRebuild) (or $isRunning (not $installed) (not .Values.restart.byHand)) }}
+{{- if and (not $isApplied) (not $isSkipped) (or $isRunning (not $installed) (not .Values.restart.byHand)) }}
 ---
 # Makes the topics, settings, ACLs and quotas match the file. The Job stays, so that its log shows the plan.
 apiVersion: batch/v1
