@@ -11,14 +11,12 @@ use crate::server::error::ServerError;
 /// Returns `true` if a voter has never run, and would ignore ACLs. Blocks.
 pub(super) fn is_new_and_open(config: &BrokerConfig) -> bool {
     let is_exempt = match config.settings.is_broker() {
-        // Empty instance disks do not show that a broker is new, so `check_broker` decides.
-        true => {
-            config.strandline.instance_disks_enable
-                || config
-                    .log_dirs
-                    .iter()
-                    .any(|it| stored_cluster_id(it).is_some())
-        }
+        // Empty instance disks do not show that a node is new. For a broker, `check_broker` decides.
+        _ if config.strandline.instance_disks_enable => true,
+        true => config
+            .log_dirs
+            .iter()
+            .any(|it| stored_cluster_id(it).is_some()),
         false => relies_on_secret(config),
     };
     config.settings.authorizer_class_name.is_empty()
