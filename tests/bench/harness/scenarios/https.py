@@ -159,8 +159,8 @@ SCENARIOS = tuple(
             replicated,
             OURS,
         ),
-        ("https-compressed", "JSON lines of 250 B in lz4, then in zstd, before the upload; Kafka has local topics", compressed, BOTH),
-        ("https-mixed", "like mixed, while the broker uploads; Kafka with local topics runs beside the same uploads", mixed, BOTH),
+        ("https-compressed", "JSON lines of 250 B in lz4, then in zstd, before the upload; Kafka has none", compressed, BOTH),
+        ("https-mixed", "like mixed, while the broker uploads; Kafka runs beside the same uploads", mixed, BOTH),
         (
             "https-replay",
             "1 consumer replays 6 partitions with cold caches, then bench-gets downloads the same objects",
