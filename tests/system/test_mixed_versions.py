@@ -146,3 +146,20 @@ def test_a_compacted_topic_of_an_older_release_enters_the_bucket_only_on_request
     site.await_line("the compacted log is in the bucket")
     site.await_cold(TOPIC)
     log.await_clean()
+
+
+def test_a_failed_upgrade_does_not_make_the_metadata_look_older(operate, programs, tmp_path, expected_lines):
+    expected_lines.append(str(tmp_path))
+    site = operate(2, {"strandline.recovery.interval.ms": 0}, roles={1: "broker,controller", 2: "broker"})
+    for node in site.nodes.values():
+        node.program = programs["old"]
+    site.start().create("orders")
+    site.stop(2)
+    node = site.nodes[2]
+    url = node.settings["strandline.store.url"]
+    node.program, node.settings["strandline.store.url"] = programs["new"], f"file://{tmp_path}"
+    node.refuses()
+    node.program, node.settings["strandline.store.url"] = programs["old"], url
+    site.start(2).stop(2)
+    node.program = programs["new"]
+    assert not site.start(2).cluster.logged("metadata is older")

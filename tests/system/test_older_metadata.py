@@ -321,3 +321,25 @@ def test_later_partitions_return_with_their_records(operate, expected_lines, how
     site.await_whole()
     fetched = eventually(lambda: ask(wire.fetch, 0, 1)[2], "a read")
     assert dict(decode(fetched))[0] == numbered("first")[0]
+
+
+@pytest.mark.long
+def test_a_later_partition_returns_on_its_own_broker(operate, expected_lines):
+    expected_lines += EXPECTED_AFTER_LOST_LOGS
+    site = operate(3).start()
+
+    def write():
+        with wire.Connection(site.nodes[2].bootstrap) as connection:
+            response = wire.produce(connection, "orders", 1, batch_of(numbered("later")))
+        return not response[0] and response
+
+    site.create("orders", LOCAL, [1])
+    site.stop(3)
+    topic = {"Name": "orders", "Count": 2, "Assignments": [{"BrokerIds": [2]}]}
+    site.call("CreatePartitions", 2, {"Topics": [topic], "TimeoutMs": 10_000})
+    site.command("cut")
+    eventually(write, "a write")
+    site.empty(1, 2, part="metadata")
+    succeeded(site.command_on(3, "metadata", "recover"))
+    site.start(3).start(1, 2).await_whole()
+    assert eventually(write, "a write")[1] == len(numbered("later"))

@@ -162,6 +162,13 @@ pub(super) async fn check_later(broker: &Broker) -> ServerError {
     let lines = Throttle::new(REPEATED_LINE_INTERVAL_MS);
     let url = broker.config.get().store_url.clone();
     let mut must_compare = broker.vouches_without_bucket;
+    if broker.replicas.tier().is_some_and(|tier| tier.is_locked()) {
+        let (config, epoch) = (broker.config.get(), broker.broker_epoch);
+        let _ = broker
+            .io
+            .run(move || older_metadata::note_run(&config, epoch))
+            .await;
+    }
     while let Some(tier) = broker.replicas.tier().filter(|tier| tier.is_locked()) {
         match try_unlock(broker, tier, &url, &mut must_compare).await {
             Ok(()) => tracing::info!(%url, "the object store is reachable and passed its check"),

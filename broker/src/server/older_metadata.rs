@@ -7,7 +7,7 @@ use std::fs::{self, File};
 use std::io::{self, Write};
 use std::sync::Arc;
 
-use strandline_config::Secret;
+use strandline_config::{BrokerConfig, Secret};
 use strandline_metadata::{
     AlterConfigs, ConfigAlteration, ConfigChange, ConfigOp, ConfigResource, Growth, Image,
     RequestError, SaferSettings, Undo,
@@ -22,7 +22,8 @@ use crate::server::error::ServerError;
 use crate::server::twin::TwinCheck;
 
 const TOPICS_PER_REQUEST: usize = 500;
-/// Holds the broker's epoch and the metadata's offset at the first start that has not compared them.
+/// Holds the broker's epoch and the metadata's offset at the first start that has not compared them,
+/// and the epochs of the runs since then.
 const UNCHECKED: &str = "unchecked-start";
 /// The operator creates this file to start older metadata without the comparison.
 const CONSENT: &str = "accept-older-settings";
@@ -33,19 +34,19 @@ pub(super) struct Changes {
     settings: Vec<SaferSettings>,
     grown: Vec<Growth>,
     /// Whether the metadata has missed changes, which may also be newer than the cut.
-    is_behind: bool,
+    is_outdated: bool,
     has_cut: bool,
 }
 
 impl Changes {
     pub(super) fn is_empty(&self) -> bool {
-        self.settings.is_empty() && self.grown.is_empty() && !self.is_behind
+        self.settings.is_empty() && self.grown.is_empty() && !self.is_outdated
     }
 }
 
 /// Records the metadata's position, unless an earlier start has left its own. Blocks.
 pub(super) fn note_start(node: &TwinCheck<'_>) {
-    let Some(epoch) = node.previous_epoch.filter(|_| first_start(node).is_none()) else {
+    let Some(epoch) = node.previous_epoch.filter(|_| unchecked(node).len() < 2) else {
         return;
     };
     let dir = &node.config.metadata_log_dir;
@@ -61,10 +62,33 @@ pub(super) fn note_start(node: &TwinCheck<'_>) {
     }
 }
 
-fn first_start(node: &TwinCheck<'_>) -> Option<(i64, i64)> {
-    let text = fs::read_to_string(node.config.metadata_log_dir.join(UNCHECKED)).ok()?;
-    let (epoch, offset) = text.split_once(' ')?;
-    epoch.parse().ok().zip(offset.parse().ok())
+/// Records a run that begins without the comparison. Blocks.
+pub(super) fn note_run(config: &BrokerConfig, broker_epoch: i64) {
+    let file = File::options()
+        .append(true)
+        .open(config.metadata_log_dir.join(UNCHECKED));
+    let written = file.and_then(|mut file| {
+        file.write_all(format!(" {broker_epoch}").as_bytes())?;
+        file.sync_all()
+    });
+    if let Err(error) = written {
+        tracing::debug!(%error, "cannot record the run without the object store");
+    }
+}
+
+fn unchecked(node: &TwinCheck<'_>) -> Vec<i64> {
+    let text = fs::read_to_string(node.config.metadata_log_dir.join(UNCHECKED)).unwrap_or_default();
+    text.split(' ').map_while(|it| it.parse().ok()).collect()
+}
+
+fn first_start(node: &TwinCheck<'_>, last_run: Option<LastRun>) -> Option<(i64, i64)> {
+    let numbers = unchecked(node);
+    let ([epoch, offset], runs) = numbers.split_first_chunk()?;
+    // After a rollback, the earlier release has used the bucket and left the file.
+    let is_stale = last_run
+        .map(|it| it.broker_epoch)
+        .is_some_and(|it| it > *epoch && Some(it) == node.previous_epoch && !runs.contains(&it));
+    (!is_stale).then_some((*epoch, *offset))
 }
 
 fn remove_markers(node: &TwinCheck<'_>) {
@@ -92,11 +116,11 @@ pub(super) async fn compare(
     if is_empty {
         return Ok(Changes::default());
     }
-    let (first_epoch, first_offset) = first_start(node).unzip();
+    let (first_epoch, first_offset) = first_start(node, last_run).unzip();
     let runs = last_run.zip(first_epoch.or(node.previous_epoch));
     let lacks_run = runs.is_some_and(|(run, known)| run.broker_epoch > known);
     let mut uncompared = Changes {
-        is_behind: lacks_run || place::was_recovered(config),
+        is_outdated: lacks_run || place::was_recovered(config),
         ..Changes::default()
     };
     if config.strandline.recovery_interval_ms == 0 {
@@ -113,7 +137,7 @@ pub(super) async fn compare(
         // A standalone node's start has added an entry. In a cluster, equal offsets are also normal.
         let offset = offset.unwrap_or(own.offset()) - i64::from(!config.is_in_cluster());
         let is_certain = lacks_run || cut.metadata_offset > offset;
-        uncompared.is_behind |= is_certain;
+        uncompared.is_outdated |= is_certain;
         let is_older = is_certain || cut.metadata_offset == own.offset();
         if !is_older && !may_be_copy || own.bucket().is_none_or(|it| it.id != cut.bucket_id) {
             break;
@@ -205,14 +229,14 @@ pub(super) async fn correct(node: &TwinCheck<'_>, all: &Changes) -> Result<(), S
             }
         }
     }
-    if all.is_behind && !all.has_cut {
+    if all.is_outdated && !all.has_cut {
         metadata.undo(Undo::HoldRetentions).await?;
         tracing::warn!(
             "the metadata is older than the bucket (a restored backup?), and no cut has the later settings: check the topics' retentions. During the undo window, 'strandline undelete' returns the tiered records that they remove"
         );
     }
     let mut grown = all.grown.clone();
-    if all.is_behind {
+    if all.is_outdated {
         add_chains(node, &mut grown).await?;
     }
     for it in &grown {

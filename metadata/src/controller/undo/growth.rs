@@ -3,9 +3,9 @@
 //! If an operator added them again, they would start at offset 0 and take the bucket's records for their own.
 
 use serde::{Deserialize, Serialize};
-use strandline_types::{BrokerList, LeaderEpoch, TopicId, size_or_zero};
+use strandline_types::{BrokerId, LeaderEpoch, TopicId, size_or_zero};
 
-use crate::image::Image;
+use crate::image::{Image, PartitionImage};
 use crate::record::{PartitionRecord, Record};
 
 /// A topic that has more partitions in newer metadata.
@@ -15,6 +15,8 @@ pub struct Growth {
     pub topic_id: TopicId,
     /// The leader epoch of each of its partitions there.
     pub leader_epochs: Vec<LeaderEpoch>,
+    /// For the partitions that it has on brokers: the replicas, and those with all committed records.
+    pub places: Vec<(Vec<BrokerId>, Vec<BrokerId>)>,
 }
 
 impl Growth {
@@ -33,9 +35,15 @@ impl Growth {
                 Some(it) => it.partitions().iter().map(|it| it.leader_epoch).collect(),
                 None => newer.undo().topic(topic_id)?.leader_epochs.clone(),
             };
-            (leader_epochs.len() > count).then_some(Self {
+            let partitions = newer
+                .topics()
+                .by_id(topic_id)
+                .into_iter()
+                .flat_map(|it| it.partitions().iter());
+            (leader_epochs.len() > count).then(|| Self {
                 topic_id,
                 leader_epochs,
+                places: partitions.map(place_of).collect(),
             })
         });
         grown.collect()
@@ -51,8 +59,9 @@ impl Growth {
     /// Adds to `all` a partition that has a chain with this leader epoch.
     pub fn add(all: &mut Vec<Self>, topic_id: TopicId, partition: i32, epoch: LeaderEpoch) {
         let known = all.iter().position(|it| it.topic_id == topic_id);
-        let mut leader_epochs = known
-            .map(|at| all.swap_remove(at).leader_epochs)
+        let (mut leader_epochs, places) = known
+            .map(|at| all.swap_remove(at))
+            .map(|it| (it.leader_epochs, it.places))
             .unwrap_or_default();
         let index = size_or_zero(partition);
         leader_epochs.resize(leader_epochs.len().max(index + 1), epoch);
@@ -62,6 +71,7 @@ impl Growth {
         all.push(Self {
             topic_id,
             leader_epochs,
+            places,
         });
     }
 
@@ -81,30 +91,43 @@ impl Growth {
         let Some(topic) = image.topics().by_id(self.topic_id) else {
             return Vec::new();
         };
-        // No broker may be alive yet, so each partition takes the brokers of an existing one.
+        // No broker may be alive yet, so a partition without known brokers takes those of an existing one.
         let all = (0..).zip(epochs).zip(topic.partitions().iter().cycle());
         let added = all
             .skip(topic.partitions().len())
             .map(|((index, epoch), model)| {
                 let leader_epoch = epoch.saturating_add(1);
+                let cluster = image.cluster();
+                let own = self
+                    .places
+                    .get(size_or_zero(index))
+                    .filter(|it| it.0.iter().all(|id| cluster.broker(*id).is_some()));
+                let (replicas, holders) = own.cloned().unwrap_or_else(|| place_of(model));
                 // The leader loads the records from the bucket, and the others copy them.
-                let (isr, eligible) = match model.leader {
-                    Some(leader) => (vec![leader].into(), BrokerList::default()),
-                    None => (
-                        model.isr.clone(),
-                        model.eligible().iter().copied().collect(),
-                    ),
-                };
+                let alive = holders.iter().copied().find(|id| cluster.is_alive(*id));
+                let leader = alive.or(holders.first().copied());
                 Record::Partition(PartitionRecord {
-                    leader: model.leader,
+                    leader,
                     leader_epoch,
                     partition_epoch: leader_epoch,
-                    eligible,
-                    reassignment: model.reassignment().cloned().map(Box::new),
+                    eligible: holders
+                        .into_iter()
+                        .filter(|id| alive.is_none() && Some(*id) != leader)
+                        .collect(),
                     unclean_epoch: Some(leader_epoch),
-                    ..PartitionRecord::new(self.topic_id, index, model.replicas.clone(), isr)
+                    ..PartitionRecord::new(
+                        self.topic_id,
+                        index,
+                        replicas.into(),
+                        leader.into_iter().collect(),
+                    )
                 })
             });
         added.collect()
     }
+}
+
+fn place_of(partition: &PartitionImage) -> (Vec<BrokerId>, Vec<BrokerId>) {
+    let holders = partition.isr.iter().chain(partition.eligible());
+    (partition.replicas.to_vec(), holders.copied().collect())
 }
