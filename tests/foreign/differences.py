@@ -15,7 +15,9 @@ class Explained(NamedTuple):
 EITHER = "passed|failed"
 
 EXPLAINED = {
-    "franz-go": [],
+    "franz-go": [
+        Explained(r"Test848RegexBrokerResolves", EITHER, EITHER, "the test stops after records of any two topics, and __consumer_offsets can be one of them"),
+    ],
     "kafka-go": [
         Explained(r"TestClient(/retrieve_committed.*)?|TestRebalanceTooManyConsumers|TestConsumerGroupWith(Topic|GroupTopics\w+)", "passed", EITHER,
                   "the group's leader creates the topic with a Metadata request. After Kafka's UNKNOWN_TOPIC_OR_PARTITION, it assigns nothing"),
