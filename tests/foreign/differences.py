@@ -21,7 +21,7 @@ EXPLAINED = {
     "kafka-go": [
         Explained(r"TestClient(/retrieve_committed.*)?|TestRebalanceTooManyConsumers|TestConsumerGroupWith(Topic|GroupTopics\w+)", "passed", EITHER,
                   "the group's leader creates the topic with a Metadata request. After Kafka's UNKNOWN_TOPIC_OR_PARTITION, it assigns nothing"),
-        Explained(r"TestConn(/test_delete_topics)?", "passed", EITHER, "Kafka's broker learns of a deletion only after it has responded"),
+        Explained(r"TestConn(/test_delete_topics\w*)?", "passed", EITHER, "Kafka's broker learns of a deletion only after it has responded"),
         Explained(r"TestClientElectLeaders", "passed", EITHER, "the request has a timeout of 0 ms, which expires in Kafka's queue"),
         Explained(r"TestErrorCannotConnectGroupSubscription", "passed", EITHER, "a busy Kafka can take over two seconds to reject a client that does not log in"),
         Explained(r"TestReaderConsumerGroup(/(verify_offset_committed\w*|consumer_group_commits_on_close))?", "failed", "failed",

@@ -70,6 +70,8 @@ def avro(registry):
     return {f"{part}.converter{name}": it for part in ("key", "value") for name, it in options.items()}
 
 
+# Three leaders commit every few moments, so one can lose several times in a row.
+@pytest.mark.expected_lines("another writer has changed the same partitions")
 def test_current_state_equals_the_database(operate, tmp_path):
     with debezium.postgres() as database, apicurio() as registry, apache_catalog() as catalog:
         site = operate(3, {**catalog_settings(catalog), "strandline.schema.registry.url": registry}).start()
@@ -104,3 +106,4 @@ def test_current_state_equals_the_database(operate, tmp_path):
         results = [rows for rows in spark.run("1.9.2", catalog, statements) if rows]
         assert [it for it in results if isinstance(it, str)] == []
         assert [assert_same(rows, expected) for rows in results] == [True] * 4
+        site.kill()
