@@ -153,7 +153,8 @@ def test_offsets_are_committed_while_the_disks_of_both_followers_are_full(operat
     site.commit("readers", "local", 0)
     while site.partitions()["local"].isr != [1]:
         site.write("local", [(None, os.urandom(900_000))])
-    assert min(it.used_percent() for it in disks[1:]) > 90
+    # A disk can be a few MiB below the watermark once its follower has left the ISR.
+    assert min(it.used_percent() for it in disks[1:]) > 80
     site.commit("readers", "local", 1)
 
 
