@@ -321,10 +321,10 @@ def test_an_exporter_with_a_fast_clock_changes_no_outcome(operate, tmp_path):
     assert committed_values(site.start(3), "orders") == [b"committed"]
 
 
-@pytest.mark.parametrize("tier", ["local", "cold"])
-def test_a_distant_marker_tells_two_transactions_apart(operate, tier):
+@pytest.mark.parametrize("tier", ["local", "cold", "unreadable"])
+def test_a_distant_marker_tells_two_transactions_apart(operate, expected_lines, tier):
     # An upload would wait for a cut, whose time also tells them apart.
-    no_cuts = {"strandline.recovery.interval.ms": 0} if tier == "cold" else {}
+    no_cuts = {"strandline.recovery.interval.ms": 0} if tier != "local" else {}
     site = operate(3, RARE_CUTS | no_cuts, roles=ONE_VOTER).start()
     site.create("orders", UNCLEAN, replicas=[2, 3])
     producer = begin(site, "orders", value=b"committed")
@@ -335,8 +335,11 @@ def test_a_distant_marker_tells_two_transactions_apart(operate, tier):
     producer.commit_transaction(LIMIT_S)
     eventually(lambda: site.offset("orders", wire.LATEST) == 2, "the marker")
     site.write("orders", [(None, b"other")] * 11_000)
-    if tier == "cold":
+    if tier != "local":
         site.alter("orders", COLD)
+        site.await_cold("orders")
+        # A new leader reads the last object in any case.
+        site.write("orders", [(None, b"other")])
         site.await_cold("orders")
     producer.begin_transaction()
     producer.produce("orders", b"aborted", timestamp=event_ms)
@@ -344,7 +347,19 @@ def test_a_distant_marker_tells_two_transactions_apart(operate, tier):
     site.stop(3)
     producer.abort_transaction(LIMIT_S)
     site.kill(2)
-    assert set(committed_values(site.start(3), "orders")) == {b"committed", b"other"}
+    hidden = {path: path.read_bytes() for path in site.objects_with(b"committed") if tier == "unreadable"}
+    for path in hidden:
+        # A loop of links fails otherwise than a missing file.
+        path.unlink()
+        path.symlink_to(path)
+    site.start(3)
+    if hidden:
+        expected_lines.append("symbolic links")
+        site.await_line("to identify an open transaction")
+    for path, data in hidden.items():
+        (whole := site.disk(2) / "object").write_bytes(data)
+        whole.replace(path)
+    assert set(committed_values(site, "orders")) == {b"committed", b"other"}
 
 
 def test_a_leader_with_a_slow_clock_changes_no_outcome(operate, tmp_path):

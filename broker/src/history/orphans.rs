@@ -64,7 +64,7 @@ async fn check(
     {
         return true;
     }
-    let Ok(open) = open_transactions(&broker.io, &log, &partition.chain(), 0).await else {
+    let Ok((open, None)) = open_transactions(&broker.io, &log, &partition.chain(), 0).await else {
         return false;
     };
     let question = Question {

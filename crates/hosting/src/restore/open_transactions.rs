@@ -18,17 +18,22 @@ const SEARCH_BYTES: usize = 256 << 20;
 const READ_BYTES: usize = 1 << 20;
 
 /// Returns the open transactions, except those of an import. Each had not ended at `unfinished_ms`.
+///
+/// With an error of the store, they may be mistaken for earlier transactions of their producers.
 pub async fn open_transactions(
     io: &Pool,
     log: &Arc<Log>,
     chain: &Chain,
     unfinished_ms: i64,
-) -> Result<Vec<OpenTransaction>, PoolError> {
+) -> Result<(Vec<OpenTransaction>, Option<TieringError>), PoolError> {
     let local = Arc::clone(log);
     let mut all = io.run(move || search_log(&local, unfinished_ms)).await?;
-    // As with unreadable batches, a failure only leaves less evidence.
-    let _ = search_chain(chain, log.log_start_offset(), &mut all).await;
-    Ok(all.into_iter().map(|it| it.open).collect())
+    let searched = search_chain(chain, log.log_start_offset(), &mut all).await;
+    // As with unreadable batches, waiting brings no lost object back.
+    let outage = searched
+        .err()
+        .filter(|it| !it.is_gone() && !it.is_corruption());
+    Ok((all.into_iter().map(|it| it.open).collect(), outage))
 }
 
 struct Search {

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use strandline_log::{Log, LogError};
 use strandline_metadata::{Image, RewindRecord, RewindReport};
 use strandline_records::EndTransactionMarker;
+use strandline_tiering::TieringError;
 use strandline_types::{OpenTransaction, Outcome};
 
 use crate::host::Host;
@@ -84,17 +85,23 @@ pub(super) async fn rewind(
             "the controller has not recorded its rewind: {error}"
         ));
     }
-    let mut questions = Vec::new();
+    let (mut questions, mut outages) = (Vec::new(), Vec::new());
     for it in all {
         match question(host, it).await {
-            Ok(question) => questions.push(question),
+            Ok((question, outage)) => {
+                questions.push(question);
+                outages.push(outage);
+            }
             Err(error) => return failed(error.to_string()),
         }
     }
     let answers = coordinators.settle(questions.clone()).await;
     let (mut results, mut reports) = (Vec::new(), Vec::new());
-    for ((it, question), answer) in all.iter().zip(questions).zip(answers) {
-        let report = end_transactions(host, it, &question.open, answer).await;
+    for (((it, question), answer), outage) in all.iter().zip(questions).zip(answers).zip(outages) {
+        let report = match require_store(host, it, outage).await {
+            Ok(()) => end_transactions(host, it, &question.open, answer).await,
+            Err(error) => Err(error),
+        };
         results.push(report.map(|report| reports.push(it.record(Some(report)))));
     }
     match host.controller.rewind(reports).await {
@@ -105,7 +112,10 @@ pub(super) async fn rewind(
     }
 }
 
-async fn question(host: &Host, it: &Compared) -> Result<Question, RestoreError> {
+async fn question(
+    host: &Host,
+    it: &Compared,
+) -> Result<(Question, Option<TieringError>), RestoreError> {
     let (log, point_ms) = (Arc::clone(&it.log), it.report.recovery_point_ms);
     let read = move || {
         // Without a cut, the last record tells best when the log fell out of sync.
@@ -115,13 +125,30 @@ async fn question(host: &Host, it: &Compared) -> Result<Question, RestoreError> 
         newest.map_or(point_ms, |it| it.timestamp)
     };
     let lost_since_ms = host.io.run(read).await?;
-    let open = open_transactions(&host.io, &it.log, &it.queued.chain, point_ms).await?;
-    Ok(Question {
+    let (open, outage) = open_transactions(&host.io, &it.log, &it.queued.chain, point_ms).await?;
+    let question = Question {
         partition: (it.queued.topic_id, it.queued.id.partition),
         lost_since_ms: (!it.report.is_whole).then_some(lost_since_ms),
         open,
         is_serving: false,
-    })
+    };
+    Ok((question, outage))
+}
+
+/// Fails if the store has withheld a marker that tells two transactions apart.
+async fn require_store(
+    host: &Host,
+    it: &Compared,
+    outage: Option<TieringError>,
+) -> Result<(), RestoreError> {
+    let accepts_loss = host.replicas.neighbours().doubts.accepts_loss();
+    let Some(error) = outage.filter(|_| !accepts_loss) else {
+        return Ok(());
+    };
+    super::cut_log::doubt(host, &it.queued).await?;
+    Err(RestoreError::Unsettled(format!(
+        "it waits for the object store to identify an open transaction ({error}): bring the store back, or risk a wrong outcome with 'strandline restore --accept-loss'"
+    )))
 }
 
 async fn end_transactions(
