@@ -34,6 +34,7 @@ def served(address):
             for key, (low, high) in wire.api_versions(address).items()}
 
 
+@functools.cache
 def codec(message, version):
     """Returns the reader and writer of a request or a response."""
     return _Codec(schemas()[message], version)
@@ -66,7 +67,17 @@ def leaves(value, path=""):
 
 def errors(response):
     """Returns the error codes in a response, except 0."""
-    return {value for path, value in leaves(response) if path.endswith("ErrorCode") and value}
+    found, pending = set(), [response]
+    for each in pending:
+        if isinstance(each, list):
+            pending += each
+        elif isinstance(each, dict):
+            for name, value in each.items():
+                if isinstance(value, (dict, list)):
+                    pending.append(value)
+                elif value and name.endswith("ErrorCode"):
+                    found.add(value)
+    return found
 
 
 @functools.cache
@@ -81,12 +92,18 @@ class _Codec:
     def __init__(self, schema, version):
         self.schema, self.version, self.is_flexible = schema, version, _includes(schema["flexibleVersions"], version)
         self.shared = {each["name"]: each["fields"] for each in schema.get("commonStructs", [])}
+        self.layouts = {}
 
     def has(self, field, versions):
         return _includes(field.get(versions), self.version)
 
     def split(self, fields):
         """Returns the plain fields of this version, and its tagged fields by tag."""
+        if id(fields) not in self.layouts:
+            self.layouts[id(fields)] = fields, self._split(fields)
+        return self.layouts[id(fields)][1]
+
+    def _split(self, fields):
         fields = [each for each in fields if self.has(each, "versions")]
         return [each for each in fields if not self.has(each, "taggedVersions")], {int(each["tag"]): each for each in fields if self.has(each, "taggedVersions")}
 
@@ -102,7 +119,7 @@ class _Codec:
         if unknown := set(values) - {each["name"] for each in fields}:
             raise KeyError(f"{self.schema['name']} has no fields {unknown}")
         plain, tagged = self.split(fields)
-        out = b"".join(self.write(each, each["type"], values.get(each["name"], self.default(each))) for each in plain)
+        out = b"".join(self.write(each, each["type"], values[each["name"]] if each["name"] in values else self.default(each)) for each in plain)
         tags = [(tag, self.write(each, each["type"], values[each["name"]])) for tag, each in sorted(tagged.items()) if each["name"] in values]
         if self.is_flexible:
             out += wire.uvarint(len(tags)) + b"".join(wire.uvarint(tag) + wire.uvarint(len(data)) + data for tag, data in tags)
