@@ -1,6 +1,5 @@
 """An operator changes, trims, deletes and undeletes topics, and changes ACLs."""
 
-import shutil
 import time
 import uuid
 from typing import Any
@@ -8,12 +7,11 @@ from typing import Any
 import access
 import wire
 from checks import require
-from life.actions.turn import MACHINES, OBJECTS, STORE, TIME, TOPICS, Turn, action
+from life.actions.turn import MACHINES, TOPICS, Turn, action
 from life.mix import BRIEF, COMPACT, EVENTS, HOUR, IMPORTED, ROWS
 from life.oracle.facts import NEVER, Topic
 from life.stage import rules_of
 from life.world.node import GUEST
-from life.world.site import empty, spawn
 
 TIERING, CONFIRM, PAUSE = "remote.storage.enable", "remote.log.delete.on.disable", "remote.log.copy.disable"
 LOWERED_S = 30 * HOUR
@@ -175,60 +173,6 @@ def delete_and_undelete(turn: Turn) -> None:
         for place in kept_on:
             del turn.ledger.kept_on[place]
         topic.exists = True
-
-
-@action(TOPICS, MACHINES, STORE, OBJECTS, TIME, needs="one_broker")
-def forget_undelete(turn: Turn) -> None:
-    """A single node gets a backup of its metadata from before an undelete, and that undo window ends."""
-    if not (topic := turn.topic(lambda it: it.is_uploading)):
-        return
-    turn.did(topic)
-    node, backup = turn.node, turn.node.disk().parent / "metadata-backup"
-    # The later records may go to a new topic with the same name, which the undelete displaces.
-    with turn.destroying(topic.places, since_at=time.monotonic(), spares_tiered=False, drops_offsets=True), turn.stage.metadata:
-        is_lowered = LOWERED_S < topic.retention_s < NEVER
-        if is_lowered:
-            alter(turn, topic, {"retention.ms": 1000 * LOWERED_S})
-        entry = delete(turn, topic)
-        turn.stop(node)
-        shutil.copytree(node.disk("metadata"), backup)
-        spawn([node])
-        undelete(turn, entry, "--restore", "--replace")
-        for hold in undo_entries(turn, "lowered_retention") if is_lowered else ():
-            undelete(turn, hold, "--restore")
-        turn.let_clients_work()
-        turn.operator.cut()
-        turn.stop(node)
-        empty([node], "metadata")
-        backup.rename(node.disk("metadata"))
-        turn.site.clock.leap(25 * HOUR)
-        spawn([node])
-        turn.waits.until("not_whole", node.ready)
-        turn.waits.at_most(5, lambda: all(it["key"] != entry["key"] for it in undo_entries(turn, "deletion")))
-        undelete(turn, entry, "--restore", "--replace")
-    topic.exists = True
-
-
-@action(TOPICS, MACHINES, STORE, OBJECTS, TIME, needs="one_broker")
-def forget_retention(turn: Turn) -> None:
-    """A single node gets a backup of its metadata from before the undo of a lowered retention."""
-    if not (topic := turn.topic(lambda it: it.is_uploading and LOWERED_S < it.retention_s < NEVER)):
-        return
-    turn.did(topic)
-    node, backup = turn.node, turn.node.disk().parent / "metadata-backup"
-    with turn.stage.metadata:
-        alter(turn, topic, {"retention.ms": 1000 * LOWERED_S})
-        turn.stop(node)
-        shutil.copytree(node.disk("metadata"), backup)
-        spawn([node])
-        for entry in undo_entries(turn, "lowered_retention"):
-            undelete(turn, entry, "--restore")
-        turn.operator.cut()
-        turn.stop(node)
-        empty([node], "metadata")
-        backup.rename(node.disk("metadata"))
-        spawn([node])
-        turn.waits.until("not_whole", node.ready)
 
 
 @action(TOPICS, MACHINES)
