@@ -94,6 +94,24 @@ def test_periodic_check_rewrites_what_the_log_has_and_reports_the_rest(broker, t
     assert topic.repair()["lost_rows"] == 0
 
 
+@pytest.mark.expected_lines(*EXPECTED, "whose rows the table has twice")
+def test_lost_manifests_leave_no_row_twice(operate):
+    site = operate(1, {"strandline.recovery.interval.ms": 0}).start()
+    topic = TableTopic(site.cluster, "ledger")
+    site.alter("ledger", {"local.retention.ms": DAY_MS})
+    now_ms = int(time.time() * 1000)
+    topic.send({"day": 1}, timestamp=now_ms).rows()
+    earlier = set(topic.files.bucket.rglob("manifest/*"))
+    topic.send({"day": 2}, timestamp=now_ms).rows()
+    site.stop(1)
+    orphan = topic.files.files()[-1]
+    for path in set(topic.files.bucket.rglob("manifest/*")) - earlier:
+        path.unlink()
+    site.start()
+    wait_until(lambda: not orphan.exists(), "the end of the orphan", LIMIT_S)
+    topic.files.await_offsets([0, 1])
+
+
 def test_lag_counts_from_the_append(broker):
     topic = TableTopic(broker, "slow")
     topic.commands.run("topics create fresh --set strandline.table.format=parquet")

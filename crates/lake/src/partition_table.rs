@@ -5,6 +5,7 @@
 
 mod check;
 mod converter;
+mod orphans;
 mod repair;
 mod restart;
 mod turn;
@@ -194,7 +195,7 @@ impl PartitionTable {
         let Some((fault, files)) =
             repair::choose(turn, findings).filter(|_| !turn.situation.is_store_full)
         else {
-            return Ok(None);
+            return orphans::examine_one(turn, &mut findings.orphans).await;
         };
         let repaired = Repair::new(turn, findings.accepts_loss)
             .run(fault, &files, &mut self.converter, log)

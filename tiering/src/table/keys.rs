@@ -91,17 +91,22 @@ impl TableKeys {
         )
     }
 
-    /// Returns the partition, the last offset and the id in a key from [`TableKeys::data`].
-    pub fn parse_data(key: &str) -> Option<(i32, i64, u64)> {
-        let name = key
-            .rsplit('/')
-            .next()?
+    /// Returns the partition in a key from [`TableKeys::data`], and a file with its id, day and offsets.
+    pub fn parse_data(key: &str) -> Option<(i32, TableFile)> {
+        let (folder, name) = key.rsplit_once('/')?;
+        let mut parts = name
             .strip_prefix("part-")?
-            .strip_suffix(".parquet")?;
-        let mut parts = name.rsplit('-');
-        let id = u64::from_str_radix(parts.next()?, 16).ok()?;
-        let last_offset = parts.next().filter(|it| it.len() == 20)?.parse().ok()?;
-        Some((parts.nth(1)?.parse().ok()?, last_offset, id))
+            .strip_suffix(".parquet")?
+            .rsplit('-');
+        let date = folder.rsplit('=').next()?.parse::<NaiveDate>();
+        let file = TableFile {
+            id: u64::from_str_radix(parts.next()?, 16).ok()?,
+            last_offset: parts.next().filter(|it| it.len() == 20)?.parse().ok()?,
+            first_offset: parts.next()?.parse().ok()?,
+            day: date.map_or(TableFile::MIXED_DAYS, |it| it.to_epoch_days()),
+            ..TableFile::default()
+        };
+        Some((parts.next()?.parse().ok()?, file))
     }
 
     /// Returns the prefix that other engines write to. No reader of the topic's files lists it.

@@ -54,6 +54,29 @@ pub(crate) fn last_keyed(content: Bytes) -> Result<Option<KeyedRow>, ParquetErro
     best.as_ref().map(keyed_row).transpose()
 }
 
+/// Returns the offset and the timestamp of each row, in the order of the offsets.
+pub(crate) fn identities(content: Bytes) -> Result<Vec<(Offset, i64)>, ParquetError> {
+    let file = SerializedFileReader::new(content)?;
+    let (columns, mut all) = (
+        projection(&file, &["offset", "timestamp"], &[])?,
+        Vec::new(),
+    );
+    if columns.get_fields().len() != 2 {
+        return Err(ParquetError::General(
+            "a fixed column is missing".to_owned(),
+        ));
+    }
+    for at in 0..file.num_row_groups() {
+        let group = file.get_row_group(at)?;
+        for row in RowIter::from_row_group(Some(columns.clone()), &*group)? {
+            let row = row?;
+            all.push((row.get_long(0)?, row.get_timestamp_micros(1)?));
+        }
+        yield_processor();
+    }
+    Ok(all)
+}
+
 /// Returns `true` if the columns hold anything of this part at one of the sorted `offsets`.
 pub(crate) fn has_decoded(
     content: Bytes,

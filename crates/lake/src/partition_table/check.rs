@@ -58,6 +58,8 @@ pub(super) struct Findings {
     pub(super) undecodable_files: usize,
     suspects: HashMap<u64, Depth>,
     pub(super) faults: HashMap<u64, Fault>,
+    /// Listed files that the state lacks. Most have been merged since the listing.
+    pub(super) orphans: Vec<TableFile>,
 }
 
 impl Findings {
@@ -107,7 +109,7 @@ impl Findings {
             self.undecodable_files = 0;
         }
         for file in &turn.state.files {
-            match (file.is_lost, inventory.has(file)) {
+            match (file.is_lost, inventory.has(turn.partition(), file)) {
                 (true, true) => self.suspect(file, Depth::Content),
                 (true, false) => self
                     .faults
@@ -122,6 +124,19 @@ impl Findings {
                 (false, true) => {}
             }
         }
+        let retired = turn.state.retired.iter().map(|it| &it.file);
+        let known: HashSet<_> = turn
+            .state
+            .files
+            .iter()
+            .chain(retired)
+            .map(|it| it.id)
+            .collect();
+        self.orphans = Vec::from_iter(
+            inventory
+                .files(turn.partition())
+                .filter(|it| !known.contains(&it.id)),
+        );
         self.round = round;
         Ok(())
     }

@@ -17,11 +17,20 @@ const SAMPLE_FILES: usize = 16;
 const RESTORE_FILES: usize = 2000;
 const PARALLEL_READS: usize = 8;
 
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Entry {
+    partition: i32,
+    id: u64,
+    bytes: u64,
+    day: i32,
+    offsets: (i64, i64),
+}
+
 /// The files in the bucket at some moment.
 #[derive(Debug, Default)]
 pub(crate) struct Inventory {
-    /// The id and the size of each file, sorted.
-    files: Vec<(u64, u64)>,
+    /// Sorted.
+    files: Vec<Entry>,
     /// The number of Parquet files that no broker has named, and the key of one.
     pub(super) foreign: (u64, Option<String>),
 }
@@ -31,7 +40,13 @@ impl Inventory {
         let mut all = Self::default();
         list(bucket, keys, |object| {
             match TableKeys::parse_data(&object.key) {
-                Some((_, _, id)) => all.files.push((id, object.size)),
+                Some((partition, it)) => all.files.push(Entry {
+                    partition,
+                    id: it.id,
+                    bytes: object.size,
+                    day: it.day,
+                    offsets: (it.first_offset, it.last_offset),
+                }),
                 None if object.key.ends_with(".parquet") => {
                     all.foreign = (all.foreign.0 + 1, Some(object.key))
                 }
@@ -44,8 +59,27 @@ impl Inventory {
     }
 
     /// Returns `true` if the file was there with the right size.
-    pub(crate) fn has(&self, file: &TableFile) -> bool {
-        self.files.binary_search(&(file.id, file.bytes)).is_ok()
+    pub(crate) fn has(&self, partition: i32, file: &TableFile) -> bool {
+        let wanted = (partition, file.id, file.bytes);
+        self.files
+            .binary_search_by_key(&wanted, |it| (it.partition, it.id, it.bytes))
+            .is_ok()
+    }
+
+    /// Returns what the names and sizes say of a partition's files.
+    pub(crate) fn files(&self, partition: i32) -> impl Iterator<Item = TableFile> {
+        let start = self.files.partition_point(|it| it.partition < partition);
+        let entries = self.files[start..]
+            .iter()
+            .take_while(move |it| it.partition == partition);
+        entries.map(|it| TableFile {
+            id: it.id,
+            bytes: it.bytes,
+            day: it.day,
+            first_offset: it.offsets.0,
+            last_offset: it.offsets.1,
+            ..TableFile::default()
+        })
     }
 }
 
@@ -64,9 +98,10 @@ impl Newest {
     pub(super) async fn list(bucket: &Bucket, keys: &TableKeys) -> Result<Self, LakeError> {
         let mut newest = Self::default();
         list(bucket, keys, |object| {
-            let Some((partition, offset, _)) = TableKeys::parse_data(&object.key) else {
+            let Some((partition, file)) = TableKeys::parse_data(&object.key) else {
                 return;
             };
+            let offset = file.last_offset;
             let listed = (Reverse(object.last_modified_ms), object.key, object.size);
             if newest
                 .by_offset

@@ -167,3 +167,22 @@ async fn table_that_starts_over_has_each_record_of_the_log_once() {
         .await;
     assert_rows_from(&world, 150);
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_orphan_goes_only_if_the_table_has_all_its_rows() {
+    let (world, leader) = filled().await;
+    let (all, keys) = (files(&leader), leader.remote.table_keys());
+    let (first, last) = (&all[0], &all[all.len() - 1]);
+    let orphan = |id, content_of| {
+        let key = keys.data(PARTITION, &TableFile { id, ..last.clone() });
+        world
+            .store
+            .tamper(&key, world.store.peek(&keys.data(PARTITION, content_of)));
+        key
+    };
+    let (repeated, different) = (orphan(1, last), orphan(2, first));
+    leader.finish().await;
+    assert!(world.store.peek(&repeated).is_none());
+    assert!(world.store.peek(&different).is_some());
+    assert_eq!(files(&leader), all);
+}

@@ -65,8 +65,8 @@ def check_table(stage: Stage, log: View, converted_end: int) -> None:
         has_events = topic == CHANGES and any(content.checksum is not None for _, content in rows)
         return findings or (judge_query(stage, files) if has_events else [])
 
-    # A merge of files hides their rows for a moment.
-    stage.waits.until_right(judge)
+    # A merge of files hides their rows for a moment. After a lost manifest, rows may repeat until the hourly check.
+    stage.waits.until_right(judge, leap_s=900)
 
 
 def judge_query(stage: Stage, files: list[bytes]) -> list[Finding]:

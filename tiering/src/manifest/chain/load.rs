@@ -45,6 +45,14 @@ impl Chain {
                 return Ok(());
             }
             if let Some(manifest) = retry_corrupt(|| self.read(&listed, number)).await? {
+                // The newest manifests are lost, so memory has the only copy, unless a later leader has continued without them.
+                if number < head.manifest.number
+                    && manifest.leader_epoch <= head.manifest.leader_epoch
+                    && !manifest.deleted
+                {
+                    head.certain = true;
+                    return Ok(());
+                }
                 self.publish(head, Arc::new(manifest));
                 return Ok(());
             }
