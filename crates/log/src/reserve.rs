@@ -103,6 +103,11 @@ impl DiskReserve {
         needed > 0 && space(&self.folder).is_some_and(|(_, free)| free > needed)
     }
 
+    /// Returns the free bytes of the disk, or 0 if they are unknown.
+    pub(crate) fn free_bytes(&self) -> u64 {
+        space(&self.folder).map_or(0, |(_, free)| free)
+    }
+
     /// Returns the size of the disk at the last [`DiskReserve::refresh`].
     pub(crate) fn disk_bytes(&self) -> u64 {
         self.disk_bytes.load(Ordering::Relaxed)

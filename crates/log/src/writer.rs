@@ -46,6 +46,7 @@ const INDEX_BUFFER: usize = 128;
 const PREALLOCATE_MIN_BYTES: u64 = 64 * 1024;
 const PREALLOCATE_MIN_BYTES_PER_S: u64 = 16_000_000;
 const PREALLOCATE_MAX_BYTES: u64 = 32 * 1024 * 1024;
+const PREALLOCATE_FREE_DIVISOR: u64 = 16;
 
 /// Serves logs until the queue no longer needs this writer.
 pub(crate) fn run(dir: &Arc<DirShared>) {
@@ -324,7 +325,9 @@ fn preallocate(dir: &DirShared, log: &Log, file: &File, target: &mut Target, siz
     let from = target.position.max(target.preallocated_to);
     let step = target
         .position
-        .clamp(PREALLOCATE_MIN_BYTES, PREALLOCATE_MAX_BYTES);
+        .clamp(PREALLOCATE_MIN_BYTES, PREALLOCATE_MAX_BYTES)
+        // Even a request that fails can take all free blocks, so that the disk counts as full.
+        .min(dir.reserve.free_bytes() / PREALLOCATE_FREE_DIVISOR);
     let to = (end + step).min(target.segment_bytes.max(end));
     dir.queue.let_others_pass(log);
     match sys::preallocate(file, from, to - from) {
