@@ -15,6 +15,7 @@ T = TypeVar("T")
 FIRST_LEAP_AFTER_S, SMALL_LEAP_S = 3.0, 330
 # A node with a new disk waits for the end of its old session, which the controller extends after a leap.
 SESSION_S = 13
+BUCKET_ID = "/bucket-id"
 
 
 class Unmet(AssertionError):
@@ -45,8 +46,10 @@ class Waits:
     def require_nodes(self) -> None:
         with self._supervising:
             for node in (node for node in self.site.processes if node.has_died):
-                # A node does not start with credentials that the store rejects. Its service manager tries again.
-                if not re.search("access denied|AccessDenied", words := node.last_words(1)):
+                # A node does not start with rejected credentials, or without the bucket's id. Its service manager tries again.
+                words, damaged = node.last_words(1), list(self.site.bucket.ever_damaged)
+                lacks_id = BUCKET_ID in words and any(key.endswith(BUCKET_ID) for key in damaged)
+                if not lacks_id and not re.search("access denied|AccessDenied", words):
                     self.journal.report([Finding("exited", None, f"{node.name}: {words}")])
                 elif not node.path.outage:
                     node.spawn()

@@ -116,7 +116,7 @@ def source_drops_tombstones(turn: Turn) -> None:
     with copied(turn, "state", COMPACT) as topic:
         turn.operator.command("import", "cancel", "--topics", topic.name)
         topic.write([(key, None) for key, _ in numbered("key")])
-        topic.alter({**COLD, "delete.retention.ms": 1, "max.compaction.lag.ms": 1})
+        topic.alter({**COLD, "delete.retention.ms": 1, "min.compaction.lag.ms": 0, "max.compaction.lag.ms": 1})
         turn.waits.until("work_stalls", is_empty)
         topic.alter({"delete.retention.ms": 30_000 * DAY})
         topic.start_import()

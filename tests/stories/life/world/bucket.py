@@ -51,6 +51,7 @@ class Bucket:
         self._objects = dict(objects or {})
         self._uploads: dict[str, Upload] = {}
         self._intact: dict[str, Stored] = {}
+        self.ever_damaged: set[str] = set()
         self._lock = threading.Lock()
 
     def snapshot(self) -> dict[str, Stored]:
@@ -62,6 +63,7 @@ class Bucket:
         with self._lock:
             if intact := self._objects.pop(key, None):
                 self._intact[key] = intact
+                self.ever_damaged.add(key)
                 if data is not None:
                     self._objects[key] = intact._replace(data=data)
 
