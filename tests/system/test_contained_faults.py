@@ -153,9 +153,36 @@ def test_offsets_are_committed_while_the_disks_of_both_followers_are_full(operat
     site.commit("readers", "local", 0)
     while site.partitions()["local"].isr != [1]:
         site.write("local", [(None, os.urandom(900_000))])
-    # A disk can be a few MiB below the watermark once its follower has left the ISR.
-    assert min(it.used_percent() for it in disks[1:]) > 80
+    assert min(it.used_percent() for it in disks[1:]) > 90
     site.commit("readers", "local", 1)
+
+
+def test_a_fast_producer_takes_little_more_of_a_small_disk_than_its_records(operate, stack):
+    site, [disk] = on_small_disks(operate, stack, 64)
+    site.create("local", LOCAL)
+    batch, before = batch_of([(None, bytes(900_000))]), disk.used_percent()
+    site.write("local", numbered("first"))
+    with wire.Connection(site.bootstrap, timeout=LIMIT_S) as connection:
+        for count in range(1, 55):
+            assert not wire.produce(connection, "local", 0, batch)[0]
+            assert disk.used_percent() - before < 100 * count * len(batch) / (64 << 20) + 10
+
+
+@pytest.mark.expected_lines("id is missing or wrong", "is damaged", "last cut", "final cut")
+def test_a_damaged_bucket_id_is_not_taken_for_a_rebuild(operate):
+    site = operate(1).start()
+    written = site.history("orders")
+    site.cut()
+    [path] = site.objects("bucket-id")
+    intact = path.read_text()
+    path.write_text(f"{int(intact[0], 16) ^ 1:x}{intact[1:]}")
+    requests = site.nodes[1].metric("strandline_store_requests_total", op="get")
+    eventually(lambda: site.nodes[1].metric("strandline_store_requests_total", op="get") > requests + 4, "checks of the id")
+    assert site.read("orders") == written
+    site.kill()
+    assert f"replace its first id with {intact}" in site.nodes[1].refuses()[1]
+    path.write_text(intact)
+    site.start().cut()
 
 
 def test_two_transactions_in_held_partitions_can_both_finish(operate, stack):

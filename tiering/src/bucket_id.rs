@@ -100,6 +100,12 @@ pub(crate) fn encode_unfinished(original: Uuid) -> Bytes {
 }
 
 impl BucketIdentity {
+    /// Returns `true` if the id is a damaged form of `known`. It has no checksum, but two random ids are never this similar.
+    pub fn is_damaged_form_of(&self, known: Uuid) -> bool {
+        let pairs = self.id.as_bytes().iter().zip(known.as_bytes());
+        (1..=4).contains(&pairs.filter(|(ours, theirs)| ours != theirs).count())
+    }
+
     /// Encodes the id object: the bucket's id, followed by the ids of its originals.
     pub(crate) fn encode(&self) -> Bytes {
         let ids = std::iter::once(&self.id).chain(&self.originals);

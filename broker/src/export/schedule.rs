@@ -37,6 +37,7 @@ pub(crate) async fn was_rebuilt(
     found: &BucketIdentity,
 ) -> bool {
     found.id != known.id
+        && !found.is_damaged_form_of(known.id)
         && found.originals.is_empty()
         && catalogue.numbers().await.is_ok_and(|it| !it.is_empty())
 }
@@ -159,7 +160,10 @@ impl Schedule<'_> {
             }
             Ok(_) => {
                 self.sweeper.stop();
-                return self.failed(&"the bucket's id is missing or wrong", Tick::Done);
+                let (key, id) = (self.tier.identity_key(), known.id);
+                let why =
+                    format!("the bucket's id is missing or wrong: '{key}' should start with {id}");
+                return self.failed(&why, Tick::Done);
             }
             Err(error) => return self.failed(&error, Tick::Done),
         };

@@ -296,6 +296,12 @@ async fn check_catalogue(
 ) -> Result<(), ServerError> {
     let catalogue = Catalogue::new(Arc::clone(tier.bucket()), metadata.cluster_id());
     if let Some(known) = metadata.image().bucket() {
+        if found.is_damaged_form_of(known.id) {
+            return Err(ServerError::DamagedBucketId {
+                id: known.id,
+                key: tier.identity_key(),
+            });
+        }
         return match known.url == url && export::was_rebuilt(&catalogue, known, found).await {
             true => Err(ServerError::Rebuilt),
             false => Ok(()),

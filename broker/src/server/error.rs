@@ -135,7 +135,7 @@ pub(crate) enum ServerError {
     #[error(
         "the cluster keeps its data in {known}, but this node's bucket {url} is empty: set strandline.store.url to the cluster's bucket (all nodes \
          must share one, even if it is a directory), or copy the data with 'strandline copy-bucket' first. If the data is permanently lost, write the text '{id}' to the object '{key}' in the new bucket: the broker \
-         then starts without the data"
+         then starts without the data. Do the same if only that object was deleted"
     )]
     EmptyBucket {
         url: String,
@@ -143,6 +143,8 @@ pub(crate) enum ServerError {
         id: uuid::Uuid,
         key: String,
     },
+    #[error("the object '{key}' is damaged: restore it, or replace its first id with {id}")]
+    DamagedBucketId { id: uuid::Uuid, key: String },
     #[error("the controller rejected this broker")]
     Register(#[from] RequestError),
 }
