@@ -185,6 +185,21 @@ def test_a_damaged_bucket_id_is_not_taken_for_a_rebuild(operate):
     site.start().cut()
 
 
+@pytest.mark.expected_lines("contradicts its batch")
+@pytest.mark.parametrize("days", [-30, 30])
+def test_a_damaged_time_index_does_not_change_the_age_of_its_segment(operate, days):
+    site = operate(1).start()
+    site.create("local", LOCAL | {"index.interval.bytes": 1, "retention.ms": 7 * DAY_MS})
+    written = site.write("local", numbered("new")) | site.write("local", numbered("late"), 40 * DAY_MS)
+    site.stop(1)
+    [index] = site.disk(1, "log").glob("local-0/*.timeindex")
+    intact = index.read_bytes()
+    index.write_bytes((int.from_bytes(intact[:8]) + days * DAY_MS).to_bytes(8) + intact[8:])
+    site.start().await_expiry_rounds()
+    assert site.read("local") == written
+    assert index.read_bytes() == intact
+
+
 def test_two_transactions_in_held_partitions_can_both_finish(operate, stack):
     (site, _), producers = on_small_disks(operate, stack, 64), {}
     for topic in "ab":

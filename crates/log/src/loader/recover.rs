@@ -124,6 +124,11 @@ pub(super) fn check_segment(
         .last()
         .map_or(-1, |e| base.saturating_add(i64::from(e.relative_offset)));
     let known = stop_summary.and_then(|summary| summary.complete(&mut segment, &metadata));
+    if known.is_none() && matches!(has_wrong_time(&file, &segment, &offsets), Ok(true)) {
+        return Ok(Checked::Damaged(
+            "the time index contradicts its batch".into(),
+        ));
+    }
     let end = known.map_or_else(|| walk_end(&file, &mut segment, config), Ok);
     match end {
         // The index lists an abort marker that was lost in a power loss. The entry must be removed,
@@ -141,6 +146,32 @@ pub(super) fn check_segment(
         Err(WalkError::Io(e)) => Err(LogError::io("read", SegmentFile::Log.path(folder, base), e)),
         Err(damaged) => Ok(Checked::Damaged(damaged.to_string())),
     }
+}
+
+/// Compares the segment's greatest timestamp with its batch. The index has no checksum, and retention and compaction go by that time.
+fn has_wrong_time(
+    file: &File,
+    segment: &Segment,
+    offsets: &[OffsetEntry],
+) -> Result<bool, WalkError> {
+    let offset = segment.offset_of_max_timestamp;
+    if offset < 0 {
+        return Ok(false);
+    }
+    let earlier = offsets
+        .iter()
+        .rfind(|it| i64::from(it.relative_offset) <= offset - segment.base_offset);
+    let start = earlier.map_or(0, |it| u64::from(it.position));
+    let mut walk = BatchWalk::new(file, start, segment.size, CHECK_WINDOW);
+    while let Some(batch) = walk.next()? {
+        if batch.header.last_offset() >= offset {
+            // If the batch itself is damaged, the index has the right time.
+            return Ok(
+                batch.header.max_timestamp != segment.max_timestamp && walk.verify(&batch).is_ok()
+            );
+        }
+    }
+    Ok(false)
 }
 
 /// Scans from the last index entry to the end of the file. Returns the segment's end offset.
