@@ -343,3 +343,24 @@ def test_a_later_partition_returns_on_its_own_broker(operate, expected_lines):
     succeeded(site.command_on(3, "metadata", "recover"))
     site.start(3).start(1, 2).await_whole()
     assert eventually(write, "a write")[1] == len(numbered("later"))
+
+
+@pytest.mark.parametrize("how", ["rebuild", pytest.param("recover", marks=pytest.mark.long)])
+def test_a_late_node_reverses_no_change_after_a_recovery(operate, expected_lines, how):
+    expected_lines += [*EXPECTED_AFTER_LOST_LOGS, "not enough replicas"]
+    site = operate(3).start()
+    site.create("orders", UNLIMITED)
+    site.cut()
+    site.kill()
+    for node in site.nodes.values():
+        node.settings.update(RARE_CUTS)
+    if how == "rebuild":
+        site.empty()
+        succeeded(site.command_on(1, "rebuild", "--from", site.nodes[1].settings["strandline.store.url"]))
+    else:
+        site.empty(2, 3, part="metadata")
+        succeeded(site.command_on(1, "metadata", "recover"))
+    site.start(1).alter("orders", BRIEF)
+    succeeded(site.command("undelete", "orders", "--purge"))
+    site.start(2, 3)
+    assert settings_of(site, "orders", BRIEF) == {"retention.ms": str(DAY_MS)}

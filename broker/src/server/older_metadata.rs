@@ -7,6 +7,7 @@ use std::fs::{self, File};
 use std::io::{self, Write};
 use std::sync::Arc;
 
+use bytes::Bytes;
 use strandline_config::{BrokerConfig, Secret};
 use strandline_metadata::{
     AlterConfigs, ConfigAlteration, ConfigChange, ConfigOp, ConfigResource, Growth, Image,
@@ -132,6 +133,11 @@ pub(super) async fn compare(
             continue;
         };
         let own = metadata.image();
+        // A rebuild has copied this cut from the old cluster, and all metadata with its bucket id descends from it.
+        if cut.rebuilds > 0 {
+            uncompared.has_cut = true;
+            break;
+        }
         // Other brokers may have taken cuts since the first start.
         let offset = first_offset.filter(|_| own.cluster().brokers().count() == 1);
         // A standalone node's start has added an entry. In a cluster, equal offsets are also normal.
@@ -145,20 +151,9 @@ pub(super) async fn compare(
         let Some(object) = unless_lost(catalogue.get(&cut.metadata).await)? else {
             continue;
         };
-        let secret = config.strandline.recovery_secret.as_ref();
-        let records = exported_image::decode(&object, secret.map(Secret::expose));
-        if let Err(ImageError::NoSecret | ImageError::WrongSecret) = records {
-            let writer = catalogue.heartbeat().await?.and_then(|it| it.0?.writer);
-            let is_recovered =
-                cut.rebuilds == 0 && writer.is_some_and(|it| it.generation != own.generation());
-            if is_certain || is_recovered {
-                require_consent(node)?;
-            }
-        }
-        let Some(newer) = records
-            .ok()
-            .and_then(|it| Image::empty(own.cluster_id()).after(&it).ok())
-        else {
+        let writer = catalogue.heartbeat().await?.and_then(|it| it.0?.writer);
+        let is_own_beat = writer.map(|it| it.generation == own.generation());
+        let Some(newer) = decode(node, &object, is_certain || is_own_beat == Some(false))? else {
             tracing::info!(
                 cut = number,
                 "cannot decode the metadata of the newest cut, so the topics' settings are not compared with it"
@@ -166,7 +161,12 @@ pub(super) async fn compare(
             break;
         };
         // The offsets of a recovered quorum do not show what it has missed.
-        if !is_older && newer.generation() == own.generation() {
+        let is_current = match newer.generation() == own.generation() {
+            true => !is_older,
+            // The writer has made the correction. A second one would reverse the changes since then.
+            false => is_own_beat == Some(true) && !lacks_run && !place::was_recovered(config),
+        };
+        if is_current {
             return Ok(Changes::default());
         }
         let node = (BrokerId(config.settings.node_id), own_retention(config));
@@ -178,6 +178,21 @@ pub(super) async fn compare(
         });
     }
     Ok(uncompared)
+}
+
+/// Decodes a cut's metadata. If it `is_needed`, a wrong secret is an error.
+fn decode(
+    node: &TwinCheck<'_>,
+    object: &Bytes,
+    is_needed: bool,
+) -> Result<Option<Image>, ServerError> {
+    let secret = node.config.strandline.recovery_secret.as_ref();
+    let records = exported_image::decode(object, secret.map(Secret::expose));
+    if is_needed && matches!(records, Err(ImageError::NoSecret | ImageError::WrongSecret)) {
+        require_consent(node)?;
+    }
+    let empty = Image::empty(node.metadata.cluster_id());
+    Ok(records.ok().and_then(|it| empty.after(&it).ok()))
 }
 
 fn require_consent(node: &TwinCheck<'_>) -> Result<(), ServerError> {
