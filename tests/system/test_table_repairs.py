@@ -19,6 +19,7 @@ from table_services import apache_catalog
 from table_topic import DAY_MS, LIMIT_S, TableTopic, catalog_settings
 from tables import delete_records
 
+NO_CUTS = {"strandline.recovery.interval.ms": 0}
 EXPECTED = [
     "repaired files of the table",
     "schema was missing",
@@ -94,22 +95,49 @@ def test_periodic_check_rewrites_what_the_log_has_and_reports_the_rest(broker, t
     assert topic.repair()["lost_rows"] == 0
 
 
-@pytest.mark.expected_lines(*EXPECTED, "whose rows the table has twice")
-def test_lost_manifests_leave_no_row_twice(operate):
-    site = operate(1, {"strandline.recovery.interval.ms": 0}).start()
-    topic = TableTopic(site.cluster, "ledger")
-    site.alter("ledger", {"local.retention.ms": DAY_MS})
-    now_ms = int(time.time() * 1000)
-    topic.send({"day": 1}, timestamp=now_ms).rows()
+def lose_later_manifests(topic, values):
+    """Stops the node, and deletes the manifests since the first value. Returns the last data file."""
+    now_ms, [node] = int(time.time() * 1000), topic.site.brokers.values()
+    assert wire.set_topic_config(node.bootstrap, topic.name, "local.retention.ms", DAY_MS) == 0
+    topic.send(values[0], timestamp=now_ms).rows()
     earlier = set(topic.files.bucket.rglob("manifest/*"))
-    topic.send({"day": 2}, timestamp=now_ms).rows()
-    site.stop(1)
-    orphan = topic.files.files()[-1]
+    for value in values[1:]:
+        topic.send(value, timestamp=now_ms).rows()
+    node.terminate()
     for path in set(topic.files.bucket.rglob("manifest/*")) - earlier:
         path.unlink()
-    site.start()
-    wait_until(lambda: not orphan.exists(), "the end of the orphan", LIMIT_S)
-    topic.files.await_offsets([0, 1])
+    return topic.files.files()[-1]
+
+
+@pytest.mark.expected_lines(*EXPECTED, "whose rows the table has twice")
+@pytest.mark.parametrize("has_schema", [True, False])
+def test_lost_manifests_leave_a_row_twice_only_if_its_values_differ(operate, has_schema):
+    responses = [(200, {"schemaType": "JSON", "schema": "{}"})]
+    with json_server(lambda *_: responses[-1]) as url:
+        site = operate(1, {**NO_CUTS, "strandline.schema.registry.url": url}).start()
+        topic = TableTopic(site.cluster, "ledger", value="registry")
+        orphan = lose_later_manifests(topic, [(1).to_bytes(5) + b'{"n":1}'] * 2)
+        responses += [] if has_schema else [(404, {"error_code": 40403})]
+        site.start()
+        if has_schema:
+            wait_until(lambda: not orphan.exists(), "the end of the orphan", LIMIT_S)
+        expected = [0, 1] if has_schema else [0, 1, 1]
+        topic.files.await_offsets(expected)
+        topic.repair()
+        assert topic.files.offsets() == expected
+
+
+@pytest.mark.expected_lines(*EXPECTED, "whose rows the table has twice")
+def test_iceberg_gets_new_rows_after_lost_manifests(operate):
+    with apache_catalog() as url:
+        site = operate(1, NO_CUTS | catalog_settings(url)).start()
+        topic = TableTopic(site.cluster, "ledger", url, iceberg_snapshot_retention_ms=2000)
+        orphan = lose_later_manifests(topic, [{"n": it} for it in range(7)])
+        site.start()
+        topic.send({"n": 7})
+        wait_until(lambda: not orphan.exists(), "the end of the orphan", LIMIT_S)
+        assert [it["n"] for it in topic.rows()] == list(range(8))
+        site.stop(1)
 
 
 def test_lag_counts_from_the_append(broker):

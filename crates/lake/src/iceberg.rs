@@ -235,6 +235,7 @@ impl IcebergTable {
         let (versions, mut due, mut failure) = (base.groups.versions(), BTreeMap::new(), None);
         for (&partition, state) in states {
             let pair = (versions.get(&partition).map_or(0, |it| *it), state.version);
+            self.topic.listed_versions.lock().insert(partition, pair.0);
             let is_same = pair.0 == pair.1 || self.registered.get(&partition) == Some(&pair);
             if pair.0 > pair.1 || is_same && !unchecked.contains(&partition) {
                 self.registered.insert(partition, pair);

@@ -158,6 +158,10 @@ impl PartitionTable {
         let was_swept = std::mem::take(&mut self.is_swept);
         let mut repaired = None;
         if step != Some(Step::Publish) {
+            if orphans::pass_listed_version(&turn).await? {
+                self.is_swept = was_swept;
+                return Ok(progress);
+            }
             self.has_mended_last = step.is_none() || !self.has_mended_last;
             if self.has_mended_last {
                 repaired = Box::pin(self.mend(&turn, transactions)).await?;

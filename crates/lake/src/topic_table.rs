@@ -8,6 +8,7 @@
 mod inventory;
 mod rounds;
 
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -28,6 +29,8 @@ pub struct TopicTable {
     pub(crate) lake: Lake,
     pub(crate) keys: TableKeys,
     rounds: Mutex<Rounds>,
+    /// The version that the Iceberg table last had for each partition of this broker.
+    pub(crate) listed_versions: Mutex<HashMap<i32, u64>>,
     schema: futures::lock::Mutex<Option<Arc<Schema>>>,
     /// The files in the bucket, and the round that has listed them.
     inventory: futures::lock::Mutex<(u64, Arc<Inventory>)>,
@@ -49,6 +52,7 @@ impl TopicTable {
             lake,
             keys,
             rounds: Mutex::default(),
+            listed_versions: Mutex::default(),
             schema: Default::default(),
             inventory: Default::default(),
         })

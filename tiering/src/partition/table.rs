@@ -54,11 +54,23 @@ impl RemotePartition {
         epoch: LeaderEpoch,
         now_ms: i64,
     ) -> Result<(), TieringError> {
+        self.commit_table_after(next.version.saturating_sub(1), next, epoch, now_ms)
+            .await
+    }
+
+    /// Like [`RemotePartition::commit_table`], but `next` may skip versions after `previous`.
+    pub async fn commit_table_after(
+        &self,
+        previous: u64,
+        next: &TableState,
+        epoch: LeaderEpoch,
+        now_ms: i64,
+    ) -> Result<(), TieringError> {
         let (field, key) = (next.encode(), self.keys.manifests());
         let _alone = self.table_commits.write().await;
         self.commit(epoch, now_ms, |manifest| {
             let current = TableState::of(manifest, &key)?.unwrap_or_default();
-            if current.version + 1 != next.version {
+            if current.version != previous || next.version <= previous {
                 return Err(TieringError::TableChanged);
             }
             manifest.tagged.set(TABLE_TAG, field.clone());

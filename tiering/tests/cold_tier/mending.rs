@@ -70,17 +70,21 @@ async fn a_damaged_manifest_is_replaced_after_an_attempt_with_an_unknown_outcome
 }
 
 #[tokio::test]
-async fn a_lost_manifest_stays_in_memory_until_a_later_leader_continues_without_it() {
-    let (bucket, log) = (bucket("memory:"), Log::regular(3, 1));
-    let leader = lead(&tier(small(&bucket)), id(0), 0).await;
-    log.upload(&leader).await;
-    let listed = bucket.list(&leader.manifests_key(), None).await.unwrap();
-    let lost = Vec::from_iter(listed.into_iter().skip(1).map(|it| it.key));
-    bucket.delete_many(&lost).await.unwrap();
-    leader.refresh().await.unwrap();
-    assert_eq!(leader.view().end_offset(), Some(log.next));
-    let next = lead(&tier(small(&bucket)), id(0), 1).await;
-    next.take_over(1, 0).await.unwrap();
-    leader.refresh().await.unwrap();
-    assert!(leader.was_taken_over());
+async fn a_lost_manifest_returns_unless_a_later_leader_has_continued_without_it() {
+    for (kept, has_successor) in [(0, false), (1, false), (1, true)] {
+        let (bucket, log) = (bucket("memory:"), Log::regular(3, 1));
+        let leader = lead(&tier(small(&bucket)), id(0), 0).await;
+        log.upload(&leader).await;
+        let listed = bucket.list(&leader.manifests_key(), None).await.unwrap();
+        let lost = Vec::from_iter(listed.into_iter().skip(kept).map(|it| it.key));
+        bucket.delete_many(&lost).await.unwrap();
+        let next = lead(&tier(small(&bucket)), id(0), 1).await;
+        if has_successor {
+            next.take_over(0).await.unwrap();
+        }
+        leader.refresh().await.unwrap();
+        next.refresh().await.unwrap();
+        assert_eq!(leader.was_taken_over(), has_successor);
+        assert_eq!(next.view().end_offset() == Some(log.next), !has_successor);
+    }
 }

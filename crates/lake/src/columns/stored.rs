@@ -54,27 +54,15 @@ pub(crate) fn last_keyed(content: Bytes) -> Result<Option<KeyedRow>, ParquetErro
     best.as_ref().map(keyed_row).transpose()
 }
 
-/// Returns the offset and the timestamp of each row, in the order of the offsets.
-pub(crate) fn identities(content: Bytes) -> Result<Vec<(Offset, i64)>, ParquetError> {
-    let file = SerializedFileReader::new(content)?;
-    let (columns, mut all) = (
-        projection(&file, &["offset", "timestamp"], &[])?,
-        Vec::new(),
+/// Returns how many rows of `old` are in `new` with all their values, and how many rows `old` has.
+pub(crate) fn repeats(old: Bytes, new: Bytes) -> Result<(u64, u64), ParquetError> {
+    let (old, new) = (
+        SerializedFileReader::new(old)?,
+        SerializedFileReader::new(new)?,
     );
-    if columns.get_fields().len() != 2 {
-        return Err(ParquetError::General(
-            "a fixed column is missing".to_owned(),
-        ));
-    }
-    for at in 0..file.num_row_groups() {
-        let group = file.get_row_group(at)?;
-        for row in RowIter::from_row_group(Some(columns.clone()), &*group)? {
-            let row = row?;
-            all.push((row.get_long(0)?, row.get_timestamp_micros(1)?));
-        }
-        yield_processor();
-    }
-    Ok(all)
+    let rows = old.metadata().file_metadata().num_rows().unsigned_abs();
+    let (kept, _) = compare(old.get_row_iter(None)?, new.get_row_iter(None)?)?;
+    Ok((kept, rows))
 }
 
 /// Returns `true` if the columns hold anything of this part at one of the sorted `offsets`.
@@ -106,14 +94,23 @@ pub(crate) fn contradicts(old: Bytes, new: Bytes, parts: &[Part]) -> Result<bool
         let columns = projection(&file, &["offset"], &roles)?;
         RowIter::from_file_into(Box::new(file)).project(Some(columns))
     };
-    let (mut old, mut new) = (rows(old)?, rows(new)?);
+    Ok(compare(rows(old)?, rows(new)?)?.1)
+}
+
+/// Compares the rows with the same offset, up to the first difference. Returns the number of kept rows, and whether there is a difference.
+fn compare(mut old: RowIter<'_>, mut new: RowIter<'_>) -> Result<(u64, bool), ParquetError> {
+    let offset = |row: &Row| match row.get_column_iter().find(|it| it.0 == "offset") {
+        Some((_, Field::Long(offset))) => Ok(*offset),
+        _ => Err(ParquetError::General("a row has no offset".to_owned())),
+    };
     let (mut before, mut after) = (old.next().transpose()?, new.next().transpose()?);
-    let mut count = 0_usize;
+    let (mut count, mut kept) = (0_usize, 0);
     while let (Some(old_row), Some(new_row)) = (&before, &after) {
-        let order = old_row.get_long(0)?.cmp(&new_row.get_long(0)?);
+        let order = offset(old_row)?.cmp(&offset(new_row)?);
         if order.is_eq() && !keeps_row(old_row, new_row) {
-            return Ok(true);
+            return Ok((kept, true));
         }
+        kept += u64::from(order.is_eq());
         if order.is_le() {
             before = old.next().transpose()?;
         } else {
@@ -124,7 +121,7 @@ pub(crate) fn contradicts(old: Bytes, new: Bytes, parts: &[Part]) -> Result<bool
             yield_processor();
         }
     }
-    Ok(false)
+    Ok((kept, false))
 }
 
 /// Later columns follow the earlier ones, so one pass finds them all.

@@ -1,18 +1,53 @@
-//! Retires the data files of lost manifests, once the table has all their rows again.
+//! Clears up after lost manifests, whose data files and Iceberg snapshots remain.
 //!
 //! **Consistency**: a deposed leader takes its successor's files for orphans, but its commit fails.
 
-use strandline_tiering::{RetiredFile, TableFile};
+use strandline_tiering::{RetiredFile, TableFile, TableState};
 
 use super::turn::Turn;
-use crate::columns::stored::identities;
+use crate::columns::stored::repeats;
 use crate::error::LakeError;
 
+fn listed_version(turn: &Turn<'_>) -> Option<u64> {
+    turn.topic
+        .listed_versions
+        .lock()
+        .get(&turn.partition())
+        .copied()
+}
+
+/// Skips the versions that only Iceberg has, because it ignores lower ones. Returns `false` if there are none.
+pub(super) async fn pass_listed_version(turn: &Turn<'_>) -> Result<bool, LakeError> {
+    let (previous, mut next) = match listed_version(turn) {
+        Some(listed) if listed > turn.state.version => (
+            turn.state.version,
+            TableState {
+                version: listed.saturating_add(1),
+                ..turn.state.clone()
+            },
+        ),
+        _ => return Ok(false),
+    };
+    // The snapshots of the lost versions may list these files.
+    next.retired
+        .iter_mut()
+        .for_each(|it| it.version = next.version);
+    turn.remote
+        .commit_table_after(previous, &next, turn.situation.epoch, turn.now_ms)
+        .await?;
+    Ok(true)
+}
+
+/// Retires an orphan if the table has all its rows.
 /// Returns the number of retired files, or `None` if the offsets of all orphans await their conversion.
 pub(super) async fn examine_one(
     turn: &Turn<'_>,
     orphans: &mut Vec<TableFile>,
 ) -> Result<Option<u64>, LakeError> {
+    let has_snapshots = turn.situation.released_version < u64::MAX;
+    if has_snapshots && listed_version(turn).is_none_or(|it| it > turn.state.version) {
+        return Ok(None);
+    }
     let is_done = |it: &TableFile| {
         turn.state
             .missing(it.first_offset..it.last_offset.saturating_add(1))
@@ -65,19 +100,14 @@ async fn repeated_rows(turn: &Turn<'_>, orphan: &TableFile) -> Result<Option<u64
         Err(error) if error.is_not_found() => return Ok(None),
         content => content?,
     };
-    let Ok(mut unmatched) = lake.compute(move || identities(content)).await? else {
-        return Ok(None);
-    };
-    let rows = unmatched.len() as u64;
+    let (mut repeated, mut rows) = (0, 0);
     for file in others {
-        let content = turn.remote.read_table_file(file).await?;
-        let rest = lake.compute(move || {
-            identities(content).map(|known| {
-                unmatched.retain(|it| known.binary_search(it).is_err());
-                unmatched
-            })
-        });
-        unmatched = rest.await??;
+        let (ours, theirs) = (content.clone(), turn.remote.read_table_file(file).await?);
+        // The other file has passed its checksum, so the orphan is damaged.
+        let Ok((found, all)) = lake.compute(move || repeats(ours, theirs)).await? else {
+            return Ok(None);
+        };
+        (repeated, rows) = (repeated + found, all);
     }
-    Ok((rows > 0 && unmatched.is_empty()).then_some(rows))
+    Ok((rows > 0 && repeated == rows).then_some(rows))
 }

@@ -36,6 +36,9 @@ impl Chain {
     pub(super) async fn reload(&self, head: &mut Head) -> Result<(), TieringError> {
         for _ in 0..3 {
             let Some((number, listed)) = self.list_newest().await? else {
+                if self.put_back(head, None).await? {
+                    continue;
+                }
                 self.publish(head, Arc::new(self.identity.empty()));
                 return Ok(());
             };
@@ -45,13 +48,8 @@ impl Chain {
                 return Ok(());
             }
             if let Some(manifest) = retry_corrupt(|| self.read(&listed, number)).await? {
-                // The newest manifests are lost, so memory has the only copy, unless a later leader has continued without them.
-                if number < head.manifest.number
-                    && manifest.leader_epoch <= head.manifest.leader_epoch
-                    && !manifest.deleted
-                {
-                    head.certain = true;
-                    return Ok(());
+                if self.put_back(head, Some(&manifest)).await? {
+                    continue;
                 }
                 self.publish(head, Arc::new(manifest));
                 return Ok(());
@@ -60,6 +58,25 @@ impl Chain {
         Err(TieringError::Outpaced {
             key: self.keys.manifests(),
         })
+    }
+
+    /// Stores this leader's last manifest again if the bucket has lost it, unless a later leader has continued without it.
+    async fn put_back(&self, head: &Head, listed: Option<&Manifest>) -> Result<bool, TieringError> {
+        let ours = &head.manifest;
+        let is_earlier = |it: &Manifest| {
+            it.number < ours.number && it.leader_epoch <= ours.leader_epoch && !it.deleted
+        };
+        let is_lost = ours.number > 0 && !ours.deleted && listed.is_none_or(is_earlier);
+        if !is_lost || self.check_leader(ours.leader_epoch).is_err() {
+            return Ok(false);
+        }
+        let key = self.keys.manifest(ours.number);
+        self.bucket.put_new(&key, ours.encode()).await?;
+        tracing::warn!(
+            key,
+            "the newest manifest was missing: stored it again from memory"
+        );
+        Ok(true)
     }
 
     /// Reads a listed manifest. Returns `None` if it may have been pruned since the listing.
