@@ -144,5 +144,8 @@ def trim_after_cut(turn: Turn, place: Place) -> int:
     turn.did(detail=f"trims {place} below {end}")
     for write in turn.ledger.of(place):
         write.may_go |= (write.offset or 0) < end
+    for consumer in turn.stage.fleet.consumers:
+        # A queue has rightly skipped these records, even if the election brings them back.
+        consumer.consumption.done.update(write.content.number for write in turn.ledger.below(place, end))
     turn.operator.try_command("topics", "trim", place.topic, "-p", place.partition, "--to", end)
     return end

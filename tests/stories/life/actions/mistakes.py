@@ -1,4 +1,4 @@
-"""Someone asks for a change that would stop the cluster or open its records. It must be refused."""
+"""A user asks for a change that would stop the cluster or open its records. It must be refused."""
 
 import access
 from checks import require
