@@ -28,7 +28,7 @@ def describe(outcome: Outcome, is_strict: bool = False) -> str:
 
 
 def is_possible(feature: str, action: str) -> bool:
-    return fits(action, Mix((feature if feature in LAYOUTS else "three_replicas", *OPTIONAL), 0), ())
+    return any(fits(action, Mix((layout, *OPTIONAL), 0), ()) for layout in ((feature,) if feature in LAYOUTS else LAYOUTS))
 
 
 def pairs(outcomes: list[Outcome]) -> str:
