@@ -35,7 +35,7 @@ impl Cut {
         out.0.put_slice(MAGIC);
         let has_epochs = self
             .logs()
-            .any(|it| it.leader_epoch.is_some() || it.complete_ms.is_some());
+            .any(|it| it.leader_epoch.is_some() || it.is_final || it.complete_ms.is_some());
         out.0.put_u16(if has_epochs { VERSION } else { 1 });
         out.0.put_u16(1);
         out.unsigned(self.number);
