@@ -328,6 +328,9 @@ fn preallocate(dir: &DirShared, log: &Log, file: &File, target: &mut Target, siz
         .clamp(PREALLOCATE_MIN_BYTES, PREALLOCATE_MAX_BYTES)
         // Even a request that fails can take all free blocks, so that the disk counts as full.
         .min(dir.reserve.free_bytes() / PREALLOCATE_FREE_DIVISOR);
+    if step < PREALLOCATE_MIN_BYTES {
+        return;
+    }
     let to = (end + step).min(target.segment_bytes.max(end));
     dir.queue.let_others_pass(log);
     match sys::preallocate(file, from, to - from) {

@@ -124,6 +124,7 @@ pub(super) fn check_segment(
         .last()
         .map_or(-1, |e| base.saturating_add(i64::from(e.relative_offset)));
     let known = stop_summary.and_then(|summary| summary.complete(&mut segment, &metadata));
+    // An unreadable batch is no evidence against the index, and must not keep the log from opening.
     if known.is_none() && matches!(has_wrong_time(&file, &segment, &offsets), Ok(true)) {
         return Ok(Checked::Damaged(
             "the time index contradicts its batch".into(),
