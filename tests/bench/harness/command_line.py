@@ -92,6 +92,8 @@ def document_of(args, bench, words, folder):
 def main(words=None):
     args = options(words)
     scenarios = chosen(args.scenarios, args.all or args.smoke)
+    if args.all and args.record:  # the headline has its own report
+        scenarios = [each for each in scenarios if not is_of_headline([each])]
     sizes = sizes_of(args, scenarios)
     accounting.limit_run(args.limit or (480 if args.smoke else 14400))
     kinds = ("strandline", "kafka") if args.against else ("strandline",)
