@@ -88,3 +88,54 @@ async fn a_lost_manifest_returns_unless_a_later_leader_has_continued_without_it(
         assert_eq!(next.view().end_offset() == Some(log.next), !has_successor);
     }
 }
+
+#[tokio::test]
+async fn a_leader_stores_the_lost_manifest_that_it_has_loaded() {
+    // The second reader keeps some of the manifest's segments as a list.
+    for inline_segments in [64, 1] {
+        let (bucket, log) = (bucket("memory:"), Log::regular(3, 1));
+        log.upload(&lead(&tier(small(&bucket)), id(0), 0).await)
+            .await;
+        let mut options = small(&bucket);
+        options.inline_segments = inline_segments;
+        let leader = lead(&tier(options), id(0), 1).await;
+        let listed = bucket.list(&leader.manifests_key(), None).await.unwrap();
+        let lost = Vec::from_iter(listed.into_iter().skip(1).map(|it| it.key));
+        bucket.delete_many(&lost).await.unwrap();
+        leader.refresh().await.unwrap();
+        let next = lead(&tier(small(&bucket)), id(0), 2).await;
+        for offset in [0, log.next - 1] {
+            crate::support::assert_reads(&next, &log, offset, 1000, true).await;
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_returning_manifest_counts_unless_later_uploads_have_passed_it() {
+    for has_passed in [false, true] {
+        let bucket = bucket("memory:");
+        let first = lead(&tier(small(&bucket)), id(0), 0).await;
+        Log::regular(2, 1).upload(&first).await;
+        for epoch in 1..9 {
+            lead(&tier(small(&bucket)), id(0), epoch)
+                .await
+                .take_over(0)
+                .await
+                .unwrap();
+        }
+        let listed = bucket.list(&first.manifests_key(), None).await.unwrap();
+        let lost = Vec::from_iter(listed.into_iter().map(|it| it.key));
+        let key = lost.last().unwrap();
+        let content = bucket.get(key).await.unwrap();
+        bucket.delete_many(&lost).await.unwrap();
+        let leader = lead(&tier(small(&bucket)), id(0), 9).await;
+        Log::regular(if has_passed { 3 } else { 1 }, 1)
+            .upload(&leader)
+            .await;
+        let end = first.view().end_offset().max(leader.view().end_offset());
+        bucket.put(key, content).await.unwrap();
+        leader.refresh().await.unwrap();
+        let next = lead(&tier(small(&bucket)), id(0), 10).await;
+        assert_eq!([leader, next].map(|it| it.view().end_offset()), [end; 2]);
+    }
+}

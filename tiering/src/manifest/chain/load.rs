@@ -1,5 +1,6 @@
 //! Finds and reads the newest manifest.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -8,8 +9,8 @@ use strandline_types::NO_PARTITION_LEADER_EPOCH;
 
 use super::{Chain, ChainIdentity, Head};
 use crate::error::{TieringError, retry_corrupt};
-use crate::manifest::Manifest;
 use crate::manifest::codec::OLDEST_READER;
+use crate::manifest::{Manifest, Superseded};
 use crate::wire::TaggedFields;
 
 impl Chain {
@@ -60,21 +61,45 @@ impl Chain {
         })
     }
 
-    /// Stores this leader's last manifest again if the bucket has lost it, unless a later leader has continued without it.
+    /// Stores the leader's manifest again if the bucket has gone back behind it.
     async fn put_back(&self, head: &Head, listed: Option<&Manifest>) -> Result<bool, TieringError> {
         let ours = &head.manifest;
-        let is_earlier = |it: &Manifest| {
-            it.number < ours.number && it.leader_epoch <= ours.leader_epoch && !it.deleted
-        };
-        let is_lost = ours.number > 0 && !ours.deleted && listed.is_none_or(is_earlier);
-        if !is_lost || self.check_leader(ours.leader_epoch).is_err() {
+        let is_lost =
+            ours.number > 0 && !ours.deleted && listed.is_none_or(|it| is_behind(it, ours));
+        let epoch = self.leadership.epoch();
+        let Some(epoch) = epoch.filter(|it| is_lost && self.check_leader(*it).is_ok()) else {
             return Ok(false);
+        };
+        let (mut next, at_ms) = (Manifest::clone(ours), ours.created_ms);
+        let late = listed.filter(|it| it.number > ours.number);
+        let is_folded = ours.sealed.iter().any(|it| it.unwritten.is_some());
+        if is_folded {
+            self.seal_old_segments(&mut next, at_ms).await?;
         }
-        let key = self.keys.manifest(ours.number);
-        self.bucket.put_new(&key, ours.encode()).await?;
+        // Other contents need another number.
+        if is_folded || late.is_some() {
+            let last = late.map_or(ours.number, |it| it.number);
+            let between = late
+                .iter()
+                .flat_map(|it| &it.superseded)
+                .map(|it| it.number)
+                .filter(|it| *it > ours.number);
+            let passed = BTreeSet::from_iter(between.chain([ours.number, last]));
+            next.superseded.extend(
+                passed
+                    .into_iter()
+                    .map(|number| Superseded { number, at_ms }),
+            );
+            next.number = last.saturating_add(1);
+            next.writer_id = self.identity.writer_id;
+            next.broker_id = self.identity.broker_id;
+            next.leader_epoch = epoch;
+        }
+        let key = self.keys.manifest(next.number);
+        self.bucket.put_new(&key, next.encode()).await?;
         tracing::warn!(
             key,
-            "the newest manifest was missing: stored it again from memory"
+            "the newest manifest was missing or outdated: stored it again from memory"
         );
         Ok(true)
     }
@@ -119,6 +144,14 @@ impl Chain {
             ))
         }
     }
+}
+
+/// Returns `true` if the listed head precedes `ours`, or is a lost manifest that has returned after the uploads passed it.
+fn is_behind(listed: &Manifest, ours: &Manifest) -> bool {
+    let precedes = listed.number < ours.number && listed.leader_epoch <= ours.leader_epoch;
+    let was_passed =
+        listed.leader_epoch < ours.leader_epoch && listed.end_offset() < ours.end_offset();
+    !listed.deleted && (precedes || was_passed)
 }
 
 impl ChainIdentity {
