@@ -350,7 +350,11 @@ def test_a_late_node_reverses_no_change_after_a_recovery(operate, expected_lines
     expected_lines += [*EXPECTED_AFTER_LOST_LOGS, "not enough replicas"]
     site = operate(3).start()
     site.create("orders", UNLIMITED)
-    site.cut()
+    if how == "recover":  # the recovered voter misses a run of node 2
+        site.stop(1)
+        site.kill(2)
+        site.start(2)
+    eventually(lambda: site.command("cut").returncode == 0, "a cut")
     site.kill()
     for node in site.nodes.values():
         node.settings.update(RARE_CUTS)
@@ -364,3 +368,22 @@ def test_a_late_node_reverses_no_change_after_a_recovery(operate, expected_lines
     succeeded(site.command("undelete", "orders", "--purge"))
     site.start(2, 3)
     assert settings_of(site, "orders", BRIEF) == {"retention.ms": str(DAY_MS)}
+
+
+def test_a_backup_keeps_its_records_after_an_interrupted_rebuild(operate):
+    site = operate(1)
+    written, bucket = forget_a_longer_retention(site), site.cluster.bucket
+    site.save()
+    site.empty()
+    before = {it: it.read_bytes() for it in bucket.rglob("*") if it.is_file()}
+    succeeded(site.command_on(1, "rebuild", "--from", site.nodes[1].settings["strandline.store.url"]))
+    # Only the rebuild's first write stays, which is its cut.
+    for path in [it for it in bucket.rglob("*") if it.is_file() and it not in before]:
+        if "cut" not in str(path.relative_to(bucket)):
+            path.unlink()
+    for path, content in before.items():
+        path.write_bytes(content)
+    site.put_back()
+    site.start().await_expiry_rounds()
+    succeeded(site.command("undelete", "orders", "--restore"))
+    eventually(lambda: site.read("orders") == written, "the held records")

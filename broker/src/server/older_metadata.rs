@@ -133,8 +133,9 @@ pub(super) async fn compare(
             continue;
         };
         let own = metadata.image();
+        let is_own_bucket = own.bucket().is_some_and(|it| it.id == cut.bucket_id);
         // A rebuild has copied this cut from the old cluster, and all metadata with its bucket id descends from it.
-        if cut.rebuilds > 0 {
+        if cut.rebuilds > 0 && is_own_bucket {
             uncompared.has_cut = true;
             break;
         }
@@ -145,7 +146,7 @@ pub(super) async fn compare(
         let is_certain = lacks_run || cut.metadata_offset > offset;
         uncompared.is_outdated |= is_certain;
         let is_older = is_certain || cut.metadata_offset == own.offset();
-        if !is_older && !may_be_copy || own.bucket().is_none_or(|it| it.id != cut.bucket_id) {
+        if !is_older && !may_be_copy || !is_own_bucket {
             break;
         }
         let Some(object) = unless_lost(catalogue.get(&cut.metadata).await)? else {
@@ -164,7 +165,11 @@ pub(super) async fn compare(
         let is_current = match newer.generation() == own.generation() {
             true => !is_older,
             // The writer has made the correction. A second one would reverse the changes since then.
-            false => is_own_beat == Some(true) && !lacks_run && !place::was_recovered(config),
+            false => {
+                is_own_beat == Some(true)
+                    && (!lacks_run || node.is_member(&own, writer))
+                    && !place::was_recovered(config)
+            }
         };
         if is_current {
             return Ok(Changes::default());

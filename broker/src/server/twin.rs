@@ -116,7 +116,7 @@ impl TwinCheck<'_> {
     }
 
     /// Returns `true` if a live broker of this node's own cluster wrote the heartbeat.
-    fn is_member(&self, image: &Image, writer: Option<Writer>) -> bool {
+    pub(super) fn is_member(&self, image: &Image, writer: Option<Writer>) -> bool {
         let own = BrokerId(self.config.settings.node_id);
         let mut others = image.cluster().unfenced_brokers().filter(|it| it.id != own);
         match writer {
