@@ -200,6 +200,20 @@ def test_a_damaged_time_index_does_not_change_the_age_of_its_segment(operate, da
     assert index.read_bytes() == intact
 
 
+@pytest.mark.expected_lines("contradicts its batch")
+def test_a_shortened_time_index_does_not_expire_new_records(operate):
+    site, written = operate(1).start(), {}
+    site.create("local", LOCAL | {"retention.ms": -1, "segment.ms": 365 * DAY_MS})
+    for age in (40, 40, 0, 41, 41):
+        written |= site.write("local", numbered(f"age{age}", 300), age * DAY_MS)
+    site.alter("local", {"retention.ms": 7 * DAY_MS})
+    site.stop(1)
+    [index] = site.disk(1, "log").glob("local-0/*.timeindex")
+    index.write_bytes(index.read_bytes()[:-12])
+    site.start().await_expiry_rounds()
+    assert site.read("local") == written
+
+
 def test_two_transactions_in_held_partitions_can_both_finish(operate, stack):
     (site, _), producers = on_small_disks(operate, stack, 64), {}
     for topic in "ab":

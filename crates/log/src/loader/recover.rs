@@ -25,6 +25,8 @@ use crate::vouching;
 
 const CHECK_WINDOW: usize = 4096;
 const RECOVER_WINDOW: usize = 1024 * 1024;
+/// A segment's greatest timestamp is plausible if it is at most this much older than its last write.
+const PLAUSIBLE_AGE_MS: i64 = 60_000;
 
 /// The result of [`check_segment`].
 #[expect(clippy::large_enum_variant, reason = "a result is consumed at once")]
@@ -149,7 +151,7 @@ pub(super) fn check_segment(
     }
 }
 
-/// Compares the segment's greatest timestamp with its batch. The index has no checksum, and retention and compaction go by that time.
+/// Compares the segment's greatest timestamp with its batches. The index has no checksum, and retention and compaction go by that time.
 fn has_wrong_time(
     file: &File,
     segment: &Segment,
@@ -164,13 +166,26 @@ fn has_wrong_time(
         .rfind(|it| i64::from(it.relative_offset) <= offset - segment.base_offset);
     let start = earlier.map_or(0, |it| u64::from(it.position));
     let mut walk = BatchWalk::new(file, start, segment.size, CHECK_WINDOW);
+    let is_plausible =
+        segment.max_timestamp >= segment.modified_ms.saturating_sub(PLAUSIBLE_AGE_MS);
+    let mut is_past = false;
     while let Some(batch) = walk.next()? {
-        if batch.header.last_offset() >= offset {
-            // If the batch itself is damaged, the index has the right time.
-            return Ok(
-                batch.header.max_timestamp != segment.max_timestamp && walk.verify(&batch).is_ok()
-            );
+        if batch.header.last_offset() < offset {
+            continue;
         }
+        let differs = match is_past {
+            false => batch.header.max_timestamp != segment.max_timestamp,
+            // The index may have lost its last entries.
+            true => timestamp_of_records(&batch.header) > segment.max_timestamp,
+        };
+        // If the batch itself is damaged, the index has the right time.
+        if differs && walk.verify(&batch).is_ok() {
+            return Ok(true);
+        }
+        if is_plausible {
+            break;
+        }
+        is_past = true;
     }
     Ok(false)
 }
