@@ -140,6 +140,31 @@ def test_iceberg_gets_new_rows_after_lost_manifests(operate):
         site.stop(1)
 
 
+@pytest.mark.expected_lines(*EXPECTED, "the table has lost rows")
+def test_a_merged_file_returns_the_rows_after_its_manifests_are_lost(operate):
+    with apache_catalog() as url:
+        site = operate(1, NO_CUTS | catalog_settings(url) | {"strandline.undo.window.ms": 0}).start()
+        topic = TableTopic(site.cluster, "t", url, merge_delay_ms=DAY_MS, retention_ms=-1, iceberg_snapshot_retention_ms=1000)
+        for number in range(4):
+            topic.send({"n": number}, timestamp=DAY_MS).rows()
+        site.delete_records("t", 4)
+        wait_until(lambda: not site.segment_objects(), "the expiry", LIMIT_S)
+        earlier, parts = set(site.objects("manifest/*")), {it.read_bytes() for it in topic.files.files()}
+        site.alter("t", {"strandline.table.merge.delay.ms": 0})
+        topic.await_merges()
+        site.stop(1)
+        [merged] = topic.files.files()
+        copies = {it for it in topic.files.bucket.rglob("*") if it.is_file() and it.read_bytes() in parts}
+        for path in (set(site.objects("manifest/*")) - earlier) | copies:
+            path.unlink()
+        site.start()
+        wait_until(lambda: not merged.exists(), "the end of the orphan", LIMIT_S)
+        topic.files.await_offsets([0, 1, 2, 3])
+        assert topic.repair()["lost_rows"] == 0
+        assert [it["n"] for it in topic.send({"n": 4}).rows()] == list(range(5))
+        site.stop(1)
+
+
 def test_lag_counts_from_the_append(broker):
     topic = TableTopic(broker, "slow")
     topic.commands.run("topics create fresh --set strandline.table.format=parquet")

@@ -38,7 +38,7 @@ pub(super) async fn pass_listed_version(turn: &Turn<'_>) -> Result<bool, LakeErr
     Ok(true)
 }
 
-/// Retires an orphan if the table has all its rows.
+/// Retires an orphan if the table has all its rows, or gets them back from it.
 /// Returns the number of retired files, or `None` if the offsets of all orphans await their conversion.
 pub(super) async fn examine_one(
     turn: &Turn<'_>,
@@ -58,10 +58,15 @@ pub(super) async fn examine_one(
     };
     // After a failure, the next round finds it again.
     let orphan = orphans.swap_remove(at);
-    let Some(rows) = repeated_rows(turn, &orphan).await? else {
+    let (mut next, key) = (turn.state.successor(), turn.key(&orphan));
+    let restored = restore_parts(turn, &orphan, &mut next).await?;
+    let rows = match restored {
+        None => repeated_rows(turn, &orphan).await?,
+        rows => rows,
+    };
+    let Some(rows) = rows else {
         return Ok(Some(0));
     };
-    let (mut next, key) = (turn.state.successor(), turn.key(&orphan));
     // The retirement of a small file also deletes its copy for Iceberg, if it has one.
     let file = TableFile {
         rows,
@@ -73,12 +78,68 @@ pub(super) async fn examine_one(
         version: next.version,
     });
     turn.commit(&next).await?;
-    tracing::warn!(
-        key,
-        rows,
-        "removing a file that no manifest lists, and whose rows the table has twice"
-    );
+    if restored.is_some() {
+        tracing::warn!(
+            key,
+            rows,
+            "repaired files of the table from a merged file that no manifest lists"
+        );
+    } else {
+        tracing::warn!(
+            key,
+            rows,
+            "removing a file that no manifest lists, and whose rows the table has twice"
+        );
+    }
     Ok(Some(1))
+}
+
+/// Replaces lost files with a copy of the orphan, if it is their merge. Returns the number of its rows.
+async fn restore_parts(
+    turn: &Turn<'_>,
+    orphan: &TableFile,
+    next: &mut TableState,
+) -> Result<Option<u64>, LakeError> {
+    let is_part = |it: &TableFile| {
+        it.day == orphan.day
+            && it.first_offset <= orphan.last_offset
+            && orphan.first_offset <= it.last_offset
+    };
+    let parts = turn.state.files.iter().filter(|it| is_part(it)).cloned();
+    let merged = parts.reduce(|all, it| TableFile {
+        first_offset: all.first_offset.min(it.first_offset),
+        last_offset: all.last_offset.max(it.last_offset),
+        min_timestamp: all.min_timestamp.min(it.min_timestamp),
+        max_timestamp: all.max_timestamp.max(it.max_timestamp),
+        converted_ms: all.converted_ms.max(it.converted_ms),
+        rows: all.rows + it.rows,
+        is_lost: all.is_lost || it.is_lost,
+        ..all
+    });
+    let offsets = (orphan.first_offset, orphan.last_offset);
+    let Some(mut file) =
+        merged.filter(|it| it.is_lost && (it.first_offset, it.last_offset) == offsets)
+    else {
+        return Ok(None);
+    };
+    turn.reserve().await;
+    let (lake, rows) = (&turn.topic.lake, file.rows);
+    let content = match lake.bucket.get(&turn.key(orphan)).await {
+        Err(error) if error.is_not_found() => return Ok(None),
+        content => content?,
+    };
+    // No manifest has its checksum, so every row must decode.
+    let copy = content.clone();
+    let counted = lake.compute(move || repeats(copy.clone(), copy)).await?;
+    if counted.ok() != Some((rows, rows)) {
+        return Ok(None);
+    }
+    (file.is_lost, file.is_reopened) = (false, false);
+    file.is_small &= orphan.bytes < turn.situation.settings.file_bytes / 2;
+    file.crc = crc32c::crc32c(&content);
+    next.retire(is_part);
+    next.add(turn.stage(vec![(file, content)]).await?);
+    Ok(Some(rows))
 }
 
 /// Returns the number of the orphan's rows, if intact files of the table have them all.
