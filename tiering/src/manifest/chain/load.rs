@@ -61,11 +61,11 @@ impl Chain {
         })
     }
 
-    /// Stores the leader's manifest again if the bucket has gone back behind it.
+    /// Stores the leader's manifest again if the bucket has none, or an outdated one.
     async fn put_back(&self, head: &Head, listed: Option<&Manifest>) -> Result<bool, TieringError> {
         let ours = &head.manifest;
         let is_lost =
-            ours.number > 0 && !ours.deleted && listed.is_none_or(|it| is_behind(it, ours));
+            ours.number > 0 && !ours.deleted && listed.is_none_or(|it| is_outdated(it, ours));
         let epoch = self.leadership.epoch();
         let Some(epoch) = epoch.filter(|it| is_lost && self.check_leader(*it).is_ok()) else {
             return Ok(false);
@@ -147,7 +147,7 @@ impl Chain {
 }
 
 /// Returns `true` if the listed head precedes `ours`, or is a lost manifest that has returned after the uploads passed it.
-fn is_behind(listed: &Manifest, ours: &Manifest) -> bool {
+fn is_outdated(listed: &Manifest, ours: &Manifest) -> bool {
     let precedes = listed.number < ours.number && listed.leader_epoch <= ours.leader_epoch;
     let was_passed =
         listed.leader_epoch < ours.leader_epoch && listed.end_offset() < ours.end_offset();
