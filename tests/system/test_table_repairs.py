@@ -12,6 +12,7 @@ from checks import wait_until
 from cluster import Cluster
 from iceberg_catalog import IcebergCatalog
 from json_server import json_server
+from operated import WARM
 from s3_server import S3Server
 from strandline import DEFAULTS, Strandline
 from table_readers import FAST_TIERING
@@ -163,6 +164,30 @@ def test_a_merged_file_returns_the_rows_after_its_manifests_are_lost(operate):
         assert topic.repair()["lost_rows"] == 0
         assert [it["n"] for it in topic.send({"n": 4}).rows()] == list(range(5))
         site.stop(1)
+
+
+@pytest.mark.expected_lines(*EXPECTED)
+def test_restored_manifests_keep_the_files_that_were_orphans(operate):
+    site, now_ms = operate(1, NO_CUTS).start(), int(time.time() * 1000)
+    topic = TableTopic(site.cluster, "ledger", retention_ms=-1)
+    site.alter("ledger", {"local.retention.ms": DAY_MS})
+    topic.send({"n": 0}, timestamp=now_ms).rows()
+    earlier = set(site.objects("manifest/*"))
+    for number in (1, 2, 3):
+        topic.send({"n": number}, timestamp=now_ms).rows()
+    site.alter("ledger", {"strandline.tier.max.delay.ms": DAY_MS})
+    site.stop(1)
+    files, lost = topic.files.files(), {it: it.read_bytes() for it in set(site.objects("manifest/*")) - earlier}
+    for path in lost:
+        path.unlink()
+    site.start()
+    topic.repair()
+    for path, content in lost.items():
+        path.write_bytes(content)
+    site.alter("ledger", WARM)
+    assert [it["n"] for it in topic.send({"n": 4}, timestamp=now_ms).rows()] == list(range(5))
+    assert site.cluster.logged("no manifest lists") == []
+    assert all(it.exists() for it in files)
 
 
 def test_lag_counts_from_the_append(broker):

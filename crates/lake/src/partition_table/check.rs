@@ -76,12 +76,19 @@ impl Findings {
         self.suspects.len() + self.faults.len()
     }
 
-    /// Forgets the files that have left the table.
+    /// Forgets the files that have left the table, and the orphans that have joined it.
     pub(super) fn retain(&mut self, state: &TableState) {
         if self.open_files() > 0 {
             let ids: HashSet<_> = state.files.iter().map(|it| it.id).collect();
             self.suspects.retain(|id, _| ids.contains(id));
             self.faults.retain(|id, _| ids.contains(id));
+        }
+        // A late commit or a restored manifest can list an orphan, which would then count as its own duplicate.
+        if !self.orphans.is_empty() {
+            let retired = state.retired.iter().map(|it| &it.file);
+            let known: HashSet<_> = state.files.iter().chain(retired).map(|it| it.id).collect();
+            self.orphans.retain(|it| !known.contains(&it.id));
+            self.orphans.shrink_to_fit();
         }
     }
 
@@ -124,19 +131,8 @@ impl Findings {
                 (false, true) => {}
             }
         }
-        let retired = turn.state.retired.iter().map(|it| &it.file);
-        let known: HashSet<_> = turn
-            .state
-            .files
-            .iter()
-            .chain(retired)
-            .map(|it| it.id)
-            .collect();
-        self.orphans = Vec::from_iter(
-            inventory
-                .files(turn.partition())
-                .filter(|it| !known.contains(&it.id)),
-        );
+        self.orphans = Vec::from_iter(inventory.files(turn.partition()));
+        self.retain(&turn.state);
         self.round = round;
         Ok(())
     }

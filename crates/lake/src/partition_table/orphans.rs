@@ -59,7 +59,10 @@ pub(super) async fn examine_one(
     // After a failure, the next round finds it again.
     let orphan = orphans.swap_remove(at);
     let (mut next, key) = (turn.state.successor(), turn.key(&orphan));
-    let restored = restore_parts(turn, &orphan, &mut next).await?;
+    let restored = match turn.situation.is_store_full {
+        true => None,
+        false => restore_parts(turn, &orphan, &mut next).await?,
+    };
     let rows = match restored {
         None => repeated_rows(turn, &orphan).await?,
         rows => rows,
