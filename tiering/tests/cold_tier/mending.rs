@@ -111,8 +111,8 @@ async fn a_leader_stores_the_lost_manifest_that_it_has_loaded() {
 }
 
 #[tokio::test]
-async fn a_returning_manifest_counts_unless_later_uploads_have_passed_it() {
-    for has_passed in [false, true] {
+async fn a_returning_manifest_counts_unless_later_uploads_have_reached_its_end() {
+    for uploads in 1..=3 {
         let bucket = bucket("memory:");
         let first = lead(&tier(small(&bucket)), id(0), 0).await;
         Log::regular(2, 1).upload(&first).await;
@@ -129,13 +129,15 @@ async fn a_returning_manifest_counts_unless_later_uploads_have_passed_it() {
         let content = bucket.get(key).await.unwrap();
         bucket.delete_many(&lost).await.unwrap();
         let leader = lead(&tier(small(&bucket)), id(0), 9).await;
-        Log::regular(if has_passed { 3 } else { 1 }, 1)
-            .upload(&leader)
-            .await;
+        Log::regular(uploads, 1).upload(&leader).await;
         let end = first.view().end_offset().max(leader.view().end_offset());
         bucket.put(key, content).await.unwrap();
         leader.refresh().await.unwrap();
         let next = lead(&tier(small(&bucket)), id(0), 10).await;
-        assert_eq!([leader, next].map(|it| it.view().end_offset()), [end; 2]);
+        for view in [leader.view(), next.view()] {
+            let epoch = view.manifest().inline.last().unwrap().leader_epoch;
+            let expected = if uploads == 1 { 0 } else { 9 };
+            assert_eq!((view.end_offset(), epoch), (end, expected));
+        }
     }
 }

@@ -10,7 +10,7 @@ use strandline_types::NO_PARTITION_LEADER_EPOCH;
 use super::{Chain, ChainIdentity, Head};
 use crate::error::{TieringError, retry_corrupt};
 use crate::manifest::codec::OLDEST_READER;
-use crate::manifest::{Manifest, Superseded};
+use crate::manifest::{Manifest, SegmentEntry, Superseded};
 use crate::wire::TaggedFields;
 
 impl Chain {
@@ -146,11 +146,17 @@ impl Chain {
     }
 }
 
-/// Returns `true` if the listed head precedes `ours`, or is a lost manifest that has returned after the uploads passed it.
+/// Returns `true` if the listed head precedes `ours`, or is a lost manifest that has returned after the uploads reached its end.
 fn is_outdated(listed: &Manifest, ours: &Manifest) -> bool {
     let precedes = listed.number < ours.number && listed.leader_epoch <= ours.leader_epoch;
-    let was_passed =
-        listed.leader_epoch < ours.leader_epoch && listed.end_offset() < ours.end_offset();
+    // A sweep may have deleted the first uploads of those records.
+    let is_repeated = |last: &SegmentEntry| {
+        !last.is_gap()
+            && listed.leader_epoch < last.leader_epoch
+            && listed.end_offset() == Some(last.next_offset())
+    };
+    let was_passed = listed.leader_epoch < ours.leader_epoch
+        && (listed.end_offset() < ours.end_offset() || ours.inline.last().is_some_and(is_repeated));
     !listed.deleted && (precedes || was_passed)
 }
 
