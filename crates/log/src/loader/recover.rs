@@ -179,8 +179,12 @@ fn has_wrong_time(
             true => timestamp_of_records(&batch.header) > segment.max_timestamp,
         };
         // If the batch itself is damaged, the index has the right time.
-        if differs && walk.verify(&batch).is_ok() {
-            return Ok(true);
+        if differs {
+            if walk.verify(&batch).is_ok() {
+                return Ok(true);
+            }
+            // The failed check has rewound the walk.
+            walk = BatchWalk::new(file, batch.end(), segment.size, CHECK_WINDOW);
         }
         if is_plausible {
             break;
