@@ -13,6 +13,7 @@
 //! manifest (the head) is never deleted. A write therefore counts only after a listing shows that
 //! it is the head (T-10, T-11). See `docs/formats/bucket-protocol.md`.
 
+mod fork;
 mod load;
 mod upkeep;
 
@@ -77,6 +78,8 @@ struct Head {
     manifest: Arc<Manifest>,
     /// False after a write with an unknown outcome.
     certain: bool,
+    /// Whether a restored manifest with a higher number hides this one.
+    is_hidden: bool,
 }
 
 pub(crate) struct Chain {
@@ -121,6 +124,7 @@ impl Chain {
             head: Mutex::new(Head {
                 manifest: Arc::clone(&empty),
                 certain: false,
+                is_hidden: false,
             }),
             published: ArcSwap::new(empty),
         };
@@ -210,6 +214,11 @@ impl Chain {
             if head.manifest.deleted {
                 return Err(TieringError::Deleted);
             }
+            // The leadership began during the reload.
+            if head.is_hidden {
+                self.reload(&mut head).await?;
+                continue;
+            }
             let mut next = Manifest::clone(&head.manifest);
             let removal = match (edit(&mut next)?, removal::removed(&head.manifest, &next)) {
                 (Verdict::Keep, _) => return Ok(Arc::clone(&head.manifest)),
@@ -256,12 +265,7 @@ impl Chain {
             }
         };
         let is_ours = !matches!(put, PutNew::Theirs(_));
-        if is_ours
-            && self
-                .list_newest_from(next.number)
-                .await?
-                .is_some_and(|(number, _)| number == next.number)
-        {
+        if is_ours && self.newest_from(next.number).await? == Some(next.number) {
             self.has_written.store(true, Ordering::Release);
             self.publish(head, next);
             return Ok(true);
@@ -286,6 +290,7 @@ impl Chain {
         *head = Head {
             manifest,
             certain: true,
+            is_hidden: false,
         };
     }
 }

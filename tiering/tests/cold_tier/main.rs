@@ -11,6 +11,7 @@ mod complaints;
 mod disk_cache;
 mod downloads;
 mod faults;
+mod forks;
 mod growth;
 mod hot_log;
 mod inspect;

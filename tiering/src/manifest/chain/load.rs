@@ -7,67 +7,111 @@ use bytes::Bytes;
 use strandline_bucket::ObjectInfo;
 use strandline_types::NO_PARTITION_LEADER_EPOCH;
 
+use super::fork::{Listing, Search, was_passed};
 use super::{Chain, ChainIdentity, Head};
 use crate::error::{TieringError, retry_corrupt};
 use crate::manifest::codec::OLDEST_READER;
-use crate::manifest::{Manifest, SegmentEntry, Superseded};
+use crate::manifest::{Manifest, Superseded};
 use crate::wire::TaggedFields;
 
 impl Chain {
-    /// Returns the number and the metadata of the newest manifest.
-    pub(super) async fn list_newest(&self) -> Result<Option<(u64, ObjectInfo)>, TieringError> {
-        self.list_newest_from(0).await
-    }
-
-    /// Like [`Chain::list_newest`], but skips the numbers below `first`. In a versioned bucket, each
-    /// pruned manifest leaves a marker that slows a listing from the start.
-    pub(super) async fn list_newest_from(
-        &self,
-        first: u64,
-    ) -> Result<Option<(u64, ObjectInfo)>, TieringError> {
+    /// Returns the numbers and the metadata of the manifests from number `first`, oldest first. In a
+    /// versioned bucket, each pruned manifest leaves a marker that slows a listing from the start.
+    async fn list_from(&self, first: u64) -> Result<Vec<(u64, ObjectInfo)>, TieringError> {
         let after = (first > 1).then(|| self.keys.manifest(first - 1));
         let listed = self
             .bucket
             .list(&self.keys.manifests(), after.as_deref())
             .await?;
-        let mut newest_first = listed.into_iter().rev();
-        Ok(newest_first.find_map(|object| Some((self.keys.parse_manifest(&object.key)?, object))))
+        let numbered = |it: ObjectInfo| Some((self.keys.parse_manifest(&it.key)?, it));
+        Ok(listed.into_iter().filter_map(numbered).collect())
+    }
+
+    /// Returns the highest number of a manifest, unless that is below `first`.
+    pub(super) async fn newest_from(&self, first: u64) -> Result<Option<u64>, TieringError> {
+        Ok(self.list_from(first).await?.pop().map(|it| it.0))
     }
 
     pub(super) async fn reload(&self, head: &mut Head) -> Result<(), TieringError> {
+        let known = Some(Arc::clone(&head.manifest)).filter(|it| it.number > 0 && !head.is_hidden);
         for _ in 0..3 {
-            let Some((number, listed)) = self.list_newest().await? else {
-                if self.put_back(head, None).await? {
+            let listing = self.list_from(0).await?;
+            let Some((number, listed)) = listing.last() else {
+                if self.put_back(known.as_deref(), None).await? {
                     continue;
                 }
                 self.publish(head, Arc::new(self.identity.empty()));
                 return Ok(());
             };
             // The head is never written twice, and memory may have its only intact copy.
-            if number == head.manifest.number {
+            if known.as_ref().is_some_and(|it| it.number == *number) {
                 head.certain = true;
                 return Ok(());
             }
-            if let Some(manifest) = retry_corrupt(|| self.read(&listed, number)).await? {
-                if self.put_back(head, Some(&manifest)).await? {
-                    continue;
-                }
-                self.publish(head, Arc::new(manifest));
-                return Ok(());
+            let Some(manifest) = retry_corrupt(|| self.read(listed, *number)).await? else {
+                continue;
+            };
+            if self.put_back(known.as_deref(), Some(&manifest)).await? {
+                continue;
             }
+            let hidden = match &known {
+                Some(known) if known.leader_epoch <= manifest.leader_epoch => None,
+                _ => self.hidden_by(&manifest, &listing).await?,
+            };
+            if self.put_back(hidden.as_ref(), Some(&manifest)).await? {
+                continue;
+            }
+            match hidden {
+                Some(hidden) => self.publish_hidden(head, hidden),
+                None => self.publish(head, Arc::new(manifest)),
+            }
+            return Ok(());
         }
         Err(TieringError::Outpaced {
             key: self.keys.manifests(),
         })
     }
 
-    /// Stores the leader's manifest again if the bucket has none, or an outdated one.
-    async fn put_back(&self, head: &Head, listed: Option<&Manifest>) -> Result<bool, TieringError> {
-        let ours = &head.manifest;
-        let is_lost =
-            ours.number > 0 && !ours.deleted && listed.is_none_or(|it| is_outdated(it, ours));
-        let epoch = self.leadership.epoch();
-        let Some(epoch) = epoch.filter(|it| is_lost && self.check_leader(*it).is_ok()) else {
+    /// Returns the manifest of a later leader that applies instead of the listed head.
+    async fn hidden_by(
+        &self,
+        head: &Manifest,
+        listing: &Listing,
+    ) -> Result<Option<Manifest>, TieringError> {
+        let search = Search {
+            bucket: &self.bucket,
+            lists: &self.lists,
+            keys: &self.keys,
+            identity: &self.identity,
+            keep_manifests: self.options.keep_manifests,
+            head,
+        };
+        Ok(search.run(listing).await?.map(|(mut manifest, bytes)| {
+            self.fold(&mut manifest, bytes);
+            manifest
+        }))
+    }
+
+    /// Lets readers use a manifest that no leader has stored above the head yet.
+    fn publish_hidden(&self, head: &mut Head, mut manifest: Manifest) {
+        // The head may still need these objects.
+        manifest.pending_deletes.clear();
+        self.publish(head, Arc::new(manifest));
+        (head.certain, head.is_hidden) = (false, true);
+    }
+
+    /// Lets a leader store `ours` again if the bucket has no manifest, or an outdated one.
+    async fn put_back(
+        &self,
+        ours: Option<&Manifest>,
+        listed: Option<&Manifest>,
+    ) -> Result<bool, TieringError> {
+        let lost =
+            ours.filter(|ours| !ours.deleted && listed.is_none_or(|it| is_outdated(it, ours)));
+        let Some((ours, epoch)) = lost
+            .zip(self.leadership.epoch())
+            .filter(|(ours, epoch)| self.check_not_fenced(ours, *epoch).is_ok())
+        else {
             return Ok(false);
         };
         let (mut next, at_ms) = (Manifest::clone(ours), ours.created_ms);
@@ -99,7 +143,7 @@ impl Chain {
         self.bucket.put_new(&key, next.encode()).await?;
         tracing::warn!(
             key,
-            "the newest manifest was missing or outdated: stored it again from memory"
+            "the newest manifest was missing or outdated: stored the right one again"
         );
         Ok(true)
     }
@@ -116,24 +160,32 @@ impl Chain {
         };
         // T-11: a deposed leader may have written the pruned number again.
         let is_same = found.e_tag.is_some() && found.e_tag == listed.e_tag;
-        if !is_same
-            && self
-                .list_newest()
-                .await?
-                .is_none_or(|(newest, _)| newest != number)
-        {
+        if !is_same && self.newest_from(0).await? != Some(number) {
             return Ok(None);
         }
-        let mut manifest = self.decode(&listed.key, &bytes, number)?;
+        let mut manifest = self.identity.decode(&listed.key, &bytes, number)?;
         self.fold(&mut manifest, bytes.len() as u64);
         Ok(Some(manifest))
     }
+}
 
-    fn decode(&self, key: &str, bytes: &Bytes, number: u64) -> Result<Manifest, TieringError> {
+/// Returns `true` if the listed head precedes `ours`, or is a lost manifest that has returned after the uploads reached its end.
+fn is_outdated(listed: &Manifest, ours: &Manifest) -> bool {
+    let precedes = listed.number < ours.number && listed.leader_epoch <= ours.leader_epoch;
+    !listed.deleted && (precedes || was_passed(listed, ours))
+}
+
+impl ChainIdentity {
+    pub(super) fn decode(
+        &self,
+        key: &str,
+        bytes: &Bytes,
+        number: u64,
+    ) -> Result<Manifest, TieringError> {
         let manifest = Manifest::decode(key, bytes)?;
-        let ours = manifest.cluster_id == self.identity.cluster_id
-            && manifest.topic_id == self.identity.topic_id
-            && manifest.partition == self.identity.partition
+        let ours = manifest.cluster_id == self.cluster_id
+            && manifest.topic_id == self.topic_id
+            && manifest.partition == self.partition
             && manifest.number == number;
         if ours {
             Ok(manifest)
@@ -144,23 +196,7 @@ impl Chain {
             ))
         }
     }
-}
 
-/// Returns `true` if the listed head precedes `ours`, or is a lost manifest that has returned after the uploads reached its end.
-fn is_outdated(listed: &Manifest, ours: &Manifest) -> bool {
-    let precedes = listed.number < ours.number && listed.leader_epoch <= ours.leader_epoch;
-    // A sweep may have deleted the first uploads of those records.
-    let is_repeated = |last: &SegmentEntry| {
-        !last.is_gap()
-            && listed.leader_epoch < last.leader_epoch
-            && listed.end_offset() == Some(last.next_offset())
-    };
-    let was_passed = listed.leader_epoch < ours.leader_epoch
-        && (listed.end_offset() < ours.end_offset() || ours.inline.last().is_some_and(is_repeated));
-    !listed.deleted && (precedes || was_passed)
-}
-
-impl ChainIdentity {
     pub(super) fn empty(&self) -> Manifest {
         Manifest {
             number: 0,
