@@ -21,8 +21,6 @@ EXPECTED_LINES = [
     r"stopping although the cluster needs this node",
     # A busy machine can be slow to read a chunk. The client retries.
     r"the bucket is slow or unreachable: a fetch returned no records",
-    # A refused or interrupted start drops the quorum's handle, and its task may run once more before the exit.
-    r"openraft::core::raft_core: failed to report metrics, error: watch channel closed",
 ]
 # A kill can interrupt a write and leave partial, unacknowledged data at the end of a log.
 TORN_BY_A_KILL = (

@@ -5,6 +5,7 @@
 //! requests. It never cancels a slow request, so every call here has a timeout.
 
 use std::future::Future;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -14,7 +15,8 @@ use openraft::raft::{
     AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderRequest,
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
-use openraft::{BasicNode, RaftNetworkFactory, RaftNetworkV2};
+use openraft::type_config::alias::WatchReceiverOf;
+use openraft::{BasicNode, RaftMetrics, RaftNetworkFactory, RaftNetworkV2};
 use strandline_peer::{PeerClient, PeerError};
 
 use crate::codec::Reader;
@@ -36,14 +38,22 @@ const SNAPSHOT_PART_TIMEOUT: Duration = Duration::from_secs(60);
 const SNAPSHOT_PART_BYTES: usize = 1024 * 1024;
 
 /// Creates connections to voters.
-#[derive(Debug, Clone)]
 pub(crate) struct VoterNetwork {
     peers: Peers,
+    _metrics: MetricsReceiver,
 }
 
+/// Keeps the metrics channel open for as long as openraft's core task owns the network. Otherwise that
+/// task logs an error when the node is dropped without a shutdown, as in a refused or interrupted start.
+pub(crate) type MetricsReceiver =
+    Arc<OnceLock<WatchReceiverOf<TypeConfig, RaftMetrics<TypeConfig>>>>;
+
 impl VoterNetwork {
-    pub(crate) fn new(peers: Peers) -> Self {
-        Self { peers }
+    pub(crate) fn new(peers: Peers, metrics: MetricsReceiver) -> Self {
+        Self {
+            peers,
+            _metrics: metrics,
+        }
     }
 }
 

@@ -17,7 +17,7 @@ use crate::error::{OpenError, RequestError};
 use crate::image::Image;
 use crate::peers::Peers;
 use crate::raft::log_store::{LogStore, LogStoreOptions};
-use crate::raft::network::VoterNetwork;
+use crate::raft::network::{MetricsReceiver, VoterNetwork};
 use crate::raft::receiver::Receiver;
 use crate::raft::snapshot::SnapshotStore;
 use crate::raft::stall::Stall;
@@ -95,15 +95,17 @@ impl RaftNode {
             let (store, state_machine) = opened.map_err(OpenError::raft)??;
             let published = state_machine.published();
             let last = store.last_index().max(state_machine.last_index());
+            let metrics = MetricsReceiver::default();
             let raft = Raft::new(
                 id,
                 config(snapshot_entries)?,
-                VoterNetwork::new(peers.clone()),
+                VoterNetwork::new(peers.clone(), Arc::clone(&metrics)),
                 store.clone(),
                 state_machine,
             )
             .await
             .map_err(OpenError::raft)?;
+            metrics.get_or_init(|| raft.metrics());
             // Wait for openraft's first metrics. Until then, a voter would appear to have no log.
             let runs = raft.wait(Some(START_TIMEOUT));
             runs.metrics(|m| m.last_log_index >= last, "the node runs")
