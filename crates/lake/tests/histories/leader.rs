@@ -40,6 +40,7 @@ pub(crate) struct World {
     pub(crate) settings: Mutex<TableSettings>,
     /// The history that one step may convert.
     pub(crate) history_bytes: Mutex<u64>,
+    pub(crate) is_store_full: Mutex<bool>,
     pub(crate) catalog: ChaoticCatalog,
     /// `None` if the table is not registered in the catalogue.
     pub(crate) iceberg: Option<IcebergSettings>,
@@ -71,6 +72,7 @@ impl World {
             log: Mutex::default(),
             settings: Mutex::new(settings),
             history_bytes: Mutex::new(1000),
+            is_store_full: Mutex::default(),
             catalog: ChaoticCatalog::new(store),
             iceberg,
         })
@@ -133,7 +135,7 @@ impl World {
             stable_end: remote.view().end_offset().unwrap_or(0),
             history_bytes: *self.history_bytes.lock(),
             released_version: self.iceberg.map_or(u64::MAX, |_| released_version),
-            is_store_full: false,
+            is_store_full: *self.is_store_full.lock(),
         }
     }
 

@@ -186,3 +186,36 @@ async fn an_orphan_goes_only_if_the_table_has_all_its_rows() {
     assert!(world.store.peek(&different).is_some());
     assert_eq!(files(&leader), all);
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_unlisted_merge_waits_for_room_in_the_store_and_then_returns_its_rows() {
+    let (world, leader) = start_with(None).await;
+    world.settings.lock().retention_ms = Some(-1);
+    let (mut table, mut rng) = (world.table(), StdRng::seed_from_u64(1));
+    for _ in 0..4 {
+        convert(&world, &leader, &mut table, &mut rng).await;
+    }
+    let end = leader.remote.view().end_offset().unwrap();
+    leader.delete_below(end).await;
+    let (rows, parts) = (world.store.rows(), files(&leader));
+    let earlier = world.store.keys("/manifest/").pop().unwrap();
+    let content = world.store.peek(&earlier);
+    world.settings.lock().merge_delay_ms = 0;
+    leader.finish().await;
+    assert!(files(&leader).len() < parts.len());
+    for key in world.store.keys("/manifest/") {
+        world.store.tamper(&key, None);
+    }
+    world.store.tamper(&earlier, content);
+
+    *world.is_store_full.lock() = true;
+    let merged = world.store.keys("/data/");
+    let leader = Leader::start(&world, 1).await;
+    leader.finish_with(CHECK).await;
+    assert_eq!(world.store.keys("/data/"), merged);
+    assert!(files(&leader).iter().any(|it| it.is_lost));
+    *world.is_store_full.lock() = false;
+    leader.finish_with(CHECK).await;
+    assert!(files(&leader).iter().all(|it| !it.is_lost));
+    assert_eq!(world.store.rows(), rows);
+}

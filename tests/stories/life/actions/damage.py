@@ -3,13 +3,15 @@
 import os
 import random
 import re
+from base64 import urlsafe_b64encode
 from collections import defaultdict
 from collections.abc import Callable, Iterable
 from pathlib import Path
 
 from life.actions.disks import LOST_LOGS, rebuild_from_bucket, restore
-from life.actions.turn import MACHINES, OBJECTS, Turn, action
+from life.actions.turn import MACHINES, OBJECTS, TIME, TOPICS, Turn, action
 from life.mix import HOUR
+from life.waits import SMALL_LEAP_S
 from life.world.site import empty, kill, spawn
 
 OBJECT_KINDS = {
@@ -20,6 +22,7 @@ OBJECT_KINDS = {
     "segment": r"/\d{20}-\d{10}-",
     "other": "",
 }
+UPLOADS_S = 30
 LOG_KINDS = ("log", "txnindex", "index", "timeindex", "snapshot", "leader-epoch-checkpoint")
 
 
@@ -74,6 +77,48 @@ def flip_in_object(turn: Turn) -> None:
         return data[:at] + bytes([data[at] ^ 1 << turn.chance.randrange(8)]) + data[at + 1 :]
 
     damage_object(turn, flipped)
+
+
+@action(MACHINES, OBJECTS, TOPICS, TIME, weight=2)
+def returning_manifests(turn: Turn) -> None:
+    """A topic's newest manifests go missing while no broker runs. The operator restores them, often after the uploads have passed them."""
+    topic, bucket, brokers = turn.topic(lambda it: it.is_uploading), turn.site.bucket, turn.site.brokers
+    if not topic:
+        return
+    topic_id = turn.waits.until("request_fails", lambda: turn.operator.client().topic_id(topic.name))
+    pattern = re.compile(f"/{urlsafe_b64encode(topic_id).rstrip(b'=').decode()}/\\d+/manifest/")
+
+    def upload(count: int) -> set[str]:
+        """Returns the new manifests, which are about `count` for each partition."""
+        earlier = set(bucket.snapshot())
+
+        def written() -> set[str]:
+            return set(filter(pattern.search, bucket.snapshot())) - earlier
+
+        turn.operator.alter(topic.name, {"strandline.tier.max.delay.ms": 1})
+        turn.waits.at_most(UPLOADS_S, lambda: len(written()) >= count * topic.partitions)
+        turn.operator.alter(topic.name, {"strandline.tier.max.delay.ms": None})
+        return written()
+
+    variant = turn.chance.choice(("at_once", "passed", "passed_and_stopped", "passed_and_stopped"))
+    lost = upload(turn.chance.choice((6, 14)))
+    kill(brokers)
+    turn.did(topic, variant, f"{len(lost)} manifests")
+    for key in lost:
+        bucket.damage(key, None)
+    spawn(brokers)
+    turn.stage.await_whole()
+    turn.hold()
+    if variant != "at_once":
+        upload(1)
+        turn.operator.alter(topic.name, {"local.retention.ms": 1})
+        turn.site.clock.leap(SMALL_LEAP_S)
+        turn.let_clients_work()
+        turn.operator.alter(topic.name, {"local.retention.ms": None})
+    if variant == "passed_and_stopped":
+        kill(brokers)
+    bucket.repair()
+    spawn(brokers)
 
 
 def flip(chance: random.Random, path: Path) -> str:
