@@ -196,11 +196,13 @@ impl PartitionTable {
         if findings.needs_round(turn.topic.round()) {
             return findings.begin_round(turn).await.map(|()| Some(0));
         }
-        let Some((fault, files)) =
-            repair::choose(turn, findings).filter(|_| !turn.situation.is_store_full)
-        else {
+        let Some((fault, files)) = repair::choose(turn, findings) else {
             return orphans::examine_one(turn, &mut findings.orphans).await;
         };
+        // Orphans wait too, because they are compared with the table's files.
+        if turn.situation.is_store_full {
+            return Ok(None);
+        }
         let repaired = Repair::new(turn, findings.accepts_loss)
             .run(fault, &files, &mut self.converter, log)
             .await;

@@ -198,24 +198,36 @@ async fn an_unlisted_merge_waits_for_room_in_the_store_and_then_returns_its_rows
     let end = leader.remote.view().end_offset().unwrap();
     leader.delete_below(end).await;
     let (rows, parts) = (world.store.rows(), files(&leader));
-    let earlier = world.store.keys("/manifest/").pop().unwrap();
+    let prefix = leader.remote.manifests_key();
+    let manifests = || world.bucket.list(&prefix, None);
+    let earlier = manifests().await.unwrap().pop().unwrap().key;
     let content = world.store.peek(&earlier);
     world.settings.lock().merge_delay_ms = 0;
     leader.finish().await;
     assert!(files(&leader).len() < parts.len());
-    for key in world.store.keys("/manifest/") {
-        world.store.tamper(&key, None);
+    for manifest in manifests().await.unwrap() {
+        world.store.tamper(&manifest.key, None);
     }
     world.store.tamper(&earlier, content);
 
-    *world.is_store_full.lock() = true;
     let merged = world.store.keys("/data/");
+    let contents = Vec::from_iter(merged.iter().map(|it| world.store.peek(it)));
     let leader = Leader::start(&world, 1).await;
-    leader.finish_with(CHECK).await;
+    let check = async |is_store_full| {
+        *world.is_store_full.lock() = is_store_full;
+        leader.finish_with(CHECK).await;
+        files(&leader).iter().any(|it| it.is_lost)
+    };
+    assert!(!check(true).await);
     assert_eq!(world.store.keys("/data/"), merged);
-    assert!(files(&leader).iter().any(|it| it.is_lost));
-    *world.is_store_full.lock() = false;
-    leader.finish_with(CHECK).await;
-    assert!(files(&leader).iter().all(|it| !it.is_lost));
+    // Without the merged files, the table gives their parts up.
+    merged.iter().for_each(|it| world.store.tamper(it, None));
+    assert!(check(false).await);
+    for (key, content) in merged.iter().zip(contents) {
+        world.store.tamper(key, content);
+    }
+    assert!(check(true).await);
+    assert_eq!(world.store.keys("/data/"), merged);
+    assert!(!check(false).await);
     assert_eq!(world.store.rows(), rows);
 }
