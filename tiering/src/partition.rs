@@ -198,6 +198,14 @@ impl RemotePartition {
         Ok(())
     }
 
+    /// Like [`RemotePartition::refresh`], for a leader whose log starts after the chain's end.
+    /// It also takes the segments of a manifest that a restored one hides, and that may never have been the newest.
+    pub async fn refresh_for_gap(&self) -> Result<(), TieringError> {
+        self.chain.refresh_for_gap().await?;
+        self.count_bytes();
+        Ok(())
+    }
+
     async fn commit(
         &self,
         epoch: LeaderEpoch,

@@ -119,7 +119,7 @@ impl PartitionCheck<'_> {
             .map(|number| async move { (read_manifest(bucket, keys, number).await, number) })
             .buffered(PARALLEL_READS);
         let mut previous: Option<Manifest> = None;
-        let mut violations = Vec::new();
+        let (mut violations, mut highest_epoch, mut has_forked) = (Vec::new(), None, false);
         while let Some((read, number)) = manifests.next().await {
             match read {
                 Ok(manifest) => {
@@ -129,6 +129,8 @@ impl PartitionCheck<'_> {
                     {
                         violations.push((before.number, violation));
                     }
+                    has_forked |= Some(manifest.leader_epoch) < highest_epoch;
+                    highest_epoch = highest_epoch.max(Some(manifest.leader_epoch));
                     previous = Some(manifest);
                 }
                 // The leader has pruned it.
@@ -140,6 +142,10 @@ impl PartitionCheck<'_> {
             return Ok(());
         };
         self.result.name = Some(format!("{}-{}", newest.topic, newest.partition));
+        // Restored manifests lie between those of later leaders, which have continued above them.
+        if has_forked && highest_epoch == Some(newest.leader_epoch) {
+            return Ok(());
+        }
         for (before, violation) in violations {
             // A deposed leader may reuse a pruned number. That manifest is not part of the chain.
             if newest.superseded.iter().any(|old| old.number == before) {

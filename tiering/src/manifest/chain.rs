@@ -15,6 +15,7 @@
 
 mod fork;
 mod load;
+mod splice;
 mod upkeep;
 
 use std::sync::Arc;
@@ -80,6 +81,7 @@ struct Head {
     certain: bool,
     /// Whether a restored manifest with a higher number hides this one.
     is_hidden: bool,
+    cleared: fork::Cleared,
 }
 
 pub(crate) struct Chain {
@@ -124,6 +126,7 @@ impl Chain {
             head: Mutex::new(Head {
                 manifest: Arc::clone(&empty),
                 certain: false,
+                cleared: fork::Cleared::default(),
                 is_hidden: false,
             }),
             published: ArcSwap::new(empty),
@@ -290,6 +293,7 @@ impl Chain {
         *head = Head {
             manifest,
             certain: true,
+            cleared: head.cleared,
             is_hidden: false,
         };
     }

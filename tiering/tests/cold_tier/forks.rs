@@ -7,9 +7,11 @@ use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
 use strandline_bucket::Bucket;
-use strandline_tiering::{ExpireRequest, Leadership};
+use strandline_tiering::{FindingKind, Leadership};
 
-use crate::support::{Leader, Log, assert_reads, bucket, id, lead, small, tier};
+use crate::support::{
+    Leader, Log, assert_reads, bucket, expire_below, id, lead, merge_limits, small, tier,
+};
 
 /// The times of the kept and the lost manifests, of the later leader's, and of restored copies.
 const KEPT_MS: u64 = 1_000_000;
@@ -32,12 +34,18 @@ impl Site {
         let bucket = bucket(&format!("file://{}", dir.path().display()));
         let log = Log::regular(10, 1);
         let site = Self { dir, bucket, log };
+        let tier = tier(small(&site.bucket));
+        tier.identity(uuid::Uuid::nil()).await.unwrap();
         site.upload(0, 0..5, KEPT_MS).await;
         site
     }
 
     async fn lead(&self, epoch: i32) -> Leader {
-        lead(&tier(small(&self.bucket)), id(0), epoch).await
+        let mut options = small(&self.bucket);
+        if epoch > 0 {
+            options.seal_segments = 64;
+        }
+        lead(&tier(options), id(0), epoch).await
     }
 
     async fn manifests(&self) -> Vec<PathBuf> {
@@ -59,9 +67,25 @@ impl Site {
         new
     }
 
+    async fn delete_segment(&self, base: i64, epoch: i32) {
+        let name = format!("/{base:020}-{epoch:010}-");
+        let listed = self.bucket.list("", None).await.unwrap().into_iter();
+        let keys = Vec::from_iter(listed.map(|it| it.key).filter(|it| it.contains(&name)));
+        assert_eq!(keys.len(), 1);
+        self.bucket.delete_many(&keys).await.unwrap();
+    }
+
+    async fn problems(&self) -> usize {
+        let findings = crate::inspect::verify(&self.bucket).await.findings.listed;
+        findings
+            .iter()
+            .filter(|it| it.kind == FindingKind::Corrupt)
+            .count()
+    }
+
     /// Writes `count` manifests without records, and removes all but the first five.
     async fn lose(&self, count: i32) -> Vec<(PathBuf, Vec<u8>)> {
-        for epoch in 2..count + 2 {
+        for epoch in 3..count + 3 {
             let leader = self.lead(epoch).await;
             leader.take_over(LOST_MS as i64).await.unwrap();
         }
@@ -93,13 +117,13 @@ fn restore(lost: &[(PathBuf, Vec<u8>)], stored_ms: u64) {
 
 #[tokio::test]
 async fn readers_and_the_next_leader_continue_the_later_chain() {
-    // In the last case, the store's clock is so far ahead that a kept manifest seems new.
+    // In the last case, the store's clock is so far ahead that the kept manifests seem new.
     for (kept_ms, stored_ms) in [
         (KEPT_MS, LOST_MS),
         (KEPT_MS, COPIED_MS),
-        (LOST_MS + 1, LOST_MS + 2),
+        (LOST_MS + 1, COPIED_MS),
     ] {
-        for (count, end) in [(4, 7), (4, 9), (20, 7), (20, 9)] {
+        for (count, end) in [(4, 6), (4, 7), (20, 7), (20, 9)] {
             let site = Site::new().await;
             site.manifests()
                 .await
@@ -129,6 +153,7 @@ async fn readers_and_the_next_leader_continue_the_later_chain() {
             } else {
                 site.lead(LATER_EPOCH + 1).await;
             }
+            assert_eq!(site.problems().await, 0);
             before.iter().for_each(|it| fs::remove_file(it).unwrap());
             site.upload(LATER_EPOCH + 2, end..10, COPIED_MS).await;
             let next = site.lead(LATER_EPOCH + 3).await;
@@ -139,55 +164,102 @@ async fn readers_and_the_next_leader_continue_the_later_chain() {
 }
 
 #[tokio::test]
-async fn a_single_later_manifest_counts_only_if_it_was_the_head_or_has_all_its_objects() {
-    // A stale writer leaves the same objects if the older leader has pruned its number.
-    for (count, has_dropped, end) in [(20, false, 60), (20, true, 50), (2, true, 60)] {
+async fn a_manifest_that_may_be_stale_gives_only_its_own_segment_and_only_for_a_gap() {
+    for has_segment in [true, false] {
         let site = Site::new().await;
-        if has_dropped {
-            let request = ExpireRequest {
-                log_start_offset: 10,
-                retention_ms: -1,
-                retention_bytes: -1,
-                local_unuploaded_bytes: 0,
-                without_grace: false,
-            };
-            site.lead(1)
-                .await
-                .expire(LOST_MS as i64, request)
-                .await
-                .unwrap();
-        }
-        let lost = site.lose(count).await;
+        let leader = site.lead(1).await;
+        leader
+            .expire(LOST_MS as i64, expire_below(10))
+            .await
+            .unwrap();
+        let lost = site.lose(20).await;
         site.upload(LATER_EPOCH, 5..6, LATER_MS).await;
         restore(&lost, COPIED_MS);
-        let leader = site.lead(LATER_EPOCH + 1).await;
+        if !has_segment {
+            site.delete_segment(50, LATER_EPOCH).await;
+        }
+        let next = site.lead(LATER_EPOCH + 1).await;
+        assert_eq!(next.view().end_offset(), Some(50));
+        next.refresh_for_gap().await.unwrap();
+        let view = next.view();
+        let end = if has_segment { 60 } else { 50 };
         assert_eq!(
-            leader.view().end_offset(),
-            Some(end),
-            "{count} {has_dropped}"
+            (view.base_offset(), view.end_offset()),
+            (Some(10), Some(end))
         );
     }
 }
 
 #[tokio::test]
-async fn a_single_later_manifest_without_one_of_its_segments_does_not_count() {
-    let site = Site::new().await;
-    let lost = site.lose(20).await;
-    site.upload(LATER_EPOCH, 5..6, LATER_MS).await;
-    restore(&lost, COPIED_MS);
-    let listed = site.bucket.list("", None).await.unwrap();
-    for base in [10, 40] {
-        let name = format!("/0/{base:020}-");
-        let key = &listed.iter().find(|it| it.key.contains(&name)).unwrap().key;
-        let content = site.bucket.get(key).await.unwrap();
-        site.bucket
-            .delete_many(std::slice::from_ref(key))
-            .await
-            .unwrap();
-        assert_eq!(
-            site.lead(LATER_EPOCH + 1).await.view().end_offset(),
-            Some(50)
+async fn restored_manifests_fill_the_gap_of_a_later_leader_and_keep_its_uploads() {
+    for (is_running, gap_end) in [(true, 6), (true, 7), (false, 7), (false, 8)] {
+        let site = Site::new().await;
+        site.upload(1, 5..7, LOST_MS).await;
+        let lost = site.lose(8).await;
+        let later = site.lead(LATER_EPOCH).await;
+        let gap = later.record_gap(
+            50..10 * gap_end as i64,
+            Vec::new(),
+            LATER_EPOCH,
+            LATER_MS as i64,
         );
-        site.bucket.put(key, content).await.unwrap();
+        gap.await.unwrap();
+        for at in gap_end..10 {
+            let source = Arc::new(site.log.source(at));
+            later.upload(source, 100, LATER_MS as i64).await.unwrap();
+        }
+        restore(&lost, COPIED_MS);
+        if is_running {
+            later.refresh().await.unwrap();
+            assert_reads(&later, &site.log, 50, 1, true).await;
+        }
+        let next = site.lead(LATER_EPOCH + 1).await;
+        for offset in [0, 50, 69, 80, 99] {
+            assert_reads(&next, &site.log, offset, 1, true).await;
+        }
+        assert_eq!(site.problems().await, 0);
+    }
+}
+
+#[tokio::test]
+async fn a_later_chain_that_lacks_an_object_does_not_replace_an_intact_one() {
+    // The lost manifests have merged the segments from offset 40.
+    for (merged_end, end) in [(6, 80), (8, 90)] {
+        let site = Site::new().await;
+        site.upload(1, 5..merged_end, LOST_MS).await;
+        let (leader, limits) = (site.lead(2).await, merge_limits(merged_end - 4));
+        leader.merge(limits, 2, LOST_MS as i64).await.unwrap();
+        site.delete_segment(40, 0).await;
+        let lost = site.lose(20).await;
+        site.upload(LATER_EPOCH, 5..end / 10, LATER_MS).await;
+        restore(&lost, COPIED_MS);
+        let next = site.lead(LATER_EPOCH + 1).await;
+        for offset in [40, end as i64 - 1] {
+            assert_reads(&next, &site.log, offset, 1, true).await;
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_reader_that_knew_the_lost_manifests_finds_the_later_chain() {
+    for knows_all in [true, false] {
+        let site = Site::new().await;
+        let readers = tier(small(&site.bucket));
+        let reader = readers.open_partition(id(0), Leadership::default());
+        let reader = reader.await.unwrap();
+        let lost = site.lose(20).await;
+        if knows_all {
+            restore(&lost, LOST_MS);
+            for _ in 0..2 {
+                reader.refresh().await.unwrap();
+            }
+            lost.iter().for_each(|it| fs::remove_file(&it.0).unwrap());
+        }
+        site.upload(LATER_EPOCH, 5..7, LATER_MS).await;
+        restore(&lost, LOST_MS);
+        for _ in 0..2 {
+            reader.refresh().await.unwrap();
+        }
+        assert_eq!(reader.view().end_offset(), Some(70));
     }
 }

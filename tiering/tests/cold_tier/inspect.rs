@@ -40,7 +40,7 @@ async fn objects(bucket: &Bucket, partition: i32, start: &str) -> Vec<String> {
 }
 
 /// Verifies the bucket. Every unreferenced object counts as an orphan.
-async fn verify(bucket: &Arc<Bucket>) -> VerifyReport {
+pub(crate) async fn verify(bucket: &Arc<Bucket>) -> VerifyReport {
     verify_at(bucket, i64::MAX).await
 }
 

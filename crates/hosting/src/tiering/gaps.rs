@@ -27,7 +27,7 @@ pub(crate) async fn find(
     }
     // An upload may have succeeded just before the outage.
     remote.commit_written(epoch, now_ms).await?;
-    remote.refresh().await?;
+    remote.refresh_for_gap().await?;
     log.log_start = partition.log.stored_start_offset();
     let Some(gap) = plan::missing_offsets(&log, &snapshot::chain_state(remote, now_ms)) else {
         return Ok(None);

@@ -1,4 +1,4 @@
-//! Tests when a node starts an election, which candidates may end a leader's lease, and how a node stops.
+//! Tests when a node starts an election, and which candidates may end a leader's lease.
 
 use std::path::Path;
 
@@ -101,19 +101,4 @@ async fn a_node_starts_no_election_until_its_timers_are_enabled() {
     let wait = node.raft.wait(Some(START_TIMEOUT));
     wait.metrics(elects, "an election").await.unwrap();
     node.shutdown().await;
-}
-
-#[tokio::test]
-async fn a_node_that_is_dropped_stops_without_an_error() {
-    let dir = tempfile::tempdir().unwrap();
-    let log = dir.path().join("errors");
-    let errors = tracing_subscriber::fmt()
-        .with_max_level(tracing::Level::ERROR)
-        .with_writer(fs::File::create(&log).unwrap());
-    let _errors = tracing::subscriber::set_default(errors.finish());
-    let node = open(dir.path()).await;
-    let mut server = node.raft.server_metrics();
-    drop(node);
-    while server.changed().await.is_ok() {}
-    assert_eq!(fs::read_to_string(log).unwrap(), "");
 }

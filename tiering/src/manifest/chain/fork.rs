@@ -1,146 +1,153 @@
-//! Finds the manifests that an older, restored manifest hides.
+//! Finds the manifests that an older, restored manifest hides, and the objects that each side lacks.
 //!
 //! A leader that starts after the newest manifests were lost uses their numbers again. If an operator
 //! then restores the higher numbers, the head has a lower epoch than some manifests below it.
 //!
-//! **Consistency**: a stale writer can also leave such a manifest, under a pruned number (T-11). It was
-//! never the head, and its objects may be deleted. Times only decide which manifests are read.
+//! **Consistency**: a stale writer can also leave such a manifest, under a pruned number (T-11).
+//! Times only decide which manifests are read.
 
 use std::collections::HashSet;
 
+use futures::{StreamExt, TryStreamExt, stream};
 use strandline_bucket::{Bucket, ObjectInfo};
 
 use super::ChainIdentity;
+use super::splice::{self, Side, was_passed};
 use crate::error::{TieringError, retry_corrupt};
 use crate::key::PartitionKeys;
 use crate::manifest::{Manifest, SealedLists, SegmentEntry};
-use crate::table::TABLE_TAG;
+
+const PARALLEL_READS: usize = 8;
 
 /// The manifests of a partition by ascending number.
 pub(super) type Listing = [(u64, ObjectInfo)];
 
-/// A search below one head.
-pub(super) struct Search<'a> {
+/// Identifies the last suspects that showed no fork, so that an idle reader reads them only once.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub(super) struct Cleared(i64);
+
+/// A possible fork below one head.
+pub(super) struct Fork<'a> {
     pub(super) bucket: &'a Bucket,
     pub(super) lists: &'a SealedLists,
     pub(super) keys: &'a PartitionKeys,
     pub(super) identity: &'a ChainIdentity,
     /// No writer prunes this many manifests below the head.
     pub(super) keep_manifests: u64,
+    /// Whether the leader's log starts after the head's end, which shows that a later manifest once applied.
+    pub(super) lacks_records: bool,
     pub(super) head: &'a Manifest,
 }
 
-impl Search<'_> {
-    /// Returns the manifest that must replace the head, and its size. It sends no request unless a
-    /// manifest was stored after the head was written.
-    pub(super) async fn run(
+impl Fork<'_> {
+    /// Returns the state that must replace the head. It reads only manifests that were stored after the head was written.
+    pub(super) async fn search(
         &self,
         listing: &Listing,
-    ) -> Result<Option<(Manifest, u64)>, TieringError> {
-        if self.head.deleted || self.later(suspects(listing, self.head)).await?.is_empty() {
-            return Ok(None);
-        }
-        let below = listing.iter().filter(|it| it.0 < self.head.number);
-        let later = self.later(below.collect()).await?;
-        // A stale writer reads the chain again after its first manifest.
-        let has_advanced = later.windows(2).any(|it| {
-            let (a, b) = (&it[0].0, &it[1].0);
-            (a.number + 1, a.writer_id, a.leader_epoch) == (b.number, b.writer_id, b.leader_epoch)
-        });
-        let newest = later
-            .into_iter()
-            .max_by_key(|it| (it.0.leader_epoch, it.0.number));
-        let Some((found, bytes)) = newest.filter(|it| was_passed(self.head, &it.0)) else {
+        cleared: &mut Cleared,
+    ) -> Result<Option<Manifest>, TieringError> {
+        let Some(((_, head), below)) = listing.split_last().filter(|_| !self.head.deleted) else {
             return Ok(None);
         };
-        let was_never_pruned = found.number.saturating_add(self.keep_manifests) >= self.head.number;
-        let is_usable = has_advanced || was_never_pruned || self.is_intact(&found).await?;
-        Ok(is_usable.then_some((found, bytes)))
-    }
-
-    /// Reads manifests, and returns those with a higher epoch than the head.
-    async fn later(
-        &self,
-        listed: Vec<&(u64, ObjectInfo)>,
-    ) -> Result<Vec<(Manifest, u64)>, TieringError> {
-        let mut later = Vec::new();
-        for (number, object) in listed {
-            let read = || async {
-                let bytes = self.bucket.get(&object.key).await?;
-                let manifest = self.identity.decode(&object.key, &bytes, *number)?;
-                Ok((manifest, bytes.len() as u64))
-            };
-            match retry_corrupt(read).await {
-                Ok(it) if it.0.leader_epoch > self.head.leader_epoch => later.push(it),
-                Err(TieringError::Bucket(error)) if !error.is_not_found() => {
-                    return Err(error.into());
-                }
-                // The head does not depend on a pruned or damaged manifest.
-                _ => {}
+        // A restored copy has a new time in the store, and the writer's clock may be ahead.
+        let written_ms = self.head.created_ms.min(head.last_modified_ms);
+        let suspects = Vec::from_iter(below.iter().filter(|it| it.1.last_modified_ms > written_ms));
+        let times = suspects.iter().map(|it| it.1.last_modified_ms);
+        let these = Cleared(times.fold(0, i64::wrapping_add));
+        if these == *cleared {
+            return Ok(None);
+        }
+        let reads = Vec::from_iter(suspects.into_iter().map(|it| self.read_if_later(it)));
+        let read: Vec<_> = stream::iter(reads)
+            .buffered(PARALLEL_READS)
+            .try_collect()
+            .await?;
+        let later = Vec::from_iter(read.into_iter().flatten());
+        let newest = later.iter().max_by_key(|it| (it.leader_epoch, it.number));
+        let mut found = None;
+        if let Some(newest) = newest.filter(|it| was_passed(self.head, it)) {
+            // A stale writer reads the chain again after its first manifest.
+            let has_advanced = later.iter().zip(later.iter().skip(1)).any(|(a, b)| {
+                (a.number + 1, a.writer_id, a.leader_epoch)
+                    == (b.number, b.writer_id, b.leader_epoch)
+            });
+            let was_never_pruned =
+                newest.number.saturating_add(self.keep_manifests) >= self.head.number;
+            let was_head = has_advanced || was_never_pruned;
+            if !was_head && !self.lacks_records {
+                return Ok(None);
             }
+            found = self.resolve(newest, was_head).await?;
         }
-        Ok(later)
+        if found.is_none() {
+            *cleared = these;
+        }
+        Ok(found)
     }
 
-    /// Returns `true` if the head has dropped nothing that `found` needs.
-    async fn is_intact(&self, found: &Manifest) -> Result<bool, TieringError> {
-        // This does not check a table's files. The commit of its rows follows each upload, so its chain advances.
-        let has_table = [found, self.head].map(|it| it.tagged.get(TABLE_TAG).is_some());
-        if has_table.contains(&true) || found.log_start_offset < self.head.log_start_offset {
-            return Ok(false);
-        }
+    /// Returns the state that must replace the head, whose end `later` has reached.
+    pub(super) async fn resolve(
+        &self,
+        later: &Manifest,
+        was_head: bool,
+    ) -> Result<Option<Manifest>, TieringError> {
         let listed = self.bucket.list(self.keys.prefix(), None).await?;
         let names = listed.iter().filter_map(|it| self.keys.relative(&it.key));
-        let mut kept: HashSet<&str> = names.collect();
-        for pending in &self.head.pending_deletes {
-            kept.remove(pending.relative.as_str());
-        }
-        let is_kept = |it: &SegmentEntry| {
-            it.is_gap() || it.lender().is_some() || kept.contains(it.name().relative().as_str())
-        };
-        for list in &found.sealed {
-            if !kept.contains(list.relative.as_str()) {
-                return Ok(false);
-            }
-            let all = match self.lists.fetch(self.keys, list).await {
-                Err(error) if error.damaged_key().is_some() => return Ok(false),
-                all => all?,
-            };
-            if !all.iter().skip(list.removed as usize).all(is_kept) {
-                return Ok(false);
-            }
-        }
-        let mut parts = found.producer_parts().into_iter();
-        Ok(found.inline.iter().all(is_kept) && parts.all(|it| kept.contains(&*it.relative())))
+        let stored = HashSet::from_iter(names);
+        let restored = self.side(self.head, &stored).await?;
+        Ok(splice::choose(
+            &restored,
+            &self.side(later, &stored).await?,
+            was_head,
+        ))
     }
-}
 
-/// Returns at most two manifests. If the chain has forked, one of them has a higher epoch than the head.
-///
-/// A restored copy is stored after the later leader's manifests, so the first suspect is theirs.
-/// A restored version keeps its time, so the last suspect is theirs, even if the clocks disagree.
-fn suspects<'a>(listing: &'a Listing, head: &Manifest) -> Vec<&'a (u64, ObjectInfo)> {
-    let stored_ms = |it: &&(u64, ObjectInfo)| it.1.last_modified_ms;
-    let below = || listing.iter().filter(|it| it.0 < head.number);
-    let head_ms = listing.last().as_ref().map(stored_ms);
-    let first = below()
-        .filter(|it| stored_ms(it) > head.created_ms)
-        .min_by_key(stored_ms);
-    let last = below()
-        .max_by_key(stored_ms)
-        .filter(|it| Some(stored_ms(it)) > head_ms && Some(it.0) != first.map(|it| it.0));
-    first.into_iter().chain(last).collect()
-}
+    /// Returns a manifest if it has a higher epoch than the head.
+    async fn read_if_later(
+        &self,
+        (number, object): &(u64, ObjectInfo),
+    ) -> Result<Option<Manifest>, TieringError> {
+        let read = || async {
+            let bytes = self.bucket.get(&object.key).await?;
+            self.identity.decode(&object.key, &bytes, *number)
+        };
+        match retry_corrupt(read).await {
+            Err(TieringError::Bucket(error)) if !error.is_not_found() => Err(error.into()),
+            // The head does not depend on a pruned or damaged manifest.
+            read => Ok(read
+                .ok()
+                .filter(|it| it.leader_epoch > self.head.leader_epoch)),
+        }
+    }
 
-/// Returns `true` if `returned` was lost, and the uploads of a later leader have reached its end.
-pub(super) fn was_passed(returned: &Manifest, later: &Manifest) -> bool {
-    // A sweep may have deleted the first uploads of those records.
-    let is_repeated = |last: &SegmentEntry| {
-        !last.is_gap()
-            && returned.leader_epoch < last.leader_epoch
-            && returned.end_offset() == Some(last.next_offset())
-    };
-    returned.leader_epoch < later.leader_epoch
-        && (returned.end_offset() < later.end_offset()
-            || later.inline.last().is_some_and(is_repeated))
+    async fn side<'m>(
+        &self,
+        manifest: &'m Manifest,
+        stored: &HashSet<&str>,
+    ) -> Result<Side<'m>, TieringError> {
+        let is_hole = |it: &&SegmentEntry| {
+            it.is_gap() || it.lender().is_none() && !stored.contains(&*it.name().relative())
+        };
+        let offsets = |it: &SegmentEntry| it.base_offset..it.next_offset();
+        let mut holes = Vec::new();
+        for list in &manifest.sealed {
+            let all = match self.lists.cached(list) {
+                Some(all) => Ok(all),
+                None => self.lists.fetch(self.keys, list).await,
+            };
+            match all {
+                Err(error) if error.damaged_key().is_some() => {
+                    holes.push(list.base_offset..list.last_offset + 1)
+                }
+                all => holes.extend(
+                    all?.iter()
+                        .skip(list.removed as usize)
+                        .filter(is_hole)
+                        .map(offsets),
+                ),
+            }
+        }
+        holes.extend(manifest.inline.iter().filter(is_hole).map(offsets));
+        Ok(Side { manifest, holes })
+    }
 }

@@ -7,7 +7,8 @@ use bytes::Bytes;
 use strandline_bucket::ObjectInfo;
 use strandline_types::NO_PARTITION_LEADER_EPOCH;
 
-use super::fork::{Listing, Search, was_passed};
+use super::fork::{Cleared, Fork, Listing};
+use super::splice::was_passed;
 use super::{Chain, ChainIdentity, Head};
 use crate::error::{TieringError, retry_corrupt};
 use crate::manifest::codec::OLDEST_READER;
@@ -33,6 +34,15 @@ impl Chain {
     }
 
     pub(super) async fn reload(&self, head: &mut Head) -> Result<(), TieringError> {
+        self.load(head, false).await
+    }
+
+    /// Reads the newest manifest again, for a leader whose log starts after the chain's end.
+    pub(crate) async fn refresh_for_gap(&self) -> Result<(), TieringError> {
+        self.load(&mut *self.head.lock().await, true).await
+    }
+
+    async fn load(&self, head: &mut Head, lacks_records: bool) -> Result<(), TieringError> {
         let known = Some(Arc::clone(&head.manifest)).filter(|it| it.number > 0 && !head.is_hidden);
         for _ in 0..3 {
             let listing = self.list_from(0).await?;
@@ -43,27 +53,32 @@ impl Chain {
                 self.publish(head, Arc::new(self.identity.empty()));
                 return Ok(());
             };
-            // The head is never written twice, and memory may have its only intact copy.
-            if known.as_ref().is_some_and(|it| it.number == *number) {
-                head.certain = true;
-                return Ok(());
-            }
-            let Some(manifest) = retry_corrupt(|| self.read(listed, *number)).await? else {
-                continue;
+            let manifest = match &known {
+                // The head is never written twice, and memory may have its only intact copy.
+                Some(known) if known.number == *number => Arc::clone(known),
+                _ => match retry_corrupt(|| self.read(listed, *number)).await? {
+                    Some(manifest) => Arc::new(manifest),
+                    None => continue,
+                },
             };
-            if self.put_back(known.as_deref(), Some(&manifest)).await? {
+            let lost = known.as_deref().filter(|it| precedes(&manifest, it));
+            if self.put_back(lost, Some(&manifest)).await? {
                 continue;
             }
-            let hidden = match &known {
-                Some(known) if known.leader_epoch <= manifest.leader_epoch => None,
-                _ => self.hidden_by(&manifest, &listing).await?,
-            };
+            let hidden = self.hidden_by(
+                &manifest,
+                known.as_deref(),
+                &listing,
+                &mut head.cleared,
+                lacks_records,
+            );
+            let hidden = Box::pin(hidden).await?;
             if self.put_back(hidden.as_ref(), Some(&manifest)).await? {
                 continue;
             }
             match hidden {
                 Some(hidden) => self.publish_hidden(head, hidden),
-                None => self.publish(head, Arc::new(manifest)),
+                None => self.publish(head, manifest),
             }
             return Ok(());
         }
@@ -72,24 +87,37 @@ impl Chain {
         })
     }
 
-    /// Returns the manifest of a later leader that applies instead of the listed head.
+    /// Returns the state of a later leader that applies instead of the listed head.
     async fn hidden_by(
         &self,
         head: &Manifest,
+        known: Option<&Manifest>,
         listing: &Listing,
+        cleared: &mut Cleared,
+        lacks_records: bool,
     ) -> Result<Option<Manifest>, TieringError> {
-        let search = Search {
+        let epoch = self.leadership.epoch();
+        let fork = Fork {
             bucket: &self.bucket,
             lists: &self.lists,
             keys: &self.keys,
             identity: &self.identity,
             keep_manifests: self.options.keep_manifests,
+            lacks_records: lacks_records && epoch.is_some(),
             head,
         };
-        Ok(search.run(listing).await?.map(|(mut manifest, bytes)| {
-            self.fold(&mut manifest, bytes);
-            manifest
-        }))
+        match known {
+            _ if epoch == Some(head.leader_epoch) => Ok(None),
+            Some(known) if known.number == head.number => fork.search(listing, cleared).await,
+            // A fork lasts only until the next commit, so a chain that moves needs no search.
+            Some(known) if known.leader_epoch <= head.leader_epoch => Ok(None),
+            Some(known)
+                if epoch.is_some() && known.number < head.number && was_passed(head, known) =>
+            {
+                fork.resolve(known, true).await
+            }
+            _ => fork.search(listing, cleared).await,
+        }
     }
 
     /// Lets readers use a manifest that no leader has stored above the head yet.
@@ -100,15 +128,14 @@ impl Chain {
         (head.certain, head.is_hidden) = (false, true);
     }
 
-    /// Lets a leader store `ours` again if the bucket has no manifest, or an outdated one.
+    /// Lets a leader store `ours` as the successor of the listed head, or again under its own number.
     async fn put_back(
         &self,
         ours: Option<&Manifest>,
         listed: Option<&Manifest>,
     ) -> Result<bool, TieringError> {
-        let lost =
-            ours.filter(|ours| !ours.deleted && listed.is_none_or(|it| is_outdated(it, ours)));
-        let Some((ours, epoch)) = lost
+        let Some((ours, epoch)) = ours
+            .filter(|it| !it.deleted)
             .zip(self.leadership.epoch())
             .filter(|(ours, epoch)| self.check_not_fenced(ours, *epoch).is_ok())
         else {
@@ -169,10 +196,9 @@ impl Chain {
     }
 }
 
-/// Returns `true` if the listed head precedes `ours`, or is a lost manifest that has returned after the uploads reached its end.
-fn is_outdated(listed: &Manifest, ours: &Manifest) -> bool {
-    let precedes = listed.number < ours.number && listed.leader_epoch <= ours.leader_epoch;
-    !listed.deleted && (precedes || was_passed(listed, ours))
+/// Returns `true` if the listed head is older than `ours`, which was therefore lost.
+fn precedes(listed: &Manifest, ours: &Manifest) -> bool {
+    !listed.deleted && listed.number < ours.number && listed.leader_epoch <= ours.leader_epoch
 }
 
 impl ChainIdentity {

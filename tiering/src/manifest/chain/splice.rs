@@ -1,0 +1,107 @@
+//! Decides between a restored manifest and that of a later leader, or joins them. This module does no I/O.
+
+use std::ops::Range;
+
+use strandline_types::Offset;
+
+use crate::invariants;
+use crate::manifest::{Manifest, SegmentEntry};
+
+/// One side of a fork.
+pub(super) struct Side<'a> {
+    pub(super) manifest: &'a Manifest,
+    /// Its gaps and the offsets of its missing objects, in order.
+    pub(super) holes: Vec<Range<Offset>>,
+}
+
+impl Side<'_> {
+    fn lacks_all(&self, offsets: &Range<Offset>) -> bool {
+        let skip = |at, hole: &Range<Offset>| if hole.contains(&at) { hole.end } else { at };
+        self.holes.iter().fold(offsets.start, skip) >= offsets.end
+    }
+}
+
+/// Returns `true` if `restored` was lost, and the uploads of a later leader have reached its end.
+pub(super) fn was_passed(restored: &Manifest, later: &Manifest) -> bool {
+    // A sweep may have deleted the first uploads of those records.
+    let is_repeated = |last: &SegmentEntry| {
+        !last.is_gap()
+            && restored.leader_epoch < last.leader_epoch
+            && restored.end_offset() == Some(last.next_offset())
+    };
+    !restored.deleted
+        && restored.leader_epoch < later.leader_epoch
+        && (restored.end_offset() < later.end_offset()
+            || later.inline.last().is_some_and(is_repeated))
+}
+
+/// Returns the state that replaces `restored`, and lacks none of its records. `None` keeps it.
+///
+/// Unless `later` is known to have been the head, only its own segments count. The deletion of its other objects may be under way.
+pub(super) fn choose(restored: &Side<'_>, later: &Side<'_>, was_head: bool) -> Option<Manifest> {
+    let (old, new) = (restored.manifest, later.manifest);
+    let start = old.log_start_offset.max(new.log_start_offset);
+    let end = old.end_offset().unwrap_or(start);
+    let shared = later
+        .holes
+        .iter()
+        .map(|it| it.start.max(start)..it.end.min(end));
+    let lacks_below = shared
+        .filter(|it| !restored.lacks_all(it))
+        .map(|it| it.end)
+        .max();
+    let from = match was_head {
+        true if lacks_below.is_none() => return Some(new.clone()),
+        true => lacks_below,
+        false => later.holes.last().map(|it| it.end),
+    };
+    // A compacted side may lack the tombstones for the other side's records.
+    let from = from
+        .unwrap_or(0)
+        .max(old.cleaned_end())
+        .max(new.cleaned_end());
+    let is_boundary = |at| at == end || old.inline.iter().any(|it| it.base_offset == at);
+    let entries = new.inline.iter().map(|it| shortened(it, end));
+    let tail = entries.skip_while(|it| {
+        it.leader_epoch <= old.leader_epoch || it.base_offset < from || !is_boundary(it.base_offset)
+    });
+    joined(old, new, tail.collect())
+}
+
+/// Lets a gap that contains `start` begin there.
+fn shortened(entry: &SegmentEntry, start: Offset) -> SegmentEntry {
+    let mut entry = entry.clone();
+    if entry.is_gap() && (entry.base_offset..entry.next_offset()).contains(&start) {
+        let earlier = entry.epochs.partition_point(|it| it.start_offset <= start);
+        entry.epochs.drain(..earlier.saturating_sub(1));
+        entry.base_offset = start;
+    }
+    entry
+}
+
+/// Returns `old` with the `tail` of `new`, and with its place in the chain.
+fn joined(old: &Manifest, new: &Manifest, tail: Vec<SegmentEntry>) -> Option<Manifest> {
+    let at = tail.first()?.base_offset;
+    let mut next = Manifest {
+        number: new.number,
+        writer_id: new.writer_id,
+        broker_id: new.broker_id,
+        leader_epoch: new.leader_epoch,
+        created_ms: new.created_ms,
+        superseded: new.superseded.clone(),
+        log_start_offset: old.log_start_offset.max(new.log_start_offset),
+        oldest_reader: old.oldest_reader.max(new.oldest_reader),
+        ..old.clone()
+    };
+    next.inline.retain(|it| it.base_offset < at);
+    next.inline.extend(tail);
+    next.epochs.retain(|it| it.start_offset < at);
+    let last = next.epochs.last().map(|it| it.epoch);
+    next.epochs
+        .extend(new.epochs.iter().filter(|it| Some(it.epoch) > last));
+    let parts = new.producer_parts();
+    next.pending_deletes
+        .retain(|it| parts.iter().all(|part| part.relative() != it.relative));
+    next.set_producer_parts(&parts, new.created_ms);
+    invariants::check(&next).is_ok().then_some(next)
+}
