@@ -199,7 +199,7 @@ impl RemotePartition {
     }
 
     /// Like [`RemotePartition::refresh`], for a leader whose log starts after the chain's end.
-    /// It also takes the segments of a manifest that a restored one hides, and that may never have been the newest.
+    /// If a restored manifest hides later segments, it takes them in more cases.
     pub async fn refresh_for_gap(&self) -> Result<(), TieringError> {
         self.chain.refresh_for_gap().await?;
         self.count_bytes();

@@ -10,7 +10,7 @@ use strandline_bucket::Bucket;
 use strandline_tiering::{FindingKind, Leadership};
 
 use crate::support::{
-    Leader, Log, assert_reads, bucket, expire_below, id, lead, merge_limits, small, tier,
+    Leader, Log, Spec, assert_reads, bucket, expire_below, id, lead, merge_limits, small, tier,
 };
 
 /// The times of the kept and the lost manifests, of the later leader's, and of restored copies.
@@ -238,6 +238,72 @@ async fn a_later_chain_that_lacks_an_object_does_not_replace_an_intact_one() {
             assert_reads(&next, &site.log, offset, 1, true).await;
         }
     }
+}
+
+#[tokio::test]
+async fn without_a_join_the_later_chain_applies_unless_a_new_leader_can_upload_it_again() {
+    for (is_running, has_merged) in [(true, true), (false, true), (false, false)] {
+        let site = Site::new().await;
+        site.upload(1, 5..7, LOST_MS).await;
+        if has_merged {
+            let leader = site.lead(2).await;
+            let merge = leader.merge(merge_limits(3), 2, LOST_MS as i64);
+            merge.await.unwrap();
+        }
+        let lost = site.lose(8).await;
+        let (later, mut log) = (site.lead(LATER_EPOCH).await, Log::regular(5, 1));
+        for records in if has_merged {
+            [10, 20, 10]
+        } else {
+            [10, 10, 20]
+        } {
+            log.push(&[Spec::plain(records, 20, 0)]);
+            let source = Arc::new(log.source(log.segments.len() - 1));
+            later.upload(source, 90, LATER_MS as i64).await.unwrap();
+        }
+        if has_merged {
+            site.delete_segment(40, 0).await;
+        } else {
+            // Each side lacks another segment.
+            site.delete_segment(50, 1).await;
+            site.delete_segment(60, LATER_EPOCH).await;
+        }
+        restore(&lost, COPIED_MS);
+        if is_running {
+            later.refresh().await.unwrap();
+        } else {
+            let next = site.lead(LATER_EPOCH + 1).await;
+            assert_eq!(next.view().end_offset(), Some(70));
+            next.refresh_for_gap().await.unwrap();
+        }
+        let last = site.lead(LATER_EPOCH + 2).await;
+        for offset in [50, 89] {
+            assert_reads(&last, &log, offset, 1, true).await;
+        }
+    }
+}
+
+#[tokio::test]
+async fn records_that_the_restored_manifests_had_deleted_stay_deleted() {
+    let site = Site::new().await;
+    let leader = site.lead(1).await;
+    leader
+        .expire(LOST_MS as i64, expire_below(15))
+        .await
+        .unwrap();
+    let lost = site.lose(8).await;
+    site.upload(LATER_EPOCH, 5..7, LATER_MS).await;
+    restore(&lost, COPIED_MS);
+    let next = site.lead(LATER_EPOCH + 1).await;
+    assert_eq!(next.view().log_start_offset(), 15);
+    next.expire(COPIED_MS as i64, expire_below(15))
+        .await
+        .unwrap();
+    assert_eq!(
+        (next.view().base_offset(), next.view().end_offset()),
+        (Some(10), Some(70))
+    );
+    assert_reads(&next, &site.log, 15, 1, true).await;
 }
 
 #[tokio::test]

@@ -54,7 +54,7 @@ impl Fork<'_> {
         let suspects = Vec::from_iter(below.iter().filter(|it| it.1.last_modified_ms > written_ms));
         let times = suspects.iter().map(|it| it.1.last_modified_ms);
         let these = Cleared(times.fold(0, i64::wrapping_add));
-        if these == *cleared {
+        if these == *cleared && !self.lacks_records {
             return Ok(None);
         }
         let reads = Vec::from_iter(suspects.into_iter().map(|it| self.read_if_later(it)));
@@ -78,6 +78,10 @@ impl Fork<'_> {
                 return Ok(None);
             }
             found = self.resolve(newest, was_head).await?;
+            // The uploads could not continue the head.
+            if found.is_none() && was_head && self.lacks_records {
+                found = Some(newest.clone());
+            }
         }
         if found.is_none() {
             *cleared = these;
@@ -85,7 +89,7 @@ impl Fork<'_> {
         Ok(found)
     }
 
-    /// Returns the state that must replace the head, whose end `later` has reached.
+    /// Returns a state with the records of the head and of `later`, which has reached its end.
     pub(super) async fn resolve(
         &self,
         later: &Manifest,

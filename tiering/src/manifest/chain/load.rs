@@ -114,7 +114,9 @@ impl Chain {
             Some(known)
                 if epoch.is_some() && known.number < head.number && was_passed(head, known) =>
             {
-                fork.resolve(known, true).await
+                // The leader's disk may lack the records after the head.
+                let joined = fork.resolve(known, true).await?;
+                Ok(joined.or_else(|| Some(known.clone())))
             }
             _ => fork.search(listing, cleared).await,
         }

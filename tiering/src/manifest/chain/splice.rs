@@ -15,6 +15,16 @@ pub(super) struct Side<'a> {
 }
 
 impl Side<'_> {
+    /// Returns the end of the last hole within `offsets` of which `other` has records.
+    fn lacks_until(&self, other: &Self, offsets: Range<Offset>) -> Option<Offset> {
+        let holes = self.holes.iter();
+        let within = holes.map(|it| it.start.max(offsets.start)..it.end.min(offsets.end));
+        within
+            .filter(|it| !other.lacks_all(it))
+            .map(|it| it.end)
+            .max()
+    }
+
     fn lacks_all(&self, offsets: &Range<Offset>) -> bool {
         let skip = |at, hole: &Range<Offset>| if hole.contains(&at) { hole.end } else { at };
         self.holes.iter().fold(offsets.start, skip) >= offsets.end
@@ -35,37 +45,34 @@ pub(super) fn was_passed(restored: &Manifest, later: &Manifest) -> bool {
             || later.inline.last().is_some_and(is_repeated))
 }
 
-/// Returns the state that replaces `restored`, and lacks none of its records. `None` keeps it.
+/// Returns a state with the records of both sides, if there is one.
 ///
 /// Unless `later` is known to have been the head, only its own segments count. The deletion of its other objects may be under way.
 pub(super) fn choose(restored: &Side<'_>, later: &Side<'_>, was_head: bool) -> Option<Manifest> {
     let (old, new) = (restored.manifest, later.manifest);
     let start = old.log_start_offset.max(new.log_start_offset);
     let end = old.end_offset().unwrap_or(start);
-    let shared = later
-        .holes
-        .iter()
-        .map(|it| it.start.max(start)..it.end.min(end));
-    let lacks_below = shared
-        .filter(|it| !restored.lacks_all(it))
-        .map(|it| it.end)
-        .max();
-    let from = match was_head {
-        true if lacks_below.is_none() => return Some(new.clone()),
-        true => lacks_below,
-        false => later.holes.last().map(|it| it.end),
+    let from = match (was_head, later.lacks_until(restored, start..end)) {
+        (true, None) => {
+            let mut next = new.clone();
+            if Some(start) < new.end_offset() {
+                next.log_start_offset = start;
+            }
+            return Some(next);
+        }
+        (true, Some(offset)) => offset,
+        (false, _) => later.holes.last().map_or(0, |it| it.end),
     };
     // A compacted side may lack the tombstones for the other side's records.
-    let from = from
-        .unwrap_or(0)
-        .max(old.cleaned_end())
-        .max(new.cleaned_end());
+    let from = from.max(old.cleaned_end()).max(new.cleaned_end());
     let is_boundary = |at| at == end || old.inline.iter().any(|it| it.base_offset == at);
     let entries = new.inline.iter().map(|it| shortened(it, end));
-    let tail = entries.skip_while(|it| {
+    let tail = Vec::from_iter(entries.skip_while(|it| {
         it.leader_epoch <= old.leader_epoch || it.base_offset < from || !is_boundary(it.base_offset)
-    });
-    joined(old, new, tail.collect())
+    }));
+    let at = tail.first()?.base_offset;
+    let is_complete = restored.lacks_until(later, start..at).is_none();
+    joined(old, new, at, tail).filter(|_| is_complete)
 }
 
 /// Lets a gap that contains `start` begin there.
@@ -79,9 +86,8 @@ fn shortened(entry: &SegmentEntry, start: Offset) -> SegmentEntry {
     entry
 }
 
-/// Returns `old` with the `tail` of `new`, and with its place in the chain.
-fn joined(old: &Manifest, new: &Manifest, tail: Vec<SegmentEntry>) -> Option<Manifest> {
-    let at = tail.first()?.base_offset;
+/// Returns `old` with the `tail` of `new` from offset `at`, and with its place in the chain.
+fn joined(old: &Manifest, new: &Manifest, at: Offset, tail: Vec<SegmentEntry>) -> Option<Manifest> {
     let mut next = Manifest {
         number: new.number,
         writer_id: new.writer_id,
