@@ -142,7 +142,7 @@ impl PartitionCheck<'_> {
             return Ok(());
         };
         self.result.name = Some(format!("{}-{}", newest.topic, newest.partition));
-        // Restored manifests lie between those of later leaders, which have continued above them.
+        // Restored manifests are between those of later leaders, which have continued above them.
         if has_forked && highest_epoch == Some(newest.leader_epoch) {
             return Ok(());
         }

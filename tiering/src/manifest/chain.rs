@@ -14,6 +14,7 @@
 //! it is the head (T-10, T-11). See `docs/formats/bucket-protocol.md`.
 
 mod fork;
+mod identity;
 mod load;
 mod splice;
 mod upkeep;
@@ -24,10 +25,10 @@ use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use strandline_bucket::{Bucket, Outcome, PutNew};
-use strandline_types::{LeaderEpoch, TopicId};
+use strandline_types::LeaderEpoch;
 use tokio::sync::Mutex;
-use uuid::Uuid;
 
+pub(crate) use self::identity::ChainIdentity;
 use super::removal::{self, Removal};
 use super::{Manifest, SealedLists, Superseded};
 use crate::error::TieringError;
@@ -35,18 +36,6 @@ use crate::invariants;
 use crate::key::PartitionKeys;
 use crate::leadership::Leadership;
 use crate::violation::Violation;
-
-/// Identifies the chain's partition and the writer.
-#[derive(Debug, Clone)]
-pub(crate) struct ChainIdentity {
-    pub(crate) cluster_id: String,
-    pub(crate) topic_id: TopicId,
-    pub(crate) topic: String,
-    pub(crate) partition: i32,
-    pub(crate) broker_id: i32,
-    /// Id of this process. It distinguishes our manifests from those of other writers.
-    pub(crate) writer_id: Uuid,
-}
 
 /// Retention settings of the manifest chain.
 #[derive(Debug, Clone, Copy)]

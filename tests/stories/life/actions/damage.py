@@ -81,7 +81,7 @@ def flip_in_object(turn: Turn) -> None:
 
 @action(MACHINES, OBJECTS, TOPICS, TIME, weight=2)
 def returning_manifests(turn: Turn) -> None:
-    """A topic's newest manifests go missing while no broker runs. The operator restores them, often after the uploads have passed them."""
+    """A topic's newest manifests go missing while no broker runs. They often return after the uploads have passed them."""
     topic, bucket, brokers = turn.topic(lambda it: it.is_uploading), turn.site.bucket, turn.site.brokers
     if not topic:
         return

@@ -11,7 +11,7 @@ use std::collections::HashSet;
 use futures::{StreamExt, TryStreamExt, stream};
 use strandline_bucket::{Bucket, ObjectInfo};
 
-use super::ChainIdentity;
+use super::identity::ChainIdentity;
 use super::splice::{self, Side, was_passed};
 use crate::error::{TieringError, retry_corrupt};
 use crate::key::PartitionKeys;

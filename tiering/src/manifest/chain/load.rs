@@ -3,17 +3,13 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use bytes::Bytes;
 use strandline_bucket::ObjectInfo;
-use strandline_types::NO_PARTITION_LEADER_EPOCH;
 
 use super::fork::{Cleared, Fork, Listing};
 use super::splice::was_passed;
-use super::{Chain, ChainIdentity, Head};
+use super::{Chain, Head};
 use crate::error::{TieringError, retry_corrupt};
-use crate::manifest::codec::OLDEST_READER;
 use crate::manifest::{Manifest, Superseded};
-use crate::wire::TaggedFields;
 
 impl Chain {
     /// Returns the numbers and the metadata of the manifests from number `first`, oldest first. In a
@@ -201,50 +197,4 @@ impl Chain {
 /// Returns `true` if the listed head is older than `ours`, which was therefore lost.
 fn precedes(listed: &Manifest, ours: &Manifest) -> bool {
     !listed.deleted && listed.number < ours.number && listed.leader_epoch <= ours.leader_epoch
-}
-
-impl ChainIdentity {
-    pub(super) fn decode(
-        &self,
-        key: &str,
-        bytes: &Bytes,
-        number: u64,
-    ) -> Result<Manifest, TieringError> {
-        let manifest = Manifest::decode(key, bytes)?;
-        let ours = manifest.cluster_id == self.cluster_id
-            && manifest.topic_id == self.topic_id
-            && manifest.partition == self.partition
-            && manifest.number == number;
-        if ours {
-            Ok(manifest)
-        } else {
-            Err(TieringError::corrupt(
-                key,
-                "its cluster, topic, partition or number does not match its key",
-            ))
-        }
-    }
-
-    pub(super) fn empty(&self) -> Manifest {
-        Manifest {
-            number: 0,
-            writer_id: self.writer_id,
-            broker_id: self.broker_id,
-            leader_epoch: NO_PARTITION_LEADER_EPOCH,
-            created_ms: 0,
-            cluster_id: self.cluster_id.clone(),
-            topic_id: self.topic_id,
-            topic: self.topic.clone(),
-            partition: self.partition,
-            deleted: false,
-            log_start_offset: 0,
-            epochs: Vec::new(),
-            sealed: Vec::new(),
-            inline: Vec::new(),
-            pending_deletes: Vec::new(),
-            superseded: Vec::new(),
-            oldest_reader: OLDEST_READER,
-            tagged: TaggedFields::default(),
-        }
-    }
 }

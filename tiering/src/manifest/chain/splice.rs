@@ -47,7 +47,7 @@ pub(super) fn was_passed(restored: &Manifest, later: &Manifest) -> bool {
 
 /// Returns a state with the records of both sides, if there is one.
 ///
-/// Unless `later` is known to have been the head, only its own segments count. The deletion of its other objects may be under way.
+/// Unless `later` is known to have been the head, only its own segments count. The deletion of its other objects may be in progress.
 pub(super) fn choose(restored: &Side<'_>, later: &Side<'_>, was_head: bool) -> Option<Manifest> {
     let (old, new) = (restored.manifest, later.manifest);
     let start = old.log_start_offset.max(new.log_start_offset);
