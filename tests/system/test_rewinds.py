@@ -13,6 +13,7 @@ from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 import wire
 from broker import TOOLS
 from operated import COLD, COMPACTED, EXPECTED_AFTER_LOST_LOGS, LIMIT_S, LOCAL, WARM, eventually, numbered, succeeded
+from table_readers import PROMPT_TABLE, LocalTable
 
 RARE_CUTS = {"strandline.recovery.interval.ms": 600_000, "transaction.state.log.num.partitions": 1}
 ONE_VOTER = {1: "broker,controller", 2: "broker", 3: "broker"}
@@ -38,8 +39,8 @@ def expected_lines():
     ]
 
 
-def begin(site, *topics, value):
-    producer = Producer({"bootstrap.servers": site.bootstrap, "transactional.id": "app", "log_level": 0})
+def begin(site, *topics, value, name="app"):
+    producer = Producer({"bootstrap.servers": site.bootstrap, "transactional.id": name, "log_level": 0})
     producer.init_transactions(LIMIT_S)
     return send(producer, *topics, value=value)
 
@@ -47,14 +48,14 @@ def begin(site, *topics, value):
 def send(producer, *topics, value):
     producer.begin_transaction()
     for topic in topics:
-        producer.produce(topic, value)
+        producer.produce(topic, value, key=value)
     assert producer.flush(LIMIT_S) == 0
     return producer
 
 
 def committed_values(site, topic):
     """Reads up to a new record, which an open transaction would hide."""
-    site.write(topic, [(None, b"end")])
+    site.write(topic, [(b"end", b"end")])
     consumer, values = Consumer({"bootstrap.servers": site.bootstrap, "group.id": "reader"}), []
     consumer.assign([TopicPartition(topic, 0, 0)])
     while (value := consumer.poll(LIMIT_S).value()) != b"end":
@@ -291,6 +292,36 @@ def shift_clocks(site, path, seconds, *numbers):
     path.write_bytes(struct.pack("q", seconds))
     for node in site.chosen(numbers):
         node.env = {**node.env, "LD_PRELOAD": f"{TOOLS}/bin/shifted-clock.so", "CLOCK_SHIFT_FILE": str(path)}
+
+
+@pytest.mark.parametrize("policy", ["delete", "compact"])
+@pytest.mark.parametrize("way", ["rebuild", "restore"])
+def test_a_table_loses_the_rows_of_a_transaction_whose_commit_was_lost(operate, expected_lines, way, policy):
+    expected_lines.append("removed the table's rows")
+    site = operate(1, RARE_CUTS | {"strandline.recovery.interval.ms": 500}).start()
+    site.create("orders", PROMPT_TABLE | {"cleanup.policy": policy})
+    begin(site, "orders", value=b"kept").commit_transaction(LIMIT_S)
+    eventually(lambda: site.offset("orders", wire.LATEST) == 2, "the marker")
+    site.cut()
+    # Uploads now pass the last cut, as after a stalled export.
+    site.edit_files({"strandline.recovery.interval.ms": 0})
+    producer = begin(site, "orders", value=b"aborted later")
+    site.write("orders", [(b"plain", b"plain")])
+    # This transaction keeps the first one's marker out of the bucket.
+    begin(site, "orders", value=b"open", name="other")
+    producer.commit_transaction(LIMIT_S)
+    table = LocalTable(site.cluster.bucket, "orders")
+    table.await_offsets([0, 2, 3])
+    site.nodes[1].settings["strandline.recovery.interval.ms"] = 500
+    if way == "rebuild":
+        site.rebuild()
+    else:
+        site.empty(part="log")
+        site.start()
+        succeeded(site.command("restore"))
+    values = [*committed_values(site, "orders"), b"end"]
+    assert values == [b"kept", b"plain", b"end"]
+    eventually(lambda: [value for [value] in table.select("value")] == values, "the table to agree with the consumer")
 
 
 def test_a_commit_that_has_long_waited_for_its_marker_survives(operate, tmp_path):

@@ -3,6 +3,7 @@
 mod cell;
 mod described;
 pub(crate) mod file;
+pub(crate) mod filter;
 mod inference;
 pub(crate) mod merge;
 mod numbers;

@@ -33,6 +33,7 @@ pub struct Aborted {
 /// Knows the outcome of a partition's transactions, even if their markers are not tiered yet.
 pub trait Transactions: Sync {
     /// Returns the aborted transactions that overlap `offsets`, sorted by first offset.
+    /// For an empty range, these begin before it, and have no marker before it.
     fn aborted(
         &self,
         offsets: Range<Offset>,
@@ -48,6 +49,8 @@ pub(crate) struct Committed {
     current: Option<(BatchHeader, Records)>,
     /// Offsets in batches that cannot be decoded.
     pub(crate) unreadable: u64,
+    /// The offsets of the aborted batches that are left out, in ascending order.
+    pub(crate) aborted: Vec<Range<Offset>>,
 }
 
 impl Committed {
@@ -93,13 +96,15 @@ impl Committed {
     ) -> Result<(Self, u64), LakeError> {
         let bytes: usize = batches.iter().map(Batch::size_in_bytes).sum();
         let is_transactional = |batch: &Batch| batch.header().attributes.is_transactional();
-        if batches.iter().any(is_transactional) {
-            drop_aborted(&mut batches, &transactions.aborted(offsets.clone()).await?);
-        }
+        let aborted = match batches.iter().any(is_transactional) {
+            true => drop_aborted(&mut batches, &transactions.aborted(offsets.clone()).await?),
+            false => Vec::new(),
+        };
         batches.retain(|batch| !batch.header().attributes.is_control());
         let committed = Self {
             offsets,
             batches,
+            aborted,
             ..Self::default()
         };
         Ok((committed, bytes as u64))
@@ -176,7 +181,9 @@ fn split(parts: &[Bytes]) -> Result<VecDeque<Batch>, BatchError> {
     Ok(batches)
 }
 
-fn drop_aborted(batches: &mut VecDeque<Batch>, aborted: &[Aborted]) {
+/// Returns the offsets of the dropped batches.
+fn drop_aborted(batches: &mut VecDeque<Batch>, aborted: &[Aborted]) -> Vec<Range<Offset>> {
+    let mut dropped: Vec<Range<Offset>> = Vec::new();
     let (mut aborted, mut producers) = (aborted.iter().peekable(), HashSet::new());
     batches.retain(|batch| {
         let header = batch.header();
@@ -187,8 +194,14 @@ fn drop_aborted(batches: &mut VecDeque<Batch>, aborted: &[Aborted]) {
         if marker.is_some_and(|marker| !marker.committed) {
             producers.remove(&header.producer_id);
         }
-        !(header.attributes.is_transactional() && producers.contains(&header.producer_id))
+        if !header.attributes.is_transactional() || !producers.contains(&header.producer_id) {
+            return true;
+        }
+        let adjacent = dropped.pop_if(|it| it.end == header.base_offset);
+        dropped.push(adjacent.map_or(header.base_offset, |it| it.start)..header.next_offset());
+        false
     });
+    dropped
 }
 
 /// Returns `None` if the batch is malformed or would need too much memory.

@@ -5,6 +5,7 @@
 
 mod check;
 mod converter;
+mod late_aborts;
 mod orphans;
 mod repair;
 mod restart;
@@ -24,6 +25,7 @@ use crate::topic_table::TopicTable;
 pub use check::RepairOptions;
 use check::{Depth, Fault, Findings};
 use converter::{Converted, Converter};
+use late_aborts::LateAborts;
 use repair::Repair;
 use turn::{LIGHT_BYTES, Turn};
 
@@ -45,6 +47,7 @@ pub struct Progress {
 pub struct PartitionTable {
     converter: Converter,
     findings: Findings,
+    late_aborts: LateAborts,
     /// Whether all staged files are known to be committed.
     is_swept: bool,
     must_sweep: bool,
@@ -103,6 +106,7 @@ impl PartitionTable {
         let Some(state) = remote
             .table()?
             .filter(|it| is_ready && situation.awaits(it, &offsets))
+            .filter(|it| self.late_aborts.limit(it).is_none())
         else {
             return Ok(());
         };
@@ -130,6 +134,7 @@ impl PartitionTable {
         if let Some(converted) = self.ahead.take() {
             remote.commit_table_with_upload(None);
             if let Some(state) = remote.table()?.filter(|it| *it == converted.next) {
+                self.late_aborts.note_clean(&state);
                 converted.count(&Turn::new(topic, remote, situation, state, now_ms));
                 self.is_swept = true;
             }
@@ -151,8 +156,8 @@ impl PartitionTable {
             return Ok(progress);
         }
         self.findings.retain(&state);
-        let may_merge = |file: &TableFile| !self.must_skip_merges && !self.findings.has(file);
-        let step = situation.next_step(&state, may_merge, now_ms);
+        let limit = self.late_aborts.limit(&state);
+        let step = self.next_step(situation, &state, now_ms);
         let turn = Turn::new(topic, remote, situation, state, now_ms);
         // The flag stays cleared if the step fails or is cancelled.
         let was_swept = std::mem::take(&mut self.is_swept);
@@ -172,10 +177,24 @@ impl PartitionTable {
             (None, Some(step)) => {
                 progress.history_bytes = self.execute(&turn, step, transactions).await?
             }
+            // The conversion may continue now.
+            (None, None) if limit != self.late_aborts.limit(&turn.state) => {}
             (None, None) => progress.is_idle = !std::mem::take(&mut self.must_skip_merges),
         }
         self.is_swept = was_swept;
         Ok(progress)
+    }
+
+    fn next_step(&self, situation: &Situation, state: &TableState, now_ms: i64) -> Option<Step> {
+        let may_merge = |file: &TableFile| !self.must_skip_merges && !self.findings.has(file);
+        let limited = self.late_aborts.limit(state).map(|end| Situation {
+            stable_end: situation.stable_end.min(end),
+            ..situation.clone()
+        });
+        limited
+            .as_ref()
+            .unwrap_or(situation)
+            .next_step(state, may_merge, now_ms)
     }
 
     /// Checks or repairs some files. Returns the number of repaired ones, or `None` if there is nothing to do.
@@ -190,6 +209,9 @@ impl PartitionTable {
             findings.requested = Some(RepairOptions::default());
             return Ok(Some(0));
         }
+        if let Some(files) = self.late_aborts.step(turn, findings, log).await? {
+            return Ok(Some(files));
+        }
         if findings.has_suspects() {
             return findings.examine_some(turn).await.map(|()| Some(0));
         }
@@ -203,7 +225,7 @@ impl PartitionTable {
         if turn.situation.is_store_full {
             return Ok(None);
         }
-        let repaired = Repair::new(turn, findings.accepts_loss)
+        let repaired = Repair::new(turn, findings.accepts_loss, &self.late_aborts)
             .run(fault, &files, &mut self.converter, log)
             .await;
         for file in &files {
@@ -304,22 +326,34 @@ impl PartitionTable {
             }
             Step::Reopen(positions) => turn.commit(&reopened(state, positions)).await?,
             Step::Convert(offsets) => {
-                self.converter
-                    .convert(turn, offsets, u64::MAX, transactions)
-                    .await?;
+                self.convert(turn, offsets, u64::MAX, transactions).await?;
             }
             Step::ConvertHistory(mut offsets) => {
                 if situation.settings.is_newest_first {
                     offsets.start = turn.start_of_last_part(&offsets).await?;
                 }
                 let limit = situation.history_bytes;
-                return self
-                    .converter
-                    .convert(turn, offsets, limit, transactions)
-                    .await;
+                return self.convert(turn, offsets, limit, transactions).await;
             }
         }
         Ok(0)
+    }
+
+    /// Converts and commits the first part of `offsets`. Returns the size of its batches.
+    async fn convert(
+        &mut self,
+        turn: &Turn<'_>,
+        offsets: Range<Offset>,
+        source_bytes: u64,
+        log: &impl Transactions,
+    ) -> Result<u64, LakeError> {
+        let staged = self.converter.stage(turn, offsets, source_bytes, None, log);
+        let converted = staged.await?;
+        turn.commit(&converted.next).await?;
+        if self.late_aborts.limit(&turn.state).is_none() {
+            self.late_aborts.note_clean(&converted.next);
+        }
+        Ok(converted.count(turn))
     }
 
     async fn merge(

@@ -124,7 +124,7 @@ async fn aborted_in_bucket(
     to: Offset,
 ) -> Result<(Vec<(Offset, ProducerId)>, Offset), PartitionError> {
     let chain = partition.chain();
-    if !chain.exists() || from < partition.log.log_start_offset() {
+    if !chain.exists() || from < partition.log.stored_start_offset() {
         // Retention deleted the range after its records were read. The client retries and gets
         // the correct response (F-21).
         return Err(PartitionError::Moved);

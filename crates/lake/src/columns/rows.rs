@@ -12,7 +12,7 @@ use parquet::errors::ParquetError;
 use parquet::file::reader::RowGroupReader;
 use parquet::schema::types::{ColumnDescriptor, SchemaDescriptor};
 use strandline_records::Record;
-use strandline_types::LeaderEpoch;
+use strandline_types::{LeaderEpoch, Offset};
 
 use super::cell::Cell;
 
@@ -115,6 +115,8 @@ struct Leaf {
     repetitions: Vec<i16>,
     /// The rows that have their levels. In later rows, the whole column is null.
     rows: usize,
+    /// Only a level with this definition has a value.
+    max_definition: i16,
     is_required: bool,
     is_repeated: bool,
 }
@@ -241,6 +243,31 @@ impl Rows {
         Ok(())
     }
 
+    /// Removes the rows that `keeps` rejects. It gets each row's offset and its timestamp in ms, in order.
+    pub(super) fn retain(
+        &mut self,
+        mut keeps: impl FnMut(Offset, i64) -> bool,
+    ) -> Result<(), ParquetError> {
+        let (Values::Long(offsets), Values::Long(times_us)) =
+            (&self.leaves[1].values, &self.leaves[2].values)
+        else {
+            return Err(type_mismatch());
+        };
+        let kept = Vec::from_iter(
+            offsets
+                .iter()
+                .zip(times_us)
+                .map(|(offset, us)| keeps(*offset, us / 1000)),
+        );
+        self.count = kept.iter().filter(|it| **it).count();
+        for leaf in &mut self.leaves {
+            leaf.pad(kept.len());
+            leaf.retain(&kept);
+            leaf.rows = self.count;
+        }
+        Ok(())
+    }
+
     /// Passes each column to the writer that `write_column` provides, and says whether it has a NaN.
     pub(crate) fn write(
         self,
@@ -275,6 +302,7 @@ impl Leaf {
             definitions: Vec::new(),
             repetitions: Vec::new(),
             rows: 0,
+            max_definition: column.max_def_level(),
             is_required: column.max_def_level() == 0,
             is_repeated: column.max_rep_level() > 0,
         }
@@ -316,6 +344,29 @@ impl Leaf {
             self.repetitions.resize(self.definitions.len(), 0);
         }
         self.rows = rows;
+    }
+
+    fn retain(&mut self, kept_rows: &[bool]) {
+        let (mut rows, mut is_kept) = (kept_rows.iter(), false);
+        let (mut levels, mut values) = (Vec::new(), Vec::new());
+        for (at, definition) in self.definitions.iter().enumerate() {
+            if self.repetitions.get(at).is_none_or(|it| *it == 0) {
+                is_kept = rows.next() == Some(&true);
+            }
+            levels.push(is_kept);
+            values.extend((*definition == self.max_definition).then_some(is_kept));
+        }
+        retain(&mut self.definitions, &levels);
+        retain(&mut self.repetitions, &levels);
+        let kept = if self.is_required { kept_rows } else { &values };
+        match &mut self.values {
+            Values::Boolean(all) => retain(all, kept),
+            Values::Int(all) => retain(all, kept),
+            Values::Long(all) => retain(all, kept),
+            Values::Double(all) => retain(all, kept),
+            Values::Bytes(all) => retain(all, kept),
+            Values::Fixed(all, _) => retain(all, kept),
+        }
     }
 
     /// Copies the levels that describe the place `around`, and nothing below it.
@@ -364,6 +415,11 @@ impl Leaf {
         };
         written.map(drop)
     }
+}
+
+fn retain<T>(all: &mut Vec<T>, kept: &[bool]) {
+    let mut kept = kept.iter();
+    all.retain(|_| kept.next() == Some(&true));
 }
 
 fn read<T: DataType>(

@@ -11,8 +11,8 @@ use serde_json::{Value, json};
 use strandline_schemas::{Format, SchemaId, Source};
 
 use super::file::Encoded;
-use super::merge;
 use super::record::ValueFormat;
+use super::{filter, merge};
 use crate::schema::{Schema, evolve};
 use crate::testing::{MemoryTable, files_in, manifests_in, rows_in};
 
@@ -424,6 +424,15 @@ proptest! {
     #[test]
     fn any_bytes_become_a_row(bytes in prop::collection::vec(prop_oneof![0..12u8, any::<u8>()], 0..8)) {
         crate::testing::convert_with_schemas(&bytes);
+    }
+
+    #[test]
+    fn filter_keeps_each_nested_value_with_its_row(rows in prop::collection::vec((nested(), any::<bool>()), 1..8)) {
+        let mut table = MemoryTable::of_json("m map<string,struct<l list<struct<x boolean>>>>, s struct<x boolean>");
+        let (file, content) = table.convert(&Vec::from_iter(rows.iter().map(|it| it.0.to_string())));
+        let kept = filter::retain(&file, content, |offset| rows[(offset - file.first_offset) as usize].1).unwrap();
+        let expected = Vec::from_iter(rows.into_iter().filter(|it| it.1).map(|it| it.0));
+        prop_assert_eq!(kept.as_ref().map(read), Some(expected).filter(|it| !it.is_empty()));
     }
 
     /// Each file has its own schema, so the same ids and positions have other meanings.

@@ -51,19 +51,6 @@ impl Converted {
 }
 
 impl Converter {
-    /// Converts and commits the first part of `offsets`. Returns the size of its batches.
-    pub(super) async fn convert(
-        &mut self,
-        turn: &Turn<'_>,
-        offsets: Range<Offset>,
-        source_bytes: u64,
-        log: &impl Transactions,
-    ) -> Result<u64, LakeError> {
-        let converted = self.stage(turn, offsets, source_bytes, None, log).await?;
-        turn.commit(&converted.next).await?;
-        Ok(converted.count(turn))
-    }
-
     /// Converts and stages the first part of `offsets`. `local` has all their records if they are not tiered yet.
     pub(super) async fn stage(
         &mut self,

@@ -13,6 +13,7 @@ use strandline_types::Offset;
 
 use super::check::{Depth, Fault, Findings, examine};
 use super::converter::{Converter, task};
+use super::late_aborts::LateAborts;
 use super::turn::Turn;
 use crate::columns::file::Encoded;
 use crate::columns::stored;
@@ -59,16 +60,18 @@ pub(super) struct Repaired {
 pub(super) struct Repair<'a> {
     turn: &'a Turn<'a>,
     accepts_loss: bool,
+    late_aborts: &'a LateAborts,
     next: TableState,
     repaired_files: u64,
     lost_rows: u64,
 }
 
 impl<'a> Repair<'a> {
-    pub(super) fn new(turn: &'a Turn<'a>, accepts_loss: bool) -> Self {
+    pub(super) fn new(turn: &'a Turn<'a>, accepts_loss: bool, late_aborts: &'a LateAborts) -> Self {
         Self {
             turn,
             accepts_loss,
+            late_aborts,
             next: turn.state.successor(),
             repaired_files: 0,
             lost_rows: 0,
@@ -216,10 +219,17 @@ impl<'a> Repair<'a> {
         old: &TableFile,
         mut new: Vec<TableFile>,
     ) -> Result<(), LakeError> {
-        let (turn, rows) = (
+        let (turn, mut rows) = (
             self.turn,
             old.rows.saturating_sub(new.iter().map(|it| it.rows).sum()),
         );
+        // Aborted rows do not return, and are no loss.
+        if fault != Fault::Outdated
+            && old.first_offset >= turn.repeatable_start()
+            && rows <= self.late_aborts.most_rows_in(old)
+        {
+            rows = 0;
+        }
         let mut lost = TableFile {
             rows,
             is_lost: true,

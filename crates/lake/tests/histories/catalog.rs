@@ -4,6 +4,7 @@
 //! have the rows of its parent, unless they have left the log.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
@@ -37,6 +38,8 @@ pub(crate) struct Table {
     files: Vec<String>,
     /// Snapshots may lose the rows below this offset.
     pub(crate) deleted_below: Offset,
+    /// Snapshots may lose these rows, and the files that have them.
+    pub(crate) aborted: HashSet<Offset>,
     pub(crate) is_down: bool,
     /// Whether another program deletes objects, so that only the last snapshot must be whole.
     pub(crate) is_tampered: bool,
@@ -51,6 +54,7 @@ impl ChaoticCatalog {
             let table = watched.lock();
             if let Some((id, _)) = table.needed.iter().find(|(_, keys)| keys.contains(key))
                 && !table.is_tampered
+                && table.span_with_aborts(key).is_none()
             {
                 store.report(format!("{key} was deleted, but snapshot {id} needs it"));
             }
@@ -237,6 +241,13 @@ impl Table {
         }
     }
 
+    /// Returns the offsets in a data file's name, if an aborted row is among them.
+    fn span_with_aborts(&self, key: &str) -> Option<RangeInclusive<Offset>> {
+        let mut parts = key.strip_suffix(".parquet")?.rsplit('-').skip(1);
+        let [last, first] = [(); 2].map(|()| parts.next().unwrap().parse().unwrap());
+        Some(first..=last).filter(|span| self.aborted.iter().any(|it| span.contains(it)))
+    }
+
     /// Checks a new snapshot, and remembers what it needs.
     fn watch(&mut self, snapshot: &Value, store: &ChaoticStore) -> Result<(), String> {
         if snapshot["parent-snapshot-id"] != self.metadata["current-snapshot-id"] {
@@ -253,9 +264,17 @@ impl Table {
         };
         let (_, list) = read(snapshot["manifest-list"].as_str().unwrap())?;
         let (mut files, mut rows) = (Vec::new(), HashSet::new());
+        let mut excused = self.aborted.clone();
         for manifest in manifests_in(&list).unwrap() {
             for url in files_in(&read(&manifest)?.1).unwrap() {
-                let (key, content) = read(&url)?;
+                let (key, content) = match read(&url) {
+                    Ok(found) => found,
+                    // The file was replaced during the commit.
+                    Err(lack) => {
+                        excused.extend(self.span_with_aborts(&url).ok_or(lack)?);
+                        continue;
+                    }
+                };
                 let offsets = self.offsets.entry(key.clone());
                 let offsets = offsets.or_insert_with(|| decode(content).into_keys().collect());
                 if let Some(twice) = offsets.iter().find(|offset| !rows.insert(**offset)) {
@@ -266,7 +285,9 @@ impl Table {
         }
         let before = std::mem::replace(&mut self.files, files);
         let mut before = before.iter().flat_map(|key| &self.offsets[key]);
-        if let Some(lost) = before.find(|at| **at >= self.deleted_below && !rows.contains(at)) {
+        if let Some(lost) = before
+            .find(|at| **at >= self.deleted_below && !rows.contains(at) && !excused.contains(at))
+        {
             return Err(format!("a snapshot has lost offset {lost}"));
         }
         let id = snapshot["snapshot-id"].as_i64().unwrap();

@@ -211,6 +211,14 @@ impl Leader {
         self.worker.abort();
     }
 
+    /// Leaves only the tiered records.
+    pub(crate) fn lose_disks(&self) {
+        let view = self.remote.view();
+        let end = view.end_offset().unwrap_or(view.log_start_offset());
+        let aborted = self.world.log.lock().rewind(end);
+        self.world.catalog.table.lock().aborted.extend(aborted);
+    }
+
     pub(crate) async fn upload(&self) {
         loop {
             let view = self.remote.view();

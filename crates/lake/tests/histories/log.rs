@@ -47,7 +47,7 @@ impl Log {
         }
     }
 
-    fn append_batch(&mut self, producer: i64, rng: &mut StdRng) {
+    pub(crate) fn append_batch(&mut self, producer: i64, rng: &mut StdRng) {
         let codec = [Compression::None, Compression::Lz4][rng.random_range(0..2)];
         let builder = BatchBuilder::new(codec, TimestampType::CreateTime, self.end);
         let mut builder = builder.with_leader_epoch(0);
@@ -81,7 +81,7 @@ impl Log {
         }
     }
 
-    fn end_transaction(&mut self, producer_id: i64, committed: bool) {
+    pub(crate) fn end_transaction(&mut self, producer_id: i64, committed: bool) {
         let Some(offsets) = self.open.remove(&producer_id) else {
             return;
         };
@@ -101,6 +101,25 @@ impl Log {
             self.records.retain(|offset, _| !offsets.contains(offset));
         }
         self.end += 1;
+    }
+
+    /// Continues at `end`, and aborts the transactions that are open there. Returns their offsets.
+    pub(crate) fn rewind(&mut self, end: Offset) -> Vec<Offset> {
+        self.batches.retain(|it| it.header().base_offset < end);
+        self.records.retain(|offset, _| *offset < end);
+        self.aborted.retain(|it| it.1 < end);
+        (self.end, self.open) = (end, HashMap::new());
+        for header in self.batches.iter().map(Batch::header) {
+            if header.attributes.is_control() {
+                self.open.remove(&header.producer_id);
+            } else if header.attributes.is_transactional() {
+                let offsets = self.open.entry(header.producer_id).or_default();
+                offsets.extend(header.base_offset..header.next_offset());
+            }
+        }
+        let aborted = self.open.values().flatten().copied().collect();
+        (0..3).for_each(|producer| self.end_transaction(producer, false));
+        aborted
     }
 
     pub(crate) fn aborted(&self, offsets: &Range<Offset>) -> Vec<Aborted> {

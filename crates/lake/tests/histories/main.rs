@@ -4,7 +4,8 @@
 //! The store checks after each change that no offset is visible twice (T-14). At the end, the rows
 //! must be the records that a `read_committed` consumer sees (T-15). In every second history,
 //! the leaders also register the table in a catalogue with the same faults and with outages.
-//! In two of five, another program deletes objects of the table.
+//! In two of five, another program deletes objects of the table. Histories without DeleteRecords lose
+//! all disks now and then, which aborts converted transactions (T-19).
 #![allow(
     clippy::unwrap_used,
     clippy::disallowed_methods,
@@ -15,6 +16,7 @@ mod brokers;
 mod catalog;
 mod leader;
 mod log;
+mod lost_commits;
 mod races;
 mod repairs;
 mod store;
@@ -115,6 +117,8 @@ async fn history(seed: u64) -> usize {
                 leader.crash();
             }
             leaders.push(Leader::start(&world, leaders.len() as i32).await);
+        } else if !seed.is_multiple_of(3) && rng.random_bool(0.1) {
+            leaders.push(rebuild(&world, &leaders).await);
         }
     }
     world.settings.lock().is_converting = true;
@@ -137,6 +141,14 @@ async fn history(seed: u64) -> usize {
         .await;
     }
     check(&world, &last).await
+}
+
+async fn rebuild(world: &std::sync::Arc<World>, leaders: &[Leader]) -> Leader {
+    leaders.iter().for_each(Leader::crash);
+    sleep(2 * store::LONGEST_DELAY).await;
+    let leader = Leader::start(world, leaders.len() as i32).await;
+    leader.lose_disks();
+    leader
 }
 
 async fn check(world: &World, last: &Leader) -> usize {

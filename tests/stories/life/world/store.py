@@ -4,7 +4,7 @@ import time
 from collections.abc import Mapping
 from email.utils import formatdate
 
-from faulty_store import FaultyStore, Request, SeededFaults
+from faulty_store import DENY, FaultyStore, Request, SeededFaults
 from life.world.bucket import Bucket, Response
 
 URL = "s3://strandline/life"
@@ -23,6 +23,7 @@ class StorePath(FaultyStore):
     def heal(self) -> None:
         self.latency_s, self.fault_rate = LATENCY_S, FAULT_RATE
         self.outage: str | None = None
+        self.denies_cuts = False
 
     def admit(self, request: Request) -> str | None:
         is_read = request.method in ("GET", "HEAD")
@@ -31,6 +32,8 @@ class StorePath(FaultyStore):
         if self.hook:
             self.hook(request)
         time.sleep(self.latency_s * self.chance.uniform(0.5, 1.5))
+        if self.denies_cuts and not is_read and "/cuts/" in request.key:
+            return str(DENY)
         if self.outage or self.chance.random() >= self.fault_rate:
             return self.outage
         return str(self.chance.choice(SeededFaults.READ if is_read else SeededFaults.WRITE))

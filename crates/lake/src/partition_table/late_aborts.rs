@@ -1,0 +1,173 @@
+//! Removes the rows of transactions that were aborted after their conversion. Rules: T-19, H-10.
+//!
+//! A transaction gets its rows before its commit marker is tiered. If that marker is lost with the
+//! disks, a rebuild or a rewind may abort the transaction. It is then open at the end of the done offsets.
+//!
+//! **Crash safety**: no conversion passes that end before the rows are gone, so the next leader finds
+//! the same transactions. One commit replaces a file, as in a merge.
+
+use std::collections::HashSet;
+use std::ops::Range;
+
+use strandline_tiering::{TableFile, TableState};
+use strandline_types::Offset;
+
+use super::check::{Depth, Findings};
+use super::turn::Turn;
+use crate::columns::filter;
+use crate::committed::{Committed, Transactions};
+use crate::error::LakeError;
+
+/// What a leader knows about the outcomes that earlier leaders have used.
+#[derive(Debug, Default)]
+pub(super) struct LateAborts {
+    /// A state whose done offsets end here has no aborted rows.
+    checked_end: Offset,
+    search: Option<Search>,
+}
+
+#[derive(Debug)]
+struct Search {
+    /// It ends with the done offsets.
+    unread: Range<Offset>,
+    /// The aborted records, in ascending order.
+    aborted: Vec<Range<Offset>>,
+    /// The ids of the files that have none of them.
+    clean: HashSet<u64>,
+}
+
+impl LateAborts {
+    /// Returns the offset that no conversion may pass yet, if there is one.
+    pub(super) fn limit(&self, state: &TableState) -> Option<Offset> {
+        Some(done_end(state)).filter(|it| *it != self.checked_end)
+    }
+
+    /// Records that this state has no aborted rows.
+    pub(super) fn note_clean(&mut self, state: &TableState) {
+        (self.checked_end, self.search) = (done_end(state), None);
+    }
+
+    /// Returns how many of the file's rows may be aborted.
+    pub(super) fn most_rows_in(&self, file: &TableFile) -> u64 {
+        self.search.as_ref().map_or(0, |it| it.count_in(file))
+    }
+
+    /// Returns the number of replaced files, or `None` if there is nothing to do now.
+    pub(super) async fn step(
+        &mut self,
+        turn: &Turn<'_>,
+        findings: &mut Findings,
+        log: &impl Transactions,
+    ) -> Result<Option<u64>, LakeError> {
+        let (Some(end), start) = (self.limit(&turn.state), turn.situation.log_start_offset) else {
+            return Ok(None);
+        };
+        let Some(search) = self.search.as_mut().filter(|it| it.unread.end == end) else {
+            return self.begin(turn, end, log).await;
+        };
+        search.unread.start = search.unread.start.max(start);
+        if !search.unread.is_empty() {
+            turn.reserve().await;
+            let (read, _) = Committed::read(turn.remote, log, search.unread.clone()).await?;
+            search.unread.start = read.offsets.end;
+            search.aborted.extend(read.aborted);
+            return Ok(Some(0));
+        }
+        let is_open = |it: &&TableFile| {
+            !it.is_lost && !search.clean.contains(&it.id) && search.count_in(it) > 0
+        };
+        let open = Vec::from_iter(turn.state.files.iter().filter(is_open));
+        if open.is_empty() {
+            self.note_clean(&turn.state);
+            return Ok(Some(0));
+        }
+        // A faulty file is found and repaired first.
+        let must_wait = turn.situation.is_store_full || findings.needs_round(turn.topic.round());
+        match open.into_iter().find(|it| !findings.has(it)) {
+            Some(file) if !must_wait => {
+                let replaced = search.remove_from(turn, file).await;
+                replaced
+                    .map(Some)
+                    .inspect_err(|_| findings.suspect(file, Depth::Content))
+            }
+            _ => Ok(None),
+        }
+    }
+
+    async fn begin(
+        &mut self,
+        turn: &Turn<'_>,
+        end: Offset,
+        log: &impl Transactions,
+    ) -> Result<Option<u64>, LakeError> {
+        let is_in_log = |it: &TableFile| it.last_offset >= turn.situation.log_start_offset;
+        let spanning = match turn.state.files.iter().any(is_in_log) {
+            true if turn.situation.stable_end < end => return Ok(None),
+            true => log.aborted(end..end).await?,
+            false => Vec::new(),
+        };
+        self.search = spanning.first().map(|it| Search {
+            unread: it.first_offset..end,
+            aborted: Vec::new(),
+            clean: HashSet::new(),
+        });
+        if self.search.is_none() {
+            self.note_clean(&turn.state);
+        }
+        Ok(self.search.is_some().then_some(0))
+    }
+}
+
+impl Search {
+    fn count_in(&self, file: &TableFile) -> u64 {
+        count(&self.aborted, file.first_offset..file.last_offset + 1)
+    }
+
+    /// Returns the number of replaced files.
+    async fn remove_from(&mut self, turn: &Turn<'_>, file: &TableFile) -> Result<u64, LakeError> {
+        turn.reserve().await;
+        let (lake, content) = (&turn.topic.lake, turn.remote.read_table_file(file).await?);
+        let (old, aborted) = (file.clone(), self.aborted.clone());
+        let keeps = move |offset| count(&aborted, offset..offset + 1) == 0;
+        let kept = lake
+            .compute(move || filter::retain(&old, content, keeps))
+            .await??;
+        let rows = file.rows.abs_diff(kept.as_ref().map_or(0, |it| it.0.rows));
+        if rows == 0 {
+            self.clean.insert(file.id);
+            return Ok(0);
+        }
+        let staged = turn.stage(Vec::from_iter(kept)).await?;
+        self.clean.extend(staged.iter().map(|it| it.id));
+        let mut next = turn.state.successor();
+        next.retire(|it| it.id == file.id);
+        next.add(staged);
+        // Publishing deletes the file, even if nothing replaces it.
+        next.is_publishing = true;
+        turn.commit(&next).await?;
+        lake.metrics.repaired_files.get_or_create(&turn.label).inc();
+        tracing::warn!(
+            file = turn.key(file),
+            rows,
+            "removed the table's rows of transactions that were aborted after their commit was lost"
+        );
+        Ok(1)
+    }
+}
+
+fn done_end(state: &TableState) -> Offset {
+    state.done.last().map_or(0, |it| it.end)
+}
+
+/// Returns how many of `offsets` are in the ascending `ranges`.
+fn count(ranges: &[Range<Offset>], offsets: Range<Offset>) -> u64 {
+    ranges[ranges.partition_point(|it| it.end <= offsets.start)..]
+        .iter()
+        .take_while(|it| it.start < offsets.end)
+        .map(|it| {
+            it.end
+                .min(offsets.end)
+                .abs_diff(it.start.max(offsets.start))
+        })
+        .sum()
+}

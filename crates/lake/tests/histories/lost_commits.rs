@@ -1,0 +1,96 @@
+//! A transaction is aborted after its conversion, because its marker was lost with the disks. Rules: T-19.
+
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use rand::SeedableRng;
+use rand::rngs::StdRng;
+use strandline_lake::{IcebergSettings, ValueFormat};
+
+use crate::leader::{Leader, World};
+use crate::races::start_with;
+
+/// Returns a table in which producer 0 has a file of its own, and shares others. Its commit is not tiered.
+async fn converted() -> Arc<World> {
+    let (world, leader) = start_with(Some(IcebergSettings {
+        format_version: 2,
+        has_format_2: true,
+        has_format_3: true,
+        snapshot_retention_ms: 0,
+    }))
+    .await;
+    world.settings.lock().decoding.value = ValueFormat::Json;
+    {
+        let (mut log, mut rng) = (world.log.lock(), StdRng::seed_from_u64(1));
+        log.append_batch(0, &mut rng);
+        log.end_transaction(0, true);
+        for producer in [[0, -1].repeat(10), vec![0; 100], vec![-1, 1]].concat() {
+            log.append_batch(producer, &mut rng);
+        }
+        log.end_transaction(0, true);
+    }
+    leader.upload().await;
+    leader.finish().await;
+    world
+}
+
+/// Returns the next leader, without a worker.
+async fn rebuild(world: &Arc<World>) -> Leader {
+    let leader = Leader::start(world, 1).await;
+    leader.crash();
+    leader.lose_disks();
+    let committed = world.log.lock().committed(true);
+    assert!(world.store.rows().len() > committed.len() + 200);
+    leader
+}
+
+#[tokio::test(start_paused = true)]
+async fn aborted_rows_leave_although_leaders_crash_and_uploads_continue() {
+    for steps in 0..12 {
+        let world = converted().await;
+        let (leader, mut rng) = (rebuild(&world).await, StdRng::seed_from_u64(2));
+        for _ in 0..steps {
+            let (mut table, exchange) = (leader.table.lock().await, Mutex::default());
+            let step = world.step(&mut table, &leader.remote, 1, &exchange);
+            step.await.unwrap();
+            drop(table);
+            world.log.lock().append_batch(-1, &mut rng);
+            leader.upload().await;
+        }
+        leader.finish().await;
+        crate::check(&world, &leader).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn disabled_table_loses_its_aborted_rows_and_the_others_keep_their_columns() {
+    let world = converted().await;
+    world.settings.lock().is_converting = false;
+    world.settings.lock().decoding.value = ValueFormat::Bytes;
+    rebuild(&world).await.finish().await;
+    assert_eq!(world.store.rows(), world.log.lock().committed(true));
+}
+
+#[tokio::test(start_paused = true)]
+async fn rows_that_have_outlived_the_log_stay() {
+    let world = converted().await;
+    let leader = rebuild(&world).await;
+    let first = *world.store.rows().keys().next().unwrap();
+    leader.delete_below(first + 1).await;
+    leader.finish().await;
+    assert_eq!(world.store.rows(), world.log.lock().committed(true));
+}
+
+#[tokio::test(start_paused = true)]
+async fn aborted_rows_of_a_missing_file_do_not_count_as_lost() {
+    let world = converted().await;
+    let leader = rebuild(&world).await;
+    world.catalog.table.lock().is_tampered = true;
+    for key in world.store.keys("") {
+        world.store.tamper(&key, None);
+    }
+    leader.finish().await;
+    let files = leader.remote.table().unwrap().unwrap().files;
+    assert!(files.iter().all(|it| !it.is_lost));
+    assert_eq!(world.store.rows(), world.log.lock().committed(true));
+}
