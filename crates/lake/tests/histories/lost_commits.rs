@@ -53,10 +53,9 @@ async fn aborted_rows_leave_although_leaders_crash_and_uploads_continue() {
             let (mut table, exchange) = (leader.table.lock().await, Mutex::default());
             let step = world.step(&mut table, &leader.remote, 1, &exchange);
             step.await.unwrap();
-            drop(table);
-            world.log.lock().append_batch(-1, &mut rng);
-            leader.upload().await;
         }
+        world.log.lock().append_batch(-1, &mut rng);
+        leader.upload().await;
         leader.finish().await;
         crate::check(&world, &leader).await;
     }
