@@ -297,7 +297,7 @@ def shift_clocks(site, path, seconds, *numbers):
 @pytest.mark.parametrize("policy", ["delete", "compact"])
 @pytest.mark.parametrize("way", ["rebuild", "restore"])
 def test_a_table_loses_the_rows_of_a_transaction_whose_commit_was_lost(operate, expected_lines, way, policy):
-    expected_lines.append("removed the table's rows")
+    expected_lines.append("removing the table's rows")
     site = operate(1, RARE_CUTS | {"strandline.recovery.interval.ms": 500}).start()
     site.create("orders", PROMPT_TABLE | {"cleanup.policy": policy})
     begin(site, "orders", value=b"kept").commit_transaction(LIMIT_S)

@@ -26,6 +26,7 @@ pub(crate) fn retain(
         min_timestamp: i64::MAX,
         max_timestamp: i64::MIN,
         is_reopened: false,
+        is_lost: false,
         ..old.clone()
     };
     for at in 0..reader.num_row_groups() {

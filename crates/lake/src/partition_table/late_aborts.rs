@@ -14,8 +14,9 @@ use strandline_types::Offset;
 
 use super::check::{Depth, Findings};
 use super::turn::Turn;
+use crate::columns::file::Encoded;
 use crate::columns::filter;
-use crate::committed::{Committed, Transactions};
+use crate::committed::{Aborted, Committed, Transactions};
 use crate::error::LakeError;
 
 /// What a leader knows about the outcomes that earlier leaders have used.
@@ -28,12 +29,30 @@ pub(super) struct LateAborts {
 
 #[derive(Debug)]
 struct Search {
+    spanning: Spanning,
     /// It ends with the done offsets.
     unread: Range<Offset>,
     /// The aborted records, in ascending order.
     aborted: Vec<Range<Offset>>,
     /// The ids of the files that have none of them.
     clean: HashSet<u64>,
+}
+
+/// Aborted transactions that have no marker within the done offsets.
+#[derive(Debug)]
+struct Spanning(Vec<Aborted>);
+
+impl Transactions for Spanning {
+    async fn aborted(&self, _: Range<Offset>) -> Result<Vec<Aborted>, LakeError> {
+        Ok(self.0.clone())
+    }
+}
+
+/// A file without its aborted rows.
+pub(super) struct Filtered {
+    /// `None` if all rows are aborted.
+    kept: Option<Encoded>,
+    pub(super) removed_rows: u64,
 }
 
 impl LateAborts {
@@ -67,10 +86,8 @@ impl LateAborts {
         };
         search.unread.start = search.unread.start.max(start);
         if !search.unread.is_empty() {
-            turn.reserve().await;
-            let (read, _) = Committed::read(turn.remote, log, search.unread.clone()).await?;
-            search.unread.start = read.offsets.end;
-            search.aborted.extend(read.aborted);
+            let found = read_aborted(turn, &search.spanning, &mut search.unread).await?;
+            search.aborted.extend(found);
             return Ok(Some(0));
         }
         let is_open = |it: &&TableFile| {
@@ -106,7 +123,8 @@ impl LateAborts {
             true => log.aborted(end..end).await?,
             false => Vec::new(),
         };
-        self.search = spanning.first().map(|it| Search {
+        self.search = spanning.first().copied().map(|it| Search {
+            spanning: Spanning(spanning),
             unread: it.first_offset..end,
             aborted: Vec::new(),
             clean: HashSet::new(),
@@ -125,33 +143,107 @@ impl Search {
 
     /// Returns the number of replaced files.
     async fn remove_from(&mut self, turn: &Turn<'_>, file: &TableFile) -> Result<u64, LakeError> {
-        turn.reserve().await;
-        let (lake, content) = (&turn.topic.lake, turn.remote.read_table_file(file).await?);
-        let (old, aborted) = (file.clone(), self.aborted.clone());
-        let keeps = move |offset| count(&aborted, offset..offset + 1) == 0;
-        let kept = lake
-            .compute(move || filter::retain(&old, content, keeps))
-            .await??;
-        let rows = file.rows.abs_diff(kept.as_ref().map_or(0, |it| it.0.rows));
-        if rows == 0 {
+        let Some(filtered) = Filtered::without(turn, file, self.aborted.clone()).await? else {
             self.clean.insert(file.id);
             return Ok(0);
-        }
-        let staged = turn.stage(Vec::from_iter(kept)).await?;
-        self.clean.extend(staged.iter().map(|it| it.id));
+        };
         let mut next = turn.state.successor();
-        next.retire(|it| it.id == file.id);
+        self.clean
+            .extend(filtered.stage(turn, file, &mut next).await?);
+        turn.commit(&next).await?;
+        let repaired = &turn.topic.lake.metrics.repaired_files;
+        repaired.get_or_create(&turn.label).inc();
+        Ok(1)
+    }
+}
+
+impl Filtered {
+    /// Compares the file with all its records in the log. Returns `None` if it has no aborted rows.
+    pub(super) async fn of(
+        turn: &Turn<'_>,
+        file: &TableFile,
+        log: &impl Transactions,
+    ) -> Result<Option<Self>, LakeError> {
+        let mut unread = file.first_offset.max(turn.repeatable_start())..file.last_offset + 1;
+        if unread.is_empty() || log.aborted(unread.clone()).await?.is_empty() {
+            return Ok(None);
+        }
+        let mut aborted = Vec::new();
+        while !unread.is_empty() {
+            aborted.extend(read_aborted(turn, log, &mut unread).await?);
+        }
+        Self::without(turn, file, aborted).await
+    }
+
+    async fn without(
+        turn: &Turn<'_>,
+        file: &TableFile,
+        aborted: Vec<Range<Offset>>,
+    ) -> Result<Option<Self>, LakeError> {
+        turn.reserve().await;
+        let (old, content) = (file.clone(), turn.remote.read_table_file(file).await?);
+        let keeps = move |offset| count(&aborted, offset..offset + 1) == 0;
+        let retain = move || filter::retain(&old, content, keeps);
+        let kept = turn.topic.lake.compute(retain).await??;
+        let removed_rows = file.rows.abs_diff(kept.as_ref().map_or(0, |it| it.0.rows));
+        Ok((removed_rows > 0).then_some(Self { kept, removed_rows }))
+    }
+
+    /// Stages the kept rows, and puts them in the place of `old`. Returns the id of their file.
+    pub(super) async fn stage(
+        self,
+        turn: &Turn<'_>,
+        old: &TableFile,
+        next: &mut TableState,
+    ) -> Result<Option<u64>, LakeError> {
+        let staged = turn.stage(Vec::from_iter(self.kept)).await?;
+        let id = staged.first().map(|it| it.id);
+        next.retire(|it| it.id == old.id);
         next.add(staged);
         // Publishing deletes the file, even if nothing replaces it.
         next.is_publishing = true;
-        turn.commit(&next).await?;
-        lake.metrics.repaired_files.get_or_create(&turn.label).inc();
         tracing::warn!(
-            file = turn.key(file),
-            rows,
-            "removed the table's rows of transactions that were aborted after their commit was lost"
+            file = turn.key(old),
+            rows = self.removed_rows,
+            "removing the table's rows of transactions that were aborted after their commit was lost"
         );
-        Ok(1)
+        Ok(id)
+    }
+}
+
+/// Takes the first offsets from `unread`, and returns the aborted ones.
+///
+/// It skips a lost segment object. Its records have their rows, so it must not stop the table.
+async fn read_aborted(
+    turn: &Turn<'_>,
+    log: &impl Transactions,
+    unread: &mut Range<Offset>,
+) -> Result<Vec<Range<Offset>>, LakeError> {
+    let segment = turn.remote.view().segment_for_offset(unread.start).await?;
+    let end = segment
+        .as_ref()
+        .map_or(unread.end, |it| it.next_offset().min(unread.end));
+    if segment.is_some_and(|it| it.is_gap()) {
+        unread.start = end;
+        return Ok(Vec::new());
+    }
+    turn.reserve().await;
+    match Committed::read(turn.remote, log, unread.start..end).await {
+        Ok((read, _)) => {
+            unread.start = read.offsets.end;
+            Ok(read.aborted)
+        }
+        Err(LakeError::Tiering(error)) if error.damaged_key().is_some() => {
+            tracing::warn!(
+                topic = turn.remote.id().topic,
+                partition = turn.partition(),
+                %error,
+                "cannot check the table for aborted rows: after a rebuild or a restore, put the object back and run `strandline topics repair-table --rewrite`"
+            );
+            unread.start = end;
+            Ok(Vec::new())
+        }
+        Err(error) => Err(error),
     }
 }
 

@@ -1,8 +1,8 @@
 //! Replaces faulty files, from their copies or from the log. Rules: T-14, T-15.
 //!
 //! **Crash safety**: one commit replaces a file, as in a merge. The next leader finds the other faults
-//! again. An intact file is never replaced by one with fewer records, and a damaged one is kept aside
-//! if the log lacks any of its records.
+//! again. An intact file is never replaced by one with fewer committed records, and a damaged one is kept
+//! aside if the log lacks any of its records.
 
 use std::collections::HashSet;
 
@@ -13,7 +13,7 @@ use strandline_types::Offset;
 
 use super::check::{Depth, Fault, Findings, examine};
 use super::converter::{Converter, task};
-use super::late_aborts::LateAborts;
+use super::late_aborts::{Filtered, LateAborts};
 use super::turn::Turn;
 use crate::columns::file::Encoded;
 use crate::columns::stored;
@@ -88,7 +88,7 @@ impl<'a> Repair<'a> {
         let (turn, mut from_log) = (self.turn, Vec::new());
         for file in files {
             turn.reserve().await;
-            if self.repair_without_log(fault, file).await?.is_none() {
+            if self.repair_in_place(fault, file, log).await?.is_none() {
                 from_log.push(file.clone());
             }
         }
@@ -119,7 +119,7 @@ impl<'a> Repair<'a> {
                 );
                 undecodable.push(old.clone());
             } else {
-                self.replace(fault, old, parts).await?;
+                self.replace(fault, old, parts, log).await?;
             }
         }
         turn.commit(&self.next).await?;
@@ -164,11 +164,12 @@ impl<'a> Repair<'a> {
         }
     }
 
-    /// Returns `None` if the file needs its records.
-    async fn repair_without_log(
+    /// Returns `None` if the file needs a new conversion.
+    async fn repair_in_place(
         &mut self,
         fault: Fault,
         file: &TableFile,
+        log: &impl Transactions,
     ) -> Result<Option<()>, LakeError> {
         let turn = self.turn;
         let content = match fault {
@@ -182,6 +183,9 @@ impl<'a> Repair<'a> {
                     .delete_many(&[turn.topic.keys.damaged(turn.partition(), file)])
                     .await?;
                 self.set_lost(file, false);
+                if let Some(filtered) = Filtered::of(turn, file, log).await? {
+                    filtered.stage(turn, file, &mut self.next).await?;
+                }
                 self.repaired_files += 1;
                 None
             }
@@ -207,7 +211,7 @@ impl<'a> Repair<'a> {
             },
         };
         if let Some(content) = content {
-            self.replace(fault, file, turn.stage(vec![content]).await?)
+            self.replace(fault, file, turn.stage(vec![content]).await?, log)
                 .await?;
         }
         Ok(Some(()))
@@ -218,17 +222,15 @@ impl<'a> Repair<'a> {
         fault: Fault,
         old: &TableFile,
         mut new: Vec<TableFile>,
+        log: &impl Transactions,
     ) -> Result<(), LakeError> {
         let (turn, mut rows) = (
             self.turn,
             old.rows.saturating_sub(new.iter().map(|it| it.rows).sum()),
         );
-        // Aborted rows do not return, and are no loss.
-        if fault != Fault::Outdated
-            && old.first_offset >= turn.repeatable_start()
-            && rows <= self.late_aborts.most_rows_in(old)
-        {
-            rows = 0;
+        if rows > 0 && self.are_aborted(fault, old, rows, log).await? {
+            // Publishing deletes the file, even if nothing replaces it.
+            (rows, self.next.is_publishing) = (0, true);
         }
         let mut lost = TableFile {
             rows,
@@ -273,6 +275,22 @@ impl<'a> Repair<'a> {
         self.next.files.extend(is_lost.then_some(lost));
         self.next.add(new);
         Ok(())
+    }
+
+    /// Returns `true` if aborts explain why a new conversion lacks this many rows of `old`.
+    async fn are_aborted(
+        &self,
+        fault: Fault,
+        old: &TableFile,
+        rows: u64,
+        log: &impl Transactions,
+    ) -> Result<bool, LakeError> {
+        if fault == Fault::Outdated {
+            let filtered = Filtered::of(self.turn, old, log).await?;
+            return Ok(filtered.is_some_and(|it| it.removed_rows == rows));
+        }
+        Ok(old.first_offset >= self.turn.repeatable_start()
+            && rows <= self.late_aborts.most_rows_in(old))
     }
 
     fn set_lost(&mut self, file: &TableFile, is_lost: bool) {

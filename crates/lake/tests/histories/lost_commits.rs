@@ -5,7 +5,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use rand::SeedableRng;
 use rand::rngs::StdRng;
-use strandline_lake::{IcebergSettings, ValueFormat};
+use strandline_lake::{IcebergSettings, RepairOptions, ValueFormat};
 
 use crate::leader::{Leader, World};
 use crate::races::start_with;
@@ -92,4 +92,58 @@ async fn aborted_rows_of_a_missing_file_do_not_count_as_lost() {
     let files = leader.remote.table().unwrap().unwrap().files;
     assert!(files.iter().all(|it| !it.is_lost));
     assert_eq!(world.store.rows(), world.log.lock().committed(true));
+}
+
+#[tokio::test(start_paused = true)]
+async fn lost_segment_does_not_stop_the_table_and_a_rewrite_completes_the_removal() {
+    let world = converted().await;
+    let leader = rebuild(&world).await;
+    let objects = world.bucket.list("", None).await.unwrap();
+    let segment = objects
+        .iter()
+        .find(|it| it.key.contains("/3/00000000000000000000-"));
+    let key = &segment.unwrap().key;
+    let content = world.store.peek(key);
+    world.store.tamper(key, None);
+    world
+        .log
+        .lock()
+        .append_batch(-1, &mut StdRng::seed_from_u64(2));
+    leader.upload().await;
+    leader.finish().await;
+    let committed = world.log.lock().committed(true);
+    assert_eq!(
+        world.store.rows().last_key_value(),
+        committed.last_key_value()
+    );
+    assert_ne!(world.store.rows(), committed);
+
+    world.store.tamper(key, content);
+    world.catalog.table.lock().is_tampered = true;
+    let rewrite = RepairOptions {
+        must_rewrite: true,
+        ..RepairOptions::default()
+    };
+    Leader::start(&world, 2)
+        .await
+        .finish_with(Some(rewrite))
+        .await;
+    assert_eq!(world.store.rows(), committed);
+    assert_eq!(world.catalog.rows(), committed);
+}
+
+#[tokio::test(start_paused = true)]
+async fn lost_file_returns_without_its_aborted_rows() {
+    let world = converted().await;
+    let leader = Leader::start(&world, 1).await;
+    leader.finish().await;
+    leader.lose_disks();
+    world.catalog.table.lock().is_tampered = true;
+    let mut next = leader.remote.table().unwrap().unwrap().successor();
+    next.files.iter_mut().for_each(|it| it.is_lost = true);
+    leader.remote.commit_table(&next, 1, 0).await.unwrap();
+    leader.finish().await;
+    let committed = world.log.lock().committed(true);
+    assert_eq!(world.store.rows(), committed);
+    assert_eq!(world.catalog.rows(), committed);
 }
