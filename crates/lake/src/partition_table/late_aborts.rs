@@ -95,6 +95,7 @@ impl LateAborts {
         };
         let open = Vec::from_iter(turn.state.files.iter().filter(is_open));
         if open.is_empty() {
+            search.report_lost_files(turn);
             self.note_clean(&turn.state);
             return Ok(Some(0));
         }
@@ -139,6 +140,22 @@ impl LateAborts {
 impl Search {
     fn count_in(&self, file: &TableFile) -> u64 {
         count(&self.aborted, file.first_offset..file.last_offset + 1)
+    }
+
+    /// Compaction may remove the aborted records before an operator restores such a file.
+    fn report_lost_files(&self, turn: &Turn<'_>) {
+        for file in turn
+            .state
+            .files
+            .iter()
+            .filter(|it| it.is_lost && it.bytes > 0 && self.count_in(it) > 0)
+        {
+            tracing::warn!(
+                file = turn.key(file),
+                first_offset = self.aborted.first().map(|it| it.start),
+                "a lost file of the table may have rows of an aborted transaction, which can stay if the file is restored"
+            );
+        }
     }
 
     /// Returns the number of replaced files.

@@ -37,7 +37,7 @@ def lost_commit(turn: Turn) -> None:
         turn.operator.cut()
         for node in turn.site.brokers:
             node.path.denies_cuts = True
-        [write] = turn.waits.until("client_stalls", lambda: commit_behind_open_transaction(turn, topic.places[0])).writes
+        [write] = turn.waits.until("client_stalls", lambda: commit_during_open_transaction(turn, topic.places[0])).writes
 
         def has_row() -> bool:
             files = (it.data for key, it in turn.site.bucket.snapshot().items() if key.endswith(".parquet"))
@@ -53,7 +53,7 @@ def lost_commit(turn: Turn) -> None:
     rebuild_from_bucket(turn)
 
 
-def commit_behind_open_transaction(turn: Turn, place: Place) -> Transaction:
+def commit_during_open_transaction(turn: Turn, place: Place) -> Transaction:
     client, payloads, transaction = turn.stage.shared.client(), turn.stage.shared.payloads, Transaction()
     first, second = Session(client, "committing"), Session(client, "holding")
     first.send([payloads.make(place, transaction)], 12)
