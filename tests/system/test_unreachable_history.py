@@ -1,5 +1,7 @@
 """A manifest or an object is away for a while, or a broker runs without the cold tier. That loses nothing (S-31, H-3)."""
 
+import time
+
 import pytest
 
 import wire
@@ -35,6 +37,8 @@ def abort_across_the_tiered_end(site):
     queue = Queue(site, TOPIC).create({**COLD, "segment.ms": 1}, list(site.nodes))
     first, second = Transactions(queue, "first"), Transactions(queue, "second")
     first.write(b"aborted")
+    written = time.time()
+    eventually(lambda: time.time() > written + 0.003, "a timestamp that starts the next segment")
     second.write(b"committed")
     first.abort()
     eventually(lambda: site.offset(TOPIC, wire.EARLIEST_LOCAL) == 1, "the upload of the aborted record")
