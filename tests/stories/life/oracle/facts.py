@@ -40,6 +40,14 @@ class Transaction:
     """When the client first asked for the commit."""
     committed_at: float = NEVER
 
+    def split(self) -> list["Transaction"]:
+        """Moves the writes to one transaction for each partition, and returns these."""
+        parts: dict[Place, Transaction] = {}
+        for write in self.writes:
+            write.transaction = parts.setdefault(write.place, Transaction([], self.asked_at, self.committed_at))
+            write.transaction.writes.append(write)
+        return list(parts.values())
+
 
 @dataclass(eq=False)
 class Write:

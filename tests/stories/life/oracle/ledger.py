@@ -48,6 +48,9 @@ class Ledger:
     def below(self, place: Place, end: int) -> list[Write]:
         return [write for write in self.of(place) if write.offset is not None and write.offset < end]
 
+    def transactions(self) -> set[Transaction]:
+        return {write.transaction for write in list(self.writes.values()) if write.transaction}
+
     def existing(self) -> list[Topic]:
         return [topic for topic in self.topics.values() if topic.exists]
 

@@ -183,8 +183,11 @@ def judge_table(ledger: Ledger, log: View, rows: list[tuple[int, Content]], conv
     return [each._replace(rule=f"table_{each.rule}") for each in found + judge_present(ledger, table)]
 
 
-def learn(ledger: Ledger, views: list[View], now_at: float) -> None:
-    """Makes the leaders' views binding: from now on, whatever was in doubt must stay as it is."""
+def learn(ledger: Ledger, views: list[View], now_at: float, may_be_torn: bool = False) -> None:
+    """Makes the leaders' views binding: from now on, whatever was in doubt must stay as it is.
+
+    With `may_be_torn`, a rebuild has reported that a commit in doubt may hold in only some of its partitions.
+    """
     for view in views:
         absences = Absences(ledger, view)
         for write, is_explained in [(write, absences.is_explained(write)) for write in absences.writes]:
@@ -199,10 +202,13 @@ def learn(ledger: Ledger, views: list[View], now_at: float) -> None:
             write.may_repeat |= bool(ledger.risks_of(write))
             if write.is_finished:
                 write.offset, write.acked_at = offset, min(write.acked_at, now_at)
+    doubtful = set(filter(ledger.may_be_undone, ledger.transactions()))
+    if may_be_torn:
+        doubtful |= {part for it in doubtful if it.asked_at < NEVER for part in it.split()}
     decided = outcomes(ledger, views)
-    for transaction in {write.transaction for write in list(ledger.writes.values()) if write.transaction}:
+    for transaction in ledger.transactions():
         if True in decided[transaction]:
             transaction.committed_at = min(transaction.committed_at, now_at)
-        elif ledger.may_be_undone(transaction):
+        elif transaction in doubtful:
             transaction.asked_at, transaction.committed_at = NEVER if decided[transaction] else transaction.asked_at, NEVER
     ledger.risks.clear()
