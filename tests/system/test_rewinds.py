@@ -339,6 +339,31 @@ def test_a_commit_that_has_long_waited_for_its_marker_survives(operate, tmp_path
     assert committed_values(site.start(2, 3), "orders") == [b"committed"]
 
 
+def test_a_rebuild_completes_a_commit_although_the_last_cut_lacks_a_broker(operate, expected_lines):
+    expected_lines.append("recovery catalogue")
+    settings = {"strandline.recovery.interval.ms": 500, "broker.session.timeout.ms": 600_000}
+    site = operate(3, RARE_CUTS | settings, roles=ONE_VOTER).start()
+    site.create("marked", replicas=[1, 2])
+    site.create("waiting", {"min.insync.replicas": 2}, replicas=[2, 3])
+    producer = begin(site, "marked", "waiting", value=b"committed")
+    site.assign("__transaction_state", [1, 2, 3])
+    site.stop(3)
+    producer.commit_transaction(LIMIT_S)
+    eventually(lambda: site.offset("marked", wire.LATEST) == 2, "the first marker")
+    site.cut()
+    site.nodes[2].freeze()
+    complete = max(site.objects("cuts/*"))
+    eventually(lambda: int(max(site.objects("cuts/*")).name) > int(complete.name) + 1, "a cut without the frozen broker")
+    site.kill()
+    # The rebuild would wait a whole session after the last sign of life.
+    for path in site.objects("*"):
+        os.utime(path, (time.time() - 3600,) * 2)
+    for node in site.nodes.values():
+        node.settings["broker.session.timeout.ms"] = 3000
+    assert "its last export failed" in site.rebuild()
+    assert [committed_values(site, topic) for topic in ("marked", "waiting")] == [[b"committed"]] * 2
+
+
 def test_an_exporter_with_a_fast_clock_changes_no_outcome(operate, tmp_path):
     site = operate(3, RARE_CUTS, roles=ONE_VOTER)
     shift_clocks(site, tmp_path / "shift", 30, 1)

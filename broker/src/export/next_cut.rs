@@ -204,8 +204,7 @@ fn was_removed(image: &Image, id: TopicId) -> bool {
 /// Returns the topics that have records which the bucket lacks, each with the reason.
 pub(super) fn unexported(cut: &Cut, image: &Image) -> Vec<(String, String)> {
     let why = |log: &ExportedLog| {
-        let exported_end = log.pieces.last().map_or(0, |piece| piece.next_offset);
-        let is_short = log.end_offset > log.log_start_offset.max(log.tiered_end).max(exported_end);
+        let is_short = log.is_short();
         match log.content {
             _ if log.stale_since_ms.is_some() => Some(
                 "a partition is offline (see 'strandline restore --dry-run'), or its export has failed",

@@ -72,6 +72,12 @@ impl ExportedLog {
         }
     }
 
+    /// Returns `true` if neither the pieces nor the tiered records reach the high watermark.
+    pub fn is_short(&self) -> bool {
+        let exported_end = self.pieces.last().map_or(0, |piece| piece.next_offset);
+        self.end_offset > self.log_start_offset.max(self.tiered_end).max(exported_end)
+    }
+
     /// Returns `true` if `update` drops records for none of the reasons of H-1.
     pub fn is_better_than(&self, update: &Update) -> bool {
         let end = self.pieces.last().map_or(0, |piece| piece.next_offset);

@@ -33,7 +33,7 @@ use crate::rebuild::source::{self, Source};
 use crate::rebuild::steps;
 use crate::rebuild::summary;
 use crate::rebuild::target::Target;
-use crate::rebuild::transactions::Transactions;
+use crate::rebuild::transactions::{Point, Transactions};
 
 const TAIL_BYTES: usize = 16 << 20;
 
@@ -393,8 +393,13 @@ impl Rebuild<'_> {
             )));
         }
         let incomplete = plan.partitions.iter().filter(|it| it.is_incomplete());
-        let incomplete =
-            incomplete.map(|it| (it.id.clone(), it.recovery_point_ms(source.cut.taken_ms)));
+        let incomplete = incomplete.map(|it| {
+            let point = Point {
+                ms: it.recovery_point_ms(source.cut.taken_ms),
+                is_cut: it.is_from_earlier_cut(),
+            };
+            (it.id.clone(), point)
+        });
         let writer = Arc::new(LogWriter {
             dirs,
             spool: target.spool().to_owned(),

@@ -180,7 +180,10 @@ impl LogWriter {
         for (id, entry) in open.log.producers() {
             let first = entry.current_txn_first_offset;
             let fate = if first >= 0 {
-                let fate = self.transactions.read().fate(&rebuilt, id, first);
+                let fate = self
+                    .transactions
+                    .read()
+                    .fate(&rebuilt, (id, entry.epoch), first);
                 let marker = EndTransactionMarker {
                     committed: fate == Fate::Committed,
                     coordinator_epoch: entry.coordinator_epoch.max(0),

@@ -137,6 +137,16 @@ impl Planned {
         is_stale || self.layout.missing().next().is_some()
     }
 
+    /// Returns `true` if the partition is stale, but has exactly the state of an earlier cut.
+    /// An export that has failed midway leaves it short, with a later high watermark.
+    pub(super) fn is_from_earlier_cut(&self) -> bool {
+        let is_unchanged = |it: &ExportedLog| it.stale_since_ms.is_some() && !it.is_short();
+        self.exported.as_ref().is_some_and(is_unchanged)
+            && !self.layout.is_damaged
+            && self.layout.missing().next().is_none()
+            && !self.has_other_records()
+    }
+
     /// Returns the time before which the partition has all its records, or 0 if it is unknown.
     pub(super) fn recovery_point_ms(&self, of_cluster_ms: i64) -> i64 {
         let last_upload_ms = || {

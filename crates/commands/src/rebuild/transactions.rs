@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use bytes::Bytes;
 use strandline_transaction_coordinator::{RecordKey, Transaction, TransactionState, decode_value};
-use strandline_types::{Offset, ProducerId, TopicPartition};
+use strandline_types::{Offset, ProducerEpoch, ProducerId, TopicPartition};
 
 /// The clocks of the old brokers may have differed by this much.
 const CLOCK_MARGIN_MS: i64 = 1000;
@@ -35,19 +35,29 @@ pub(super) struct Rebuilt<'a> {
     pub(super) is_short: bool,
 }
 
+/// The recovery point of a partition.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Point {
+    pub(super) ms: i64,
+    /// Whether the catalogue has exactly the partition's state in the cut of this time.
+    pub(super) is_cut: bool,
+}
+
 /// The contents of `__transaction_state`.
 #[derive(Debug, Default)]
 pub(super) struct Transactions {
     taken_ms: i64,
     /// The partitions that lack records, each with its recovery point.
-    incomplete: HashMap<TopicPartition, i64>,
-    /// The last state of each producer, and whether it is the state at the cut.
-    producers: HashMap<ProducerId, (String, Transaction, bool)>,
+    incomplete: HashMap<TopicPartition, Point>,
+    /// The last state of each producer, and its shard's recovery point if that lacks records.
+    producers: HashMap<ProducerId, (String, Transaction, Option<Point>)>,
+    /// The epoch of a producer's last records that were committed before the earlier cut of their partition.
+    earlier_commits: HashMap<(ProducerId, TopicPartition), ProducerEpoch>,
     pub(super) fates: Fates,
 }
 
 impl Transactions {
-    pub(super) fn new(taken_ms: i64, incomplete: HashMap<TopicPartition, i64>) -> Self {
+    pub(super) fn new(taken_ms: i64, incomplete: HashMap<TopicPartition, Point>) -> Self {
         Self {
             taken_ms,
             incomplete,
@@ -69,30 +79,45 @@ impl Transactions {
             return Some(key);
         };
         let id = transaction.producer.id;
-        if transaction.state == TransactionState::PrepareCommit && transaction.partitions.len() > 1
-        {
-            let decided_ms = transaction.last_update_ms.saturating_add(CLOCK_MARGIN_MS);
-            let lacks =
-                |it: &&TopicPartition| self.incomplete.get(it).is_some_and(|ms| *ms <= decided_ms);
-            for partition in transaction.partitions.iter().filter(lacks) {
-                self.fates
-                    .entry((Fate::LostPart, id))
-                    .or_default()
-                    .insert(partition.clone());
-            }
+        if transaction.state == TransactionState::PrepareCommit {
+            self.note_commit(&transaction);
         }
-        let is_current = !self.incomplete.contains_key(shard);
-        self.producers.insert(id, (name, transaction, is_current));
+        let point = self.incomplete.get(shard).copied();
+        self.producers.insert(id, (name, transaction, point));
         Some(key)
     }
 
+    fn note_commit(&mut self, transaction: &Transaction) {
+        let id = transaction.producer.id;
+        let decided_ms = transaction.last_update_ms.saturating_add(CLOCK_MARGIN_MS);
+        for partition in &transaction.partitions {
+            let Some(point) = self.incomplete.get(partition) else {
+                continue;
+            };
+            if point.ms <= decided_ms {
+                if transaction.partitions.len() > 1 {
+                    let listed = self.fates.entry((Fate::LostPart, id)).or_default();
+                    listed.insert(partition.clone());
+                }
+            } else if let Some(epoch) = own_epoch(transaction).filter(|_| point.is_cut) {
+                self.earlier_commits.insert((id, partition.clone()), epoch);
+            }
+        }
+    }
+
     /// Returns how to end the producer's open transaction, which begins at `first` in the partition.
-    pub(super) fn fate(&self, partition: &Rebuilt<'_>, id: ProducerId, first: Offset) -> Fate {
+    pub(super) fn fate(
+        &self,
+        partition: &Rebuilt<'_>,
+        (id, epoch): (ProducerId, ProducerEpoch),
+        first: Offset,
+    ) -> Fate {
         // A transaction that begins after the cut is a later one than the decided one.
-        if self.is_decided(partition, id) && first < partition.cut_end && !partition.is_short {
+        let is_in_cut = first < partition.cut_end && partition.cut_end <= partition.end;
+        if is_in_cut && self.is_decided(partition, id, epoch) {
             return Fate::Committed;
         }
-        let is_outdated = self.producers.get(&id).is_some_and(|it| !it.2);
+        let is_outdated = self.producers.get(&id).is_some_and(|it| it.2.is_some());
         match partition.is_short || partition.end > partition.cut_end || is_outdated {
             true => Fate::LostPart,
             false => Fate::Aborted,
@@ -104,18 +129,39 @@ impl Transactions {
         partition.end > partition.cut_end && marker_ms >= self.taken_ms - CLOCK_MARGIN_MS
     }
 
-    fn is_decided(&self, partition: &Rebuilt<'_>, id: ProducerId) -> bool {
-        self.producers.get(&id).is_some_and(|(_, it, is_current)| {
-            *is_current
-                && it.state == TransactionState::PrepareCommit
-                && it.partitions.contains(partition.id)
-        })
+    /// Returns `true` if the commit of the open transaction was decided before the partition's cut.
+    fn is_decided(&self, partition: &Rebuilt<'_>, id: ProducerId, epoch: ProducerEpoch) -> bool {
+        if self.earlier_commits.get(&(id, partition.id.clone())) == Some(&epoch) {
+            return true;
+        }
+        let Some((_, last, shard)) = self.producers.get(&id) else {
+            return false;
+        };
+        let is_same = match (partition.is_short, shard) {
+            (false, None) => true,
+            (false, Some(_)) => own_epoch(last) == Some(epoch),
+            (true, None) => false,
+            // A cut that lacks a broker keeps both from the same earlier cut.
+            (true, Some(shard)) => self.incomplete.get(partition.id).is_some_and(|own| {
+                let is_later = own.ms > shard.ms && own_epoch(last) == Some(epoch);
+                own.is_cut && shard.is_cut && (own == shard || is_later)
+            }),
+        };
+        is_same
+            && last.state == TransactionState::PrepareCommit
+            && last.partitions.contains(partition.id)
     }
 
     /// Returns the transactional id of a producer, if the cut knows it.
     pub(super) fn name(&self, id: ProducerId) -> Option<&str> {
         self.producers.get(&id).map(|(name, ..)| name.as_str())
     }
+}
+
+/// Returns the epoch of a decided transaction's records, if no later transaction shares it (KIP-890).
+fn own_epoch(decided: &Transaction) -> Option<ProducerEpoch> {
+    let epoch = decided.producer.epoch.checked_sub(1);
+    epoch.filter(|_| decided.client_version.bumps_epoch())
 }
 
 #[cfg(test)]

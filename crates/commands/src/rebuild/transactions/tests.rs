@@ -14,6 +14,15 @@ fn partition(name: &str) -> TopicPartition {
 
 /// Returns the state after one record at 5 s, about a transaction in the partitions `a` and `b`.
 fn replayed(state: TransactionState, incomplete: &[(&str, i64)]) -> Transactions {
+    replayed_with(state, incomplete, false, TransactionVersion::V0)
+}
+
+fn replayed_with(
+    state: TransactionState,
+    incomplete: &[(&str, i64)],
+    is_cut: bool,
+    client_version: TransactionVersion,
+) -> Transactions {
     let transaction = Transaction {
         seen_rewind: 0,
         producer: Producer {
@@ -28,9 +37,11 @@ fn replayed(state: TransactionState, incomplete: &[(&str, i64)]) -> Transactions
         partitions: ["a", "b"].map(partition).into(),
         start_ms: 0,
         last_update_ms: 5000,
-        client_version: TransactionVersion::V2,
+        client_version,
     };
-    let incomplete = incomplete.iter().map(|(name, ms)| (partition(name), *ms));
+    let incomplete = incomplete
+        .iter()
+        .map(|(name, ms)| (partition(name), Point { ms: *ms, is_cut }));
     let mut all = Transactions::new(10_000, incomplete.collect());
     let (key, value) = (
         encode_key("id").unwrap(),
@@ -54,7 +65,7 @@ fn only_a_decided_transaction_with_all_its_records_is_committed() {
                 end,
                 is_short: end < 10,
             },
-            PRODUCER,
+            (PRODUCER, 1),
             first,
         )
     };
@@ -79,4 +90,33 @@ fn a_commit_after_the_recovery_point_of_one_of_its_partitions_is_listed() {
         [((Fate::LostPart, PRODUCER), [partition("b")].into())].into()
     );
     assert!(listed(9000).is_empty());
+}
+
+#[test]
+fn a_commit_survives_stale_partitions_if_it_is_surely_that_of_the_open_transaction() {
+    use TransactionVersion::{V0, V2};
+    let commits = |stale: &[(&str, i64)], is_cut, version, epoch| {
+        let rebuilt = Rebuilt {
+            id: &partition("a"),
+            cut_end: 10,
+            end: 10,
+            is_short: stale.iter().any(|it| it.0 == "a"),
+        };
+        let all = replayed_with(TransactionState::PrepareCommit, stale, is_cut, version);
+        all.fate(&rebuilt, (PRODUCER, epoch), 5) == Fate::Committed
+    };
+    let same_cut = [("shard", 5100), ("a", 5100)];
+    assert!(commits(&same_cut, true, V0, 1));
+    assert!(!commits(&same_cut, false, V0, 1));
+    for other_cuts in [
+        &[("shard", 5100)][..],
+        &[("a", 9000)],
+        &[("shard", 5100), ("a", 5200)],
+    ] {
+        assert!(commits(other_cuts, true, V2, 0));
+        assert!(!commits(other_cuts, true, V2, 1));
+        assert!(!commits(other_cuts, true, V0, 1));
+    }
+    assert!(!commits(&[("a", 4000)], true, V2, 0));
+    assert!(!commits(&[("a", 9000)], false, V2, 0));
 }
