@@ -75,14 +75,18 @@ def test_transactions_keep_their_outcome():
     assert [judged(0), judged(0, 2, 3), judged(), judged(0, 1), judged(0, 2)] == [[], [], ["aborted_read"], ["hidden"], ["torn"]]
 
 
-@pytest.mark.parametrize(("cut_at", "expected"), [(4, [[], ["aborted_read"]]), (7, [["hidden"], []])])
-def test_a_reported_tear_is_binding_only_for_a_commit_after_the_cut(cut_at, expected):
-    transaction, other = Transaction([], 5, 6), Place("orders", 1)
+@pytest.mark.parametrize(
+    ("cut_at", "producer", "expected"), [(4, 1, [[], ["aborted_read"]]), (7, 1, [["hidden"], []]), (4, 2, [["hidden"], []])]
+)
+def test_a_reported_tear_is_binding_only_for_a_commit_after_the_cut(cut_at, producer, expected):
+    transaction, other = Transaction([], 5, 6, producer), Place("orders", 1)
     ledger = written("a", {0: transaction})
     ledger.add(Write(other, Content(1, b"b", 1, 0), 0, transaction, 1, 1, is_finished=True))
     ledger.add_risks([Risk(PLACE, since_at=cut_at, until_at=9)])
     torn = served(ledger, [0], aborted={0})
-    records.learn(ledger, [torn, served(ledger, [1], place=other)], 10, may_be_torn=True)
+    records.learn(
+        ledger, [torn, served(ledger, [1], place=other)], 10, lambda text: text in "app (producer 1) may have lost a part"
+    )
     assert [rules(records.judge(ledger, view)) for view in (torn, served(ledger, [0]))] == expected
 
 

@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import shutil
 import struct
 import time
@@ -345,12 +346,14 @@ def test_a_rebuild_completes_a_commit_although_the_last_cut_lacks_a_broker(opera
     site = operate(3, RARE_CUTS | settings, roles=ONE_VOTER).start()
     site.create("marked", replicas=[1, 2])
     site.create("waiting", {"min.insync.replicas": 2}, replicas=[2, 3])
-    producer = begin(site, "marked", "waiting", value=b"committed")
+    site.create("local", LOCAL, replicas=[1, 2])
+    producer = begin(site, "marked", "waiting", "local", value=b"committed")
     site.assign("__transaction_state", [1, 2, 3])
     site.stop(3)
     producer.commit_transaction(LIMIT_S)
     eventually(lambda: site.offset("marked", wire.LATEST) == 2, "the first marker")
-    site.cut()
+    taken = site.command("cut")
+    assert "local: it is neither tiered nor compacted" in taken.stdout + taken.stderr
     site.nodes[2].freeze()
     complete = max(site.objects("cuts/*"))
     eventually(lambda: int(max(site.objects("cuts/*")).name) > int(complete.name) + 1, "a cut without the frozen broker")
@@ -360,7 +363,10 @@ def test_a_rebuild_completes_a_commit_although_the_last_cut_lacks_a_broker(opera
         os.utime(path, (time.time() - 3600,) * 2)
     for node in site.nodes.values():
         node.settings["broker.session.timeout.ms"] = 3000
-    assert "its last export failed" in site.rebuild()
+    report = site.rebuild()
+    assert "its last export failed" in report
+    assert re.search(r"^local-0 .*unknown", report, re.MULTILINE)
+    assert re.search("may have lost a part:.*local-0", report)
     assert [committed_values(site, topic) for topic in ("marked", "waiting")] == [[b"committed"]] * 2
 
 

@@ -168,8 +168,10 @@ impl Planned {
             }
             Some(log) => log
                 .stale_since_ms
+                .filter(|_| log.content.has_records())
                 .or_else(last_upload_ms)
                 .unwrap_or(0)
+                .min(log.stale_since_ms.unwrap_or(i64::MAX))
                 .clamp(0, of_cluster_ms),
             None => of_cluster_ms,
         }

@@ -51,8 +51,6 @@ pub(super) struct Transactions {
     incomplete: HashMap<TopicPartition, Point>,
     /// The last state of each producer, and its shard's recovery point if that lacks records.
     producers: HashMap<ProducerId, (String, Transaction, Option<Point>)>,
-    /// The epoch of a producer's last records that were committed before the earlier cut of their partition.
-    earlier_commits: HashMap<(ProducerId, TopicPartition), ProducerEpoch>,
     pub(super) fates: Fates,
 }
 
@@ -79,7 +77,8 @@ impl Transactions {
             return Some(key);
         };
         let id = transaction.producer.id;
-        if transaction.state == TransactionState::PrepareCommit {
+        if transaction.state == TransactionState::PrepareCommit && transaction.partitions.len() > 1
+        {
             self.note_commit(&transaction);
         }
         let point = self.incomplete.get(shard).copied();
@@ -90,18 +89,14 @@ impl Transactions {
     fn note_commit(&mut self, transaction: &Transaction) {
         let id = transaction.producer.id;
         let decided_ms = transaction.last_update_ms.saturating_add(CLOCK_MARGIN_MS);
-        for partition in &transaction.partitions {
-            let Some(point) = self.incomplete.get(partition) else {
-                continue;
-            };
-            if point.ms <= decided_ms {
-                if transaction.partitions.len() > 1 {
-                    let listed = self.fates.entry((Fate::LostPart, id)).or_default();
-                    listed.insert(partition.clone());
-                }
-            } else if let Some(epoch) = own_epoch(transaction).filter(|_| point.is_cut) {
-                self.earlier_commits.insert((id, partition.clone()), epoch);
-            }
+        let lacks = |it: &&TopicPartition| {
+            self.incomplete
+                .get(it)
+                .is_some_and(|it| it.ms <= decided_ms)
+        };
+        for partition in transaction.partitions.iter().filter(lacks) {
+            let listed = self.fates.entry((Fate::LostPart, id)).or_default();
+            listed.insert(partition.clone());
         }
     }
 
@@ -124,28 +119,27 @@ impl Transactions {
         }
     }
 
-    /// Returns `true` if a marker with this timestamp may have come from the chain, after the cut.
+    /// Returns `true` if a marker with this timestamp may have come from the chain, after the partition's cut.
     pub(super) fn may_be_after_cut(&self, partition: &Rebuilt<'_>, marker_ms: i64) -> bool {
-        partition.end > partition.cut_end && marker_ms >= self.taken_ms - CLOCK_MARGIN_MS
+        let cut_ms = self
+            .incomplete
+            .get(partition.id)
+            .map_or(self.taken_ms, |it| it.ms);
+        partition.end > partition.cut_end && marker_ms >= cut_ms - CLOCK_MARGIN_MS
     }
 
     /// Returns `true` if the commit of the open transaction was decided before the partition's cut.
     fn is_decided(&self, partition: &Rebuilt<'_>, id: ProducerId, epoch: ProducerEpoch) -> bool {
-        if self.earlier_commits.get(&(id, partition.id.clone())) == Some(&epoch) {
-            return true;
-        }
         let Some((_, last, shard)) = self.producers.get(&id) else {
             return false;
         };
         let is_same = match (partition.is_short, shard) {
             (false, None) => true,
             (false, Some(_)) => own_epoch(last) == Some(epoch),
+            // The partition may lack records that came before the decision.
             (true, None) => false,
             // A cut that lacks a broker keeps both from the same earlier cut.
-            (true, Some(shard)) => self.incomplete.get(partition.id).is_some_and(|own| {
-                let is_later = own.ms > shard.ms && own_epoch(last) == Some(epoch);
-                own.is_cut && shard.is_cut && (own == shard || is_later)
-            }),
+            (true, Some(shard)) => shard.is_cut && self.incomplete.get(partition.id) == Some(shard),
         };
         is_same
             && last.state == TransactionState::PrepareCommit

@@ -69,10 +69,10 @@ def check_replicas(stage: Stage, as_of_at: float) -> Views:
 
     for view in views.values():
         stage.journal.report(records.judge_losses(ledger, view, was_said))
-    if not (may_be_torn := was_said("may have lost a part")):
+    if not was_said("may have lost a part"):
         stage.journal.report(records.judge_transactions(ledger, views.values()))
     stage.journal.end_if_broken()
-    records.learn(ledger, list(views.values()), time.monotonic(), may_be_torn)
+    records.learn(ledger, list(views.values()), time.monotonic(), was_said)
     return views
 
 

@@ -48,6 +48,8 @@ class Session:
 
     def send(self, payloads: list[Payload], version: int = 9) -> None:
         place = payloads[0].write.place
+        if transaction := payloads[0].write.transaction:
+            transaction.producer = self.id
         batch = DefaultRecordBatchBuilder(2, 0, bool(self.name), self.id, self.epoch, self.sequences[place], 1 << 20)
         for delta, it in enumerate(payloads):
             batch.append(delta, it.write.content.timestamp_ms, it.write.content.key, it.value, it.headers)

@@ -39,6 +39,7 @@ class Transaction:
     asked_at: float = NEVER
     """When the client first asked for the commit."""
     committed_at: float = NEVER
+    producer: int | None = None
 
     def split(self) -> list["Transaction"]:
         """Moves the writes to one transaction for each partition, and returns these."""

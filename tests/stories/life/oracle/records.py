@@ -183,10 +183,10 @@ def judge_table(ledger: Ledger, log: View, rows: list[tuple[int, Content]], conv
     return [each._replace(rule=f"table_{each.rule}") for each in found + judge_present(ledger, table)]
 
 
-def learn(ledger: Ledger, views: list[View], now_at: float, may_be_torn: bool = False) -> None:
+def learn(ledger: Ledger, views: list[View], now_at: float, was_said: Callable[[str], bool] = lambda _: False) -> None:
     """Makes the leaders' views binding: from now on, whatever was in doubt must stay as it is.
 
-    With `may_be_torn`, a rebuild has reported that a commit in doubt may hold in only some of its partitions.
+    A commit in doubt may hold in only some of its partitions, if a rebuild has said that of its producer.
     """
     for view in views:
         absences = Absences(ledger, view)
@@ -203,8 +203,8 @@ def learn(ledger: Ledger, views: list[View], now_at: float, may_be_torn: bool = 
             if write.is_finished:
                 write.offset, write.acked_at = offset, min(write.acked_at, now_at)
     doubtful = set(filter(ledger.may_be_undone, ledger.transactions()))
-    if may_be_torn:
-        doubtful |= {part for it in doubtful if it.asked_at < NEVER for part in it.split()}
+    torn = [it for it in doubtful if it.asked_at < NEVER and was_said(f"(producer {it.producer}) may have lost a part")]
+    doubtful |= {part for it in torn for part in it.split()}
     decided = outcomes(ledger, views)
     for transaction in ledger.transactions():
         if True in decided[transaction]:

@@ -108,15 +108,24 @@ fn a_commit_survives_stale_partitions_if_it_is_surely_that_of_the_open_transacti
     let same_cut = [("shard", 5100), ("a", 5100)];
     assert!(commits(&same_cut, true, V0, 1));
     assert!(!commits(&same_cut, false, V0, 1));
-    for other_cuts in [
-        &[("shard", 5100)][..],
-        &[("a", 9000)],
-        &[("shard", 5100), ("a", 5200)],
-    ] {
-        assert!(commits(other_cuts, true, V2, 0));
-        assert!(!commits(other_cuts, true, V2, 1));
-        assert!(!commits(other_cuts, true, V0, 1));
-    }
-    assert!(!commits(&[("a", 4000)], true, V2, 0));
-    assert!(!commits(&[("a", 9000)], false, V2, 0));
+    let older_shard = [("shard", 5100)];
+    assert!(commits(&older_shard, true, V2, 0));
+    assert!(!commits(&older_shard, true, V2, 1));
+    assert!(!commits(&older_shard, true, V0, 1));
+    // These times may come from different clocks.
+    assert!(!commits(&[("a", 9000)], true, V2, 0));
+    assert!(!commits(&[("shard", 5100), ("a", 9000)], true, V2, 0));
+}
+
+#[test]
+fn a_tiered_marker_after_the_cut_of_a_stale_partition_is_listed() {
+    let all = replayed(TransactionState::Ongoing, &[("a", 5000)]);
+    let rebuilt = Rebuilt {
+        id: &partition("a"),
+        cut_end: 10,
+        end: 12,
+        is_short: true,
+    };
+    assert!(all.may_be_after_cut(&rebuilt, 6000));
+    assert!(!all.may_be_after_cut(&rebuilt, 3000));
 }
