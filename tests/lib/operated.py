@@ -189,8 +189,8 @@ class Operated:
     def command_on(self, number: int, *words: object) -> Done:
         """Runs a command with the settings of a stopped node."""
         node = self.nodes[number]
-        program, _, *settings = node.command()
-        line = [program, *map(str, words), *settings]
+        program, _, *settings = node.command()[len(node.inside) :]
+        line = [*node.inside, program, *map(str, words), *settings]
         env = {**inherited(), **node.env}
         return subprocess.run(line, env=env, cwd=node.dir, text=True, capture_output=True, timeout=2 * LIMIT_S)
 

@@ -1,6 +1,7 @@
 """Nodes that are cut off from their peers (R-16, R-25), and names that lead to the wrong node (R-24)."""
 
 import contextlib
+import subprocess
 
 import pytest
 from confluent_kafka import Producer
@@ -48,6 +49,24 @@ def test_producers_leave_a_controller_that_is_cut_off_and_no_other_broker_is_fen
     site.await_whole()
     assert site.read("orders", sick) == {0: (None, b"before"), 1: (None, b"after"), 2: (None, b"exported")}
     assert [line for line in site.cluster.logged("fenced a broker") if f"broker={sick} " not in line] == []
+
+
+def test_an_empty_voter_waits_for_the_late_metadata_of_a_rebuilt_quorum(hosts, operate):
+    site = operate(3, hosts=hosts).start()
+    written = site.history("orders")
+    site.cut()
+    site.empty()
+    succeeded(site.command_on(1, "rebuild", "--from", site.nodes[1].settings["strandline.store.url"]))
+    site.start(1)
+    with ailments.cut_off(hosts, 2, "incoming_connections"):
+        site.spawn(2)
+        site.await_line("a node is joining the metadata quorum")
+        # The node looks for a newer quorum after 5 s.
+        with pytest.raises(subprocess.TimeoutExpired):
+            site.nodes[2].process.wait(8)
+    eventually(site.nodes[2].ready, "the voter to be ready")
+    site.start(3).await_whole()
+    assert site.read("orders", 2) == written
 
 
 def test_a_controller_that_returns_to_its_quorum_fences_no_broker(hosts, operate):

@@ -43,7 +43,8 @@ pub(super) struct Joiner<'a> {
 
 impl Joiner<'_> {
     /// Opens the raft node and waits until it may vote or replicate the leader's log.
-    pub(super) async fn enter(&self) -> Result<Arc<Quorum>, OpenError> {
+    /// Also returns the generation of the quorum that it has entered.
+    pub(super) async fn enter(&self) -> Result<(Arc<Quorum>, u64), OpenError> {
         let mut wait_logger = WaitLogger::new(self.peers.clock.clone());
         let mut quorum = None;
         loop {
@@ -66,9 +67,13 @@ impl Joiner<'_> {
                 _ => self.join_or_form(quorum.as_ref(), &own, &statuses).await?,
             };
             match next {
-                Next::Enter => {
+                Next::Enter(leader) => {
                     if let Some(quorum) = quorum {
-                        return Ok(quorum);
+                        let admitting = statuses
+                            .iter()
+                            .find(|it| Some(&it.0.address) == leader.as_ref());
+                        let status = admitting.and_then(|it| it.1.as_ref()).unwrap_or(&own);
+                        return Ok((quorum, status.generation));
                     }
                 }
                 Next::Renew => {
@@ -138,7 +143,7 @@ impl Joiner<'_> {
             is_forming: self.service.is_raft_enabled(),
         };
         match rejoin_step(&log, statuses) {
-            RejoinStep::Enter => Ok(Next::Enter),
+            RejoinStep::Enter => Ok(Next::Enter(None)),
             RejoinStep::Renew => Ok(Next::Renew),
             RejoinStep::Wait(why) => Ok(Next::Retry(why)),
             RejoinStep::Join(leaders) => self.join(&leaders, own.raft_id, last_entry).await,
@@ -175,7 +180,7 @@ impl Joiner<'_> {
                     ));
                 }
                 let joined = self.join(&addresses, own.raft_id, None).await?;
-                if matches!(joined, Next::Enter) {
+                if matches!(joined, Next::Enter(_)) {
                     // The leader sends the log from now on.
                     self.service.enable_raft();
                 }
@@ -272,7 +277,7 @@ impl Joiner<'_> {
         tracing::info!(cluster_id, voters = ?voters.values(), "forming a new cluster");
         self.service.enable_raft();
         quorum.node.initialize(voters).await?;
-        Ok(Next::Enter)
+        Ok(Next::Enter(None))
     }
 
     /// Sends a join request to each address in turn until it reaches the leader.
@@ -295,7 +300,7 @@ impl Joiner<'_> {
         };
         for address in addresses {
             match call_voter(&self.peers, address, &call).await {
-                Ok(Joined::Member) => return Ok(Next::Enter),
+                Ok(Joined::Member) => return Ok(Next::Enter(Some(address.clone()))),
                 Ok(Joined::LostEntries) => return Ok(Next::Renew),
                 Ok(Joined::IdInUse(running)) => {
                     let id = self.own.node_id;
@@ -317,8 +322,8 @@ impl Joiner<'_> {
 
 /// The result of an attempt to join the quorum.
 enum Next {
-    /// The node may vote or replicate the log.
-    Enter,
+    /// The node may vote or replicate the log. If it has asked a leader, this is its address.
+    Enter(Option<String>),
     /// The node must no longer vote with its raft id. It gets a new id and an empty log.
     Renew,
     /// The node must retry later for the given reason.

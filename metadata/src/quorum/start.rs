@@ -145,12 +145,12 @@ async fn open_voter(
         peers,
         service,
     };
-    let quorum = joiner.enter().await?;
+    let (quorum, generation) = joiner.enter().await?;
     options.accept_copy().await?;
     quorum.node.enable_timers();
     joiner.service.enable_raft();
     let raft_id = options.directory.raft_id().id;
-    spawn_background_tasks(&quorum, &joiner, &tasks, &shutdown);
+    spawn_background_tasks(&quorum, generation, &joiner, &tasks, &shutdown);
     let (voter, until, own) = (
         Arc::clone(&quorum),
         shutdown.clone(),
@@ -191,6 +191,7 @@ fn peer_options(directory: &Arc<Directory>, cluster: &ClusterOptions) -> PeerOpt
 
 fn spawn_background_tasks(
     quorum: &Arc<Quorum>,
+    generation: u64,
     joiner: &Joiner<'_>,
     tasks: &Tasks,
     shutdown: &Shutdown,
@@ -206,7 +207,9 @@ fn spawn_background_tasks(
     let (voter, until) = (Arc::clone(quorum), shutdown.clone());
     let others: Vec<_> = joiner.others().cloned().collect();
     tasks.spawn("look for a newer quorum", async move {
-        until.run_until(stop_if_superseded(&voter, &others)).await;
+        until
+            .run_until(stop_if_superseded(&voter, generation, &others))
+            .await;
     });
     let (voter, until) = (Arc::clone(quorum), shutdown.clone());
     let others: Vec<_> = joiner.others().cloned().collect();

@@ -17,13 +17,15 @@ const GENERATION_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 ///
 /// `strandline metadata recover` creates a new generation. This node misses it at startup if the
 /// recovered node is unreachable then. This node joins the new generation when it is restarted.
-pub(super) async fn stop_if_superseded(quorum: &Quorum, others: &[VoterAddress]) {
+///
+/// `entered` is the generation that this node has joined. An empty node's image has it only after its first snapshot.
+pub(super) async fn stop_if_superseded(quorum: &Quorum, entered: u64, others: &[VoterAddress]) {
     loop {
         quorum.peers.clock.sleep(GENERATION_CHECK_INTERVAL).await;
         for voter in others {
             let status = fetch_status(&quorum.peers, &voter.address, STATUS_TIMEOUT).await;
             let is_newer = status.is_some_and(|status| {
-                status.generation > quorum.node.image().generation()
+                status.generation > quorum.node.image().generation().max(entered)
                     && status.leader.as_ref() == Some(&voter.address)
             });
             if is_newer {
