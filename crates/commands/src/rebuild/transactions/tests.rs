@@ -94,7 +94,7 @@ fn a_commit_after_the_recovery_point_of_one_of_its_partitions_is_listed() {
 
 #[test]
 fn a_commit_survives_stale_partitions_if_it_is_surely_that_of_the_open_transaction() {
-    use TransactionVersion::{V0, V2};
+    let (shared_epoch, own_epoch) = (TransactionVersion::V0, TransactionVersion::V2);
     let commits = |stale: &[(&str, i64)], is_cut, version, epoch| {
         let rebuilt = Rebuilt {
             id: &partition("a"),
@@ -106,15 +106,20 @@ fn a_commit_survives_stale_partitions_if_it_is_surely_that_of_the_open_transacti
         all.fate(&rebuilt, (PRODUCER, epoch), 5) == Fate::Committed
     };
     let same_cut = [("shard", 5100), ("a", 5100)];
-    assert!(commits(&same_cut, true, V0, 1));
-    assert!(!commits(&same_cut, false, V0, 1));
+    assert!(commits(&same_cut, true, shared_epoch, 1));
+    assert!(!commits(&same_cut, false, shared_epoch, 1));
     let older_shard = [("shard", 5100)];
-    assert!(commits(&older_shard, true, V2, 0));
-    assert!(!commits(&older_shard, true, V2, 1));
-    assert!(!commits(&older_shard, true, V0, 1));
+    assert!(commits(&older_shard, true, own_epoch, 0));
+    assert!(!commits(&older_shard, true, own_epoch, 1));
+    assert!(!commits(&older_shard, true, shared_epoch, 1));
     // These times may come from different clocks.
-    assert!(!commits(&[("a", 9000)], true, V2, 0));
-    assert!(!commits(&[("shard", 5100), ("a", 9000)], true, V2, 0));
+    assert!(!commits(&[("a", 9000)], true, own_epoch, 0));
+    assert!(!commits(
+        &[("shard", 5100), ("a", 9000)],
+        true,
+        own_epoch,
+        0
+    ));
 }
 
 #[test]
