@@ -65,16 +65,13 @@ mod tests {
     #[test]
     fn only_one_concurrent_event_passes() {
         let throttle = Throttle::new(1_000);
-        let passed: usize = std::thread::scope(|scope| {
-            let threads: Vec<_> = (0..4)
-                .map(|_| scope.spawn(|| (0..100).filter_map(|t| throttle.pass(t)).count()))
-                .collect();
-            threads
-                .into_iter()
-                .map(|thread| thread.join().unwrap())
-                .sum()
+        let pass_many = || Vec::from_iter((0..100).filter_map(|t| throttle.pass(t)));
+        let passed = std::thread::scope(|scope| {
+            let threads = [(); 4].map(|()| scope.spawn(pass_many));
+            threads.map(|thread| thread.join().unwrap()).concat()
         });
-        assert_eq!(passed, 1);
-        assert_eq!(throttle.pass(2_000), Some(399));
+        assert_eq!(passed.len(), 1);
+        // The winner already reports the events that lose the race against it.
+        assert_eq!(throttle.pass(2_000), Some(399 - passed[0]));
     }
 }

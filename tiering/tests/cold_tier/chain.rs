@@ -6,7 +6,9 @@ use std::time::Duration;
 use strandline_bucket::testing::{Fault, On};
 use strandline_tiering::{ExpireRequest, TieringError};
 
-use crate::support::{Leader, Log, MemorySegment, Spec, faulty, id, lead, small, stores, tier};
+use crate::support::{
+    Leader, Log, MemorySegment, Spec, assert_reads, faulty, id, lead, small, stores, tier,
+};
 
 async fn open(bucket: &Arc<strandline_bucket::Bucket>, epoch: i32) -> Leader {
     lead(&tier(small(bucket)), id(0), epoch).await
@@ -153,10 +155,10 @@ async fn newest_leader_wins_a_race_and_each_range_is_committed_once() {
         for epoch in 0..4 {
             let (log, writer) = (Arc::clone(&log), open(&bucket, epoch).await);
             tasks.push(tokio::spawn(async move {
-                let mut won = 0;
+                let mut won = Vec::new();
                 for at in 0..log.segments.len() {
                     match writer.upload(Arc::new(log.source(at)), log.next, 0).await {
-                        Ok(_) => won += 1,
+                        Ok(uploaded) => won.push(uploaded.entry.uuid),
                         Err(TieringError::Overlap { .. }) => {}
                         Err(TieringError::Fenced { .. }) if epoch < 3 => break,
                         Err(other) => panic!("{other:?}"),
@@ -165,15 +167,51 @@ async fn newest_leader_wins_a_race_and_each_range_is_committed_once() {
                 won
             }));
         }
-        let mut won = 0;
+        let mut won = Vec::new();
         for task in tasks {
-            won += task.await.unwrap();
+            won.push(task.await.unwrap());
         }
-        assert_eq!(won, log.segments.len());
-        let last = open(&bucket, 4).await;
-        assert_eq!(last.view().segment_count(), 6);
-        assert_eq!(last.view().end_offset(), Some(log.next));
+        let view = open(&bucket, 4).await.view();
+        assert_eq!(view.segment_count(), 6);
+        assert_eq!(view.end_offset(), Some(log.next));
+        let mut committed = vec![Vec::new(); won.len()];
+        for at in 0..log.segments.len() {
+            let found = view.segment_for_offset(log.source(at).base).await;
+            let entry = found.unwrap().unwrap();
+            committed[usize::try_from(entry.leader_epoch).unwrap()].push(entry.uuid);
+        }
+        assert_eq!(committed[3], won[3]);
+        for (committed, won) in committed.iter().zip(&won) {
+            // A leader can be fenced before it has confirmed its last commit.
+            assert!(committed.starts_with(won) && committed.len() <= won.len() + 1);
+        }
     }
+}
+
+// T-11
+#[tokio::test]
+async fn commit_stays_if_its_leader_is_fenced_before_the_confirmation() {
+    let (store, bucket) = faulty();
+    let log = Log::regular(2, 2);
+    let old = open(&bucket, 1).await;
+    // The old leader stalls before it repeats the listing that confirms its manifest.
+    store.plan(On::List, "", [Some(Fault::Before)]);
+    let mut first = std::pin::pin!(old.upload(Arc::new(log.source(0)), log.next, 0));
+    while !store.all_faults_injected() {
+        assert!(futures::poll!(&mut first).is_pending());
+        tokio::task::yield_now().await;
+    }
+    let new = open(&bucket, 2).await;
+    let second = new.upload(Arc::new(log.source(1)), log.next, 0).await;
+    let first = first.await;
+    assert!(
+        matches!(first, Err(TieringError::Fenced { by_epoch: 2, .. })),
+        "{first:?}"
+    );
+    second.unwrap();
+    let last = open(&bucket, 3).await;
+    assert_eq!(last.view().segment_count(), 2);
+    assert_reads(&last, &log, 0, usize::MAX, true).await;
 }
 
 // An upload that starts in one leader epoch must not commit in the next.
