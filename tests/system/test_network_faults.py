@@ -1,7 +1,9 @@
 """Nodes that are cut off from their peers (R-16, R-25), and names that lead to the wrong node (R-24)."""
 
 import contextlib
+import signal
 import subprocess
+from pathlib import Path
 
 import pytest
 from confluent_kafka import Producer
@@ -67,6 +69,27 @@ def test_an_empty_voter_waits_for_the_late_metadata_of_a_rebuilt_quorum(hosts, o
     eventually(site.nodes[2].ready, "the voter to be ready")
     site.start(3).await_whole()
     assert site.read("orders", 2) == written
+
+
+def test_an_empty_voter_that_only_a_follower_has_answered_waits_too(hosts, operate):
+    site = operate(3, hosts=hosts).start()
+    written = site.history("orders")
+    site.cut()
+    site.empty()
+    succeeded(site.command_on(1, "rebuild", "--from", site.nodes[1].settings["strandline.store.url"]))
+    site.start(1).start(2)
+    with ailments.cut_off(hosts, 3, "incoming_connections"):
+        site.nodes[1].freeze()
+        site.spawn(3)
+        eventually(lambda: any(Path(site.nodes[3].dir).rglob("meta.properties")), "the cluster id from the follower")
+        # The leader stays frozen through the next poll of 500 ms.
+        with pytest.raises(subprocess.TimeoutExpired):
+            site.nodes[3].process.wait(1)
+        site.nodes[1].process.send_signal(signal.SIGCONT)
+        with pytest.raises(subprocess.TimeoutExpired):
+            site.nodes[3].process.wait(12)
+    site.await_whole()
+    assert site.read("orders", 3) == written
 
 
 def test_a_controller_that_returns_to_its_quorum_fences_no_broker(hosts, operate):

@@ -67,13 +67,9 @@ impl Joiner<'_> {
                 _ => self.join_or_form(quorum.as_ref(), &own, &statuses).await?,
             };
             match next {
-                Next::Enter(leader) => {
+                Next::Enter { generation } => {
                     if let Some(quorum) = quorum {
-                        let admitting = statuses
-                            .iter()
-                            .find(|it| Some(&it.0.address) == leader.as_ref());
-                        let status = admitting.and_then(|it| it.1.as_ref()).unwrap_or(&own);
-                        return Ok((quorum, status.generation));
+                        return Ok((quorum, generation));
                     }
                 }
                 Next::Renew => {
@@ -143,7 +139,9 @@ impl Joiner<'_> {
             is_forming: self.service.is_raft_enabled(),
         };
         match rejoin_step(&log, statuses) {
-            RejoinStep::Enter => Ok(Next::Enter(None)),
+            RejoinStep::Enter => Ok(Next::Enter {
+                generation: own.generation,
+            }),
             RejoinStep::Renew => Ok(Next::Renew),
             RejoinStep::Wait(why) => Ok(Next::Retry(why)),
             RejoinStep::Join(leaders) => self.join(&leaders, own.raft_id, last_entry).await,
@@ -180,7 +178,7 @@ impl Joiner<'_> {
                     ));
                 }
                 let joined = self.join(&addresses, own.raft_id, None).await?;
-                if matches!(joined, Next::Enter(_)) {
+                if matches!(joined, Next::Enter { .. }) {
                     // The leader sends the log from now on.
                     self.service.enable_raft();
                 }
@@ -277,7 +275,9 @@ impl Joiner<'_> {
         tracing::info!(cluster_id, voters = ?voters.values(), "forming a new cluster");
         self.service.enable_raft();
         quorum.node.initialize(voters).await?;
-        Ok(Next::Enter(None))
+        Ok(Next::Enter {
+            generation: own.generation,
+        })
     }
 
     /// Sends a join request to each address in turn until it reaches the leader.
@@ -299,8 +299,13 @@ impl Joiner<'_> {
             last_entry,
         };
         for address in addresses {
+            // The last poll may lack the leader, and another voter's generation may be out of date.
+            let status = call_voter(&self.peers, address, &Call::Status).await;
+            let Ok(Status { generation, .. }) = status else {
+                continue;
+            };
             match call_voter(&self.peers, address, &call).await {
-                Ok(Joined::Member) => return Ok(Next::Enter(Some(address.clone()))),
+                Ok(Joined::Member) => return Ok(Next::Enter { generation }),
                 Ok(Joined::LostEntries) => return Ok(Next::Renew),
                 Ok(Joined::IdInUse(running)) => {
                     let id = self.own.node_id;
@@ -322,8 +327,8 @@ impl Joiner<'_> {
 
 /// The result of an attempt to join the quorum.
 enum Next {
-    /// The node may vote or replicate the log. If it has asked a leader, this is its address.
-    Enter(Option<String>),
+    /// The node may vote or replicate the log of the quorum with this generation.
+    Enter { generation: u64 },
     /// The node must no longer vote with its raft id. It gets a new id and an empty log.
     Renew,
     /// The node must retry later for the given reason.
