@@ -325,6 +325,31 @@ def test_a_table_loses_the_rows_of_a_transaction_whose_commit_was_lost(operate, 
     eventually(lambda: [value for [value] in table.select("value")] == values, "the table to agree with the consumer")
 
 
+def test_a_lost_abort_marker_after_a_tables_last_row_does_not_stop_it(operate, expected_lines):
+    expected_lines += ["cannot check the table for aborted rows", "missing", "the sweep failed", "table cannot be updated"]
+    site = operate(1, {"transaction.state.log.num.partitions": 1}).start()
+    site.create("orders", PROMPT_TABLE | {"local.retention.ms": 1})
+    table = LocalTable(site.cluster.bucket, "orders")
+    table.await_offsets(site.write("orders", numbered("first", 3)))
+    site.alter("orders", {"strandline.table.format": "none"})
+    site.await_cold("orders")
+    intact = site.segment_objects()
+    begin(site, "orders", value=b"aborted").abort_transaction(LIMIT_S)
+    eventually(lambda: site.offset("orders", wire.LATEST) == 5, "the marker")
+    site.await_cold("orders")
+    site.stop(1)
+    for path in site.segment_objects() - intact:
+        path.unlink()
+    site.start().alter("orders", {"strandline.table.format": "parquet"})
+    site.await_line("cannot check the table for aborted rows")
+
+    def has_new_row():
+        [offset] = site.write("orders", numbered("new", 1))
+        return any(5 <= it <= offset for it in table.offsets())
+
+    eventually(has_new_row, "a row of a new record")
+
+
 def test_a_commit_that_has_long_waited_for_its_marker_survives(operate, tmp_path):
     site = operate(3, RARE_CUTS, roles=ONE_VOTER)
     shift_clocks(site, tmp_path / "shift", 0)

@@ -9,7 +9,7 @@
 use std::collections::HashSet;
 use std::ops::Range;
 
-use strandline_tiering::{TableFile, TableState};
+use strandline_tiering::{TableFile, TableState, TieringError};
 use strandline_types::Offset;
 
 use super::check::{Depth, Findings};
@@ -121,7 +121,7 @@ impl LateAborts {
         let is_in_log = |it: &TableFile| it.last_offset >= turn.situation.log_start_offset;
         let spanning = match turn.state.files.iter().any(is_in_log) {
             true if turn.situation.stable_end < end => return Ok(None),
-            true => log.aborted(end..end).await?,
+            true => list_spanning(turn, log, end).await?,
             false => Vec::new(),
         };
         self.search = spanning.first().copied().map(|it| Search {
@@ -228,15 +228,45 @@ impl Filtered {
     }
 }
 
+/// Returns the aborted transactions that span `end`, or none if a lost object hides them.
+async fn list_spanning(
+    turn: &Turn<'_>,
+    log: &impl Transactions,
+    end: Offset,
+) -> Result<Vec<Aborted>, LakeError> {
+    let error = match log.aborted(end..end).await {
+        Err(error) => error,
+        listed => return listed,
+    };
+    // The log reports damage and an outage of the store alike.
+    match turn.remote.aborted_transactions(end, end).await {
+        Err(cause) if cause.damaged_key().is_some() => {
+            report_unchecked(turn, &cause);
+            Ok(Vec::new())
+        }
+        _ => Err(error),
+    }
+}
+
 /// Takes the first offsets from `unread`, and returns the aborted ones.
 ///
-/// It skips a lost segment object. Its records have their rows, so it must not stop the table.
+/// It skips a lost segment object or list. Its records have their rows, so it must not stop the table.
 async fn read_aborted(
     turn: &Turn<'_>,
     log: &impl Transactions,
     unread: &mut Range<Offset>,
 ) -> Result<Vec<Range<Offset>>, LakeError> {
-    let segment = turn.remote.view().segment_for_offset(unread.start).await?;
+    let view = turn.remote.view();
+    let segment = match view.segment_for_offset(unread.start).await {
+        Err(error) if error.damaged_key().is_some() => {
+            report_unchecked(turn, &error);
+            let ends = view.manifest().sealed.iter().map(|it| it.last_offset + 1);
+            let next = ends.filter(|it| *it > unread.start).min();
+            unread.start = next.map_or(unread.end, |it| it.min(unread.end));
+            return Ok(Vec::new());
+        }
+        found => found?,
+    };
     let end = segment
         .as_ref()
         .map_or(unread.end, |it| it.next_offset().min(unread.end));
@@ -251,17 +281,21 @@ async fn read_aborted(
             Ok(read.aborted)
         }
         Err(LakeError::Tiering(error)) if error.damaged_key().is_some() => {
-            tracing::warn!(
-                topic = turn.remote.id().topic,
-                partition = turn.partition(),
-                %error,
-                "cannot check the table for aborted rows: after a rebuild or a restore, put the object back and run `strandline topics repair-table --rewrite`"
-            );
+            report_unchecked(turn, &error);
             unread.start = end;
             Ok(Vec::new())
         }
         Err(error) => Err(error),
     }
+}
+
+fn report_unchecked(turn: &Turn<'_>, error: &TieringError) {
+    tracing::warn!(
+        topic = turn.remote.id().topic,
+        partition = turn.partition(),
+        %error,
+        "cannot check the table for aborted rows: after a rebuild or a restore, put the object back and run `strandline topics repair-table --rewrite`"
+    );
 }
 
 fn done_end(state: &TableState) -> Offset {

@@ -33,6 +33,8 @@ pub(crate) struct Log {
     open: HashMap<i64, Vec<Offset>>,
     /// The aborted transactions, with the offsets of their markers.
     aborted: Vec<(Aborted, Offset)>,
+    /// Whether each upload has only one batch.
+    pub(crate) has_tiny_segments: bool,
 }
 
 impl Log {
@@ -134,7 +136,11 @@ impl Log {
     /// Returns the batches from `from` to the last stable offset.
     pub(crate) fn segment(&self, from: Offset) -> Option<MemorySegment> {
         let stable = self.open.values().map(|offsets| offsets[0]).min();
-        let offsets = from..stable.unwrap_or(self.end);
+        let mut offsets = from..stable.unwrap_or(self.end);
+        let mut ends = self.batches.iter().map(|it| it.header().next_offset());
+        if let Some(end) = ends.find(|it| self.has_tiny_segments && *it > from) {
+            offsets.end = offsets.end.min(end);
+        }
         let batches = self.batches.iter();
         let batches = batches.filter(|batch| offsets.contains(&batch.header().base_offset));
         let bytes: Bytes = batches.flat_map(Batch::to_bytes).collect();

@@ -12,6 +12,10 @@ use crate::races::start_with;
 
 /// Returns a table in which producer 0 has a file of its own, and shares others. Its commit is not tiered.
 async fn converted() -> Arc<World> {
+    converted_with(false).await
+}
+
+async fn converted_with(has_tiny_segments: bool) -> Arc<World> {
     let (world, leader) = start_with(Some(IcebergSettings {
         format_version: 2,
         has_format_2: true,
@@ -22,6 +26,7 @@ async fn converted() -> Arc<World> {
     world.settings.lock().decoding.value = ValueFormat::Json;
     {
         let (mut log, mut rng) = (world.log.lock(), StdRng::seed_from_u64(1));
+        log.has_tiny_segments = has_tiny_segments;
         log.append_batch(0, &mut rng);
         log.end_transaction(0, true);
         for producer in [[0, -1].repeat(10), vec![0; 100], vec![-1, 1]].concat() {
@@ -130,6 +135,28 @@ async fn lost_segment_does_not_stop_the_table_and_a_rewrite_completes_the_remova
         .await;
     assert_eq!(world.store.rows(), committed);
     assert_eq!(world.catalog.rows(), committed);
+}
+
+#[tokio::test(start_paused = true)]
+async fn lost_list_of_segments_does_not_stop_the_table() {
+    let world = converted_with(true).await;
+    let leader = rebuild(&world).await;
+    let before = world.store.rows().len();
+    let objects = world.bucket.list("", None).await.unwrap();
+    for list in objects.iter().filter(|it| it.key.contains("/sealed/")) {
+        world.store.tamper(&list.key, None);
+    }
+    assert!(!leader.remote.view().manifest().sealed.is_empty());
+    world
+        .log
+        .lock()
+        .append_batch(-1, &mut StdRng::seed_from_u64(2));
+    leader.upload().await;
+    leader.finish().await;
+    let (rows, committed) = (world.store.rows(), world.log.lock().committed(true));
+    assert_eq!(rows.last_key_value(), committed.last_key_value());
+    // Only the rows of the segments that the manifest itself lists are removed.
+    assert!((committed.len() + 1..before).contains(&rows.len()));
 }
 
 #[tokio::test(start_paused = true)]
