@@ -5,14 +5,17 @@ import pytest
 from broker import ROOT
 from life import report, runner
 from life.history import History, Step, draw, year
-from life.mix import Mix
+from life.mix import TABLE_SERVICES, Mix
 
 # Other tests share the machine.
 LIMIT_S = 120
 TOPICS = ("compaction", "erasure", "local_compaction", "recompression", "table", "compacted_table")
 CLIENTS = ("transactions", "groups", "queues")
 SHORT = [
-    (("three_replicas", *TOPICS, *CLIENTS, "replay"), ("switch_replication_path", "store_outage", "rebuild", "hours_pass")),
+    (
+        ("three_replicas", *TOPICS, *CLIENTS, "replay", *TABLE_SERVICES),
+        ("switch_replication_path", "store_outage", "rebuild", "hours_pass"),
+    ),
     (
         ("three_replicas", "compaction", *CLIENTS, "import", "acls"),
         ("flaky_store", "emptied_disk", "change_acls", "delete_records"),
@@ -60,3 +63,11 @@ def test_a_year_of_the_main_job_levels_off_and_is_replayed_exactly():
 def test_a_file_is_applied_while_a_broker_crashes():
     mix = Mix(("three_replicas", *TOPICS, *CLIENTS, "import", "acls"), 10)
     assert "apply_file" in check(History(0, mix, ((Step("crash", 0), Step("apply_file", 0)),))).actions
+
+
+@pytest.mark.long
+@pytest.mark.timeout(900)
+@pytest.mark.parametrize("actions", [("lose_snapshot", "registry_outage"), ("catalog_outage", "registry_reset")], ids="+".join)
+def test_a_table_survives_the_faults_of_its_catalogue_and_registry(actions):
+    mix = Mix(("three_replicas", *TABLE_SERVICES, "compacted_table", "transactions"), 10)
+    assert check(History(0, mix, (tuple(Step(name, 2) for name in actions),))).actions == sorted(actions)

@@ -21,7 +21,9 @@ TOPICS: dict[str, dict[str, dict[str, object]]] = {
     "import": {IMPORTED[0]: {"strandline.cold.compression": "zstd"}, IMPORTED[1]: {**COMPACT}},
 }
 CLIENTS = ("transactions", "groups", "queues", "librdkafka", "quiet_topics")
-OPTIONAL = (*TOPICS, "compaction_lag", *CLIENTS, "acls", "replay", "small_disks")
+# These change the topic of the feature "table", so they need it.
+TABLE_SERVICES = ("iceberg", "registry")
+OPTIONAL = (*TOPICS, "compaction_lag", *CLIENTS, "acls", "replay", "small_disks", *TABLE_SERVICES)
 LAYOUTS = ("one_broker", "one_replica", "three_replicas")
 FEATURES = (*LAYOUTS, *OPTIONAL)
 
@@ -34,9 +36,13 @@ class Mix:
     @classmethod
     def draw(cls, chance: random.Random) -> "Mix":
         layout = chance.choices(LAYOUTS, (2, 1, 5))
-        return cls((*layout, *(each for each in OPTIONAL if chance.random() < 0.55)), chance.choice((10, 14, 180)))
+        drawn = [each for each in OPTIONAL if chance.random() < 0.55]
+        features = (each for each in drawn if each not in TABLE_SERVICES or "table" in drawn)
+        return cls((*layout, *features), chance.choice((10, 14, 180)))
 
     def has(self, feature: str) -> bool:
+        if feature == "table" and any(map(self.has, TABLE_SERVICES)):
+            return True
         return feature in self.features or (feature == "cluster" and self.brokers > 1)
 
     @property
@@ -63,4 +69,13 @@ class Mix:
     def topics(self) -> dict[str, dict[str, object]]:
         # The records of BRIEF expire even in a short history.
         plain: dict[str, dict[str, object]] = {EVENTS: {}, BRIEF: {"retention.ms": 2000 * DAY}}
-        return plain | {name: it for feature in self.features for name, it in TOPICS.get(feature, {}).items()}
+        topics = plain | {name: {**it} for feature in filter(self.has, TOPICS) for name, it in TOPICS[feature].items()}
+        for name in topics.keys() & {ROWS, CHANGES} if self.has("iceberg") else ():
+            topics[name]["strandline.table.iceberg.enable"] = "true"
+        if self.has("registry"):
+            topics[ROWS]["strandline.table.value"] = "registry"
+        return topics
+
+    def partitions(self, topic: str) -> int:
+        """Several leaders commit to one Iceberg table."""
+        return 2 if topic == EVENTS or (topic == ROWS and self.has("iceberg")) else 1

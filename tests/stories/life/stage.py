@@ -38,13 +38,14 @@ def rules_of(mix: Mix, name: str) -> Topic:
 
     return Topic(
         name,
-        partitions=2 if name == EVENTS else 1,
+        partitions=mix.partitions(name),
         retention_s=NEVER if is_compacted else seconds("retention.ms", 1000 * DAY * mix.retention_days),
         is_compacted=is_compacted,
         min_lag_s=seconds("min.compaction.lag.ms", mix.broker_settings().get(MIN_LAG, 0)),
         max_lag_s=seconds("max.compaction.lag.ms", NEVER),
         is_tiered="remote.storage.enable" not in settings,
         is_at_source=name in IMPORTED,
+        has_schemas=settings.get("strandline.table.value") == "registry",
         exists=name not in IMPORTED,
     )
 

@@ -71,9 +71,12 @@ class Turn:
         awaited = [turn.ended for turn in later] if self.chance.random() < 0.6 else [turn.in_effect for turn in later]
         self.waits.at_most(OVERLAP_S, lambda: all(event.is_set() for event in awaited))
         self.let_clients_work()
-        claims = {claim for turn in self.episode for claim in ACTIONS[turn.name].claims}
-        if TOPICS not in claims:
-            probe(self.stage, has_healthy_brokers=MACHINES not in claims)
+        if not self.episode_claims(TOPICS):
+            probe(self.stage, has_healthy_brokers=not self.episode_claims(MACHINES))
+
+    def episode_claims(self, *claims: str) -> bool:
+        """Returns whether an action of this episode has one of these claims."""
+        return any(ACTIONS[turn.name].claims.intersection(claims) for turn in self.episode)
 
     def stop(self, node: Node) -> None:
         node.ask_to_stop()

@@ -4,7 +4,7 @@ import time
 from functools import partial
 
 import wire
-from life.audit import copies, logs, stored
+from life.audit import copies, logs, stored, tables
 from life.audit.logs import Views
 from life.clients import fleet, librdkafka, reading
 from life.clients.protocol import RETRIABLE
@@ -31,7 +31,7 @@ def audit(stage: Stage) -> Views:
         for write in stage.ledger.below(place, end):
             write.is_tiered = True
         if place.topic in (ROWS, CHANGES):
-            stored.check_table(stage, views[place], end)
+            tables.check_table(stage, views[place], end)
     logs.check_consumers(stage, views)
     for node in stage.site.brokers:
         copies.check_access(stage, node)

@@ -1,43 +1,22 @@
 """Looks into the bucket and the processes, without the product's readers."""
 
-import base64
 import contextlib
 import functools
-import json
 import os
 import re
-import tempfile
 import time
 from collections import Counter
 from pathlib import Path
 
-import duckdb
-import pyarrow
-import pyarrow.parquet
 import zstandard
 
-from life.clients.payloads import MARK, change_event, content_of
-from life.mix import CHANGES
-from life.oracle import records, space, state
-from life.oracle.facts import Content, Finding, View
+from life.audit.tables import CACHED_OBJECTS, rows_of
+from life.clients.payloads import MARK
+from life.oracle import space
+from life.oracle.facts import Finding
 from life.stage import Stage
 
 ZSTD_FRAME = re.compile(re.escape(zstandard.FRAME_HEADER))
-CACHED_OBJECTS = 4096
-
-
-@functools.lru_cache(CACHED_OBJECTS)
-def rows_of(data: bytes) -> list[tuple[int, Content]]:
-    table = pyarrow.parquet.ParquetFile(pyarrow.BufferReader(data)).read(use_threads=False)
-    offsets, keys, values, headers = (table[name].to_pylist() for name in ("offset", "key", "value", "headers"))
-    if "after" in table.column_names:
-        values = [value or (row and change_event(row)) for value, row in zip(values, table["after"].to_pylist(), strict=True)]
-    # Converting the timestamps to datetime would import pandas.
-    times_us = [each.value for each in table["timestamp"]]
-    return [
-        (offset, content_of(key, value, time_us // 1000, [(it["key"], it["value"]) for it in pairs or ()]))
-        for offset, key, value, time_us, pairs in zip(offsets, keys, values, times_us, headers, strict=True)
-    ]
 
 
 @functools.lru_cache(CACHED_OBJECTS)
@@ -51,40 +30,6 @@ def values_in(data: bytes) -> frozenset[int]:
         with contextlib.suppress(zstandard.ZstdError):
             parts.append(zstandard.ZstdDecompressor().decompressobj().decompress(data[frame.start() :]))
     return frozenset(int(number) for part in parts for number in MARK.findall(part))
-
-
-def check_table(stage: Stage, log: View, converted_end: int) -> None:
-    topic = log.place.topic
-    topic_id = stage.waits.until("request_fails", lambda: stage.operator.client().topic_id(topic))
-    name = re.compile(f"/tables/{topic}/{base64.urlsafe_b64encode(topic_id).decode().rstrip('=')}/.*/data/.*parquet$")
-
-    def judge() -> list[Finding]:
-        files = [it.data for key, it in stage.site.bucket.snapshot().items() if name.search(key)]
-        rows = [row for data in files for row in rows_of(data)]
-        findings = records.judge_table(stage.ledger, log, rows, converted_end, time.time())
-        has_events = topic == CHANGES and any(content.checksum is not None for _, content in rows)
-        return findings or (judge_query(stage, files) if has_events else [])
-
-    # A merge of files hides their rows for a moment. After a lost manifest, rows may repeat until the hourly check.
-    stage.waits.until_right(judge, leap_s=900)
-
-
-def judge_query(stage: Stage, files: list[bytes]) -> list[Finding]:
-    """Runs the query of the current state on a copy of the files."""
-    # After a loss of rows, the command ends with 1 and still prints the query.
-    done = stage.operator.try_command("topics", "current-state", CHANGES, "--allow-misfits", "--json")
-    if not done.stdout:
-        return [Finding("command_fails", CHANGES, done.stderr[-300:])]
-    with tempfile.TemporaryDirectory() as folder, duckdb.connect(config={"threads": 1}) as database:
-        for number, data in enumerate(files):
-            Path(folder, str(number)).write_bytes(data)
-
-        def run(query: str) -> list[state.Row]:
-            result = database.sql(re.sub(r"read_parquet\(.*?\)", f"read_parquet('{folder}/*', union_by_name = true)", query))
-            return [dict(zip(result.columns, row, strict=True)) for row in result.fetchall()]
-
-        changes = run('SELECT "offset", key, after FROM read_parquet()')
-        return state.judge_state(CHANGES, changes, run(json.loads(done.stdout)["sql"]))
 
 
 def check_bucket(stage: Stage) -> None:

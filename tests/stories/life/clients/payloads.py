@@ -10,6 +10,7 @@ from collections import Counter
 from collections.abc import Iterable
 from typing import NamedTuple
 
+from life import avro
 from life.mix import CHANGES
 from life.oracle.facts import Content, Place, Transaction, Write
 from life.oracle.ledger import Ledger
@@ -19,7 +20,8 @@ HEADER = "number"
 MARK = re.compile(rb"<value (\d+)>")
 # A key gets a few records, and then rests. So its last value or its tombstone has time to be compacted.
 KEYS, ACTIVE_KEYS, RECORDS_PER_KEY = 60, 4, 4
-RECORDS_BEFORE_DROP = 10
+# After these, the change events drop a column, and some producers of Avro add one.
+RECORDS_BEFORE_CHANGE = 10
 
 
 class Payload(NamedTuple):
@@ -56,7 +58,10 @@ class Payloads:
         value = None if is_tombstone else (b"<value %d>" % number + self.chance.randbytes(size * is_noise)).ljust(size, b".")
         if value and place.topic == CHANGES:
             row = {"text": value.decode("latin-1"), "large": OMITTED if number % 2 else str(number)}
-            value = change_event({**row, DROPPED: "old" if self.counts[place] <= RECORDS_BEFORE_DROP else None})
+            value = change_event({**row, DROPPED: "old" if self.counts[place] <= RECORDS_BEFORE_CHANGE else None})
+        elif value and self.ledger.topics[place.topic].has_schemas:
+            is_new = self.counts[place] > RECORDS_BEFORE_CHANGE and number % 2
+            value = avro.encode({"text": value.decode("latin-1"), "note": "a note", "added": number if is_new else None})
         content = content_of(key, value, int(time.time() * 1000), [(HEADER, b"%d" % number)])
         write = Write(place, content, time.monotonic(), transaction)
         self.ledger.add(write)

@@ -98,6 +98,8 @@ class Topic:
     is_tiered: bool = True
     is_at_source: bool = False
     """Whether its producers write to the source of the import."""
+    has_schemas: bool = False
+    """Whether its values are Avro, with the ids of a registry."""
     has_large_records: bool = False
     exists: bool = True
     pauses: set[str] = field(default_factory=set)

@@ -41,7 +41,7 @@ def judge_bucket(ledger: Ledger, objects: Mapping[str, Collection[int]], now: fl
     late: dict[tuple[str, str], dict[str, float]] = defaultdict(dict)
     for key, numbers in objects.items():
         # A table's file stays until the object with its last record has gone.
-        span_s = SEGMENT_S + (DAY if key.endswith(".parquet") else 0)
+        span_s = SEGMENT_S + (DAY if key.endswith((".parquet", ".copy")) else 0)
         writes = [ledger.writes[number] for number in numbers if number in ledger.writes]
         # Whichever rule has moved the start, an object with only earlier records must go.
         unused_since = max((write.removed_time for write in writes), default=NEVER)

@@ -9,8 +9,10 @@ from pathlib import Path
 from cluster import RACK_AWARE
 from life.mix import Mix
 from life.world.bucket import Bucket
+from life.world.catalog import Catalog
 from life.world.clock import Clock
 from life.world.node import LOGINS, Node, mount_memory
+from life.world.registry import Registry
 from life.world.store import URL
 from operated import Settings
 
@@ -21,6 +23,7 @@ SPARE = 4
 class Site:
     def __init__(self, home: Path, mix: Mix, clock: Clock) -> None:
         self.home, self.mix, self.clock, self.bucket = home, mix, clock, Bucket()
+        self.catalog, self.registry = Catalog(self.bucket), Registry()
         self.processes: list[Node] = []
         self._forgotten: set[str] = set()
         mount_memory(home / "disks", 16_384)
@@ -45,6 +48,8 @@ class Site:
     def _broker(self, number: int) -> Node:
         # With racks, the audit can read from each replica.
         own = {"node.id": number, "broker.rack": f"rack-{number}", **RACK_AWARE}
+        own |= self.catalog.settings() if self.mix.has("iceberg") else {}
+        own |= self.registry.settings() if self.mix.has("registry") else {}
         node = self._add(f"node-{number}", self.bucket, {**self._shared, **own})
         if self.mix.has("small_disks"):
             mount_memory(node.dir, SMALL_DISK_MIB)
