@@ -220,7 +220,7 @@ impl SharePartition {
     }
 
     /// Applies all of a member's acknowledgements, or none. Offsets before the start offset are
-    /// complete, so they are ignored.
+    /// complete, so they are ignored. If an undo window hides them, an acceptance keeps them from returning.
     pub fn acknowledge(
         &mut self,
         member: &Arc<str>,
@@ -233,6 +233,9 @@ impl SharePartition {
         }
         let (renewed, limits, tally) = (self.lock(member, now_ms), &self.limits, &mut self.tally);
         for (range, verdict) in all {
+            if *verdict == Verdict::Accept {
+                skipped::complete(&mut self.skipped, range);
+            }
             self.records
                 .update(range.clone(), |it, length| match verdict {
                     Verdict::Gap => *it = InFlight::marked(Mark::Archived),

@@ -25,9 +25,25 @@ pub(crate) fn update(
         *it = it.start.max(hidden.start)..it.end.min(hidden.end);
         it.start < it.end
     });
+    limit(skipped);
+    back
+}
+
+/// Removes offsets that a member has accepted after they were hidden.
+pub(crate) fn complete(skipped: &mut Vec<Range<Offset>>, accepted: &Range<Offset>) {
+    let first = skipped.partition_point(|it| it.end <= accepted.start);
+    let overlapping = first..skipped.partition_point(|it| it.start < accepted.end);
+    let rest = skipped[overlapping.clone()]
+        .iter()
+        .flat_map(|it| [it.start..accepted.start, accepted.end..it.end]);
+    let rest = Vec::from_iter(rest.filter(|it| !it.is_empty()));
+    skipped.splice(overlapping, rest);
+    limit(skipped);
+}
+
+fn limit(skipped: &mut Vec<Range<Offset>>) {
     if let Some(excess @ 1..) = skipped.len().checked_sub(MAX_RANGES) {
         skipped[excess].start = skipped[0].start;
         skipped.drain(..excess);
     }
-    back
 }

@@ -222,6 +222,22 @@ fn hidden_records_are_delivered_once_they_return() {
     assert!(delivered.into_iter().eq((1..2).chain(4..12).chain(16..20)));
 }
 
+// H-13
+#[test]
+fn records_that_are_accepted_while_they_are_hidden_do_not_return() {
+    let mut queue = Queue::new(batches(3, 4));
+    queue.take("a", 12);
+    queue.say("a", 3..4, Accept).unwrap();
+    queue.machine.follow_start(0..10);
+    queue.say("a", 2..5, Accept).unwrap();
+    queue.say("a", 5..6, Release).unwrap();
+    queue.say("a", 6..7, Accept).unwrap();
+    queue.say("a", 9..12, Accept).unwrap();
+    queue.machine = SharePartition::new(Lease::default(), queue.machine.save(0).progress, LIMITS);
+    queue.machine.follow_start(0..0);
+    assert_eq!(queue.take("a", 99), [(0..2, 1), (5..6, 1), (7..9, 1)]);
+}
+
 #[test]
 fn a_record_waits_for_its_dead_letter_through_a_failover() {
     let mut queue = Queue::new(batches(1, 4));
