@@ -65,7 +65,7 @@ def lose_snapshot(turn: Turn) -> None:
 
 @action(REGISTRY, needs="registry")
 def registry_outage(turn: Turn) -> None:
-    """A broker that starts meanwhile knows no schema, and must let the rows wait."""
+    """A broker that starts during the outage knows no schema, and must let the rows wait."""
     turn.did()
     turn.site.registry.is_down = True
     convert_for_hours(turn)
