@@ -267,9 +267,14 @@ impl Chain {
             return Err(TieringError::NotListed { key });
         }
         tracing::info!(key, writer = %head.manifest.writer_id, epoch = head.manifest.leader_epoch, "another writer has advanced the chain");
-        // No other writer prunes a number that was written twice.
+        // No other writer prunes a number that was written twice. A recent one must stay taken,
+        // because the search for forks trusts it.
+        let mut superseded = head.manifest.superseded.iter();
+        let awaits_pruning =
+            !head.manifest.deleted && superseded.any(|it| it.number == next.number);
         if head.manifest.number > next.number
             && is_ours
+            && !awaits_pruning
             && let Err(error) = self.bucket.delete_many(&[key]).await
         {
             tracing::debug!(%error, "cannot delete an outdated manifest");

@@ -212,6 +212,10 @@ async fn commit_stays_if_its_leader_is_fenced_before_the_confirmation() {
     let last = open(&bucket, 3).await;
     assert_eq!(last.view().segment_count(), 2);
     assert_reads(&last, &log, 0, usize::MAX, true).await;
+    // A free number just below the head would let a stale writer's manifest look like a fork.
+    let listed = bucket.list("", None).await.unwrap();
+    let manifests = listed.iter().filter(|it| it.key.contains("/manifest/"));
+    assert_eq!(manifests.count(), 2);
 }
 
 // An upload that starts in one leader epoch must not commit in the next.
