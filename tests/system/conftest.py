@@ -1,10 +1,6 @@
-"""The options and fixtures of the system tests."""
+"""The fixtures of the system tests. tests/lib/pytest_strandline.py has their options."""
 
 import contextlib
-import os
-import shutil
-import sys
-import tempfile
 import uuid
 from collections.abc import Callable, Iterator
 
@@ -19,60 +15,7 @@ from operated import Operated, Settings
 from seaweed import SeaweedFS
 from share_group import Brokers
 from share_queue import SHORT_SHARE_WAITS, Queue
-from strandline import Strandline, binary
-
-# `broker.free_ports` has this many separate port ranges.
-MAX_WORKERS = 5
-WATERMARK_PERCENT = 97
-
-
-def pytest_addoption(parser: pytest.Parser) -> None:
-    group = parser.getgroup("strandline")
-    kinds = ("strandline", "cluster", "kafka", "kafka-tiered")
-    group.addoption("--long", action="store_true", help="also run the long and repeated tests")
-    group.addoption("--broker", choices=kinds, default="strandline", help="what the suites run against")
-    group.addoption("--replicas", choices=("1", "2", "3"), default="3", help="the replication factor of --broker cluster")
-    group.addoption("--restless", action="store_true", help="with --broker cluster, restart a node about every 15 s")
-
-
-def pytest_configure(config: pytest.Config) -> None:
-    # tests/install.sh leaves the packages uncompiled. Without the cache, every script and client would compile its imports again.
-    os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
-    sys.dont_write_bytecode = False
-    if worker := os.environ.get("PYTEST_XDIST_WORKER"):
-        os.environ["STRANDLINE_TEST_LANE"] = worker.removeprefix("gw")
-    elif not (config.option.collectonly or config.option.help):
-        check_machine(config.option.numprocesses or 0)
-
-
-def check_machine(workers: int) -> None:
-    if workers > MAX_WORKERS:
-        raise pytest.UsageError(f"the tests have ports for at most {MAX_WORKERS} workers")
-    try:
-        os.environ["STRANDLINE_BIN"] = os.path.abspath(binary())
-    except SystemExit as error:
-        raise pytest.UsageError(str(error)) from None
-    disk = shutil.disk_usage(tempfile.gettempdir())
-    if 100 * disk.used > WATERMARK_PERCENT * (disk.used + disk.free):
-        raise pytest.UsageError(
-            f"the disk of {tempfile.gettempdir()} is more than {WATERMARK_PERCENT} % full: "
-            "free some space, or set TMPDIR to another disk"
-        )
-
-
-def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    is_named = config.option.keyword or config.option.markexpr or any("::" in each for each in config.args)
-    if not (config.option.long or is_named):
-        config.hook.pytest_deselected(items=[each for each in items if each.get_closest_marker("long")])
-        items[:] = [each for each in items if not each.get_closest_marker("long")]
-
-
-def pytest_sessionfinish(session: pytest.Session) -> None:
-    """Fails a run that skipped a test. Only another --broker is a reason to skip one."""
-    reporter = session.config.pluginmanager.get_plugin("terminalreporter")
-    if reporter and reporter.stats.get("skipped") and session.config.option.broker == "strandline":
-        reporter.write_line("\nERROR: a skipped test fails the run", red=True)
-        session.exitstatus = pytest.ExitCode.TESTS_FAILED
+from strandline import Strandline
 
 
 @pytest.fixture

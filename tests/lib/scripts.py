@@ -8,7 +8,7 @@ import sys
 from collections.abc import Mapping, Sequence
 
 
-def problems_of(arguments: Sequence[str], env: Mapping[str, str]) -> list[str]:
+def problems_of(arguments: Sequence[str], env: Mapping[str, str], prints_checks: bool = True) -> list[str]:
     """Runs the script, prints its output, and returns the lines that say why it failed."""
     process = subprocess.Popen(
         [sys.executable, "-u", "-X", "faulthandler", *arguments],
@@ -31,7 +31,7 @@ def problems_of(arguments: Sequence[str], env: Mapping[str, str]) -> list[str]:
     if any(line.startswith("FAIL") for line in lines):
         return [line for line in lines if line.startswith(("FAIL", "     | "))]
     passed = sum(line.startswith("ok ") for line in lines)
-    return [f"exit code {code} after {passed} checks"] if code or not passed else []
+    return [f"exit code {code} after {passed} checks"] if code or (prints_checks and not passed) else []
 
 
 def stop(process: subprocess.Popen[str]) -> None:

@@ -12,11 +12,21 @@ class Suite:
     unsupported: dict[str, str] = field(default_factory=dict)
     """The values of --broker that the suite cannot run with, and why."""
     long: bool = False
-    """Whether the suite runs only with --long."""
+    """Whether the suite runs only with --long, or if it is named."""
+    manual: bool = False
+    """Whether the suite runs only with --manual, or if it is named."""
+    reason: str = ""
+    """Why the suite is long or manual."""
     repeats: bool = False
     """Whether --long runs the suite a second time, on three brokers."""
     brief: str = ""
     """More arguments, which shorten the suite without --long."""
+    prints_checks: bool = True
+    """Whether the script prints the lines of checks.py. Otherwise only its exit code counts."""
+
+    @property
+    def script(self) -> str:
+        return self.command.split()[0]
 
 
 FEW_REPLICAS = "cluster with fewer than three replicas"
@@ -101,4 +111,52 @@ SUITES = [
     Suite("tier-edges", "stories/tier_edges.py", 300, OURS),
     Suite("corruption", "stories/corruption.py", 400, OURS),
     Suite("upgrade", "stories/upgrade.py", 3600, OWN_BROKERS, long=True),
+    Suite(
+        "compare-security",
+        "stories/compare_security.py",
+        600,
+        OWN_BROKERS,
+        long=True,
+        prints_checks=False,
+        reason="repeats acls, sasl and quotas beside Kafka",
+    ),
+    Suite(
+        "acl-instructions",
+        "stories/measure_acls.py",
+        3600,
+        OWN_BROKERS,
+        manual=True,
+        prints_checks=False,
+        reason="measures four brokers under Valgrind",
+    ),
+    Suite(
+        "helm-upgrades", "stories/helm_upgrades.py", 7200, OWN_BROKERS, manual=True, reason="needs tests/install.sh --kubernetes"
+    ),
+    Suite("large-partition", "stories/large_partition.py", 3600, OWN_BROKERS, manual=True, reason="needs 40 GB of disk"),
+    Suite(
+        "foreign-suites",
+        "foreign/compare.py",
+        21_600,
+        OWN_BROKERS,
+        manual=True,
+        prints_checks=False,
+        reason="needs an idle machine for an hour or more",
+    ),
+    Suite("simulators", "simulators.py", 14_400, OWN_BROKERS, manual=True, reason="needs 100 minutes of CPU"),
 ]
+
+# The other Python files and packages in tests/stories and tests/clients. Add only the adapter of a new client.
+NOT_TESTS = (
+    # Modules of the suites. tests/system/test_life.py runs the life test.
+    "clients/clients.py",
+    "clients/kcat/kcat_client.py",
+    *(f"clients/python/{name}.py" for name in ("adapter", "aiokafka_client", "confluent_client", "kafka_python_client")),
+    "stories/histories/",
+    "stories/installing/",
+    "stories/life/",
+    "stories/zoned.py",
+    # Programs that print figures or draw a picture.
+    "stories/console_screenshot.py",
+    *(f"stories/measure_{name}.py" for name in ("console", "groups", "hand_over", "import", "outage", "partitions", "rebuild")),
+    *(f"stories/measure_{name}.py" for name in ("table_commits", "table_formats", "tables", "verify", "zones")),
+)
