@@ -161,7 +161,8 @@ async fn start_metered(
     session: &mut ProduceSession,
     body: Bytes,
 ) -> Result<Slot, WireError> {
-    let (api, bytes) = (context.header.api.api, body.len());
+    let api = context.header.api.api;
+    let bytes = body.len();
     let slot = meter.timed(start(context, session, body)).await?;
     if api == Api::Produce {
         meter.produce(bytes, matches!(slot, Slot::Pending(_)));

@@ -111,7 +111,8 @@ fn parse(mut words: Vec<OsString>) -> Result<Command, clap::Error> {
         words.insert(1, "server".into());
     }
     let cli = Cli::try_parse_from(words)?;
-    let (file, settings) = (None, cli.server);
+    let file = None;
+    let settings = cli.server;
     Ok(cli
         .command
         .unwrap_or(Command::Server(ServerCommand { file, settings })))
@@ -176,7 +177,8 @@ fn serve(choice: Choice) -> Result<ExitCode, ServerError> {
 }
 
 fn replay(choice: &Choice, command: ReplayCommand) -> Result<ExitCode, ServerError> {
-    let (config, rules) = (&choice.loaded().config, command.acls.as_deref());
+    let config = &choice.loaded().config;
+    let rules = command.acls.as_deref();
     let options = match ReplayOptions::new(config, command.cluster, rules, command.allow_anonymous)
     {
         Ok(options) => options,

@@ -97,10 +97,8 @@ impl Backend for BrokerBackend {
     }
 
     fn may_create_topics(&self, caller: &Caller) -> bool {
-        let (authorizer, image) = (
-            self.broker.authorization.authorizer.as_ref(),
-            self.broker.metadata.image(),
-        );
+        let authorizer = self.broker.authorization.authorizer.as_ref();
+        let image = self.broker.metadata.image();
         authorizer.is_none_or(|it| {
             it.allows_any(
                 image.acls(),

@@ -193,7 +193,8 @@ impl FetchSessions {
             entries.remove(&request.session_id);
             return Err(SessionError::Unknown);
         }
-        let (id, has_forgotten) = (request.session_id, !request.forgotten.is_empty());
+        let id = request.session_id;
+        let has_forgotten = !request.forgotten.is_empty();
         let partitions = session.update(request, now_ms);
         if session.partitions.len() == 0 {
             // F-48: nothing left to fetch.

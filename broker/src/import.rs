@@ -59,7 +59,8 @@ pub(crate) fn start(broker: &Arc<Broker>, registry: &MetricsRegistry, shutdown: 
 }
 
 pub(crate) async fn commit_all(broker: &Broker, groups: &[GroupOffsets]) -> Commits {
-    let (clock, deadline) = (&broker.clock, broker.clock.after(LOAD_TIME));
+    let clock = &broker.clock;
+    let deadline = broker.clock.after(LOAD_TIME);
     let commits = groups.iter().map(|group| async move {
         loop {
             match commit(broker, group).await {
@@ -126,10 +127,8 @@ async fn commit(broker: &Broker, (name, offsets): &GroupOffsets) -> Result<Commi
         require_stable: false,
         member: None,
     };
-    let (own, image) = (
-        broker.groups.fetch_offsets(&query)?,
-        broker.metadata.image(),
-    );
+    let own = broker.groups.fetch_offsets(&query)?;
+    let image = broker.metadata.image();
     let own: HashMap<_, _> = own
         .iter()
         .flat_map(|topic| {
@@ -139,7 +138,8 @@ async fn commit(broker: &Broker, (name, offsets): &GroupOffsets) -> Result<Commi
                 .map(|it| ((&topic.name, it.partition), it))
         })
         .collect();
-    let (mut topics, mut result) = (Vec::new(), Committed::All);
+    let mut topics = Vec::new();
+    let mut result = Committed::All;
     for (name, offsets) in offsets {
         let Some(topic) = image
             .topics()

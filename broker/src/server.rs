@@ -106,7 +106,8 @@ async fn serve(config: BrokerConfig, start: Start) -> Result<(), ServerError> {
     let clock = Clock::system();
     let started = clock.instant();
     let stop = stop_signal();
-    let (shutdown, tasks) = (Shutdown::new(), Tasks::new());
+    let shutdown = Shutdown::new();
+    let tasks = Tasks::new();
     let registry = MetricsRegistry::new();
     // Bind the sockets first, because an address in use is the most common startup failure.
     let sockets = bind(&config).await?;
@@ -209,7 +210,8 @@ async fn run_until_stopped(
         why = &mut export => Some(why),
     };
     tracing::info!("stopping");
-    let (config, is_healthy) = (broker.config.get(), failure.is_none());
+    let config = broker.config.get();
+    let is_healthy = failure.is_none();
     // This can wait for minutes, in which the broker may fail or still be the exporter.
     tokio::select! {
         () = begin_stop(health, node, &config, is_healthy, &broker.clock) => {}

@@ -110,7 +110,8 @@ fn decide<'a>(
     patterns: impl IntoIterator<Item = &'a [AclEntry]>,
     requester: Requester<'_>,
 ) -> Operations {
-    let (mut allowed, mut denied) = (0, 0);
+    let mut allowed = 0;
+    let mut denied = 0;
     for entries in patterns {
         for principal in [requester.principal.as_str(), ANY_PRINCIPAL] {
             let first = entries.partition_point(|entry| entry.principal.as_str() < principal);

@@ -261,7 +261,8 @@ impl OpenError {
     }
 
     pub(crate) fn unreadable(path: &Path, position: u64, reason: impl ToString) -> Self {
-        let (path, reason) = (path.to_path_buf(), reason.to_string());
+        let path = path.to_path_buf();
+        let reason = reason.to_string();
         Self::Unreadable {
             path,
             position,

@@ -36,7 +36,8 @@ pub fn format(
     }
     let records = credentials.iter().cloned().map(Record::UserScramCredential);
     let bytes = encode_records(&records.collect::<Vec<_>>());
-    let (path, tmp) = (dir.join(FILE), dir.join("bootstrap.records.tmp"));
+    let path = dir.join(FILE);
+    let tmp = dir.join("bootstrap.records.tmp");
     let write = || {
         let mut options = OpenOptions::new();
         let mut file = options

@@ -77,7 +77,9 @@ impl Metadata {
         cluster: Option<ClusterOptions>,
     ) -> Result<Self, OpenError> {
         let is_kafkas = options.has_kafka_settings();
-        let (dir, node_id, cluster_id) = (options.dir, options.node_id, options.cluster_id);
+        let dir = options.dir;
+        let node_id = options.node_id;
+        let cluster_id = options.cluster_id;
         let open = move || Directory::open(&dir, node_id, cluster_id)?.with_settings(is_kafkas);
         let directory = tokio::task::spawn_blocking(open)
             .await

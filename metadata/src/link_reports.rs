@@ -37,7 +37,8 @@ pub(crate) struct LinkReports {
 impl LinkReports {
     /// Takes a report, and returns the number of the newest survey once that is another one.
     pub(crate) async fn exchange(&self, report: LinkReport, clock: &Clock) -> u64 {
-        let (known, mut newest) = (report.survey, self.newest.subscribe());
+        let known = report.survey;
+        let mut newest = self.newest.subscribe();
         self.reports
             .send_modify(|all| drop(all.insert(report.from, (clock.monotonic(), report))));
         let _ = clock
@@ -53,11 +54,9 @@ impl LinkReports {
         clock: &Clock,
     ) -> Vec<(BrokerId, Vec<BrokenLink>)> {
         self.newest.send_modify(|it| *it += 1);
-        let (number, now, mut reports) = (
-            *self.newest.borrow(),
-            clock.monotonic(),
-            self.reports.subscribe(),
-        );
+        let number = *self.newest.borrow();
+        let now = clock.monotonic();
+        let mut reports = self.reports.subscribe();
         let is_settled = |(at, report): &(Duration, LinkReport)| {
             report.survey >= number || *at + HOLD + timeout < now
         };

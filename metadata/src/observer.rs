@@ -70,7 +70,8 @@ impl Observer {
         if status.contradicts(directory.has_kafka_settings()) && has_no_metadata(directory.path()) {
             return Err(OpenError::OtherSettingsVersion);
         }
-        let (own, directory) = (directory.node_id(), Arc::clone(directory));
+        let own = directory.node_id();
+        let directory = Arc::clone(directory);
         let opened = tokio::task::spawn_blocking(move || {
             directory.join(cluster_id.clone())?;
             match ImageStore::open(directory.path(), &cluster_id) {
@@ -91,7 +92,8 @@ impl Observer {
             store: Arc::new(Mutex::new(store)),
             request_timeout,
         });
-        let (puller, until) = (Arc::clone(&observer), shutdown.clone());
+        let puller = Arc::clone(&observer);
+        let until = shutdown.clone();
         tasks.spawn("pull the metadata", async move {
             until.run_until(puller.pull()).await;
         });

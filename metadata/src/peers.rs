@@ -116,7 +116,8 @@ impl Peers {
     /// Lets the next call resolve the name again, unless the connection has reached the node that
     /// the settings list at this address.
     pub(crate) fn doubt(&self, address: &str) {
-        let (mut clients, key) = (self.clients.lock(), (address.to_owned(), None));
+        let mut clients = self.clients.lock();
+        let key = (address.to_owned(), None);
         if let Some((client, created)) = clients.get(&key)
             && let Some(found) = client.peer()
             && Some(found.node_id) != self.voter_at(address)

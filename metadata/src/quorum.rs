@@ -287,7 +287,8 @@ impl Quorum {
     /// Waits a while for the log ends that an unclean election compares.
     async fn attach_log_ends(&self, election: &mut ElectLeaders) {
         let clock = &self.peers.clock;
-        let (deadline, partitions) = (clock.after(REPORTS_TIMEOUT), election.partitions.as_deref());
+        let deadline = clock.after(REPORTS_TIMEOUT);
+        let partitions = election.partitions.as_deref();
         loop {
             election.known = self.sessions.log_ends();
             if clock.instant() >= deadline

@@ -93,7 +93,8 @@ macro_rules! requests {
             ) -> Decision<AnyReply> {
                 let decision = match self {
                     $(Self::$name($request) => {
-                        let ($image, $validator) = (image, validator);
+                        let $image = image;
+                        let $validator = validator;
                         let decision: Decision<$reply> = $decide;
                         decision.map(|(records, reply)| (records, AnyReply::$name(reply)))
                     })*

@@ -145,7 +145,8 @@ impl Cluster {
     }
 
     fn open(&self, id: i32, listener: Option<TcpListener>) -> tokio::task::JoinHandle<Node> {
-        let (shutdown, tasks) = (Shutdown::new(), Tasks::new());
+        let shutdown = Shutdown::new();
+        let tasks = Tasks::new();
         let cluster = self.cluster_options(listener, &tasks, &shutdown);
         let options = self.options(id);
         tokio::spawn(async move {
@@ -390,7 +391,8 @@ async fn a_broker_is_refused_while_another_one_runs_with_its_id() {
 async fn a_voter_is_refused_while_another_one_runs_with_its_id() {
     let mut cluster = Cluster::new();
     let nodes = cluster.start_all().await;
-    let (shutdown, tasks) = (Shutdown::new(), Tasks::new());
+    let shutdown = Shutdown::new();
+    let tasks = Tasks::new();
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let mut options = cluster.options(2);
     options.dir = cluster.dir(20);
@@ -514,7 +516,8 @@ async fn node_can_be_removed_permanently() {
         .voters
         .iter()
         .find(|voter| voter.node_id == Some(BrokerId(gone)));
-    let (id, raft_id) = (BrokerId(gone), voter.unwrap().raft_id);
+    let id = BrokerId(gone);
+    let raft_id = voter.unwrap().raft_id;
     let any = nodes[&1].metadata.clone();
     // The raft id does not belong to node 9.
     assert!(any.remove_voter(BrokerId(9), raft_id).await.is_err());

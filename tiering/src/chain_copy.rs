@@ -41,7 +41,8 @@ pub struct ChainFacts {
 impl ChainFacts {
     /// Describes a manifest.
     pub fn of(manifest: &Manifest) -> Self {
-        let (cleaned_end, end) = (manifest.cleaned_end(), manifest.end_offset().unwrap_or(0));
+        let cleaned_end = manifest.cleaned_end();
+        let end = manifest.end_offset().unwrap_or(0);
         let offsets = [manifest.log_start_offset, cleaned_end, end].map(i64::to_be_bytes);
         let lists = manifest.sealed.iter().map(|it| it.uuid);
         let ids = lists.chain(manifest.inline.iter().map(|it| it.uuid));
@@ -214,11 +215,10 @@ impl Reading {
         };
         let tail = parse_tail(entry, &read_at(entry.log_bytes..entry.object_bytes)?)
             .map_err(io::Error::other)?;
-        let (mut at, block) = (
-            tail.position_for_offset(self.read.end_offset),
-            u64::from(entry.block_bytes),
-        );
-        let (mut splitter, read) = (BatchSplitter::default(), &mut self.read);
+        let mut at = tail.position_for_offset(self.read.end_offset);
+        let block = u64::from(entry.block_bytes);
+        let mut splitter = BatchSplitter::default();
+        let read = &mut self.read;
         while at < entry.log_bytes {
             let start = at - at % block;
             let end = entry.log_bytes.min(start + block);
@@ -227,7 +227,8 @@ impl Reading {
             let batches =
                 splitter.push(&bytes.slice((at - start) as usize..), entry.log_bytes - end);
             for batch in batches.map_err(io::Error::other)? {
-                let (header, size) = (batch.header(), read.size_in_bytes + batch.size_in_bytes());
+                let header = batch.header();
+                let size = read.size_in_bytes + batch.size_in_bytes();
                 if header.last_offset() < read.end_offset {
                     continue;
                 }

@@ -233,7 +233,8 @@ impl BucketCopy<'_> {
     /// copied but that the source no longer has.
     async fn compare_listings(&self, source: &[Object]) -> Result<(), CopyError> {
         let listed = list(self.to).await?;
-        let (wanted, target_sizes) = (sizes(source), sizes(&listed));
+        let wanted = sizes(source);
+        let target_sizes = sizes(&listed);
         for (key, size) in &wanted {
             if target_sizes.get(key) != Some(size) {
                 return Err(CopyError::Damaged { key: key.clone() });

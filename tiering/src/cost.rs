@@ -116,7 +116,8 @@ impl Costs {
 
 impl RequestObserver for Costs {
     fn observe(&self, op: Op, key: &str, bytes: u64) {
-        let (topic_id, price) = (key::topic_id(key), self.prices.request(op, bytes));
+        let topic_id = key::topic_id(key);
+        let price = self.prices.request(op, bytes);
         let mut state = self.state.lock();
         state.ops.insert(op.label());
         let topic = topic_id.and_then(|id| state.topics.get(&id));

@@ -49,7 +49,9 @@ pub(crate) fn check(manifest: &Manifest) -> Result<(), Violation> {
     for entry in &manifest.inline {
         check_contiguous(&mut expected, entry.base_offset, entry.last_offset)?;
     }
-    if let (Some(base), Some(end)) = (manifest.base_offset(), manifest.end_offset()) {
+    if let Some(base) = manifest.base_offset()
+        && let Some(end) = manifest.end_offset()
+    {
         let log_start_offset = manifest.log_start_offset;
         if log_start_offset < base || log_start_offset >= end {
             return Err(Violation::LogStart {
@@ -95,7 +97,8 @@ pub(crate) fn check_successor(before: &Manifest, after: &Manifest) -> Result<(),
         });
     }
     if after.log_start_offset < before.log_start_offset {
-        let (before, after) = (before.log_start_offset, after.log_start_offset);
+        let before = before.log_start_offset;
+        let after = after.log_start_offset;
         return Err(Violation::LogStartDecreased { before, after });
     }
     Ok(())

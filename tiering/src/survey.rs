@@ -40,7 +40,8 @@ pub struct SurveyedPartition {
 impl RemoteTier {
     /// Lists the whole bucket and returns this cluster's partitions and tables.
     pub async fn survey(&self) -> Result<Survey, TieringError> {
-        let (mut tables, mut fingerprints) = (BTreeSet::new(), BTreeMap::<_, Vec<_>>::new());
+        let mut tables = BTreeSet::new();
+        let mut fingerprints = BTreeMap::<_, Vec<_>>::new();
         let mut found = BTreeMap::<String, SurveyedPartition>::new();
         let mut listing = self.bucket().listing("");
         while let Some(page) = listing.next_page().await? {
@@ -97,7 +98,8 @@ impl RemoteTier {
 
     fn partition_of(&self, key: &str, bytes: u64) -> Option<SurveyedPartition> {
         let mut parts = key.split('/').skip(2);
-        let (topic_id, partition) = (parts.next()?.parse().ok()?, parts.next()?.parse().ok()?);
+        let topic_id = parts.next()?.parse().ok()?;
+        let partition = parts.next()?.parse().ok()?;
         let keys = PartitionKeys::new(self.cluster_id(), topic_id, partition).ok()?;
         keys.relative(key)?;
         Some(SurveyedPartition {

@@ -127,7 +127,8 @@ impl TableState {
 
     /// Returns the parts of `offsets` that are not done, in ascending order.
     pub fn missing(&self, offsets: Range<Offset>) -> Vec<Range<Offset>> {
-        let (mut missing, mut next) = (Vec::new(), offsets.start);
+        let mut missing = Vec::new();
+        let mut next = offsets.start;
         for done in &self.done {
             missing.push(next..done.start.min(offsets.end));
             next = next.max(done.end);

@@ -291,7 +291,8 @@ impl RemoteTier {
             Err(error @ TieringError::Version { .. }) => Err(error),
             Err(error) if error.is_corruption() => {
                 tracing::warn!(%error, "deleting a partition whose newest manifest is damaged");
-                let (keys, identity) = (self.shared.keys(&id)?, self.shared.identity(&id));
+                let keys = self.shared.keys(&id)?;
+                let identity = self.shared.identity(&id);
                 Chain::write_tombstone_unread(self.bucket(), &keys, &identity, now_ms).await?;
                 self.open_partition(id, leadership).await
             }
@@ -323,7 +324,8 @@ impl RemoteTier {
         if self.is_locked() {
             return Err("the check of the bucket at the start has not passed yet".to_owned());
         }
-        let (bucket, before) = (self.bucket(), self.written_bytes());
+        let bucket = self.bucket();
+        let before = self.written_bytes();
         let test = async {
             let key = format!("probe/broker-{}", self.shared.node_id);
             bucket.put(&key, bytes::Bytes::new()).await?;

@@ -59,7 +59,9 @@ impl Uploader<'_> {
         let writes = sources
             .iter()
             .map(|it| self.write(Arc::clone(it), leader_epoch, now_ms));
-        let (mut written, mut useless, mut failure) = (Vec::new(), Vec::new(), None);
+        let mut written = Vec::new();
+        let mut useless = Vec::new();
+        let mut failure = None;
         for result in futures::future::join_all(writes).await {
             match result {
                 Ok((entry, _)) if failure.is_some() => {

@@ -114,7 +114,8 @@ impl RequestContext {
         if let Some(sender) = sender.filter(is_registered)
             && let Some(suppressed) = DENIAL_LOG.pass(self.broker.clock.monotonic_ms())
         {
-            let (broker, principal) = (sender.broker_id.0, self.client.principal.as_str());
+            let broker = sender.broker_id.0;
+            let principal = self.client.principal.as_str();
             tracing::warn!(
                 broker,
                 principal,

@@ -122,7 +122,8 @@ impl RequestContext {
         id: TopicId,
         index: i32,
     ) -> Option<Arc<ReplayedPartition>> {
-        let (replay, image) = (self.broker.replay()?, self.broker.image());
+        let replay = self.broker.replay()?;
+        let image = self.broker.image();
         let topic = match id.is_zero() {
             true => image.topics().by_name(name),
             false => image.topics().by_id(id),

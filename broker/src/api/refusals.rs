@@ -63,7 +63,8 @@ macro_rules! refusals {
         $(#[allow(unused_variables, reason = "not every row needs every input")]
         impl Refusal for m::$type {
             fn refusal(&self, $version: i16, $code: ErrorCode, $why: &str) -> Self::Response {
-                let ($request, $number) = (self, $code.code());
+                let $request = self;
+                let $number = $code.code();
                 $response
             }
         })*

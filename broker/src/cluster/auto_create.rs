@@ -127,7 +127,8 @@ pub(crate) async fn create_internal(broker: &Broker, name: &str) -> Result<(), R
 }
 
 fn internal(name: &str, config: &BrokerConfig, max_replicas: i16) -> NewTopic {
-    let (settings, shares) = (&config.settings, &config.share_groups);
+    let settings = &config.settings;
+    let shares = &config.share_groups;
     let (num_partitions, replicas, segment_bytes, min_isr) = match name {
         TRANSACTION_STATE_TOPIC => (
             settings.transaction_state_log_num_partitions,

@@ -40,7 +40,8 @@ impl Broker {
 
     /// Calls all live brokers.
     pub(crate) async fn ask_all<C: Local>(&self, call: C) -> Vec<Result<C::Reply, Refusal>> {
-        let (peers, ids) = (self.peers(), self.metadata.image().cluster().alive_ids());
+        let peers = self.peers();
+        let ids = self.metadata.image().cluster().alive_ids();
         let ask = |id| self.ask(&peers, id, call.clone(), TIMEOUT);
         join_all(ids.into_iter().map(ask)).await
     }

@@ -198,10 +198,8 @@ impl ConfigValidator for Validator {
     }
 
     fn undo_window(&self) -> Option<UndoWindow> {
-        let (since_ms, length_ms) = (
-            self.clock.as_ref()?.now_ms(),
-            self.config.get().undo_window_ms(),
-        );
+        let since_ms = self.clock.as_ref()?.now_ms();
+        let length_ms = self.config.get().undo_window_ms();
         (length_ms > 0).then(|| UndoWindow {
             since_ms,
             until_ms: since_ms.saturating_add(length_ms),

@@ -87,7 +87,8 @@ mod tests {
 
     #[test]
     fn a_partition_is_stranded_only_without_the_controller_and_a_follower() {
-        let ((clock, time), isr) = (Clock::manual(0), [1, 2, 3].map(BrokerId));
+        let (clock, time) = Clock::manual(0);
+        let isr = [1, 2, 3].map(BrokerId);
         let contacts = Contacts::new(isr[0], 9000, 500, clock);
         contacts.note_heartbeat();
         contacts.note_request(isr[1]);

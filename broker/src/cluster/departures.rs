@@ -92,7 +92,8 @@ mod tests {
     //
     #[test]
     fn broker_stays_listed_for_a_while_after_it_left() {
-        let (departures, (clock, manual_clock)) = (Departures::default(), Clock::manual(0));
+        let departures = Departures::default();
+        let (clock, manual_clock) = Clock::manual(0);
         let broker = |fenced| BrokerImage {
             retention: None,
             defaults: Vec::new(),

@@ -23,7 +23,8 @@ pub(crate) fn start(broker: &Arc<Broker>, shutdown: &Shutdown) {
     }
     let interval_ms = config.settings.broker_heartbeat_interval_ms;
     let interval = Duration::from_millis(u64::try_from(interval_ms).unwrap_or(1));
-    let (tasks, broker) = (&broker.tasks, Arc::clone(broker));
+    let tasks = &broker.tasks;
+    let broker = Arc::clone(broker);
     tasks.spawn_until("send heartbeats", shutdown, async move {
         let failures = Throttle::new(REPEATED_LINE_INTERVAL_MS);
         loop {
@@ -49,7 +50,8 @@ pub(crate) fn start(broker: &Arc<Broker>, shutdown: &Shutdown) {
 
 /// Returns this broker's listeners if they differ from the registered ones.
 fn changed_listeners(broker: &Broker) -> Option<Vec<Listener>> {
-    let (image, config) = (broker.metadata.image(), broker.config.get());
+    let image = broker.metadata.image();
+    let config = broker.config.get();
     let registered = image.cluster().broker(broker.node_id)?;
     let current = config.listeners.iter().filter_map(|listener| {
         let Some((host, port)) = broker.listeners.advertised(&listener.name) else {

@@ -19,7 +19,9 @@ pub(crate) fn start(
     }
     let seconds = config.settings.leader_imbalance_check_interval_seconds;
     let interval = Duration::from_secs(u64::try_from(seconds).unwrap_or(1));
-    let (metadata, clock, shutdown) = (metadata.clone(), clock.clone(), shutdown.clone());
+    let metadata = metadata.clone();
+    let clock = clock.clone();
+    let shutdown = shutdown.clone();
     tasks.spawn("rebalance leaders", async move {
         while shutdown.run_until(clock.sleep(interval)).await.is_some() {
             if !metadata.is_controller() {

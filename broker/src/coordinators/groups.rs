@@ -154,7 +154,8 @@ impl GroupCoordinators {
 
     /// Returns the regular expression that the caller must match before it submits the heartbeat.
     pub(crate) fn regex_to_match(&self, request: &ConsumerHeartbeatRequest) -> Option<String> {
-        let (version, now_ms) = (self.cluster().names_version(), self.context.clock.now_ms());
+        let version = self.cluster().names_version();
+        let now_ms = self.context.clock.now_ms();
         let shard = self.shard(&request.group_id).ok()?;
         shard.read(|machine| machine.regex_to_match(request, version, now_ms))
     }
@@ -218,7 +219,8 @@ impl GroupCoordinators {
             //
             // Also skip a recreated topic while the old topic's deletion is pending, because that
             // deletion would remove the new offsets.
-            let (newest, applied) = (self.metadata.image(), self.applied.load());
+            let newest = self.metadata.image();
+            let applied = self.applied.load();
             let is_unchanged = std::ptr::eq(image, &*newest) && std::ptr::eq(image, &**applied);
             let same = |name: &str| {
                 if is_unchanged {

@@ -31,8 +31,10 @@ pub(crate) fn transaction_config(s: &BrokerSettings) -> TransactionConfig {
 
 /// Returns the configuration of the group coordinators.
 pub(crate) fn group_config(config: &BrokerConfig) -> GroupConfig {
-    let (s, consumer) = (&config.settings, &config.consumer_groups);
-    let (assignors, policy) = (consumer.assignor_names(), &*consumer.migration_policy);
+    let s = &config.settings;
+    let consumer = &config.consumer_groups;
+    let assignors = consumer.assignor_names();
+    let policy = &*consumer.migration_policy;
     GroupConfig {
         min_session_timeout_ms: s.group_min_session_timeout_ms,
         max_session_timeout_ms: s.group_max_session_timeout_ms,

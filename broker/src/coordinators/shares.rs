@@ -40,7 +40,8 @@ impl ShareCoordinators {
         };
         self.shards
             .elected(partition.id.partition, partition_count, || {
-                let (partition, context) = (Arc::clone(partition), self.context.clone());
+                let partition = Arc::clone(partition);
+                let context = self.context.clone();
                 Shard::start(
                     partition,
                     StateShard::default(),
@@ -101,7 +102,8 @@ fn load(partition: &Partition) -> Result<StateLoader, LoadError> {
             if let Err(error) =
                 loader.feed(&record.key.unwrap_or_default(), record.value.as_deref())
             {
-                let (partition, offset) = (&partition.id, record.offset);
+                let partition = &partition.id;
+                let offset = record.offset;
                 tracing::warn!(%partition, offset, %error, "found an unreadable record while loading the share coordinator");
             }
         }

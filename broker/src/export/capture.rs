@@ -104,7 +104,8 @@ impl Attempt<'_> {
         // A hold lasts for four round trips to the slowest broker.
         let expected = 4 * host.clock.since(began);
         self.hold = (2 * expected.max(*self.brokers.last_hold.lock())).clamp(USUAL_HOLD, MAX_HOLD);
-        let (taken_ms, began) = (host.clock.now_ms(), host.clock.instant());
+        let taken_ms = host.clock.now_ms();
+        let began = host.clock.instant();
         for step in [Step::Hold, Step::Offsets, Step::Records] {
             self.on_all(|_| step.clone()).await?;
         }

@@ -70,7 +70,8 @@ pub(super) struct Sweep {
 impl Newest {
     /// Returns what to sweep from, if a sweep is due.
     pub(super) fn begin_sweep(&mut self) -> Option<Sweep> {
-        let (cut, (number, at_ms)) = (&self.cut, self.swept);
+        let cut = &self.cut;
+        let (number, at_ms) = self.swept;
         let is_due = cut.number >= number + CUTS_PER_SWEEP
             || cut.taken_ms >= at_ms + MAX_IDLE_MS
             || self.is_erasure_due(cut.taken_ms);
@@ -147,7 +148,8 @@ impl Exporter<'_> {
             return Ok(Newest::default());
         };
         self.brokers.own.count_kept_cuts().await?;
-        let (BucketIdentity { id, originals }, mut cut) = (self.identity, Cut::default());
+        let BucketIdentity { id, originals } = self.identity;
+        let mut cut = Cut::default();
         for older in numbers.into_iter().rev() {
             match self.catalogue.read(older).await {
                 Ok(read) if read.bucket_id == *id || originals.contains(&read.bucket_id) => {
@@ -218,10 +220,8 @@ impl Exporter<'_> {
         }
         let mut requests = requests(capture, newest, &tails);
         let write = |id| {
-            let ((logs, tails), cut) = (
-                requests.remove(&id).unwrap_or_default(),
-                newest.cut.number + 1,
-            );
+            let (logs, tails) = requests.remove(&id).unwrap_or_default();
+            let cut = newest.cut.number + 1;
             Step::Write { cut, logs, tails }
         };
         let responses = attempt.on_each(write).await;
@@ -257,15 +257,14 @@ impl Exporter<'_> {
         newest: &mut Newest,
         next: NextCut,
     ) -> Result<(), ExportFailure> {
-        let (own, number) = (&self.brokers.own, newest.cut.number + 1);
+        let own = &self.brokers.own;
+        let number = newest.cut.number + 1;
         let config = own.host.config.get();
         if !next.set_back.is_empty() {
             KeptCuts(self.catalogue).add(&newest.cut).await?;
             own.metrics.kept_cuts.inc();
-            let (count, first) = (
-                next.set_back.len(),
-                &next.set_back[..next.set_back.len().min(10)],
-            );
+            let count = next.set_back.len();
+            let first = &next.set_back[..next.set_back.len().min(10)];
             tracing::warn!(
                 cut = newest.cut.number,
                 count,
@@ -312,7 +311,8 @@ impl Exporter<'_> {
         newest: &Newest,
     ) -> Result<(StoredObject, Vec<u8>), RecoveryError> {
         let own = &self.brokers.own;
-        let (config, image) = (own.host.config.get(), capture.image.clone());
+        let config = own.host.config.get();
+        let image = capture.image.clone();
         let known = newest.records.clone();
         let encoded = own.background.run("encode the metadata", async move {
             let secret = config.strandline.recovery_secret.as_ref();
@@ -343,7 +343,8 @@ fn requests(
     newest: &Newest,
     tails: &[(BrokerId, (TopicId, i32))],
 ) -> HashMap<BrokerId, (Logs, Logs)> {
-    let (mut requests, none) = (HashMap::<_, (Logs, Logs)>::new(), ExportedLog::default());
+    let mut requests = HashMap::<_, (Logs, Logs)>::new();
+    let none = ExportedLog::default();
     let joins = Joins::after(&newest.cut);
     let request = |(id, index), may_join: bool| {
         let log = newest.cut.log(id, index).unwrap_or(&none);

@@ -27,10 +27,8 @@ pub(crate) async fn take_final_cut(own: &Arc<Participant>, metadata: &Metadata, 
             return tracing::info!("took a final cut: the bucket has all records");
         }
         Ok(Ok(unexported)) => {
-            let (topics, first) = (
-                unexported.len(),
-                &unexported[..unexported.len().min(MAX_NAMES)],
-            );
+            let topics = unexported.len();
+            let first = &unexported[..unexported.len().min(MAX_NAMES)];
             return tracing::info!(
                 topics,
                 ?first,
@@ -49,7 +47,8 @@ pub(crate) async fn take_final_cut(own: &Arc<Participant>, metadata: &Metadata, 
 }
 
 async fn take(brokers: &Brokers) -> Result<Vec<(String, String)>, ExportFailure> {
-    let (own, image) = (&brokers.own, brokers.metadata.image());
+    let own = &brokers.own;
+    let image = brokers.metadata.image();
     let unusable = || ExportFailure::Brokers("the broker cannot use the bucket".to_owned());
     let tier = own.host.replicas.tier().filter(|it| !it.is_locked());
     let (tier, catalogue) = tier.zip(own.catalogue.as_ref()).ok_or_else(unusable)?;

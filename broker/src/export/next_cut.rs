@@ -29,7 +29,8 @@ pub(super) fn combine(
     (old, confirmed_ms): (&Cut, i64),
     replies: Vec<Reply>,
 ) -> NextCut {
-    let (mut objects, mut updates) = (old.objects.clone(), HashMap::new());
+    let mut objects = old.objects.clone();
+    let mut updates = HashMap::new();
     for reply in replies {
         objects.extend(reply.objects.iter().map(|it| (it.id, *it)));
         let all = reply.updates.into_iter();
@@ -40,11 +41,11 @@ pub(super) fn combine(
             |it: &Update| invariants::check_update((log, it), &objects, old.number + 1).is_ok();
         updates.remove(&key).filter(is_valid)
     };
-    let (mut topics, none) = (
-        kept_topics(image, (old, confirmed_ms), &mut tail),
-        ExportedLog::default(),
-    );
-    let (mut set_back, mut refused, mut erased) = (Vec::new(), Vec::new(), HashSet::new());
+    let mut topics = kept_topics(image, (old, confirmed_ms), &mut tail);
+    let none = ExportedLog::default();
+    let mut set_back = Vec::new();
+    let mut refused = Vec::new();
+    let mut erased = HashSet::new();
     let has_epochs = image.features().level(METADATA_VERSION) >= REWIND_LEVEL;
     for topic in image.topics().iter() {
         let next = |(index, state): (i32, &PartitionImage)| {
@@ -161,7 +162,8 @@ fn finish(
     log: &mut ExportedLog,
     update: Option<Update>,
 ) {
-    let (id, past) = (kept.topic_id, image.past());
+    let id = kept.topic_id;
+    let past = image.past();
     let is_whole = if past
         .unserved_since(id, index)
         .is_some_and(|it| log.is_final_in(it))
@@ -171,7 +173,8 @@ fn finish(
     } else if let Some(update) = update {
         // A holder that has lost records must not replace those of the cut.
         let is_longer = !update.goes_back && update.log.end_offset >= log.end_offset;
-        let (is_whole, complete_ms) = (is_longer && update.log.is_final, log.complete_ms);
+        let is_whole = is_longer && update.log.is_final;
+        let complete_ms = log.complete_ms;
         if is_longer {
             *log = ExportedLog {
                 complete_ms,

@@ -187,7 +187,8 @@ impl Participant {
         delay: Duration,
         action: impl FnOnce(&Self) + Send + 'static,
     ) -> Task<()> {
-        let (this, sleep) = (Arc::downgrade(self), self.host.clock.sleep(delay));
+        let this = Arc::downgrade(self);
+        let sleep = self.host.clock.sleep(delay);
         strandline_env::spawn("expire a cut", async move {
             sleep.await;
             if let Some(this) = Weak::upgrade(&this) {

@@ -44,7 +44,10 @@ pub(crate) async fn was_rebuilt(
 
 /// Exports while this broker is the exporter. Returns only if the cluster was rebuilt elsewhere.
 pub(crate) async fn run(own: &Arc<Participant>, metadata: &Metadata, peers: Peers) {
-    let (Some(tier), Some(catalogue)) = (own.host.replicas.tier(), &own.catalogue) else {
+    let Some(tier) = own.host.replicas.tier() else {
+        return std::future::pending().await;
+    };
+    let Some(catalogue) = &own.catalogue else {
         return std::future::pending().await;
     };
     let brokers = Brokers::new(own, metadata, peers);
@@ -59,7 +62,8 @@ pub(crate) async fn run(own: &Arc<Participant>, metadata: &Metadata, peers: Peer
         warnings: Throttle::new(WARN_AFTER_MS),
     };
     let clock = &own.host.clock;
-    let (mut began, mut longest) = (clock.instant(), Duration::MAX);
+    let mut began = clock.instant();
+    let mut longest = Duration::MAX;
     let mut deletions = 0;
     loop {
         let delay = interval(&own.host.config.get()).min(longest);
@@ -96,7 +100,8 @@ pub(crate) async fn run(own: &Arc<Participant>, metadata: &Metadata, peers: Peer
 
 /// Waits until the exporter should take the last records of a deleted topic, which frees the disks.
 async fn until_deletion(brokers: &Brokers, known: u64, last_cut: Instant) {
-    let (mut images, clock) = (brokers.metadata.subscribe(), &brokers.own.host.clock);
+    let mut images = brokers.metadata.subscribe();
+    let clock = &brokers.own.host.clock;
     let is_due = |it: &Arc<Image>| {
         it.undo().deletions() != known && it.cluster().exporter() == Some(brokers.node_id)
     };
@@ -136,7 +141,8 @@ struct Schedule<'a> {
 
 impl Schedule<'_> {
     async fn tick(&mut self) -> Tick {
-        let (host, image) = (&self.brokers.own.host, self.brokers.metadata.image());
+        let host = &self.brokers.own.host;
+        let image = self.brokers.metadata.image();
         let is_enabled = host.config.get().strandline.recovery_interval_ms > 0;
         if !is_enabled {
             host.expect_cut();
@@ -160,7 +166,8 @@ impl Schedule<'_> {
             }
             Ok(_) => {
                 self.sweeper.stop();
-                let (key, id) = (self.tier.identity_key(), known.id);
+                let key = self.tier.identity_key();
+                let id = known.id;
                 let why =
                     format!("the bucket's id is missing or wrong: '{key}' should start with {id}");
                 return self.failed(&why, Tick::Done);
@@ -197,8 +204,10 @@ impl Schedule<'_> {
     }
 
     async fn export(&mut self, identity: &BucketIdentity) -> Result<(), ExportFailure> {
-        let (brokers, catalogue) = (self.brokers, self.catalogue);
-        let (config, clock) = (brokers.own.host.config.get(), &brokers.own.host.clock);
+        let brokers = self.brokers;
+        let catalogue = self.catalogue;
+        let config = brokers.own.host.config.get();
+        let clock = &brokers.own.host.clock;
         // An older cut with all partitions is better than a newer one without some, for a while.
         let may_be_incomplete = brokers.own.since_last_cut_ms() > config.cut_timeout_ms();
         let exporter = Exporter {
@@ -248,7 +257,8 @@ impl Schedule<'_> {
     }
 
     fn failed(&self, error: &dyn std::fmt::Display, next: Tick) -> Tick {
-        let (host, age_ms) = (&self.brokers.own.host, self.age_ms());
+        let host = &self.brokers.own.host;
+        let age_ms = self.age_ms();
         let config = host.config.get();
         let is_late = config.strandline.recovery_interval_ms > 0
             && age_ms > WARN_AFTER_MS.max(config.cut_timeout_ms());

@@ -48,8 +48,10 @@ impl Sweeper {
             return;
         };
         let host = brokers.own.host.clone();
-        let (node_id, mut images) = (brokers.node_id, brokers.metadata.subscribe());
-        let (catalogue, taken_ms) = (catalogue.clone(), input.cut.taken_ms);
+        let node_id = brokers.node_id;
+        let mut images = brokers.metadata.subscribe();
+        let catalogue = catalogue.clone();
+        let taken_ms = input.cut.taken_ms;
         let (sender, missing) = oneshot::channel();
         let task = strandline_env::spawn("sweep the recovery catalogue", async move {
             let swept = tokio::select! {
@@ -94,7 +96,8 @@ pub(super) async fn sweep(
     input: &Sweep,
     host: &Host,
 ) -> Option<HashSet<ObjectId>> {
-    let (cut, config) = (&input.cut, host.config.get());
+    let cut = &input.cut;
+    let config = host.config.get();
     let before_ms = cut
         .taken_ms
         .saturating_sub(config.strandline.tier_delete_delay_ms);

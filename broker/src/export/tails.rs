@@ -42,7 +42,8 @@ impl Search {
         config: &BrokerConfig,
     ) -> Vec<(BrokerId, Key)> {
         self.0.retain(|it| image.undo().topic(it.0.0).is_some());
-        let (mut wanted, mut asked) = (Vec::new(), HashMap::<_, Vec<_>>::new());
+        let mut wanted = Vec::new();
+        let mut asked = HashMap::<_, Vec<_>>::new();
         for kept in image.undo().topics() {
             let open = unfinished(kept, cut)
                 .map(|(index, epoch, holders)| ((kept.topic_id, index), epoch, holders));

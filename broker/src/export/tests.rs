@@ -19,7 +19,8 @@ pub(crate) async fn take_incomplete_cut(broker: &Broker) -> Cut {
 }
 
 async fn take(broker: &Broker, may_be_incomplete: bool) -> Cut {
-    let (metadata, tls) = (&broker.metadata, &broker.network.tls);
+    let metadata = &broker.metadata;
+    let tls = &broker.network.tls;
     let peers = Peers::new(
         &broker.config,
         &broker.controller,

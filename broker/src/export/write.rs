@@ -47,8 +47,10 @@ pub(super) async fn export_all(
         packer,
         phase: Phase::Quiet(0),
     });
-    let (mut idle, mut running) = (Vec::from_iter(spare.next()), FuturesUnordered::new());
-    let (mut reply, mut bytes) = (Reply::default(), 0);
+    let mut idle = Vec::from_iter(spare.next());
+    let mut running = FuturesUnordered::new();
+    let mut reply = Reply::default();
+    let mut bytes = 0;
     loop {
         while let Some(mut lane) = idle.pop_if(|_| ordered.len() > 0)
             && let Some((phase, it, resume)) = ordered.next()

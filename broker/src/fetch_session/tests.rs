@@ -317,7 +317,8 @@ fn a_waiting_fetch_keeps_what_it_must_report_and_adds_what_changed() {
 //
 #[test]
 fn a_follower_reads_each_idle_partition_once_per_interval() {
-    let (mut follower, mut read) = (IdleFollower::new(100), Vec::new());
+    let mut follower = IdleFollower::new(100);
+    let mut read = Vec::new();
     for now_ms in (0..=1_000).step_by(100) {
         let context = follower.fetch(vec![], now_ms);
         assert!(context.partitions.len() <= 10);

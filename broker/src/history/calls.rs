@@ -73,7 +73,8 @@ pub(crate) async fn producers(
 ) -> Result<Vec<u8>, Refusal> {
     let partition = broker.replicas.by_id(id, index).map_err(unavailable)?;
     let read = broker.io.run(move || {
-        let (log, end) = (&partition.log, partition.log.written_end_offset());
+        let log = &partition.log;
+        let end = partition.log.written_end_offset();
         let snapshot = log.checked_producer_snapshot(offset).map_err(unavailable)?;
         // Local retention may have deleted the segment during the read.
         match (log.local_log_start_offset()..=end).contains(&offset) {

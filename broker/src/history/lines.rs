@@ -54,10 +54,8 @@ pub(crate) fn settings_changed(
     (before, after): (&Image, &Image),
     principal: &str,
 ) {
-    let (old, new) = (
-        before.configs().get(resource),
-        after.configs().get(resource),
-    );
+    let old = before.configs().get(resource);
+    let new = after.configs().get(resource);
     let names: BTreeSet<_> = match alteration {
         ConfigAlteration::Incremental(changes) => changes.iter().map(|it| &it.name).collect(),
         ConfigAlteration::Replace(_) => old

@@ -113,10 +113,8 @@ pub(crate) async fn offsets(
         .map_or(0, |it| it.partitions().len());
     let partitions = (0..).take(kept.map_or(live, |it| it.leader_epochs.len()));
     let ranges = stream::iter(partitions).map(|index| async move {
-        let (view, none) = (
-            chain(broker, entry, (id, index)).await?,
-            ExportedLog::default(),
-        );
+        let view = chain(broker, entry, (id, index)).await?;
+        let none = ExportedLog::default();
         let Some(kept) = kept else {
             let hidden = image
                 .undo()

@@ -22,7 +22,8 @@ fn last_stamp(image: &Image) -> i64 {
 
 /// Checks each led partition once per leader epoch and rewind.
 pub(super) async fn end_orphans(broker: &Broker, coordinators: &dyn Coordinators) {
-    let (mut images, mut stamp) = (broker.metadata.subscribe(), 0);
+    let mut images = broker.metadata.subscribe();
+    let mut stamp = 0;
     let mut checked = std::collections::HashSet::new();
     while images.wait_for(|it| last_stamp(it) > 0).await.is_ok() {
         broker.clock.sleep(INTERVAL).await;
@@ -30,7 +31,8 @@ pub(super) async fn end_orphans(broker: &Broker, coordinators: &dyn Coordinators
         if std::mem::replace(&mut stamp, newest) != newest {
             checked.clear();
         }
-        let (before, mut is_done) = (std::mem::take(&mut checked), true);
+        let before = std::mem::take(&mut checked);
+        let mut is_done = true;
         for partition in broker.replicas.led() {
             let key = (
                 partition.log.topic_id(),
@@ -56,7 +58,8 @@ async fn check(
     partition: &Arc<Partition>,
     stamp: i64,
 ) -> bool {
-    let (log, epoch) = (Arc::clone(&partition.log), partition.leader_epoch());
+    let log = Arc::clone(&partition.log);
+    let epoch = partition.leader_epoch();
     if log
         .producers()
         .values()

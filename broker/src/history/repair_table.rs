@@ -45,10 +45,14 @@ pub(crate) fn start(broker: &Broker, request: &RepairTable) -> Result<Vec<Repair
 
 /// Reports the progress.
 pub(crate) fn describe(broker: &Broker, request: &RepairTable) -> Result<Vec<Repairing>, Refusal> {
-    let (tables, mut all, mut room) = (tables(broker)?, Vec::new(), MAX_LISTED);
+    let tables = tables(broker)?;
+    let mut all = Vec::new();
+    let mut room = MAX_LISTED;
     for led in partitions(broker, &request.topic, &request.partitions)? {
-        let (partition, status) = (led.identity().1, tables.repair_status(&led, request.id));
-        let (is_accepted, status) = (status.is_some(), status.unwrap_or_default());
+        let partition = led.identity().1;
+        let status = tables.repair_status(&led, request.id);
+        let is_accepted = status.is_some();
+        let status = status.unwrap_or_default();
         let lost = Vec::from_iter(status.lost.iter().take(room).map(|(key, it)| LostFile {
             partition,
             first_offset: it.first_offset,

@@ -100,7 +100,8 @@ async fn ask(broker: &Broker, peers: &Peers, questions: Vec<Question>) -> Vec<An
         SHORT_TIMEOUT
     };
     let asking: Vec<_> = questions.iter().map(|it| it.partition.0).collect();
-    let (mut answers, mut answered) = (vec![Answer::default(); questions.len()], BTreeSet::new());
+    let mut answers = vec![Answer::default(); questions.len()];
+    let mut answered = BTreeSet::new();
     let deadline_ms = broker.clock.monotonic_ms() + MAX_WAIT_MS;
     for round in 0.. {
         let image = broker.metadata.image();

@@ -16,7 +16,8 @@ pub(crate) async fn current_state(
     broker: &Broker,
     request: &StateRequest,
 ) -> Result<Vec<StateQuery>, Refusal> {
-    let (tables, mut all) = (tables(broker)?, Vec::new());
+    let tables = tables(broker)?;
+    let mut all = Vec::new();
     for led in partitions(broker, &request.topic, &request.partitions)? {
         let partition = broker
             .replicas
@@ -69,7 +70,8 @@ pub(crate) async fn current_state(
 
 /// Describes what a partition's rows lack.
 fn share(remote: &RemotePartition, config: &TopicConfig) -> Result<StateQuery, Refusal> {
-    let (view, state) = (remote.view(), remote.table().map_err(unavailable)?);
+    let view = remote.view();
+    let state = remote.table().map_err(unavailable)?;
     // Until the partition joins its table, all tiered records await their conversion.
     let end = view.end_offset().unwrap_or(0);
     let history_end = state.as_ref().map_or(end, |it| it.history_end.min(end));
@@ -103,7 +105,8 @@ pub(crate) async fn newest_cost(broker: &Broker, topic: &str) -> Option<TableCos
 
 /// Returns `None` unless the topic has a table.
 fn cost(broker: &Broker, topic: &str) -> Option<TableCost> {
-    let (image, ours) = (broker.metadata.image(), broker.config.get());
+    let image = broker.metadata.image();
+    let ours = broker.config.get();
     let (config, _) =
         TopicConfig::resolve_stored(image.configs().topic(topic)?, &ours, TopicKind::User);
     let all = image

@@ -31,7 +31,8 @@ const LIFECYCLE_CHECK_INTERVAL: Duration = Duration::from_secs(3600);
 /// Runs that work until shutdown.
 pub(crate) fn start(broker: &Arc<Broker>, shutdown: &Shutdown) {
     strandline_hosting::history::start(&broker.host(), &broker.metadata, shutdown);
-    let (of, shutdown) = (Arc::clone(broker), shutdown.clone());
+    let of = Arc::clone(broker);
+    let shutdown = shutdown.clone();
     broker.tasks.spawn("watch over history", async move {
         let work = futures::future::join5(
             compare_defaults(&of),
@@ -66,10 +67,8 @@ async fn check_lifecycle(broker: &Broker) {
 
 /// Registers this broker's default retention, and warns when the brokers' defaults differ (H-2).
 async fn compare_retention(broker: &Broker) {
-    let (own, mut images) = (
-        own_retention(&broker.config.get()),
-        broker.metadata.subscribe(),
-    );
+    let own = own_retention(&broker.config.get());
+    let mut images = broker.metadata.subscribe();
     let mut known = Vec::new();
     loop {
         let image = Arc::clone(&images.borrow_and_update());
@@ -102,10 +101,12 @@ async fn compare_retention(broker: &Broker) {
 
 /// Registers this broker's other defaults that remove data, and warns when the brokers' differ (H-12).
 async fn compare_defaults(broker: &Broker) {
-    let (mut images, mut known) = (broker.metadata.subscribe(), BTreeMap::new());
+    let mut images = broker.metadata.subscribe();
+    let mut known = BTreeMap::new();
     loop {
         let image = Arc::clone(&images.borrow_and_update());
-        let (broker_id, defaults) = (broker.node_id, registered_settings(&broker.config.get()));
+        let broker_id = broker.node_id;
+        let defaults = registered_settings(&broker.config.get());
         // The level may have been raised after the registration.
         let registered = image.cluster().broker(broker_id);
         let is_news = image.features().level(METADATA_VERSION) >= REWIND_LEVEL
@@ -156,7 +157,8 @@ fn warn_of_differences(image: &Image, defaults: &[(BrokerId, Retention)]) {
 
 /// Takes the steps with which partitions leave the bucket after the end of their tiering (H-7).
 async fn leave_bucket(broker: &Broker) {
-    let (host, peers) = (broker.host(), broker.peers());
+    let host = broker.host();
+    let peers = broker.peers();
     while broker.replicas.tier().is_some() {
         let all = leaving::all(&host);
         if all.is_empty() {
@@ -187,7 +189,8 @@ async fn starts_of_others(
     peers: &Peers,
     all: &[Leaving],
 ) -> Vec<Vec<(BrokerId, Starts)>> {
-    let (image, mut wanted) = (broker.metadata.image(), HashMap::<_, Vec<_>>::new());
+    let image = broker.metadata.image();
+    let mut wanted = HashMap::<_, Vec<_>>::new();
     for (at, Leaving { partition, .. }) in all.iter().enumerate() {
         let key = (partition.log.topic_id(), partition.id.partition);
         let state = image

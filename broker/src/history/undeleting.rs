@@ -96,7 +96,8 @@ async fn first_holder<'a>(
     let open: Vec<_> = open
         .flat_map(|(index, holders)| holders.iter().map(move |id| (index, *id)))
         .collect();
-    let (image, peers) = (broker.metadata.image(), broker.peers());
+    let image = broker.metadata.image();
+    let peers = broker.peers();
     for id in open.iter().map(|it| it.1).collect::<HashSet<_>>() {
         let logs = match image.cluster().broker(id) {
             None => continue,

@@ -36,7 +36,8 @@ pub(crate) async fn stranded(broker: &Broker, gone: &[BrokerId]) -> Vec<Waiting>
 
 /// Lists the partitions that need no decision, and whose next leader may not know of them yet.
 pub(crate) fn starting(image: &Image) -> Vec<Waiting> {
-    let (cluster, mut all) = (image.cluster(), Vec::new());
+    let cluster = image.cluster();
+    let mut all = Vec::new();
     let topics = image
         .topics()
         .iter()

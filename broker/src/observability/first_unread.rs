@@ -34,7 +34,8 @@ pub(crate) async fn look_up(
     let Ok(Ok(turn)) = broker.clock.timeout(2 * TIME_LIMIT, TURN.acquire()).await else {
         return Vec::new();
     };
-    let (clock, deadline) = (broker.clock.clone(), broker.clock.after(TIME_LIMIT));
+    let clock = broker.clock.clone();
+    let deadline = broker.clock.after(TIME_LIMIT);
     let job = move || {
         let _turn = turn;
         let one = |partition: &Option<Arc<Partition>>, offset: &Offset| match partition {

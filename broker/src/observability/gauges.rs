@@ -36,7 +36,8 @@ pub(crate) fn refresh(broker: &Broker) {
     set_by_topic(&sizes.log_bytes, log_bytes);
     set_by_topic(&broker.metrics.transactions.producers, producers);
     broker.cleaner.refresh();
-    let (dirs, strays) = (&broker.log_dirs, broker.log_dirs.strays());
+    let dirs = &broker.log_dirs;
+    let strays = broker.log_dirs.strays();
     sizes.offline_log_dirs.set(signed(dirs.offline_count()));
     sizes.full_log_dirs.set(signed(dirs.full_count()));
     sizes.stray_folders.set(signed(strays.folders));

@@ -31,8 +31,8 @@ pub(crate) fn key(partition: &Partition) -> Key {
 
 /// Returns the partition's lane and its leader's epoch.
 fn lane_of(partition: &Arc<Partition>, zones: &Zones) -> Option<(Lane, LeaderEpoch)> {
-    let ((leader, epoch), (topic_id, index)) =
-        (Follower::of(partition).leader_to_follow()?, key(partition));
+    let (leader, epoch) = Follower::of(partition).leader_to_follow()?;
+    let (topic_id, index) = key(partition);
     if zones.is_distant(leader) && Follower::of(partition).may_use_parcels() {
         return Some(((leader, Path::Bucket), epoch));
     }

@@ -72,9 +72,11 @@ pub(crate) fn start(broker: &Arc<Broker>, shutdown: &Shutdown) {
         peers: Arc::new(broker.peers()),
     };
     work::schedule(&broker.host(), restarts, shutdown);
-    let (of, shutdown) = (Arc::clone(broker), shutdown.clone());
+    let of = Arc::clone(broker);
+    let shutdown = shutdown.clone();
     broker.tasks.spawn("follow leaders", async move {
-        let (mut known, owners) = (HashSet::new(), Owners::default());
+        let mut known = HashSet::new();
+        let owners = Owners::default();
         let follow = async {
             loop {
                 for (lane, led) in of.followed.lanes() {
@@ -139,7 +141,8 @@ impl Fetcher {
 
     async fn run(mut self) {
         let clock = self.broker.clock.clone();
-        let (mut backoff, mut is_unreachable) = (FIRST_BACKOFF, false);
+        let mut backoff = FIRST_BACKOFF;
+        let mut is_unreachable = false;
         loop {
             let next = self.update_positions();
             if self.session.positions().is_empty() {
@@ -193,10 +196,8 @@ impl Fetcher {
         settings: &BrokerSettings,
         max_wait: Option<Duration>,
     ) -> Option<Result<Option<FetchResponse>, CallError>> {
-        let (clock, me) = (
-            &self.broker.clock,
-            (self.broker.node_id, self.broker.broker_epoch),
-        );
+        let clock = &self.broker.clock;
+        let me = (self.broker.node_id, self.broker.broker_epoch);
         // Under a test's clock, even a brief wait may never end.
         let is_changing =
             !clock.is_manual() && self.changed_at.is_some_and(|at| clock.since(at) < CHANGING);
@@ -355,7 +356,8 @@ impl Fetcher {
                 epoch: data.diverging_epoch.epoch,
                 end_offset: data.diverging_epoch.end_offset,
             };
-            let (position, start) = (*position, data.log_start_offset);
+            let position = *position;
+            let start = data.log_start_offset;
             let truncate = move |it: Follower<'_>| it.truncate_diverging(&position, end, start);
             return self.on_disk(partition, truncate).await;
         }
@@ -415,7 +417,8 @@ impl Fetcher {
         partition: &Arc<Partition>,
         step: impl FnOnce(Follower<'_>) -> Result<(), LogError> + Send + 'static,
     ) -> Outcome {
-        let (of, io) = (Arc::clone(partition), self.broker.io.clone());
+        let of = Arc::clone(partition);
+        let io = self.broker.io.clone();
         let step = Box::pin(async move {
             let result = io.run(move || step(Follower::of(&of))).await;
             result

@@ -81,7 +81,8 @@ mod tests {
             steps_ms in prop::collection::vec(prop_oneof![0..50i64, 0..3_000i64], 1..100),
             items in 1..40usize,
         ) {
-            let (mut rotation, mut now_ms) = (Rotation::default(), 0);
+            let mut rotation = Rotation::default();
+            let mut now_ms = 0;
             let mut returned_ms = vec![0; items];
             for step_ms in [0].into_iter().chain(steps_ms) {
                 now_ms += step_ms;

@@ -12,10 +12,8 @@ use strandline_types::{AclOperation, Principal, Resource};
 
 /// Returns the defaults that the broker registers, and its authorizer if it has one.
 pub(crate) fn registered_settings(config: &BrokerConfig) -> Vec<(String, String)> {
-    let (mut all, class) = (
-        config.own_defaults(),
-        &config.settings.authorizer_class_name,
-    );
+    let mut all = config.own_defaults();
+    let class = &config.settings.authorizer_class_name;
     all.extend((!class.is_empty()).then(|| (Authorizer::SETTING.to_owned(), class.clone())));
     all
 }
@@ -62,12 +60,15 @@ impl Authorization {
         Resource { kind, name }: Resource<'_>,
     ) {
         self.denials.get_or_create(&[("api", api)]).inc();
-        let (operation, resource_type, name) = (operation.name(), kind.name(), short_name(name));
+        let operation = operation.name();
+        let resource_type = kind.name();
+        let name = short_name(name);
         self.audit.record(AuditEvent::Denial, actor, || {
             json!({"api": api, "operation": operation, "resource_type": resource_type, "resource": name})
         });
         if let Some(suppressed) = self.denial_log.pass(self.clock.monotonic_ms()) {
-            let (principal, peer) = (actor.principal.map(Principal::as_str), actor.peer);
+            let principal = actor.principal.map(Principal::as_str);
+            let peer = actor.peer;
             tracing::info!(principal, %peer, api, operation, resource_type, resource = name, suppressed, "the authorizer denied an operation");
         }
     }

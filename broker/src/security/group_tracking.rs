@@ -26,7 +26,9 @@ const DESCRIBE_GROUPS_VERSION: i16 = 5;
 
 /// Starts the task. It has no timer and no connection while no group has a quota.
 pub(crate) fn start(broker: &Arc<Broker>, shutdown: &Shutdown) {
-    let (tasks, broker, shutdown) = (&broker.tasks, Arc::clone(broker), shutdown.clone());
+    let tasks = &broker.tasks;
+    let broker = Arc::clone(broker);
+    let shutdown = shutdown.clone();
     tasks.spawn("track the members of groups", async move {
         while shutdown.run_until(track(&broker)).await.is_some() {}
     });
@@ -76,7 +78,8 @@ async fn ask(broker: &Broker, peers: &Peers, coordinator: BrokerId, groups: Vec<
     };
     for group in &groups {
         if group.error_code != ErrorCode::None.code() {
-            let (code, group) = (group.error_code, group.group_id.as_str());
+            let code = group.error_code;
+            let group = group.group_id.as_str();
             tracing::debug!(%coordinator, group, code, "cannot describe a group: its quota applies to the last known members");
             continue;
         }

@@ -100,7 +100,8 @@ pub(super) async fn check_at_start<'t>(
 
 /// Probes the store, then reads the bucket's identity and its record of this broker's last run.
 async fn check(twins: &TwinCheck<'_>) -> Result<CheckedBucket, ServerError> {
-    let (tier, url) = (twins.tier, &twins.config.store_url);
+    let tier = twins.tier;
+    let url = &twins.config.store_url;
     let probed = tier.bucket().probe().await;
     probed.map_err(|source| ServerError::Bucket {
         url: url.clone(),
@@ -163,7 +164,8 @@ pub(super) async fn check_later(broker: &Broker) -> ServerError {
     let url = broker.config.get().store_url.clone();
     let mut must_compare = broker.vouches_without_bucket;
     if broker.replicas.tier().is_some_and(|tier| tier.is_locked()) {
-        let (config, epoch) = (broker.config.get(), broker.broker_epoch);
+        let config = broker.config.get();
+        let epoch = broker.broker_epoch;
         let _ = broker
             .io
             .run(move || older_metadata::note_run(&config, epoch))
@@ -193,7 +195,8 @@ async fn try_unlock(
     url: &str,
     must_compare: &mut bool,
 ) -> Result<(), ServerError> {
-    let (config, metadata) = (broker.config.get(), &broker.metadata);
+    let config = broker.config.get();
+    let metadata = &broker.metadata;
     // A failed `unlock` may have recorded this run already.
     let recorded = tier
         .last_run()

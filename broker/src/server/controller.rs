@@ -112,7 +112,8 @@ fn follow_settings(
     (_, tasks, shutdown): (&Clock, &Tasks, &Shutdown),
 ) {
     let live = Arc::clone(live);
-    let (mut images, node_id) = (metadata.subscribe(), BrokerId(live.get().settings.node_id));
+    let mut images = metadata.subscribe();
+    let node_id = BrokerId(live.get().settings.node_id);
     tasks.spawn_until("follow the settings", shutdown, async move {
         while images.changed().await.is_ok() {
             let image = Arc::clone(&images.borrow_and_update());

@@ -57,10 +57,8 @@ impl ControllerListener {
         health: &Health,
         clock: &Clock,
     ) -> Result<Option<Arc<Self>>, ServerError> {
-        let (tls, sasl) = (
-            &config.controller_tls_listener,
-            &config.controller_sasl_listener,
-        );
+        let tls = &config.controller_tls_listener;
+        let sasl = &config.controller_sasl_listener;
         let is_plain = tls.is_none() && sasl.is_none();
         let is_authorized =
             security.authorization.authorizer.is_some() && !relies_on_secret(config);
@@ -121,7 +119,8 @@ impl PeerEncryption for ControllerListener {
 
     fn accept(&self, socket: TcpStream) -> Secured<'_> {
         async move {
-            let (mut peer, audit) = (socket.peer_addr()?, &self.access.authorization.audit);
+            let mut peer = socket.peer_addr()?;
+            let audit = &self.access.authorization.audit;
             peer.set_ip(peer.ip().to_canonical());
             let (mut stream, mut principal): (Box<dyn PeerStream>, _) = match &self.tls {
                 None => (Box::new(socket), Principal::anonymous()),

@@ -45,7 +45,8 @@ impl Unloaded {
                 left.keep_offline(partition, &error);
                 continue;
             };
-            let (topic, mut may_give_up) = (image.topics().by_name(&partition.topic), false);
+            let topic = image.topics().by_name(&partition.topic);
+            let mut may_give_up = false;
             if let Some(topic) = topic {
                 let is_dense = !topic_config(&image, &partition.topic, &live.get())
                     .cleanup_policy
@@ -58,12 +59,10 @@ impl Unloaded {
                     .is_some_and(|it| it.replicas.len() > 1);
                 may_give_up = is_replicated || has_answers && tier.is_some();
             }
-            let (of, id, image, live) = (
-                Arc::clone(dir),
-                partition.clone(),
-                Arc::clone(&image),
-                Arc::clone(live),
-            );
+            let of = Arc::clone(dir);
+            let id = partition.clone();
+            let image = Arc::clone(&image);
+            let live = Arc::clone(live);
             let load = move || {
                 of.load_again(&id, &|it, topic_id| {
                     config_of(&image, &live, (it, topic_id))

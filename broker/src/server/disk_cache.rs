@@ -12,7 +12,8 @@ pub(super) fn prepare(config: &BrokerConfig, has_tier: bool) -> u64 {
         true => config.strandline.cache_disk_bytes,
         false => 0,
     };
-    let (bytes, dir) = (wanted.min(limit(config)), config.cache_dir.display());
+    let bytes = wanted.min(limit(config));
+    let dir = config.cache_dir.display();
     if bytes < wanted {
         tracing::warn!(wanted, bytes, %dir, "strandline.cache.disk.bytes is too large for its disk: using a smaller cache");
     }

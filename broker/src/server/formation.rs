@@ -138,7 +138,8 @@ impl Gate {
         metadata: &Metadata,
         may_wait: bool,
     ) -> Result<(), ServerError> {
-        let (has_own_id, mut has_logged) = (self.config.strandline.cluster_id.is_some(), false);
+        let has_own_id = self.config.strandline.cluster_id.is_some();
+        let mut has_logged = false;
         while !self.has_passed.load(Ordering::Relaxed)
             && !has_own_id
             && metadata.image().bucket().is_none()
@@ -206,7 +207,8 @@ impl Gate {
             Some(id) => vec![id.clone()],
             None => Catalogue::clusters(bucket).await?,
         };
-        let (mut silent, mut taken) = (Vec::new(), HashMap::new());
+        let mut silent = Vec::new();
+        let mut taken = HashMap::new();
         for id in found.iter().filter(|id| !state.clusters.contains_key(*id)) {
             taken.insert(
                 id.clone(),
@@ -218,7 +220,8 @@ impl Gate {
             let Some((pulse, metadata_offset)) = entry else {
                 continue;
             };
-            let (life, metadata_offset) = (pulse.check().await?, *metadata_offset);
+            let life = pulse.check().await?;
+            let metadata_offset = *metadata_offset;
             silent.push(Silent {
                 id: id.clone(),
                 has_stopped: life == Life::Stopped,

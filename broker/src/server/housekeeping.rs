@@ -31,7 +31,8 @@ const SLOW_APPLY: Duration = Duration::from_millis(250);
 /// Applies each new image until shutdown. Applies the newest image again periodically if a log
 /// could not be created.
 pub(crate) fn follow(broker: &Arc<Broker>, applied: watch::Sender<i64>, shutdown: &Shutdown) {
-    let (broker, shutdown) = (Arc::clone(broker), shutdown.clone());
+    let broker = Arc::clone(broker);
+    let shutdown = shutdown.clone();
     broker
         .tasks
         .clone()
@@ -76,9 +77,11 @@ pub(crate) async fn apply_image(
         .follow(racks.map(|it| (it.id, it.rack.as_deref())));
     let settings_changed = configs::follow(&broker.config, &image, broker.node_id);
     broker.quotas.follow(&image, broker.config.get());
-    let (replicas, offset) = (Arc::clone(&broker.replicas), image.offset());
+    let replicas = Arc::clone(&broker.replicas);
+    let offset = image.offset();
     let followed = Arc::clone(&image);
-    let (tls, config) = (Arc::clone(&broker.network.tls), broker.config.get());
+    let tls = Arc::clone(&broker.network.tls);
+    let config = broker.config.get();
     broker
         .log_dirs
         .cordon(config.cordoned_dirs().map(Into::into).collect());
@@ -150,7 +153,8 @@ fn move_coordinators(broker: &Broker, image: &Image, change: &Applied) {
         let mut deleted = change.deleted.iter();
         deleted.any(|topic: &TopicName| topic.as_str() == name)
     };
-    let (groups, transactions) = (&broker.groups, &broker.transactions);
+    let groups = &broker.groups;
+    let transactions = &broker.transactions;
     if is_gone(CONSUMER_OFFSETS_TOPIC) {
         groups.shards.on_deleted();
     }
@@ -262,7 +266,8 @@ pub(crate) fn start(broker: &Arc<Broker>, shutdown: &Shutdown) {
 
 /// Keeps the allocator from holding freed memory while the broker uses 40 % of its limit.
 fn limit_freed_memory(broker: &Arc<Broker>, shutdown: &Shutdown) {
-    let (io, clock) = (broker.io.clone(), broker.clock.clone());
+    let io = broker.io.clone();
+    let clock = broker.clock.clone();
     let bytes = broker.config.get().strandline.memory_bytes / 5 * 2;
     let watch = async move {
         while let Ok(resident) = io.run(move || freed_memory::give_back_above(bytes)).await {
@@ -295,7 +300,8 @@ fn free_full_disks(broker: &Arc<Broker>) {
 /// Returns freed memory to the operating system once the broker is quiet. Uses a pool thread only
 /// when there is work to do.
 fn give_back_memory(broker: &Arc<Broker>, shutdown: &Shutdown) {
-    let (io, clock) = (broker.io.clone(), broker.clock.clone());
+    let io = broker.io.clone();
+    let clock = broker.clock.clone();
     let tasks = &broker.tasks;
     tasks.spawn_until("give back memory", shutdown, async move {
         loop {
@@ -309,7 +315,8 @@ fn give_back_memory(broker: &Arc<Broker>, shutdown: &Shutdown) {
 
 /// Runs `work` on the I/O pool at each interval until shutdown.
 fn every(broker: &Arc<Broker>, shutdown: &Shutdown, interval: Duration, work: fn(&Arc<Broker>)) {
-    let (tasks, broker) = (&broker.tasks, Arc::clone(broker));
+    let tasks = &broker.tasks;
+    let broker = Arc::clone(broker);
     tasks.spawn_until("periodic work", shutdown, async move {
         loop {
             broker.clock.sleep(interval).await;

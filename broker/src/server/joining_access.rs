@@ -44,7 +44,8 @@ pub(super) fn check_broker(
     config: &BrokerConfig,
     log_dirs: &LogDirs,
 ) -> Result<(), ServerError> {
-    let (cluster, me) = (image.cluster(), BrokerId(config.settings.node_id));
+    let cluster = image.cluster();
+    let me = BrokerId(config.settings.node_id);
     if !config.settings.authorizer_class_name.is_empty()
         || image.acls().iter().next().is_none()
         || !cluster

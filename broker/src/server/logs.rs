@@ -76,7 +76,8 @@ pub(super) async fn open_logs(
     options.spares_damaged_logs = true;
     options.clock = clock.clone();
     options.open_files = max_open_files(open_file_limit(), config.log_dirs.len());
-    let (image, live) = (metadata.image(), Arc::clone(live));
+    let image = metadata.image();
+    let live = Arc::clone(live);
     let opened = io.run(move || {
         let mut dirs = LogDirs::open(&config.log_dirs, &options)?;
         let loaded = dirs.load(&|partition, id| config_of(&image, &live, (partition, id)))?;

@@ -32,8 +32,11 @@ pub(crate) fn is_in_older_cluster(config: &BrokerConfig) -> bool {
 
 /// Returns `None` if no node could run with these settings.
 async fn ask(config: &BrokerConfig) -> Option<bool> {
-    let (clock, tasks, shutdown) = (Clock::system(), Tasks::new(), Shutdown::new());
-    let (registry, background) = (MetricsRegistry::new(), (&clock, &tasks, &shutdown));
+    let clock = Clock::system();
+    let tasks = Tasks::new();
+    let shutdown = Shutdown::new();
+    let registry = MetricsRegistry::new();
+    let background = (&clock, &tasks, &shutdown);
     let tls = open_tls(config, &registry, background).ok()?;
     let security = open_security(config, tls, &registry, background).ok()?;
     let listener = ControllerListener::open(config, &security, &Health::default(), &clock).ok()?;

@@ -111,7 +111,8 @@ pub(super) async fn compare(
     last_run: Option<LastRun>,
     may_be_copy: bool,
 ) -> Result<Changes, ServerError> {
-    let (config, metadata) = (node.config, node.metadata);
+    let config = node.config;
+    let metadata = node.metadata;
     let image = metadata.image();
     let is_empty = image.topics().is_empty() && image.undo().topics().next().is_none();
     if is_empty {
@@ -240,7 +241,8 @@ pub(super) async fn correct(node: &TwinCheck<'_>, all: &Changes) -> Result<(), S
             validate_only: false,
         };
         for (it, result) in topics.iter().zip(metadata.alter_configs(request).await?) {
-            let (topic, settings) = (&it.name, &it.settings);
+            let topic = &it.name;
+            let settings = &it.settings;
             match result {
                 Ok(()) => log_change(it),
                 Err(error) => {

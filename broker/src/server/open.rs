@@ -106,7 +106,8 @@ pub(crate) async fn open(
     let expects_store = first_start::check_store(&live.get(), &clock).await?;
     let start @ (gate, _) = (&Gate::new(live.get(), &clock), health);
     let metadata = open_metadata(&live, sockets.controller, &security, start, background).await?;
-    let (config, cluster_id) = (live.get(), metadata.cluster_id().to_owned());
+    let config = live.get();
+    let cluster_id = metadata.cluster_id().to_owned();
     let own_tier = || open_tier(&config, &cluster_id, registry, &clock);
     let tier = if replay.is_some() { None } else { own_tier()? };
     let served = Served::new(&metadata, replay);
@@ -209,7 +210,8 @@ impl<'a> Storage<'a> {
             gate,
             expects_store,
         } = self;
-        let (config, io) = (live.get(), pool("io", Widths::get().io_threads, 64)?);
+        let config = live.get();
+        let io = pool("io", Widths::get().io_threads, 64)?;
         let node_id = BrokerId(config.settings.node_id);
         health.set(Phase::Starting(RECOVERING));
         let (bucket, (log_dirs, tail, failed)) = tokio::try_join!(
@@ -223,7 +225,8 @@ impl<'a> Storage<'a> {
         let dirs = (&*log_dirs, unloaded.has_hopeless());
         let (run, doubts) = begin_run(metadata, &config, clients, dirs, bucket).await?;
         let broken = unloaded.set_aside();
-        let (settings, dirs) = (Arc::clone(&live), Arc::clone(&log_dirs));
+        let settings = Arc::clone(&live);
+        let dirs = Arc::clone(&log_dirs);
         let (controller, applied_sender) = controller(metadata, node_id, &run, &clock);
         let replicas =
             ReplicaManager::new(node_id, settings, dirs, tier, broken, doubts, clock.clone());
@@ -261,7 +264,8 @@ fn controller(
     clock: &Clock,
 ) -> (Arc<Controller>, watch::Sender<i64>) {
     let (applied_sender, applied) = watch::channel(-1);
-    let (metadata, clock) = (metadata.clone(), clock.clone());
+    let metadata = metadata.clone();
+    let clock = clock.clone();
     let registered = (run.broker_epoch, run.token);
     let controller = Controller::new(metadata, node_id, registered, applied, clock);
     (Arc::new(controller), applied_sender)
@@ -335,7 +339,8 @@ fn coordinators(
     shutdown: &Shutdown,
 ) -> Coordinators {
     let context = runtime_context(host, shutdown);
-    let (config, metadata) = (host.config.get(), &served.own);
+    let config = host.config.get();
+    let metadata = &served.own;
     let node_id = BrokerId(config.settings.node_id);
     let producer_ids = Arc::new(ProducerIds::new(node_id, host));
     let share_states = share_states(host, metadata, security, shutdown);

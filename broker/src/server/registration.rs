@@ -51,7 +51,8 @@ pub(super) async fn begin_run(
     joining_access::check_broker(&metadata.image(), config, log_dirs)?;
     let registered = metadata.image().cluster().broker(node_id).map(|b| b.epoch);
     let previous = previous_run(metadata, (node_id, registered), log_dirs, bucket.as_ref()).await;
-    let (last_epoch, has_ended) = (previous.epoch, previous.has_ended);
+    let last_epoch = previous.epoch;
+    let has_ended = previous.has_ended;
     let in_bucket = bucket.as_ref().and_then(|(_, found)| found.last_run);
     let seen_epoch = log_dirs
         .last_broker_epoch()
@@ -213,7 +214,8 @@ mod tests {
             port,
             security_protocol: strandline_types::SecurityProtocol::Plaintext,
         };
-        let (open, not_yet) = (listener("A", 9092), listener("B", 0));
+        let open = listener("A", 9092);
+        let not_yet = listener("B", 0);
         let registered = with_ports(vec![not_yet.clone(), open.clone()]);
         assert_eq!(registered, [open]);
         assert_eq!(with_ports(vec![not_yet]).len(), 1);

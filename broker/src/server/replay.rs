@@ -82,7 +82,8 @@ pub(super) async fn follow(broker: &Broker) -> ServerError {
 /// Removes the group offsets of the topics that the source deletes (G-61).
 async fn apply_deletions<T>(broker: &Broker, replay: &Replay, mut applied: Arc<Image>) -> T {
     loop {
-        let (next_cut, image) = (replay.next_cut(), broker.image());
+        let next_cut = replay.next_cut();
+        let image = broker.image();
         let deleted = ImageChanges::between(&applied, &image).deleted;
         let deleted: Vec<_> = deleted.iter().map(|it| it.name().clone()).collect();
         broker.groups.on_topics_deleted(&deleted);

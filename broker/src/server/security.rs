@@ -35,7 +35,9 @@ pub(super) fn open_security(
         ServerError::Audit { path, source }
     })?;
     if audit.is_enabled() {
-        let (audit, clock, shutdown) = (audit.clone(), clock.clone(), shutdown.clone());
+        let audit = audit.clone();
+        let clock = clock.clone();
+        let shutdown = shutdown.clone();
         tasks.spawn("write the audit log", async move {
             let pause = || shutdown.run_until(clock.sleep(AUDIT_FLUSH_INTERVAL));
             while pause().await.is_some() {

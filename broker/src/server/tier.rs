@@ -39,7 +39,8 @@ pub(super) fn open_tier(
 
 /// Prepares the replication through the bucket, if there is one.
 pub(super) fn open_parcels(host: &Host, registry: &MetricsRegistry) -> Option<Arc<Parcels>> {
-    let (tier, config) = (host.replicas.tier()?, host.config.get());
+    let tier = host.replicas.tier()?;
+    let config = host.config.get();
     let mut client = bucket_options(&config, &host.clock);
     if !host.clock.is_manual() {
         client.background = Background::batch_threads("parcel");
@@ -112,7 +113,8 @@ impl Store {
         cache_disk_bytes: u64,
         registry: &MetricsRegistry,
     ) -> Result<RemoteTier, ServerError> {
-        let (bucket, pools) = (Arc::clone(&self.bucket), config.pool_sizes());
+        let bucket = Arc::clone(&self.bucket);
+        let pools = config.pool_sizes();
         let node_id = BrokerId(config.settings.node_id);
         let ours = &config.strandline;
         let mut options =
@@ -140,7 +142,8 @@ impl Store {
 
 /// Starts the leaders' background work, if the cold tier is enabled.
 pub(super) fn start_tiering(broker: &Broker, registry: &MetricsRegistry, shutdown: &Shutdown) {
-    let (host, metadata) = (&broker.host(), &broker.metadata);
+    let host = &broker.host();
+    let metadata = &broker.metadata;
     let Some(tier) = host.replicas.tier() else {
         return;
     };

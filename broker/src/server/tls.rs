@@ -26,17 +26,16 @@ pub(super) fn open_tls(
         open_context(&contexts, config, listener)?;
     }
     let interval = Duration::from_millis(config.strandline.ssl_reload_interval_ms);
-    let (all, clock, config) = (
-        Arc::clone(&contexts),
-        clock.clone(),
-        Arc::new(config.clone()),
-    );
+    let all = Arc::clone(&contexts);
+    let clock = clock.clone();
+    let config = Arc::new(config.clone());
     tasks.spawn_until("reload certificates", shutdown, async move {
         loop {
             clock.sleep(interval).await;
             if !all.is_empty() {
                 // A controller-only node has no I/O pool.
-                let (all, config) = (Arc::clone(&all), Arc::clone(&config));
+                let all = Arc::clone(&all);
+                let config = Arc::clone(&config);
                 drop(tokio::task::spawn_blocking(move || all.reload(&config)).await);
             }
         }

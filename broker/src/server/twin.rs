@@ -50,7 +50,8 @@ impl TwinCheck<'_> {
         let Some((beat, _)) = self.catalogue().heartbeat().await? else {
             return Ok(false);
         };
-        let (config, writer) = (self.config, beat.and_then(|it| it.writer));
+        let config = self.config;
+        let writer = beat.and_then(|it| it.writer);
         if !config.is_in_cluster() && writer.is_some_and(|it| it.place == place::current(config)) {
             // The lock on the directory shows that this writer has stopped.
             return Ok(false);
@@ -66,8 +67,10 @@ impl TwinCheck<'_> {
 
     /// Waits until no twin can be alive. Fails if one is.
     pub(super) async fn wait(&self) -> Result<(), ServerError> {
-        let (catalogue, clock) = (self.catalogue(), self.tier.bucket().clock());
-        let (started, mut foreign_beats) = (clock.instant(), 0);
+        let catalogue = self.catalogue();
+        let clock = self.tier.bucket().clock();
+        let started = clock.instant();
+        let mut foreign_beats = 0;
         // The controller of a copy needs this long to fence the registrations that it has copied.
         let fencing =
             millis_or_zero(self.config.settings.broker_session_timeout_ms) + 2 * POLL_INTERVAL;
@@ -84,7 +87,8 @@ impl TwinCheck<'_> {
             if let Life::Alive(newest) = life {
                 (beat, pulse) = (newest, self.take_pulse(&catalogue).await?);
             }
-            let (image, writer) = (self.metadata.image(), beat.and_then(|it| it.writer));
+            let image = self.metadata.image();
+            let writer = beat.and_then(|it| it.writer);
             let has_fenced = clock.since(started) >= fencing;
             if life == Life::Stopped || has_fenced && self.is_member(&image, writer) {
                 return Ok(());

@@ -62,7 +62,8 @@ impl Buffer {
         if self.runs.len() == MAX_RUNS {
             self.runs.remove(0);
         }
-        let (bytes, used) = (run.memory() as i64, self.budget.used.clone());
+        let bytes = run.memory() as i64;
+        let used = self.budget.used.clone();
         let kept = Kept {
             run: Arc::clone(run),
             read_ms,

@@ -93,10 +93,14 @@ pub(super) async fn forward(broker: &Broker, queue: &Queue) -> Infallible {
 /// Writes one batch. Returns the offset before which `due` needs no more letters.
 async fn write(broker: &Broker, queue: &Queue, due: &[DeadLetters]) -> Result<Offset, Error> {
     static OMISSION_LOG: Throttle = Throttle::new(10_000);
-    let (group_id, source) = (&*queue.key.group_id, &queue.partition);
+    let group_id = &*queue.key.group_id;
+    let source = &queue.partition;
     let image = broker.image();
     let settings = settings::of_group(&broker.config, &image, group_id);
-    let (Some(name), Some(first)) = (&settings.deadletterqueue_topic_name, due.first()) else {
+    let Some(name) = &settings.deadletterqueue_topic_name else {
+        return Ok(Offset::MAX);
+    };
+    let Some(first) = due.first() else {
         return Ok(Offset::MAX);
     };
     if settings.deadletterqueue_copy_record_enable

@@ -65,7 +65,8 @@ async fn keep(broker: &Broker, queue: &Queue) -> Result<Infallible, Closed> {
     // The box frees the memory of the lookups after the load.
     queue.start(Box::pin(load(broker, queue)).await?);
     let clock = &broker.clock;
-    let (mut saved_ms, mut tick_ms) = (clock.monotonic_ms(), i64::MIN);
+    let mut saved_ms = clock.monotonic_ms();
+    let mut tick_ms = i64::MIN;
     loop {
         let now_ms = clock.monotonic_ms();
         if now_ms >= tick_ms {
@@ -110,7 +111,8 @@ async fn keep(broker: &Broker, queue: &Queue) -> Result<Infallible, Closed> {
 fn tick(broker: &Broker, queue: &Queue, now_ms: i64, saved_ms: i64) -> Result<i64, Closed> {
     let group = &queue.key.group_id;
     let limits = settings::limits(&settings::of_group(&broker.config, &broker.image(), group));
-    let (saved, hidden) = (queue.saved()?, queue.hidden(&broker.image()));
+    let saved = queue.saved()?;
+    let hidden = queue.hidden(&broker.image());
     let is_unused = now_ms - queue.used_ms.load(Ordering::Relaxed) > IDLE_MS;
     let ticked = queue.with(|machine| {
         machine.limits = limits;
@@ -154,7 +156,8 @@ fn lacks_cold_tier(broker: &Broker, queue: &Queue, offset: Offset) -> bool {
 }
 
 async fn load(broker: &Broker, queue: &Queue) -> Result<SharePartition, Closed> {
-    let (group, partition) = (&queue.key.group_id, &queue.partition);
+    let group = &queue.key.group_id;
+    let partition = &queue.partition;
     let request = StateRequest::Load {
         leader_epoch: queue.leader_epoch,
         claim: strandline_env::random(),

@@ -74,7 +74,9 @@ impl Queue {
         let mut guard = self.machine.lock();
         let machine = guard.as_mut()?;
         let state = |it: &SharePartition| (it.ticket(), it.next_offset().unwrap_or(i64::MAX));
-        let (before, result, after) = (state(machine), call(machine), state(machine));
+        let before = state(machine);
+        let result = call(machine);
+        let after = state(machine);
         drop(guard);
         if after.0 != before.0 {
             self.has_changes.notify_one();
@@ -140,7 +142,8 @@ impl Queue {
 
     /// Returns the offset below which the records will not return, so that the group skips them.
     pub(crate) fn retained_start(&self) -> Offset {
-        let (log, config) = (&self.partition.log, self.partition.config());
+        let log = &self.partition.log;
+        let config = self.partition.config();
         match config.remote_log_delete_on_disable {
             true => log.log_start_offset(),
             false => log.retained_start_offset(),
@@ -150,10 +153,8 @@ impl Queue {
     /// Returns the offsets below [`Self::retained_start`] that an undo may bring back (H-13).
     pub(crate) fn hidden(&self, image: &strandline_metadata::Image) -> std::ops::Range<Offset> {
         use strandline_metadata::{METADATA_VERSION, REWIND_LEVEL};
-        let (stored, start) = (
-            self.partition.log.stored_start_offset(),
-            self.retained_start(),
-        );
+        let stored = self.partition.log.stored_start_offset();
+        let start = self.retained_start();
         match stored < start && image.features().level(METADATA_VERSION) >= REWIND_LEVEL {
             true => stored..start,
             false => start..start,

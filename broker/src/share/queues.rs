@@ -96,7 +96,8 @@ impl Queues {
     /// Forgets a queue that has ended. It may have a successor already.
     pub(super) fn remove(&self, queue: &Arc<Queue>) {
         self.metrics.partitions.dec();
-        let (mut all, id) = (self.by_group.lock(), queue.partition.identity());
+        let mut all = self.by_group.lock();
+        let id = queue.partition.identity();
         let Some(group) = all.get_mut(&queue.key.group_id) else {
             return;
         };

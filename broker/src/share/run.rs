@@ -41,7 +41,8 @@ impl Run {
             places: Vec::new(),
             parts: detach(parts),
         };
-        let (mut aborted, mut aborting) = (aborted.iter().peekable(), HashSet::new());
+        let mut aborted = aborted.iter().peekable();
+        let mut aborting = HashSet::new();
         for index in 0..run.parts.len() {
             let mut position = 0;
             for header in headers(&run.parts[index])? {
@@ -83,7 +84,8 @@ impl Run {
             )
         };
         let slice = |neighbours: &[usize]| {
-            let ((part, position), len) = (self.places[neighbours[0]], self.size(neighbours));
+            let (part, position) = self.places[neighbours[0]];
+            let len = self.size(neighbours);
             match &self.parts[part] {
                 Part::Bytes(bytes) => Part::Bytes(bytes.slice(position..position + len)),
                 Part::File(range) => Part::File(FileRange {
@@ -164,7 +166,8 @@ impl Run {
     }
 
     fn extend(&mut self, end: Offset, batch: Option<(usize, bool)>, place: (usize, usize)) {
-        let (bytes, is_joined) = (batch.map(|it| it.0), batch.is_some_and(|it| it.1));
+        let bytes = batch.map(|it| it.0);
+        let is_joined = batch.is_some_and(|it| it.1);
         if end <= self.offsets.end {
             return;
         }
@@ -217,7 +220,8 @@ fn headers(part: &Part) -> Result<Vec<BatchHeader>, PartitionError> {
             Ok(slice.headers()?)
         }
         Part::Bytes(bytes) => {
-            let (mut rest, mut headers) = (&bytes[..], Vec::new());
+            let mut rest = &bytes[..];
+            let mut headers = Vec::new();
             while !rest.is_empty() {
                 let header = BatchHeader::parse(rest).map_err(|_| PartitionError::Corrupt)?;
                 rest = rest

@@ -69,7 +69,8 @@ impl ShareStates {
     }
 
     pub(crate) async fn call_one(&self, key: &ShareKey, request: &StateRequest) -> StateReply {
-        let (deadline, mut pause) = (self.clock.after(RETRY_FOR), Duration::from_millis(5));
+        let deadline = self.clock.after(RETRY_FOR);
+        let mut pause = Duration::from_millis(5);
         loop {
             let reply = self.attempt(key.clone(), request.clone()).await;
             if reply != Err(StateError::Unavailable) || self.clock.instant() >= deadline {

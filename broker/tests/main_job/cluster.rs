@@ -36,7 +36,8 @@ impl Cluster {
         let mut free =
             (first..12_000).filter(|port| TcpListener::bind(("127.0.0.1", *port)).is_ok());
         let ports = NODES.map(|node| {
-            let (clients, controller) = (free.next().unwrap(), free.next().unwrap());
+            let clients = free.next().unwrap();
+            let controller = free.next().unwrap();
             (
                 node,
                 Ports {

@@ -125,7 +125,8 @@ fn a_listener_is_opened_and_closed_while_the_broker_runs() {
         let free = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         free.local_addr().unwrap().port()
     };
-    let (first, second) = (port(), port());
+    let first = port();
+    let second = port();
     let listeners = |second: &str| format!("PLAINTEXT://127.0.0.1:{first}{second}");
     let more = listeners(&format!(",SECOND://127.0.0.1:{second}"));
     let settings = [

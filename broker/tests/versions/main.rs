@@ -540,7 +540,6 @@ fn divergence_takes_precedence_over_out_of_range() {
 }
 
 #[test]
-#[expect(clippy::too_many_lines, reason = "one case after the other")]
 fn configs_and_cluster() {
     let broker = Broker::start(&[]);
     create_topic(&broker, 5, "t", 1);

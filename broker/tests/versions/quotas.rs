@@ -37,7 +37,8 @@ fn alter(
 #[test]
 fn quotas_are_filtered_in_every_version_and_survive_a_kill() {
     let broker = Broker::start(&[]);
-    let (a, any_id) = (("user", Some("a")), ("client-id", None));
+    let a = ("user", Some("a"));
+    let any_id = ("client-id", None);
     for version in versions("AlterClientQuotas") {
         let entities = [&[a][..], &[any_id, a], &[("user", None)], &[]];
         let codes = entities.iter().zip(1..).map(|(entity, value)| {
@@ -195,7 +196,8 @@ fn mutations_are_rejected_in_new_versions_and_only_throttled_in_old_ones() {
 fn request_time_throttles_for_one_window_even_if_requests_are_pipelined() {
     let broker = Broker::start(&[]);
     assert_eq!(alter(&broker, 1, &[USER], "request_percentage", 1e-9), 0);
-    let (mut connection, began) = (broker.connect(), Instant::now());
+    let mut connection = broker.connect();
+    let began = Instant::now();
     connection.send_bytes(&client::frame(3, 3, 1, &[0; 4]).repeat(2));
     for _ in 0..2 {
         let response: m::MetadataResponse = connection.receive(3, 0);

@@ -77,7 +77,8 @@ fn deleted_topic_does_not_block_transaction_completion() {
     let broker = start("a");
     for version in [3, 5] {
         for way in ["commit", "abort", "fence"] {
-            let (id, gone) = (format!("{way}-{version}"), format!("gone-{way}-{version}"));
+            let id = format!("{way}-{version}");
+            let gone = format!("gone-{way}-{version}");
             create_topic(&broker, 5, &gone, 1);
             create_topic(&broker, 5, &id, 1);
             let pid = producer(&broker, &id);

@@ -266,7 +266,6 @@ fn add_partitions_to_txn() {
 
 // T-13, T-20 … T-23, G-56, G-62
 #[test]
-#[expect(clippy::too_many_lines, reason = "one case after the other")]
 fn offsets_in_a_transaction() {
     let broker = start("a");
     broker.wait_for_coordinator("g");
@@ -467,7 +466,6 @@ fn transactional_produce() {
 
 // T-40, T-41, T-53
 #[test]
-#[expect(clippy::too_many_lines, reason = "one case after the other")]
 fn operators_can_inspect_and_abort_a_hanging_transaction() {
     let broker = start("a");
     let pid = producer(&broker, "hangs");

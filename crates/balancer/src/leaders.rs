@@ -10,7 +10,8 @@ use crate::plan::{Goal, Obstacle};
 use crate::traffic::{Means, Shift};
 
 pub(crate) fn plan(model: &mut Model<'_>) {
-    let (mut exhausted, traffic) = (BTreeSet::new(), Means::of(model));
+    let mut exhausted = BTreeSet::new();
+    let traffic = Means::of(model);
     while !model.is_full() {
         let pairs = uneven_pairs(model);
         let found = pairs.iter().find_map(|pair @ (from, to)| {

@@ -38,7 +38,8 @@ struct Pair {
 pub(crate) fn plan(model: &mut Model<'_>) {
     let scale = Scale::of(model);
     // Searching a pair is slow, so a pair without a move is searched again only at the end.
-    let (mut exhausted, mut has_moved) = (BTreeSet::new(), false);
+    let mut exhausted = BTreeSet::new();
+    let mut has_moved = false;
     while !model.is_full() {
         let mut pairs = scale.uneven_pairs(model).into_iter();
         let Some(pair) = pairs.find(|pair| !exhausted.contains(pair)) else {
@@ -72,7 +73,8 @@ fn best_among(
     pair: Pair,
     candidates: impl Iterator<Item = usize>,
 ) -> Option<usize> {
-    let (from, to) = (model.node(pair.from), model.node(pair.to));
+    let from = model.node(pair.from);
+    let to = model.node(pair.to);
     let candidates = candidates.filter(|at| is_candidate(model, *at, pair));
     let possible = candidates.filter_map(|at| Some((at, gain(model, scale, at, pair).ok()?)));
     let best = match pair.goal {
@@ -94,9 +96,12 @@ fn is_candidate(model: &Model<'_>, at: usize, pair: Pair) -> bool {
 /// Returns by how much a move lowers the sum of the loads, or why it must not be made.
 fn gain(model: &Model<'_>, scale: &Scale, at: usize, pair: Pair) -> Result<f64, Obstacle> {
     let partition = model.partition(at);
-    let (replicas, size) = (partition.target(), partition.size_or_zero());
-    let (from, to) = (model.node(pair.from), model.node(pair.to));
-    let ((more_replicas, more_bytes), bytes) = (difference(from, to), size.local_bytes as f64);
+    let replicas = partition.target();
+    let size = partition.size_or_zero();
+    let from = model.node(pair.from);
+    let to = model.node(pair.to);
+    let (more_replicas, more_bytes) = difference(from, to);
+    let bytes = size.local_bytes as f64;
     // Sizes change all the time. Without a margin, a move could be undone soon after.
     let margin = bytes / 10.0 + scale.tolerance * scale.bytes / 2.0;
     let gain = (more_replicas - 1.0) / (scale.replicas * scale.replicas)
@@ -167,7 +172,8 @@ impl Scale {
         for from in model.balanced() {
             for to in model.balanced() {
                 let (replicas, bytes) = difference(from, to);
-                let (from, to) = (from.broker.id, to.broker.id);
+                let from = from.broker.id;
+                let to = to.broker.id;
                 let mut add = |excess: f64, goal| {
                     if excess > self.tolerance {
                         pairs.push((excess, Pair { from, to, goal }));

@@ -186,7 +186,8 @@ impl<'c> Model<'c> {
     ) -> Result<BrokerId, Obstacle> {
         let bytes = self.partition(at).size_or_zero().copy_bytes;
         let best = candidates.min_by_key(|node| {
-            let (share, topic) = (node.share, self.topic_replicas(node, at));
+            let share = node.share;
+            let topic = self.topic_replicas(node, at);
             let obstacle = node.obstacle(bytes);
             (obstacle, share.replicas, topic, share.local_bytes)
         });
@@ -231,14 +232,16 @@ impl<'c> Model<'c> {
     }
 
     fn cost(&self, partition: &Partition, to: &[BrokerId]) -> Cost {
-        let (state, size) = (&partition.state, partition.size_or_zero());
+        let state = &partition.state;
+        let size = partition.size_or_zero();
         let added = to.iter().filter(|id| !state.replicas.contains(id));
         let is_far = |id: &&BrokerId| {
             state
                 .leader
                 .is_some_and(|l| self.rack(l) != self.rack(**id))
         };
-        let (copies, far) = (added.clone().count(), added.filter(is_far).count());
+        let copies = added.clone().count();
+        let far = added.filter(is_far).count();
         let copy_bytes = size.copy_bytes.saturating_mul(copies as u64);
         let rate = self.options.bytes_per_second.filter(|rate| *rate > 0);
         Cost {
@@ -255,7 +258,8 @@ impl<'c> Model<'c> {
 
     /// Adds a partition to the shares of its replicas, or with a `sign` of -1 removes it.
     fn count(&mut self, at: usize, replicas: &[BrokerId], sign: i32) {
-        let (topic, size) = (self.topic_numbers[at], self.partition(at).size_or_zero());
+        let topic = self.topic_numbers[at];
+        let size = self.partition(at).size_or_zero();
         let add = |sum: &mut u64, amount: u64| match sign {
             1.. => *sum = sum.saturating_add(amount),
             _ => *sum = sum.saturating_sub(amount),

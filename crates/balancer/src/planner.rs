@@ -23,7 +23,8 @@ pub fn plan(cluster: &Cluster, options: Options) -> Plan {
         load::plan(&mut model);
         leaders::plan(&mut model);
     }
-    let (brokers, is_truncated) = (summaries(&model), model.is_full());
+    let brokers = summaries(&model);
+    let is_truncated = model.is_full();
     let mut moves = model.moves;
     // Redirects must not be cut off, because stuck moves may block all others.
     moves.sort_by_key(|it| !it.is_redirect);

@@ -125,7 +125,8 @@ fn check(cluster: &Cluster, plan: &Plan) {
         let racks: BTreeSet<_> = list.iter().map(|id| &broker(id).rack).collect();
         racks.len()
     };
-    let (mut seen, mut copied) = (BTreeSet::new(), vec![0; cluster.brokers.len()]);
+    let mut seen = BTreeSet::new();
+    let mut copied = vec![0; cluster.brokers.len()];
     for step in &plan.moves {
         assert!(seen.insert((&step.topic, step.partition)), "moved twice");
         assert!(BrokerList::from(step.to.clone()).is_distinct());

@@ -121,7 +121,8 @@ impl Means {
     /// Returns `true` if the move of a replica does not harm the traffic, so that nothing undoes it.
     pub(crate) fn allows(&self, model: &Model<'_>, at: usize, (from, to): Pair) -> bool {
         let moved = self.moved(model, at, Shift::Replica, from);
-        let (from, to) = (self.excess(model, from), self.excess(model, to));
+        let from = self.excess(model, from);
+        let to = self.excess(model, to);
         let stays_within = |i: usize| {
             moved[i] < QUIET
                 || (from[i] - moved[i]).abs().max((to[i] + moved[i]).abs()) <= self.tolerance
@@ -142,10 +143,8 @@ impl Means {
 
     fn moved(&self, model: &Model<'_>, at: usize, shift: Shift, from: BrokerId) -> Loads {
         let partition = model.partition(at);
-        let (traffic, leads) = (
-            partition.size_or_zero().traffic,
-            partition.target().first() == Some(&from),
-        );
+        let traffic = partition.size_or_zero().traffic;
+        let leads = partition.target().first() == Some(&from);
         self.scaled([
             if leads { traffic.led() } else { 0 },
             if shift == Shift::Replica {
@@ -209,10 +208,8 @@ impl Means {
                         .step_by(all.len().div_ceil(SAMPLE).max(1)),
                 )
             };
-            let (there, back) = (
-                sample(there),
-                sample(self.candidates(model, shift, (pair.1, pair.0))),
-            );
+            let there = sample(there);
+            let back = sample(self.candidates(model, shift, (pair.1, pair.0)));
             let both = there.iter().flat_map(|a| {
                 back.iter()
                     .map(move |b| (minus(a.1, b.1), (a.0, Some(b.0))))

@@ -94,7 +94,8 @@ impl<'a, F: FnMut(Bytes)> Pieces<'a, F> {
     async fn read_file(mut self, file: File, mut at: u64) -> Result<(), Error> {
         let file = std::sync::Arc::new(file);
         loop {
-            let (file, mut buffers) = (file.clone(), self.next_buffers());
+            let file = file.clone();
+            let mut buffers = self.next_buffers();
             let read = move || read_exact(&file, at, &mut buffers).map(|()| buffers);
             for buffer in tokio::task::spawn_blocking(read).await?? {
                 at += self.size as u64;
@@ -107,7 +108,8 @@ impl<'a, F: FnMut(Bytes)> Pieces<'a, F> {
 
     /// Returns buffers for the current piece, and for the later ones that share its read.
     fn next_buffers(&self) -> Vec<ReadBuffer> {
-        let (mut buffers, mut bytes) = (vec![self.pool.take(self.size)], self.size);
+        let mut buffers = vec![self.pool.take(self.size)];
+        let mut bytes = self.size;
         let all = self.size + self.remaining;
         while bytes < all.min(FILE_READ_BYTES) && buffers.len() < MAX_FILE_PIECES {
             let size = piece_size(self.sizes, self.count + buffers.len()).min(all - bytes);
@@ -150,7 +152,8 @@ impl<'a, F: FnMut(Bytes)> Pieces<'a, F> {
 
     /// Appends to the current piece. Returns `false` once the last piece is full.
     fn copy(&mut self, bytes: &[u8]) -> bool {
-        let (pool, size) = (self.pool, self.size);
+        let pool = self.pool;
+        let size = self.size;
         let piece = self.current.get_or_insert_with(|| pool.take(size));
         let end = self.filled + bytes.len();
         if let Some(room) = piece.bytes_mut().get_mut(self.filled..end) {
@@ -197,7 +200,8 @@ mod tests {
     use super::*;
 
     async fn pieces(len: u64, piece: u64, body: &[&'static str]) -> Result<Vec<Bytes>, Error> {
-        let (pool, mut found) = (BufferPool::new(0, Clock::system()), Vec::new());
+        let pool = BufferPool::new(0, Clock::system());
+        let mut found = Vec::new();
         let body = stream::iter(body.iter().map(|part| Ok(Bytes::from(*part))));
         let pieces = Pieces::new(
             &(10..10 + len),

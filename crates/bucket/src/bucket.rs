@@ -160,7 +160,8 @@ impl Bucket {
     /// Creates or replaces an object. After an error, check [`BucketError::outcome`].
     pub async fn put(&self, key: &str, body: impl Into<PutBody>) -> Result<(), BucketError> {
         let body: PutBody = body.into();
-        let (path, bytes) = (&self.path(key), body.len() as u64);
+        let path = &self.path(key);
+        let bytes = body.len() as u64;
         let digest = &self.checksum().of(&body);
         self.retrying(Op::Put, key, self.retry.write.for_size(bytes), || {
             digest
@@ -189,9 +190,11 @@ impl Bucket {
         path: &Path,
         range: Option<GetRange>,
     ) -> object_store::Result<GetResult> {
-        let (store, location) = (Arc::clone(&self.store), path.clone());
+        let store = Arc::clone(&self.store);
+        let location = path.clone();
         let send = move |range| {
-            let (store, location) = (Arc::clone(&store), location.clone());
+            let store = Arc::clone(&store);
+            let location = location.clone();
             let options = GetOptions {
                 range,
                 ..GetOptions::default()
@@ -242,7 +245,8 @@ impl Bucket {
     async fn get_part(&self, key: &str, range: GetRange) -> Result<RangeRead, BucketError> {
         let path = self.path(key);
         self.retrying(Op::Get, key, self.retry.read, || {
-            let (path, range) = (&path, range.clone());
+            let path = &path;
+            let range = range.clone();
             async move {
                 let result = self.begin_get(path, Some(range)).await?;
                 let object_size = result.meta.size;
@@ -340,11 +344,13 @@ impl Bucket {
                 &self.reads
             };
             let slot = in_flight.acquire().await;
-            let (started, counted) = (self.clock.instant(), self.activity.begin());
+            let started = self.clock.instant();
+            let counted = self.activity.begin();
             // Connections are pooled, so a small request may open one that later carries bulk data.
             let response = self.background.attach(attempt());
             let response = self.clock.timeout(policy.request_timeout, response);
-            let (response, took) = (response.await, self.clock.since(started));
+            let response = response.await;
+            let took = self.clock.since(started);
             let error = match response {
                 Ok(Ok(bytes)) => {
                     counted.end(None);

@@ -96,17 +96,16 @@ impl BufferPool {
         len: usize,
         fill: impl FnOnce(&mut [u8]) -> Result<(), E>,
     ) -> Result<Bytes, E> {
-        let (mut buffer, used) = (
-            self.take(len + PAGE_BYTES),
-            PAGE_BYTES / 2..PAGE_BYTES / 2 + len,
-        );
+        let mut buffer = self.take(len + PAGE_BYTES);
+        let used = PAGE_BYTES / 2..PAGE_BYTES / 2 + len;
         fill(&mut buffer.bytes_mut()[used.clone()])?;
         Ok(buffer.freeze().slice(used))
     }
 
     /// Spawns a task that frees the idle buffers once the pool is unused, and then exits.
     fn spawn_cleanup(shared: &Arc<Shared>) {
-        let (shared, clock) = (Arc::downgrade(shared), shared.clock.clone());
+        let clock = shared.clock.clone();
+        let shared = Arc::downgrade(shared);
         strandline_env::spawn("free idle buffers", async move {
             loop {
                 clock.sleep(IDLE_TIMEOUT).await;

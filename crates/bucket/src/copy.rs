@@ -44,7 +44,8 @@ impl Bucket {
         to: &str,
         bytes: u64,
     ) -> Result<(), BucketError> {
-        let (source, target) = (&self.path(from), &self.path(to));
+        let source = &self.path(from);
+        let target = &self.path(to);
         self.retrying(Op::Put, to, policy, || async move {
             // In a directory, only this call is a single step: it creates a hard link.
             let copied = if self.kind == StoreKind::LocalDirectory {
@@ -52,7 +53,9 @@ impl Bucket {
                     Err(object_store::Error::AlreadyExists { .. }) => Ok(()),
                     copied => copied,
                 }
-            } else if let (StoreKind::Azure, Some(rest)) = (self.kind, &self.rest) {
+            } else if let StoreKind::Azure = self.kind
+                && let Some(rest) = &self.rest
+            {
                 azure::copy(self, rest, source, target, bytes).await
             } else {
                 self.store.copy(source, target).await

@@ -362,7 +362,8 @@ mod tests {
     fn request_is_retried_if_its_directory_was_removed() {
         use std::io::ErrorKind as K;
         let is_retried = |kind: K| {
-            let (store, source) = ("LocalFileSystem", std::io::Error::from(kind).into());
+            let store = "LocalFileSystem";
+            let source = std::io::Error::from(kind).into();
             classify(&object_store::Error::Generic { store, source }).is_retriable()
         };
         assert!(is_retried(K::NotFound) && is_retried(K::AlreadyExists));

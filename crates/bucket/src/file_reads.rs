@@ -35,7 +35,8 @@ fn read_direct(file: &File, at: u64, buffers: &mut [&mut [u8]]) -> io::Result<us
     let is_aligned = |buffer: &&mut &mut [u8]| buffer.as_ptr().addr().is_multiple_of(BLOCK_BYTES);
     let mut blocks = Vec::new();
     for buffer in buffers.iter_mut().take_while(is_aligned) {
-        let (len, rest) = (buffer.len(), buffer.len() % BLOCK_BYTES);
+        let len = buffer.len();
+        let rest = buffer.len() % BLOCK_BYTES;
         blocks.push(IoSliceMut::new(&mut buffer[..len - rest]));
         if rest > 0 {
             break;

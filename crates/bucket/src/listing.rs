@@ -98,13 +98,15 @@ impl<'b> Listing<'b> {
     }
 
     async fn next_entries(&mut self) -> Result<Option<Children>, BucketError> {
-        let (bucket, Some(options)) = (self.bucket, self.next.clone()) else {
+        let bucket = self.bucket;
+        let Some(options) = self.next.clone() else {
             return Ok(None);
         };
         let mut page = if let Some(store) = &bucket.pages {
             self.remote_page(store.as_ref(), &options).await?
         } else {
-            let (path, is_level) = (&bucket.path(self.prefix), options.delimiter.is_some());
+            let path = &bucket.path(self.prefix);
+            let is_level = options.delimiter.is_some();
             let list = || async move { Ok((list_local(bucket, path, is_level).await?, 0)) };
             let mut policy = bucket.retry.list;
             // A large directory takes long, and its listing cannot resume.
@@ -132,8 +134,10 @@ impl<'b> Listing<'b> {
         store: &dyn PaginatedListStore,
         options: &PaginatedListOptions,
     ) -> Result<ListResult, BucketError> {
-        let (bucket, start) = (self.bucket, self.bucket.path_prefix(self.prefix));
-        let (start, mut policy) = (Some(&*start).filter(|it| !it.is_empty()), bucket.retry.list);
+        let bucket = self.bucket;
+        let start = self.bucket.path_prefix(self.prefix);
+        let start = Some(&*start).filter(|it| !it.is_empty());
+        let mut policy = bucket.retry.list;
         if options.page_token.is_some() {
             // As in a multipart upload, a failure would waste all earlier requests.
             policy.attempts = policy.attempts.max(bucket.retry.part.attempts);

@@ -95,7 +95,8 @@ impl Bucket {
         number: usize,
         part: PutBody,
     ) -> Result<SentPart, BucketError> {
-        let (len, digest) = (part.len() as u64, &upload.checksum.of(&part));
+        let len = part.len() as u64;
+        let digest = &upload.checksum.of(&part);
         let sent = self.retrying(Op::Put, key, self.retry.part.for_size(len), || {
             let payload = part.payload();
             async move { Ok((upload.send(number, payload, digest).await?, len)) }

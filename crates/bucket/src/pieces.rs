@@ -23,12 +23,14 @@ impl Bucket {
         start: u64,
         sizes: &[u64],
     ) -> Result<Vec<RangeRead>, BucketError> {
-        let (path, end) = (&self.path(key), start + sizes.iter().sum::<u64>());
+        let path = &self.path(key);
+        let end = start + sizes.iter().sum::<u64>();
         self.retrying(Op::Get, key, self.retry.read, || async move {
             let result = self
                 .begin_get(path, Some(GetRange::Bounded(start..end)))
                 .await?;
-            let (object_size, mut pieces) = (result.meta.size, Vec::new());
+            let object_size = result.meta.size;
+            let mut pieces = Vec::new();
             let deliver = |bytes| pieces.push(RangeRead { bytes, object_size });
             body::collect_pieces(result, &self.buffers, sizes, deliver).await?;
             let len = pieces.iter().map(|piece| piece.bytes.len() as u64).sum();
@@ -51,7 +53,9 @@ impl Bucket {
         step_bytes: u64,
         deliver: &(dyn Fn(RangeRead) + Sync),
     ) -> Result<(), BucketError> {
-        let (path, range, progress) = (&self.path(key), &range, &Notify::new());
+        let path = &self.path(key);
+        let range = &range;
+        let progress = &Notify::new();
         let len = range.end.saturating_sub(range.start);
         let steps = u32::try_from(len.div_ceil(step_bytes.max(1))).unwrap_or(u32::MAX);
         let timeout = self.retry.read.request_timeout;

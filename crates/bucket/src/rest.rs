@@ -109,7 +109,8 @@ impl Rest {
         let body = body.bytes().await.map_err(failed)?;
         if !head.status.is_success() {
             // `BucketErrorKind::from_response` reads this format.
-            let (status, text) = (head.status, String::from_utf8_lossy(&body));
+            let status = head.status;
+            let text = String::from_utf8_lossy(&body);
             return Err(failure(format!("{name}: status code: {status}: {text}")));
         }
         Ok(Response::from_parts(head, body))

@@ -103,7 +103,9 @@ impl SlowGets {
         }
         let mut result = self.race(&key, range, &send).await?;
         if let GetResultPayload::Stream(stream) = result.payload {
-            let (gets, meta, left) = (Arc::clone(self), result.meta.clone(), result.range.clone());
+            let gets = Arc::clone(self);
+            let meta = result.meta.clone();
+            let left = result.range.clone();
             let body = Box::new(Body {
                 gets,
                 key,
@@ -123,10 +125,8 @@ impl SlowGets {
     }
 
     async fn race(&self, key: &str, range: Option<GetRange>, send: &SendGet) -> Result<GetResult> {
-        let (mut first, wait) = (
-            pin!(self.timed(range.clone(), send)),
-            self.usual.lock().wait(),
-        );
+        let mut first = pin!(self.timed(range.clone(), send));
+        let wait = self.usual.lock().wait();
         if let Ok(result) = self.clock.timeout(wait, &mut first).await {
             return result;
         }
@@ -139,9 +139,11 @@ impl SlowGets {
     }
 
     async fn timed(&self, range: Option<GetRange>, send: &SendGet) -> Result<GetResult> {
-        let (began, is_measured) = (self.clock.instant(), range.is_some());
+        let began = self.clock.instant();
+        let is_measured = range.is_some();
         let result = send(range).await?;
-        let (took, mut usual) = (self.clock.since(began), self.usual.lock());
+        let took = self.clock.since(began);
+        let mut usual = self.usual.lock();
         usual.debt = usual.debt.saturating_sub(1);
         if is_measured {
             usual.latency = Some(usual.latency.map_or(took, |mean| (mean * 3 + took) / 4));
@@ -198,7 +200,8 @@ impl Body {
             {
                 Box::pin(self.resume()).await?;
             }
-            let (clock, began) = (&self.gets.clock, self.gets.clock.instant());
+            let clock = &self.gets.clock;
+            let began = self.gets.clock.instant();
             let next = clock
                 .timeout(period.saturating_sub(self.waited), self.stream.next())
                 .await;
@@ -211,10 +214,8 @@ impl Body {
 
     /// Ends a measurement. Returns `true` if the body was much too slow.
     fn measure(&mut self) -> bool {
-        let (bytes, time) = (
-            std::mem::take(&mut self.received),
-            std::mem::take(&mut self.waited),
-        );
+        let bytes = std::mem::take(&mut self.received);
+        let time = std::mem::take(&mut self.waited);
         self.gets.usual.lock().note_speed(bytes, time)
     }
 

@@ -65,7 +65,8 @@ impl Bucket {
             request_timeout: policy.request_timeout.saturating_add(copy_time),
             ..policy
         };
-        let (mut number, mut outcome) = (1, Outcome::NotDone);
+        let mut number = 1;
+        let mut outcome = Outcome::NotDone;
         loop {
             let error = match self.try_set_class(key, class, once).await {
                 Err(error) if !error.is_not_found() => error,

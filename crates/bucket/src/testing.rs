@@ -212,8 +212,10 @@ async fn map_body(
     got: GetResult,
     change: impl FnOnce(Vec<u8>) -> Vec<Result<Bytes>>,
 ) -> Result<GetResult> {
-    let (meta, range) = (got.meta.clone(), got.range.clone());
-    let (attributes, extensions) = (got.attributes.clone(), got.extensions.clone());
+    let meta = got.meta.clone();
+    let range = got.range.clone();
+    let attributes = got.attributes.clone();
+    let extensions = got.extensions.clone();
     let body = change(got.bytes().await?.to_vec());
     let payload = object_store::GetResultPayload::Stream(futures::stream::iter(body).boxed());
     Ok(GetResult {

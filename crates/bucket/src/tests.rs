@@ -78,7 +78,8 @@ async fn objects_are_written_read_listed_and_deleted() {
 #[tokio::test]
 async fn put_new_distinguishes_our_object_from_another_writers() {
     for (bucket, _dir) in stores() {
-        let (mine, yours) = (Bytes::from_static(b"mine"), Bytes::from_static(b"yours"));
+        let mine = Bytes::from_static(b"mine");
+        let yours = Bytes::from_static(b"yours");
         assert_eq!(
             bucket.put_new("k", mine.clone()).await.unwrap(),
             PutNew::Created

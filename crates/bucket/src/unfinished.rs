@@ -87,7 +87,8 @@ impl Bucket {
         let UnfinishedUpload { key, id, .. } = upload;
         if id.is_empty() || key.is_empty() {
             // A store could take the request for the deletion of the object or the bucket.
-            let (kind, why) = (BucketErrorKind::Invalid, "the upload has no key or no id");
+            let kind = BucketErrorKind::Invalid;
+            let why = "the upload has no key or no id";
             return Err(BucketError::new(Op::Delete, key, kind, why));
         }
         let Some(rest) = &self.rest else {
@@ -116,7 +117,8 @@ impl Bucket {
     ) -> Result<Vec<UnfinishedUpload>, BucketError> {
         let unsupported = BucketErrorKind::Unsupported;
         let wanted = self.path_prefix(prefix);
-        let (mut found, mut seen_markers) = (Vec::new(), HashSet::new());
+        let mut found = Vec::new();
+        let mut seen_markers = HashSet::new();
         let mut markers = (String::new(), String::new());
         while seen_markers.insert(markers.clone()) {
             let mut query = vec![
@@ -167,7 +169,8 @@ impl Bucket {
             return Ok(T::default());
         };
         self.retrying(op, key, self.retry.list, || async move {
-            let (root, key) = (PathBuf::from(root), key.trim_matches('/').to_owned());
+            let root = PathBuf::from(root);
+            let key = key.trim_matches('/').to_owned();
             let done = tokio::task::spawn_blocking(move || work(root, key)).await?;
             Ok((done.map_err(failure)?, 0))
         })

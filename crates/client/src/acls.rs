@@ -94,7 +94,8 @@ pub async fn delete(client: &impl Client, acls: &[Acl]) -> Result<usize> {
             .with_operation(entry.operation.id())
             .with_permission_type(entry.permission.id())
     });
-    let (request, mut count) = (DeleteAclsRequest::default().with_filters(each.collect()), 0);
+    let request = DeleteAclsRequest::default().with_filters(each.collect());
+    let mut count = 0;
     for result in client.send(To::Controller, &request).await?.filter_results {
         check(SUBJECT, result.error_code, result.error_message.as_deref())?;
         for it in result.matching_acls {

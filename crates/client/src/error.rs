@@ -66,7 +66,8 @@ impl Error {
 /// Fails unless the code is 0.
 pub fn check(subject: &str, code: i16, message: Option<&str>) -> Result<()> {
     use ErrorCode as Code;
-    let (known, message) = (Code::from_code(code), message.filter(|it| !it.is_empty()));
+    let known = Code::from_code(code);
+    let message = message.filter(|it| !it.is_empty());
     let kind = known.unwrap_or(Code::UnknownServerError);
     let why = match kind {
         Code::None => return Ok(()),

@@ -46,7 +46,8 @@ pub async fn committed(
         .with_topics(None)
         .with_require_stable(must_be_stable);
     let response = client.send(to, &request).await?;
-    let (title, mut all) = (format!("group {name}"), ByTopic::<Progress>::new());
+    let title = format!("group {name}");
+    let mut all = ByTopic::<Progress>::new();
     check(&title, response.error_code, None)?;
     for topic in response.topics.iter().filter(|it| is_wanted(&it.name)) {
         for it in &topic.partitions {
@@ -75,7 +76,8 @@ pub(crate) async fn starts(
         .with_topics(None);
     let request = DescribeShareGroupOffsetsRequest::default().with_groups(vec![group]);
     let group = only(client.send(To::Coordinator(name), &request).await?.groups)?;
-    let (title, mut all) = (format!("group {name}"), ByTopic::<Progress>::new());
+    let title = format!("group {name}");
+    let mut all = ByTopic::<Progress>::new();
     check(&title, group.error_code, group.error_message.as_deref())?;
     for topic in group.topics {
         // A report must also work while a partition has no leader.

@@ -81,7 +81,8 @@ impl<T: Transport> Link<T> {
     }
 
     async fn silence(&self) {
-        let (probe, mut heard) = (ApiVersionsRequest::default(), self.clock.instant());
+        let probe = ApiVersionsRequest::default();
+        let mut heard = self.clock.instant();
         let mut was_admitted = false;
         while self.clock.since(heard) < MAX_SILENCE {
             self.clock.sleep(PROBE_INTERVAL).await;

@@ -130,7 +130,8 @@ impl<'a, C: Client> Lookup<'a, C> {
 
     /// Adds the offsets that `found` lacks as they arrive, without retries.
     pub async fn fill_once(&self, timestamp: i64, found: &mut Offsets) -> Result<()> {
-        let (mut places, mut results) = (Vec::new(), Vec::new());
+        let mut places = Vec::new();
+        let mut results = Vec::new();
         for (broker, mut indexes) in self.by_leader().await? {
             indexes.retain(|it| !found.contains_key(it));
             let route = Route { broker, epoch: -1 };

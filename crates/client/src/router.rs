@@ -56,7 +56,8 @@ pub struct Settings {
 impl<T: Transport> Router<T> {
     /// Does not connect yet.
     pub fn new(bootstrap: Vec<HostPort>, transport: T, settings: Settings, clock: Clock) -> Self {
-        let (routes, links) = (Mutex::new(Routes::new(bootstrap)), Mutex::default());
+        let routes = Mutex::new(Routes::new(bootstrap));
+        let links = Mutex::default();
         Self {
             transport,
             settings,
@@ -115,7 +116,8 @@ impl<T: Transport> Router<T> {
 
     /// Returns the version in which a request would be sent.
     pub async fn version<R: Message>(&self, to: To<'_>) -> Result<i16> {
-        let (link, oldest) = (self.find(to).await?, self.settings.oldest);
+        let link = self.find(to).await?;
+        let oldest = self.settings.oldest;
         versions::choose(R::KEY, Terms::Plain, oldest, &link.versions)
     }
 
@@ -268,7 +270,8 @@ impl<T: Transport> Router<T> {
     fn follow(&self, metadata: &MetadataResponse) {
         let brokers = metadata.brokers.iter();
         let brokers = brokers.map(|it| (it.node_id.0, address(&it.host, it.port)));
-        let (mut routes, mut links) = (self.routes.lock(), self.links.lock());
+        let mut routes = self.routes.lock();
+        let mut links = self.links.lock();
         routes.set_brokers(brokers.collect());
         links.retain(|it| routes.candidates.contains(&it.address));
     }
@@ -296,7 +299,8 @@ impl<T: Transport> Client for Router<T> {
         }
         let partitions = Box::pin(self.topic(topic)).await?.partitions;
         let leaders = partitions.iter().map(|it| it.leader_id.0).collect();
-        let (now, mut routes) = (self.clock.instant(), self.routes.lock());
+        let now = self.clock.instant();
+        let mut routes = self.routes.lock();
         routes.set_leaders(topic, Arc::clone(&leaders), now);
         Ok(leaders)
     }
@@ -317,7 +321,8 @@ pub fn metadata_request(topics: Option<&[&str]>) -> MetadataRequest {
 
 /// An invalid port becomes 0, to which no connection succeeds.
 fn address(host: &str, port: i32) -> HostPort {
-    let (host, port) = (host.to_owned(), port.try_into().unwrap_or(0));
+    let host = host.to_owned();
+    let port = port.try_into().unwrap_or(0);
     HostPort { host, port }
 }
 

@@ -120,7 +120,8 @@ mod tests {
 
     #[test]
     fn leaders_expire_by_age_and_at_a_refresh() {
-        let (mut routes, now) = (Routes::default(), Clock::system().instant());
+        let mut routes = Routes::default();
+        let now = Clock::system().instant();
         routes.set_leaders("t", [1].into(), now);
         assert!(routes.leaders("t", now + MAX_AGE / 2).is_some());
         assert!(routes.leaders("t", now + MAX_AGE).is_none());

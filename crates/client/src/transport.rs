@@ -42,7 +42,8 @@ impl Transport for Sockets {
     type Connection = BrokerClient;
 
     fn connection(&self, address: &HostPort, clock: &Clock) -> BrokerClient {
-        let (host, name) = (address.host.clone(), self.client_id.to_owned());
+        let host = address.host.clone();
+        let name = self.client_id.to_owned();
         BrokerClient::new(host, address.port, name, None, None, clock.clone())
             .with_client_security(self.tls.clone(), self.login.clone())
     }

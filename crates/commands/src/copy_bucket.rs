@@ -67,7 +67,8 @@ pub(crate) fn run(config: &BrokerConfig, from: &str, to: &str) -> Result<String,
 async fn copy(config: &BrokerConfig, from: &str, to: &str) -> Result<String, CopyFailure> {
     let clock = Clock::system();
     let mut stop = std::pin::pin!(stop_signal());
-    let (source, target) = (open(config, from, &clock)?, open(config, to, &clock)?);
+    let source = open(config, from, &clock)?;
+    let target = open(config, to, &clock)?;
     let progress = CopyProgress::default();
     let copied = async {
         let probed = target.probe().await;
@@ -90,7 +91,8 @@ async fn copy(config: &BrokerConfig, from: &str, to: &str) -> Result<String, Cop
     };
     progress_display.end();
     result?;
-    let (objects, bytes) = (load(&progress.all_objects), load(&progress.all_bytes));
+    let objects = load(&progress.all_objects);
+    let bytes = load(&progress.all_bytes);
     let copied = load(&progress.copied_bytes);
     Ok(format!(
         "{to} has all {objects} objects ({}) of {from}; this run copied {}. Start the broker with strandline.store.url={to}\n",
@@ -161,7 +163,9 @@ fn line(progress: &CopyProgress, elapsed: Duration) -> String {
     let per_second = u128::from(copied) * 1000 / elapsed.as_millis().max(1);
     if let Ok(speed @ 1..) = u64::try_from(per_second) {
         let left = (all_bytes - done) / speed;
-        let (hours, minutes, seconds) = (left / 3600, left / 60 % 60, left % 60);
+        let hours = left / 3600;
+        let minutes = left / 60 % 60;
+        let seconds = left % 60;
         line += &format!(
             ", {}/s, {hours}:{minutes:02}:{seconds:02} left",
             size(speed)

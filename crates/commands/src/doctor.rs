@@ -42,7 +42,8 @@ pub(crate) fn run(settings: &ServerArgs, is_json: bool) -> ExitCode {
     let examined = tiered.map_or(Ok(()), |config| check_bucket(config, &report));
     let findings = findings.into_inner();
     let count = |status| findings.iter().filter(|it| it.status == status).count();
-    let (problems, warnings) = (count(Status::Problem), count(Status::Warning));
+    let problems = count(Status::Problem);
+    let warnings = count(Status::Warning);
     let text = if is_json {
         let url = tiered.map(|it| &it.store_url);
         printable::json(format!(

@@ -13,8 +13,9 @@ pub(crate) fn parse_credential(argument: &str) -> Option<UserScramCredentialReco
     let mechanism = ScramMechanism::ALL
         .into_iter()
         .find(|it| it.name() == name)?;
-    let (mut user, mut password, mut iterations) =
-        (None, None, *ScramCredential::ITERATIONS.start());
+    let mut user = None;
+    let mut password = None;
+    let mut iterations = *ScramCredential::ITERATIONS.start();
     for pair in list.strip_prefix('[')?.strip_suffix(']')?.split(',') {
         let (key, value) = pair.split_once('=')?;
         let value = value

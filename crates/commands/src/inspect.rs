@@ -77,7 +77,8 @@ pub(crate) fn verify(
         let clock = bucket.clock();
         let started = clock.instant();
         let orphan_before_ms = clock.now_ms() - i64::from(options.orphan_age_minutes) * 60_000;
-        let (progress, display) = (VerifyProgress::default(), ProgressDisplay::new());
+        let progress = VerifyProgress::default();
+        let display = ProgressDisplay::new();
         let report = tokio::select! {
             report = verify_all(bucket, orphan_before_ms, &progress) => report,
             never = display.show(|elapsed| text::progress(&progress, elapsed), clock) => never,

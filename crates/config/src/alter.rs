@@ -67,7 +67,8 @@ pub fn validate_broker_dynamic(
 fn drop_unused(wanted: &mut BTreeMap<String, String>, broker: &BrokerConfig) -> Vec<ConfigError> {
     let mut dynamic = broker.dynamic().clone();
     let stored = std::mem::replace(&mut dynamic.broker, wanted.clone());
-    let (next, mut errors) = (broker.with_dynamic(&dynamic).0, Vec::new());
+    let next = broker.with_dynamic(&dynamic).0;
+    let mut errors = Vec::new();
     wanted.retain(|name, value| {
         let unused = check_is_used(name, &next).filter(|_| stored.get(name) != Some(value));
         let is_kept = unused.is_none();

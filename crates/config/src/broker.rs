@@ -118,8 +118,9 @@ impl BrokerConfig {
         reading: Reading<'_>,
     ) -> (Loaded, ConfigErrors) {
         let merged = sources.merge(reading.meaning);
-        let (mut layers, mut warnings, mut errors) =
-            (merged.layers, merged.warnings, merged.errors);
+        let mut layers = merged.layers;
+        let mut warnings = merged.warnings;
+        let mut errors = merged.errors;
         warnings.extend(derive_data_dir(
             &mut layers,
             &machine.current_dir,

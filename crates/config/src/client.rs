@@ -110,7 +110,8 @@ impl ClientConfig {
 /// Returns librdkafka's user and password as a JAAS entry.
 fn jaas_of(file: &ClientFile) -> Option<Secret> {
     let quoted = |name| Some(file.get(name)?.replace('\\', r"\\").replace('"', "\\\""));
-    let (user, password) = (quoted("sasl.username")?, quoted("sasl.password")?);
+    let user = quoted("sasl.username")?;
+    let password = quoted("sasl.password")?;
     let module = match file
         .get("sasl.mechanism")
         .is_some_and(|it| it.eq_ignore_ascii_case("PLAIN"))

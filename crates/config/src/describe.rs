@@ -108,7 +108,8 @@ pub fn describe_broker(broker: &BrokerConfig, keys: Option<&[String]>) -> Vec<Co
             .find_map(|source| broker.layers.layer(source, setting.name));
         broker_entry(setting, own.map(|given| given.text), synonyms)
     });
-    let (dynamic, given) = (broker.dynamic(), broker.layers.per_listener.keys());
+    let dynamic = broker.dynamic();
+    let given = broker.layers.per_listener.keys();
     let given =
         given.map(|(prefix, name)| format!("listener.name.{}.{name}", prefix.to_lowercase()));
     let changed = dynamic.broker.keys().chain(dynamic.cluster.keys()).cloned();

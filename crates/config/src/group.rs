@@ -26,7 +26,8 @@ pub fn validate_group(
     consumer: &ConsumerGroupSettings,
     share: &ShareGroupSettings,
 ) -> Result<(), ConfigErrors> {
-    let (consumer, share) = (consumer.limits(), share.limits());
+    let consumer = consumer.limits();
+    let share = share.limits();
     let settings = [consumer.narrowed(), share.narrowed()].concat();
     let mut public = overrides.clone();
     public.remove(DEAD_LETTER_OWNER);

@@ -13,7 +13,8 @@ impl NamedRates {
     /// Returns `None` if the text is invalid. A comma ends an entry only after a number, because
     /// the name from a certificate contains commas.
     pub fn parse(text: &str) -> Option<Self> {
-        let (mut rates, mut start) = (HashMap::new(), 0);
+        let mut rates = HashMap::new();
+        let mut start = 0;
         for end in text
             .match_indices(',')
             .map(|(at, _)| at)

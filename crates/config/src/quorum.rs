@@ -30,7 +30,8 @@ pub(crate) fn read_quorum(
 /// Parses `controller.quorum.voters` and returns the voters and any errors.
 fn read_voters(settings: &BrokerSettings) -> (Vec<VoterAddress>, Vec<ConfigError>) {
     let given = &settings.controller_quorum_voters;
-    let (mut voters, mut errors) = (Vec::<VoterAddress>::new(), Vec::new());
+    let mut voters = Vec::<VoterAddress>::new();
+    let mut errors = Vec::new();
     for text in given {
         match text.trim().parse::<VoterAddress>() {
             Ok(voter) if voters.iter().any(|other| other.node_id == voter.node_id) => {

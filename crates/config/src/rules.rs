@@ -124,7 +124,8 @@ fn check_local_retention_of_broker(layers: &Layers) -> Vec<ConfigError> {
     let wrong = pairs
         .into_iter()
         .filter_map(|((local, local_name), (total, total_name))| {
-            let (local, total) = (value(local)?, value(total)?);
+            let local = value(local)?;
+            let total = value(total)?;
             exceeds_total(local, total).then(|| {
                 conflict(
                     &[(local_name, &local), (total_name, &total)],

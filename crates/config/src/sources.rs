@@ -205,7 +205,8 @@ impl Merged {
                     self.set(&name, value.clone(), Origin::Environment(variable.clone()));
                 }
                 None => {
-                    let (text, origin) = (value.clone(), Origin::Environment(variable.clone()));
+                    let text = value.clone();
+                    let origin = Origin::Environment(variable.clone());
                     self.ignored.insert(dotted, Given { text, origin });
                     self.unknown_variable(variable, nearest_variable(variable, names.keys()));
                 }
@@ -281,7 +282,8 @@ impl Merged {
     /// Adds a value to the layers, or records a warning or an error.
     fn add(&mut self, name: &str, given: Given) {
         if setting_of(name).is_some_and(|it| NO_EFFECT.iter().any(|other| other.name == it.name)) {
-            let (name, origin) = (name.to_owned(), given.origin.clone());
+            let name = name.to_owned();
+            let origin = given.origin.clone();
             self.warnings.push(ConfigWarning::NoEffect { name, origin });
         }
         if name == "delegation.token.secret.key" && !given.text.trim().is_empty() {

@@ -56,10 +56,8 @@ pub(crate) enum Proof {
 impl Console {
     /// Creates the console, and starts to sample the groups' lag while it is on.
     pub fn start(node: Node, replays: Arc<Replays>, shutdown: &Shutdown) -> Arc<Self> {
-        let (config, reporter) = (
-            node.host.config.get(),
-            Arc::new(Reporter::new(node.clone(), replays)),
-        );
+        let config = node.host.config.get();
+        let reporter = Arc::new(Reporter::new(node.clone(), replays));
         let max_scans = (config.strandline.memory_bytes / MEMORY_PER_SCAN).clamp(4, 32) as usize;
         let console = Arc::new(Self {
             overview: Overview::new(&reporter),
@@ -72,7 +70,9 @@ impl Console {
             node,
             reporter,
         });
-        if let (Some(true), Err(reason)) = (config.strandline.console_enable, console.policy()) {
+        if let Some(true) = config.strandline.console_enable
+            && let Err(reason) = console.policy()
+        {
             tracing::warn!(
                 reason,
                 "the console is off although strandline.console.enable is true"

@@ -26,8 +26,9 @@ impl DeadLetter {
                 .find(|it| it.0 == format!("__dlq.errors.{name}"))?;
             str::from_utf8(found.1.as_ref()?).ok()
         };
-        let (topic, partition, offset) =
-            (header("topic")?, header("partition")?, header("offset")?);
+        let topic = header("topic")?;
+        let partition = header("partition")?;
+        let offset = header("offset")?;
         // A compacted dead-letter topic needs this key.
         record
             .key

@@ -177,7 +177,8 @@ async fn admit(
     connection: Connection,
     request: Request,
 ) -> Result<Call> {
-    let ((mut head, body), node) = (request.into_parts(), &console.node);
+    let (mut head, body) = request.into_parts();
+    let node = &console.node;
     let peer = SocketAddr::new(connection.peer.ip().to_canonical(), connection.peer.port());
     let proof = proof(console, &policy, &connection, &head).await?;
     let principal = match console.principal(&proof).await {
@@ -311,7 +312,9 @@ async fn run(route: &'static Route, mut call: Call) -> Result<Response> {
     })?;
     let clock = node.host.clock.clone();
     let work: BoxFuture<'static, Result<Response>> = Box::pin(async move {
-        let (_slot, clock, mut busy) = (slot, &node.host.clock, Duration::ZERO);
+        let _slot = slot;
+        let clock = &node.host.clock;
+        let mut busy = Duration::ZERO;
         // A change through another broker decides what this one removes.
         if route.access.is_change() {
             let is_current = match route.access {
@@ -328,7 +331,8 @@ async fn run(route: &'static Route, mut call: Call) -> Result<Response> {
         }
         let mut handler = (route.handler)(call);
         let timed = std::future::poll_fn(|cx| {
-            let (began, result) = (clock.instant(), handler.as_mut().poll(cx));
+            let began = clock.instant();
+            let result = handler.as_mut().poll(cx);
             busy += clock.since(began);
             result
         });

@@ -12,7 +12,8 @@ pub fn tombstone_batches<'k, K>(
     keys: &'k [K],
     size: impl Fn(&K) -> usize + 'k,
 ) -> impl Iterator<Item = &'k [K]> {
-    let (mut count, mut bytes) = (0, 0);
+    let mut count = 0;
+    let mut bytes = 0;
     keys.chunk_by(move |before, next| {
         if count == 0 {
             (count, bytes) = (1, size(before));

@@ -232,13 +232,15 @@ mod tests {
 
     #[test]
     fn one_slow_yield_does_not_stop_the_yields_but_saturation_limits_them() {
-        let (start, ms) = (system_instant(), Duration::from_millis(1));
+        let start = system_instant();
+        let ms = Duration::from_millis(1);
         let mut debt = Debt { paid_at: start };
         let paused = start + 20 * ms;
         assert!(debt.after_yield(start, paused).allows_yield(paused));
 
         // The thread works in steps of 1 ms, and each yield loses 4 ms.
-        let (mut now, mut lost) = (start, Duration::ZERO);
+        let mut now = start;
+        let mut lost = Duration::ZERO;
         while now < start + 10_000 * ms {
             now += ms;
             if debt.allows_yield(now) {

@@ -9,7 +9,8 @@ pub(crate) fn apply() {
     #[cfg(target_os = "linux")]
     {
         let priority: libc::c_int = 0;
-        let (this_thread, policy): (libc::pid_t, _) = (0, libc::SCHED_BATCH);
+        let this_thread: libc::pid_t = 0;
+        let policy = libc::SCHED_BATCH;
         // SAFETY: the kernel's `sched_param` is one `int`. The call reads it and keeps no pointer.
         let result = unsafe {
             libc::syscall(

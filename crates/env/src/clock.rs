@@ -293,7 +293,8 @@ mod tests {
     #[test]
     fn manual_clock_advances_on_request() {
         let (clock, manual) = Clock::manual(1_000);
-        let (other, began) = (clock.clone(), clock.instant());
+        let other = clock.clone();
+        let began = clock.instant();
         manual.advance(Duration::from_millis(250));
         assert_eq!((other.now_ms(), other.monotonic_ms()), (1_250, 250));
         assert_eq!(other.since(began), Duration::from_millis(250));
@@ -341,7 +342,8 @@ mod tests {
     #[test]
     fn moving_a_manual_clock_wakes_threads() {
         let (clock, manual) = Clock::manual(0);
-        let (lock, condvar) = (Mutex::new(()), Condvar::new());
+        let lock = Mutex::new(());
+        let condvar = Condvar::new();
         let deadline = clock.after(SECOND);
         std::thread::scope(|scope| {
             let waiting =

@@ -70,7 +70,9 @@ fn meminfo_total(text: &str) -> Option<u64> {
 fn group_limit(group: &str, root: &Path) -> Option<u64> {
     let folders = group.lines().filter_map(|line| {
         let mut parts = line.splitn(3, ':');
-        let (_, controllers, path) = (parts.next()?, parts.next()?, parts.next()?);
+        let _ = parts.next()?;
+        let controllers = parts.next()?;
+        let path = parts.next()?;
         let path = path.trim_start_matches('/');
         // cgroup v2 has one unnamed hierarchy. v1 has a hierarchy per controller.
         match controllers {

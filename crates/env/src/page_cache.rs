@@ -18,7 +18,8 @@ const READ_BYTES: usize = 64 << 10;
 pub fn load(file: &File, position: u64, len: usize) -> io::Result<()> {
     static NULL: OnceLock<Option<File>> = OnceLock::new();
     let null = NULL.get_or_init(|| File::options().write(true).open("/dev/null").ok());
-    let (mut at, end) = (position, position + len as u64);
+    let mut at = position;
+    let end = position + len as u64;
     if len >= SEQUENTIAL_BYTES {
         // This hint doubles the kernel's read-ahead, so the disk works while the range is sent.
         let _ = fadvise(file, 0, None, Advice::Sequential);

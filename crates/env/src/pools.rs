@@ -183,7 +183,8 @@ impl Owner {
     fn add_thread(&self) -> std::io::Result<()> {
         let mut threads = self.threads.lock();
         if threads.len() < self.max_threads {
-            let (shared, niceness) = (Arc::clone(&self.shared), self.niceness);
+            let shared = Arc::clone(&self.shared);
+            let niceness = self.niceness;
             let thread = std::thread::Builder::new()
                 .name(format!("{}-{}", self.name, threads.len()))
                 .spawn(move || {
@@ -312,8 +313,9 @@ mod tests {
         });
         let queued = pool.run(count(&done));
         let waiting = pool.run(count(&done));
-        let (mut running, mut queued, mut waiting) =
-            (Box::pin(running), Box::pin(queued), Box::pin(waiting));
+        let mut running = Box::pin(running);
+        let mut queued = Box::pin(queued);
+        let mut waiting = Box::pin(waiting);
         assert!(futures::poll!(&mut running).is_pending());
         assert!(futures::poll!(&mut queued).is_pending());
         assert!(futures::poll!(&mut waiting).is_pending());

@@ -105,7 +105,8 @@ impl Tasks {
     where
         F: Future + Send + 'static,
     {
-        let (shutdown, future) = (shutdown.clone(), future.map(drop).boxed());
+        let shutdown = shutdown.clone();
+        let future = future.map(drop).boxed();
         self.spawn(name, async move {
             shutdown.run_until(future).await.unwrap_or(())
         });
@@ -114,7 +115,8 @@ impl Tasks {
     #[expect(clippy::disallowed_methods, reason = "the task catches its panics")]
     fn spawn_boxed(&self, name: &'static str, future: BoxFuture<'static, ()>) {
         self.state.send_modify(|state| state.running += 1);
-        let (running, stop) = (Running(self.clone()), self.stop.clone());
+        let running = Running(self.clone());
+        let stop = self.stop.clone();
         let until_stopped = async move { stop.run_until(future).await };
         tokio::spawn(guarded(name, until_stopped).map(move |ended| {
             if let Err(panic) = ended {
@@ -222,7 +224,8 @@ mod tests {
 
     #[tokio::test]
     async fn stop_drops_running_tasks_and_runs_no_new_ones() {
-        let (tasks, held) = (Tasks::new(), Arc::new(()));
+        let tasks = Tasks::new();
+        let held = Arc::new(());
         let (has_started, started) = tokio::sync::oneshot::channel();
         let by_task = Arc::clone(&held);
         tasks.spawn("endless", async move {

@@ -119,7 +119,8 @@ impl<R: Read> TextReader<R> {
     }
 
     fn decode_utf16(&mut self, unit: fn([u8; 2]) -> u16, text: &mut Vec<u8>) {
-        let (units, mut used) = (self.undecoded.as_chunks().0.iter().copied().map(unit), 0);
+        let units = self.undecoded.as_chunks().0.iter().copied().map(unit);
+        let mut used = 0;
         for it in char::decode_utf16(units).map_while(Result::ok) {
             text.extend(it.encode_utf8(&mut [0; 4]).as_bytes());
             used += 2 * it.len_utf16();

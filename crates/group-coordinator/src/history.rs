@@ -81,7 +81,8 @@ fn stage(group: &mut Group, context: &mut Context<'_>, moves: &[Move]) -> Result
     for ((to, offset), partition) in copies() {
         group.offsets.load(to, partition, at, Some(offset.clone()));
     }
-    let (group, reason) = (Arc::clone(&group.id), Removal::TopicDeleted);
+    let group = Arc::clone(&group.id);
+    let reason = Removal::TopicDeleted;
     context.stage(
         records,
         Change::RemoveOffsets {

@@ -136,7 +136,8 @@ impl GroupShard {
 
     /// Like [`Self::set_cluster`], and applies the view's rewinds at once.
     pub fn follow(&mut self, cluster: Arc<dyn Cluster>, now: Now) -> Effects {
-        let (now_ms, mut effects) = (self.begin(now), Effects::default());
+        let now_ms = self.begin(now);
+        let mut effects = Effects::default();
         self.set_cluster(cluster);
         self.follow_rewinds(false, now_ms, &mut effects);
         self.finish(effects)

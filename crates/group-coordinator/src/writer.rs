@@ -80,8 +80,8 @@ impl Group {
     fn encode(&self, work: &Work, records: &mut Vec<CoordinatorRecord>) -> Result<(), RecordError> {
         // The record of a downgrade comes first, because the tombstones alone would erase the group.
         // If the log has records of both kinds, the loader prefers the classic one.
-        if let (Some(unused), Protocol::Classic(classic)) =
-            (work.downgraded_generation, &self.protocol)
+        if let Some(unused) = work.downgraded_generation
+            && let Protocol::Classic(classic) = &self.protocol
         {
             let generation = match classic.state() {
                 GroupState::Dead => None,
@@ -222,7 +222,8 @@ fn into_batches(
     records: Vec<CoordinatorRecord>,
     max_bytes: usize,
 ) -> VecDeque<Vec<CoordinatorRecord>> {
-    let (mut batches, mut bytes) = (VecDeque::<Vec<_>>::new(), 0);
+    let mut batches = VecDeque::<Vec<_>>::new();
+    let mut bytes = 0;
     for record in records {
         let size = record.key.len() + record.value.as_ref().map_or(0, |value| value.len());
         bytes += size;

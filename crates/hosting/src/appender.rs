@@ -58,7 +58,8 @@ impl<'p> Appender<'p> {
 
     #[cold]
     fn is_held(self, batch: &Batch, until_ms: i64) -> bool {
-        let (now_ms, header) = (self.partition.clock.monotonic_ms(), batch.header());
+        let now_ms = self.partition.clock.monotonic_ms();
+        let header = batch.header();
         // The transaction's own producer must be able to finish.
         let is_awaited = now_ms < until_ms && self.partition.log.is_awaited(header.producer_id);
         let mut replica = self.partition.replica();
@@ -110,7 +111,8 @@ impl<'p> Appender<'p> {
         on_credit: bool,
         deadline: Instant,
     ) -> Result<(), TimedOut> {
-        let (partition, clock) = (self.partition, &self.partition.clock);
+        let partition = self.partition;
+        let clock = &self.partition.clock;
         let limits = partition.neighbours.intake.limits().unwrap_or_default();
         for limit in limits.iter() {
             let applies = match &limit.source {
@@ -322,7 +324,8 @@ impl<'p> Appender<'p> {
         appended: &Appended,
         callback: impl FnOnce(Result<(), CommitError>) + Send + 'static,
     ) {
-        let (end_offset, epoch) = (appended.last_offset + 1, appended.leader_epoch);
+        let end_offset = appended.last_offset + 1;
+        let epoch = appended.leader_epoch;
         let wait = Wait::Callback(Box::new(callback));
         self.add_waiter(Goal::Committed, end_offset, epoch, wait);
     }

@@ -85,7 +85,8 @@ impl Controller {
         &self,
         partitions: Vec<AlterPartition>,
     ) -> Result<Vec<bool>, RequestError> {
-        let (id, epoch) = (self.node_id, self.broker_epoch);
+        let id = self.node_id;
+        let epoch = self.broker_epoch;
         let altered = self.metadata.alter_partitions(id, epoch, partitions);
         self.await_applied(DEFAULT_TIMEOUT, altered).await
     }
@@ -152,7 +153,8 @@ impl Controller {
 
     /// Like [`Controller::has_newest_metadata`], but does not wait for the partitions, whose disk may hang.
     pub async fn has_newest_image(&self) -> bool {
-        let (id, epoch) = (self.node_id, self.broker_epoch);
+        let id = self.node_id;
+        let epoch = self.broker_epoch;
         self.metadata
             .alter_partitions(id, epoch, Vec::new())
             .await
@@ -186,7 +188,8 @@ impl Controller {
         &self,
         ends: Vec<ReplicaEnd>,
     ) -> Result<BTreeSet<BrokerId>, RequestError> {
-        let (id, epoch) = (self.node_id, self.broker_epoch);
+        let id = self.node_id;
+        let epoch = self.broker_epoch;
         self.metadata.report_log_ends(id, epoch, ends).await
     }
 
@@ -196,7 +199,8 @@ impl Controller {
         partitions: Vec<(TopicId, i32)>,
         offline: Vec<(TopicId, i32)>,
     ) -> Result<(), RequestError> {
-        let (id, epoch) = (self.node_id, self.broker_epoch);
+        let id = self.node_id;
+        let epoch = self.broker_epoch;
         let given_up = self
             .metadata
             .give_up_replicas(id, epoch, partitions, offline);

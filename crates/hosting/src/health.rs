@@ -34,7 +34,8 @@ pub use survey::{Answer, AskError, Question, Relief, Siblings};
 pub fn start(host: &Host, siblings: Arc<dyn Siblings>, shutdown: &Shutdown) {
     let state = &host.replicas.neighbours().health;
     let _ = state.siblings.set(Arc::clone(&siblings));
-    let (of, shutdown) = (host.clone(), shutdown.clone());
+    let of = host.clone();
+    let shutdown = shutdown.clone();
     host.tasks.spawn("watch the broker's health", async move {
         tokio::select! {
             () = shutdown.cancelled() => {}

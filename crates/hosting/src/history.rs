@@ -18,7 +18,9 @@ pub fn start(host: &Host, metadata: &Metadata, shutdown: &Shutdown) {
         return;
     };
     let source = time_checks::Source::of(host, metadata, &tier);
-    let (tasks, host, metadata) = (&host.tasks, host.clone(), metadata.clone());
+    let tasks = &host.tasks;
+    let host = host.clone();
+    let metadata = metadata.clone();
     tasks.spawn_until("protect history", shutdown, async move {
         tokio::join!(
             empty_holds::run(&host, &metadata, &tier),

@@ -60,7 +60,10 @@ impl Host {
     /// Returns `false` if a rebuild has given the bucket another id, or if the id cannot be read.
     /// The broker must then not raise its leader epochs above those in the bucket.
     pub(crate) async fn owns_bucket(&self) -> bool {
-        let (Some(tier), Some(known)) = (self.replicas.tier(), self.controller.bucket()) else {
+        let Some(tier) = self.replicas.tier() else {
+            return true;
+        };
+        let Some(known) = self.controller.bucket() else {
             return true;
         };
         let found = tier.find_identity().await;

@@ -85,7 +85,8 @@ impl Partition {
         chain: Chain,
         (neighbours, clock): (&Arc<Neighbours>, &Clock),
     ) -> Arc<Self> {
-        let (fenced, now_ms) = (&mut FencedLog(&log, neighbours), clock.monotonic_ms());
+        let fenced = &mut FencedLog(&log, neighbours);
+        let now_ms = clock.monotonic_ms();
         let replica = Replica::new(neighbours.node_id, assignment(image), chain, fenced, now_ms);
         let partition = Arc::new(Self {
             tombstone_retention_start: AtomicI64::new(log.log_end_offset()),
@@ -121,10 +122,8 @@ impl Partition {
         self.is_after_unclean_election
             .store(is_unclean, Ordering::Relaxed);
         let ended = {
-            let (_changing, log) = (
-                self.keep_role(),
-                &mut FencedLog(&self.log, &self.neighbours),
-            );
+            let _changing = self.keep_role();
+            let log = &mut FencedLog(&self.log, &self.neighbours);
             self.replica()
                 .assign(assignment(image), log, self.clock.monotonic_ms())
         };
@@ -202,10 +201,8 @@ impl Partition {
 
     fn stop_for(&self, reason: StopReason, error: CommitError) {
         let ended = {
-            let (_changing, log) = (
-                self.keep_role(),
-                &mut FencedLog(&self.log, &self.neighbours),
-            );
+            let _changing = self.keep_role();
+            let log = &mut FencedLog(&self.log, &self.neighbours);
             self.replica().stop(reason, log)
         };
         self.release(ended, error);
@@ -320,7 +317,8 @@ impl Partition {
 
     /// Returns the live members of the ISR other than this broker.
     pub(crate) fn others_in_sync(&self) -> Vec<BrokerId> {
-        let (members, mut others) = (self.members(), self.neighbours.others());
+        let members = self.members();
+        let mut others = self.neighbours.others();
         others.retain(|id| members.in_sync.contains(id));
         others
     }
@@ -443,7 +441,8 @@ impl Partition {
     /// Returns `true` if the high watermark advanced. Without the lock, it could pass a follower
     /// that is being proposed for the ISR.
     pub(crate) fn raise_high_watermark(&self, replica: &Replica) -> bool {
-        let (written, current) = (self.log.written_end_offset(), self.log.high_watermark());
+        let written = self.log.written_end_offset();
+        let current = self.log.high_watermark();
         let end = self.with_context(|context| replica.high_watermark(written, current, context));
         end > current && self.log.set_high_watermark(end) > current
     }
@@ -459,7 +458,8 @@ impl Partition {
 
     /// Releases the lock, completes the waiters that have reached their goal, and wakes the fetches.
     pub(crate) fn notify_waiters(&self, mut replica: MutexGuard<'_, Replica>) {
-        let (written, committed) = (self.log.written_end_offset(), self.log.high_watermark());
+        let written = self.log.written_end_offset();
+        let committed = self.log.high_watermark();
         let reached = replica
             .waiters()
             .map(|it| it.take_reached(written, committed));

@@ -315,7 +315,8 @@ impl ReplicaManager {
         applied: &mut Applied,
     ) -> Arc<HostedTopic> {
         let config = TopicSettings::resolve(topic, &overrides, &self.config, hold.clone());
-        let (mut partitions, mut followed) = (HashMap::new(), HashMap::new());
+        let mut partitions = HashMap::new();
+        let mut followed = HashMap::new();
         let mut unopened = HashSet::new();
         for (p, index) in topic.partitions().iter().zip(0..) {
             let led = before.and_then(|t| t.partitions.get(&index)?.as_ref().ok());

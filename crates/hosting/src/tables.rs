@@ -68,7 +68,8 @@ impl Tables {
         let Some(first) = tables.first() else {
             return;
         };
-        let (mut exchange, mut is_new) = (first.exchange.lock(), false);
+        let mut exchange = first.exchange.lock();
+        let mut is_new = false;
         for table in &tables {
             is_new |= exchange
                 .repairs
@@ -108,10 +109,8 @@ impl Tables {
             .exchange
             .lock()
             .table(&self.0.lake, remote.table_keys());
-        let (log, settings) = (
-            LoggedTransactions(partition, &self.0.host.io),
-            table_settings(&partition.config(), self.0.level()),
-        );
+        let log = LoggedTransactions(partition, &self.0.host.io);
+        let settings = table_settings(&partition.config(), self.0.level());
         Some(current_state(&topic, remote, &log, settings.decoding.value, query).await)
     }
 

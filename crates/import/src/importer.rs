@@ -31,7 +31,8 @@ impl Importer {
             manager: Manager::new(&node),
             node,
         });
-        let (own, shutdown) = (Arc::clone(&importer), shutdown.clone());
+        let own = Arc::clone(&importer);
+        let shutdown = shutdown.clone();
         importer
             .node
             .host

@@ -127,7 +127,8 @@ impl Committed {
                 self.open_batch()?;
                 continue;
             };
-            let (header, next) = (*header, self.offsets.start);
+            let header = *header;
+            let next = self.offsets.start;
             let is_inside = |record: &Record| record.offset < header.next_offset();
             match records.next() {
                 None => self.current = None,
@@ -184,7 +185,8 @@ fn split(parts: &[Bytes]) -> Result<VecDeque<Batch>, BatchError> {
 /// Returns the offsets of the dropped batches.
 fn drop_aborted(batches: &mut VecDeque<Batch>, aborted: &[Aborted]) -> Vec<Range<Offset>> {
     let mut dropped: Vec<Range<Offset>> = Vec::new();
-    let (mut aborted, mut producers) = (aborted.iter().peekable(), HashSet::new());
+    let mut aborted = aborted.iter().peekable();
+    let mut producers = HashSet::new();
     batches.retain(|batch| {
         let header = batch.header();
         while let Some(begun) = aborted.next_if(|a| a.first_offset <= header.last_offset()) {

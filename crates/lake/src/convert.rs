@@ -195,7 +195,8 @@ impl Conversion {
 
     /// Returns the schemas of the group, unless its first row can be decoded.
     fn missing_schemas(&self) -> Option<Wanted> {
-        let (parts, mut wanted) = (self.task.decoding.parts(), Wanted::for_table());
+        let parts = self.task.decoding.parts();
+        let mut wanted = Wanted::for_table();
         self.group
             .rows
             .front()
@@ -209,9 +210,12 @@ impl Conversion {
 
     /// Writes the first rows of the group to the files, unless they need columns. Returns these.
     fn encode(&mut self, end: Offset) -> Result<Option<Vec<ColumnRequest>>, ParquetError> {
-        let (layout, decoding) = (Layout::of(&self.schema)?, &self.task.decoding);
+        let layout = Layout::of(&self.schema)?;
+        let decoding = &self.task.decoding;
         let mut writer = RowWriter::new(&self.schema, decoding, &self.resolved);
-        let (mut days, mut bytes, mut count) = (BTreeMap::new(), 0, 0);
+        let mut days = BTreeMap::new();
+        let mut bytes = 0;
+        let mut count = 0;
         for (day, row) in &self.group.rows {
             let is_full = bytes >= GROUP_BYTES
                 || !days.contains_key(day)
@@ -232,7 +236,8 @@ impl Conversion {
                 yield_processor();
             }
         }
-        let (misfits, undecoded) = (writer.misfits, std::mem::take(&mut writer.undecoded));
+        let misfits = writer.misfits;
+        let undecoded = std::mem::take(&mut writer.undecoded);
         if let Some(requests) = writer.requests() {
             return Ok(Some(requests));
         }

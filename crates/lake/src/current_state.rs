@@ -40,7 +40,8 @@ pub async fn current_state(
     if fields::Changes::of(&schema).is_none() {
         return Ok((i64::MAX, query.text(&schema, &Newest::default(), None)));
     }
-    let (mut record, mut newest) = (newest_value(topic, remote, log).await?, Newest::default());
+    let mut record = newest_value(topic, remote, log).await?;
+    let mut newest = Newest::default();
     if let Some(record) = &record {
         let value = type_of(topic, record, Part::Value, format).await?;
         newest.row = value.as_ref().and_then(fields::row_of);
@@ -109,7 +110,8 @@ async fn newest_row(
     files.retain(|it| !it.is_lost);
     files.sort_by_key(|it| it.last_offset);
     let rank = |it: &KeyedRow| (it.after_fields.is_some(), it.record.offset);
-    let (_memory, mut newest) = (topic.lake.workers.acquire().await, None);
+    let _memory = topic.lake.workers.acquire().await;
+    let mut newest = None;
     for file in files.iter().rev().take(SEARCHED_FILES) {
         if newest.as_ref().map(rank) > Some((lists_fields, file.last_offset)) {
             break;
@@ -134,10 +136,8 @@ async fn newest_value(
     log: &impl Transactions,
 ) -> Result<Option<Record>, LakeError> {
     let files = remote.table()?.unwrap_or_default().files;
-    let (end, mut newest) = (
-        files.iter().map(|it| it.last_offset + 1).max().unwrap_or(0),
-        None,
-    );
+    let end = files.iter().map(|it| it.last_offset + 1).max().unwrap_or(0);
+    let mut newest = None;
     let _memory = topic.lake.workers.acquire().await;
     for count in SEARCHED_OFFSETS {
         let mut start = (end - count).max(remote.view().log_start_offset());

@@ -142,7 +142,10 @@ impl IcebergTable {
             .filter(|it| it.partitions > states.len());
         let updated =
             Box::pin(self.register(states, others.is_some(), settings, is_deleted, now_ms)).await;
-        let (Err(LakeError::LacksPartitions), Some(others)) = (&updated, others) else {
+        let Err(LakeError::LacksPartitions) = &updated else {
+            return updated;
+        };
+        let Some(others) = others else {
             return updated;
         };
         self.topic.suspect();
@@ -219,10 +222,8 @@ impl IcebergTable {
             must_verify: self.must_verify,
             now_ms,
         };
-        let (check, mut base) = (
-            (self.topic.round(), settings.has_format_2),
-            commit.base(table).await?,
-        );
+        let check = (self.topic.round(), settings.has_format_2);
+        let mut base = commit.base(table).await?;
         self.checked.retain(|partition, last| {
             *last == check && !base.is_older && states.contains_key(partition)
         });
@@ -232,7 +233,9 @@ impl IcebergTable {
                 .copied()
                 .filter(|it| !self.checked.contains_key(it)),
         );
-        let (versions, mut due, mut failure) = (base.groups.versions(), BTreeMap::new(), None);
+        let versions = base.groups.versions();
+        let mut due = BTreeMap::new();
+        let mut failure = None;
         for (&partition, state) in states {
             let pair = (versions.get(&partition).map_or(0, |it| *it), state.version);
             self.topic.listed_versions.lock().insert(partition, pair.0);

@@ -271,7 +271,8 @@ impl PartitionTable {
         remote.commit_table(&state, situation.epoch, now_ms).await?;
         // No leader stages a file before the first state.
         self.is_swept = true;
-        let (topic, partition) = (&remote.id().topic, remote.id().partition);
+        let topic = &remote.id().topic;
+        let partition = remote.id().partition;
         let prefix = remote.table_keys().prefix();
         tracing::info!(
             topic,
@@ -289,8 +290,11 @@ impl PartitionTable {
         step: Step,
         transactions: &impl Transactions,
     ) -> Result<u64, LakeError> {
-        let (remote, situation, state) = (turn.remote, turn.situation, &turn.state);
-        let (epoch, now_ms) = (situation.epoch, turn.now_ms);
+        let remote = turn.remote;
+        let situation = turn.situation;
+        let state = &turn.state;
+        let epoch = situation.epoch;
+        let now_ms = turn.now_ms;
         match step {
             Step::Publish => {
                 if !remote.publish_table(state, epoch, now_ms).await? {
@@ -391,7 +395,8 @@ impl PartitionTable {
             turn.reserve().await;
         }
         let reads = Vec::from_iter(files.iter().map(|it| turn.remote.read_table_file(it)));
-        let (mut reads, mut contents) = (stream::iter(reads).buffered(PARALLEL_READS), Vec::new());
+        let mut reads = stream::iter(reads).buffered(PARALLEL_READS);
+        let mut contents = Vec::new();
         while let Some(read) = reads.next().await {
             let file = &files[contents.len()];
             contents.push(read.inspect_err(|_| self.findings.suspect(file, Depth::Content))?);

@@ -172,7 +172,8 @@ impl Situation {
         now_ms: i64,
     ) -> Option<TableFile> {
         let first_row = state.files.iter().map(|it| it.first_offset).min()?;
-        let (settings, log_start) = (&self.settings, self.log_start_offset);
+        let settings = &self.settings;
+        let log_start = self.log_start_offset;
         let outlives_log = settings.retention_ms.is_some() && settings.decoding.has_format_3;
         let start = if outlives_log {
             first_row
@@ -216,7 +217,8 @@ impl Situation {
         state: &TableState,
         now_ms: i64,
     ) -> Result<Placement, LakeError> {
-        let (settings, files) = (&self.settings, &state.files);
+        let settings = &self.settings;
+        let files = &state.files;
         let is_tiny = |it: &&TableFile| {
             settings.decoding.has_format_2 && it.bytes < TINY_BYTES.min(settings.file_bytes / 2)
         };
@@ -283,7 +285,8 @@ impl Situation {
             return Some(Step::Merge { parts, is_last });
         }
         // Scattered timestamps leave many lone files, which must not cost three commits each.
-        let (mut lone, mut bytes) = (vec![parts.start], files[parts.start].bytes);
+        let mut lone = vec![parts.start];
+        let mut bytes = files[parts.start].bytes;
         for (parts, _) in merges.filter(|(parts, _)| parts.len() == 1) {
             bytes += files[parts.start].bytes;
             if bytes > self.settings.file_bytes || lone.len() == MAX_CLOSED_FILES {
@@ -296,7 +299,8 @@ impl Situation {
 
     /// Late rows add tiny files to days that have had their last merge.
     fn next_reopening(&self, state: &TableState) -> Option<Step> {
-        let (mut positions, mut at) = (Vec::new(), 0);
+        let mut positions = Vec::new();
+        let mut at = 0;
         while let Some(run) = state.files.get(at..at + MERGE_FILES) {
             let is_closed = run.iter().all(|file| !file.is_small && !file.is_lost);
             let bytes: u64 = run.iter().map(|file| file.bytes).sum();

@@ -105,7 +105,10 @@ pub fn split_json_lines(data: &[u8]) {
         let parsed = serde_json::from_slice::<serde_json::Map<_, _>>(without_bom(
             Frame::prefixed(line).map_or(line, |it| it.payload),
         ));
-        let (Field::Null, Ok(fields)) = (&row[5].1, parsed) else {
+        let Field::Null = &row[5].1 else {
+            continue;
+        };
+        let Ok(fields) = parsed else {
             continue;
         };
         // The other tests cover the values that a schema describes, and the fields without columns.
@@ -163,14 +166,12 @@ pub fn convert_with_schemas(data: &[u8]) {
     const PROTOBUF: &str = "syntax = 'proto3'; import 'google/protobuf/timestamp.proto';
         message M { repeated M a = 1; map<int32, google.protobuf.Timestamp> b = 2; repeated uint64 c = 3; }";
     for (format, text) in [(Format::Avro, AVRO), (Format::Protobuf, PROTOBUF)] {
-        let (mut table, source) = (
-            MemoryTable::of_json(""),
-            Source {
-                format,
-                text: text.to_owned(),
-                references: Vec::new(),
-            },
-        );
+        let mut table = MemoryTable::of_json("");
+        let source = Source {
+            format,
+            text: text.to_owned(),
+            references: Vec::new(),
+        };
         table.decoding.value = ValueFormat::Registry;
         table.resolved.insert(
             SchemaId::Number(0),

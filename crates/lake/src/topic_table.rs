@@ -146,7 +146,8 @@ impl TopicTable {
 
     /// Lists the files and restores a lost schema, once per round.
     pub(crate) async fn inventory(&self) -> Result<Arc<Inventory>, LakeError> {
-        let (mut last, round) = (self.inventory.lock().await, self.round());
+        let mut last = self.inventory.lock().await;
+        let round = self.round();
         if last.0 < round {
             self.load(&mut *self.schema.lock().await, Purpose::Write)
                 .await?;
@@ -171,7 +172,8 @@ impl TopicTable {
         known: &mut Option<Arc<Schema>>,
         purpose: Purpose,
     ) -> Result<Arc<Schema>, LakeError> {
-        let (bucket, keys) = (&*self.lake.bucket, &self.keys);
+        let bucket = &*self.lake.bucket;
+        let keys = &self.keys;
         let (stored, last_number) = store::newest(bucket, keys).await?;
         if purpose != Purpose::Extend
             && stored.number == last_number
@@ -215,7 +217,8 @@ impl TopicTable {
 
 /// Returns the widest schema that extends `stored`, and whether any other contradicts it.
 fn reconcile<'a>(stored: &Schema, others: impl Iterator<Item = &'a Schema>) -> (Schema, bool) {
-    let (mut best, mut has_conflicts) = (stored.clone(), false);
+    let mut best = stored.clone();
+    let mut has_conflicts = false;
     for other in others {
         match (best.extends(other), other.extends(&best)) {
             (true, _) => {}

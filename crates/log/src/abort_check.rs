@@ -43,7 +43,8 @@ impl Markers {
         let path = SegmentFile::Log.path(folder, extent.base);
         let mut producers = replay::producers_before(folder, before, extent.base)?;
         let has_state = extent.base == 0 || replay::read_snapshot(folder, extent.base)?.1.is_some();
-        let (mut found, mut next) = (Self::default(), extent.base);
+        let mut found = Self::default();
+        let mut next = extent.base;
         // Each producer's last marker, and its first record after that.
         let mut seen: HashMap<ProducerId, (Offset, Option<Offset>)> = HashMap::new();
         let mut walk = BatchWalk::new(file, 0, extent.size, WINDOW_BYTES);
@@ -57,7 +58,8 @@ impl Markers {
             }
             let fail = |e| LogError::io("read", &*path, e);
             let derived = replay::replay_batch(&mut producers, &walk, &batch).map_err(fail)?;
-            let (producer_id, offset) = (header.producer_id, header.last_offset());
+            let producer_id = header.producer_id;
+            let offset = header.last_offset();
             let known = seen.entry(producer_id).or_insert((-1, None));
             if !header.attributes.is_control() {
                 known.1.get_or_insert(header.base_offset);

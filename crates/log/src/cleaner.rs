@@ -173,7 +173,8 @@ impl LogCleaner {
         let mut inner = self.inner.lock();
         let present: HashSet<u64> = logs.iter().map(|log| log.number()).collect();
         inner.failures.retain(|number, _| present.contains(number));
-        let (mut candidates, mut plans) = (Vec::new(), Vec::new());
+        let mut candidates = Vec::new();
+        let mut plans = Vec::new();
         for log in logs {
             let number = log.number();
             let waits = inner

@@ -58,7 +58,9 @@ impl DiskWatch {
             .open(&path);
         let mut buffer = [0; 2 * BLOCK_BYTES];
         let start = buffer.as_ptr().align_offset(BLOCK_BYTES);
-        if let (Ok(file), Some(block)) = (direct, buffer.get_mut(start..start + BLOCK_BYTES)) {
+        if let Ok(file) = direct
+            && let Some(block) = buffer.get_mut(start..start + BLOCK_BYTES)
+        {
             let _ = file.read_at(block, 0);
         }
     }

@@ -143,7 +143,8 @@ impl LogRead {
     /// Joins the parts into one buffer, and returns it. Calls `pause` after about every `step_bytes`.
     /// Fails on a read error.
     pub fn join(&mut self, step_bytes: usize, pause: impl Fn()) -> Result<Bytes, LogError> {
-        let (mut bytes, mut paused_at) = (Vec::with_capacity(self.size_in_bytes), 0);
+        let mut bytes = Vec::with_capacity(self.size_in_bytes);
+        let mut paused_at = 0;
         let mut after_step = |len: usize| {
             if len - paused_at >= step_bytes {
                 paused_at = len;
@@ -204,7 +205,8 @@ mod tests {
                 len,
             })
         };
-        let (mut read, pauses) = (LogRead::empty(0), Cell::new(0));
+        let mut read = LogRead::empty(0);
+        let pauses = Cell::new(0);
         let between = FetchPart::Bytes(content[105..110].to_vec().into());
         read.parts = vec![slice(10, 95), between, slice(110, 20)];
         let bytes = read.join(10, || pauses.set(pauses.get() + 1)).unwrap();

@@ -61,7 +61,8 @@ impl Stretch<'_> {
     /// Returns the first damage. Reads all bytes up to it.
     pub(crate) fn first_damage(&self) -> io::Result<Option<Damage>> {
         let mut walk = BatchWalk::new(self.file, self.bytes.start, self.bytes.end, WINDOW_BYTES);
-        let (mut from, mut at) = (self.offsets.start, self.bytes.start);
+        let mut from = self.offsets.start;
+        let mut at = self.bytes.start;
         // The previous batch, if a gap came before it, and the offset of that gap.
         let mut after_gap: Option<(FileBatch, Offset)> = None;
         loop {
@@ -262,7 +263,8 @@ impl Flaw {
         place: impl FnOnce(Offset, RangeInclusive<Offset>) -> Option<Offset>,
     ) -> Option<Patch> {
         let mut batch = read_as_one_batch(&self.file, self.damage.bytes.clone())?;
-        let (header, Range { start, end }) = (batch.header(), self.offsets());
+        let header = batch.header();
+        let Range { start, end } = self.offsets();
         let span = i64::from(header.last_offset_delta) + 1;
         let base = place(header.base_offset, start..=end - span)?;
         let epoch = self.epochs.epoch_for_offset(base + span - 1);
@@ -296,8 +298,11 @@ impl Flaw {
 
     /// Compares the file with the consecutive batches of another copy. Blocks.
     pub fn fit(&self, copy: &[Batch]) -> Fit {
-        let (offsets, size) = (self.offsets(), self.size_in_bytes());
-        let (mut bytes, mut next, mut has_epochs) = (Vec::new(), offsets.start, true);
+        let offsets = self.offsets();
+        let size = self.size_in_bytes();
+        let mut bytes = Vec::new();
+        let mut next = offsets.start;
+        let mut has_epochs = true;
         let mut records = 0;
         for batch in copy {
             let header = batch.header();
@@ -342,7 +347,8 @@ impl Flaw {
 
     /// Overwrites the damaged bytes, and flushes them. For an open log, use [`crate::Log::patch`]. Blocks.
     pub fn write(&self, Patch(bytes): &Patch) -> Result<(), LogError> {
-        let (file, start) = (&*self.file, self.damage.bytes.start);
+        let file = &*self.file;
+        let start = self.damage.bytes.start;
         let written = sys::write_all_at(file, bytes, start).and_then(|()| match self.may_resize {
             true => sys::set_len(file, start + bytes.len() as u64),
             false => Ok(()),

@@ -132,7 +132,9 @@ pub(crate) fn search_file<E: IndexEntry>(
     count: u32,
     wanted: impl Fn(&E) -> bool,
 ) -> io::Result<Option<E>> {
-    let (mut low, mut high, mut best) = (0, u64::from(count), None);
+    let mut low = 0;
+    let mut high = u64::from(count);
+    let mut best = None;
     let mut slot = [0; 16];
     let slot = slot.get_mut(..E::BYTES).unwrap_or_default();
     while low < high {

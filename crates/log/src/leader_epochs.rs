@@ -124,7 +124,10 @@ impl LeaderEpochs {
             epoch: -1,
             end_offset: -1,
         };
-        let (Some(first), Some(last)) = (self.entries.first(), self.entries.last()) else {
+        let Some(first) = self.entries.first() else {
+            return UNKNOWN;
+        };
+        let Some(last) = self.entries.last() else {
             return UNKNOWN;
         };
         if epoch < 0 || epoch > last.epoch {

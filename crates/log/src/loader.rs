@@ -237,7 +237,8 @@ impl Loading<'_> {
     /// Checks the segment's base offset against the end of the previous segment. Returns false if
     /// this segment and all later ones had to be removed.
     fn check_continuity(&mut self, at: usize, base: Offset) -> Result<bool, LogError> {
-        let (request, log_end) = (self.request, self.log_end);
+        let request = self.request;
+        let log_end = self.log_end;
         if at == 0 || base == log_end {
             return Ok(true);
         }
@@ -346,7 +347,8 @@ impl Loading<'_> {
     }
 
     fn finish(mut self) -> LoadedSegments {
-        let (log_end, producers) = (self.log_end, self.producers);
+        let log_end = self.log_end;
+        let producers = self.producers;
         let active = self.segments.pop_back();
         LoadedSegments {
             segments: Segments::new(
@@ -411,7 +413,8 @@ fn load_epochs(
         (Some(_), false) => loaded.log_end,
     };
     let is_strict = request.is_strict && !request.power_was_lost && stored.is_some();
-    let (mut epochs, mut has_other_epoch) = (stored.unwrap_or_default(), false);
+    let mut epochs = stored.unwrap_or_default();
+    let mut has_other_epoch = false;
     changed |= epochs.truncate_from_end(loaded.log_end);
     let mut checked_to = from;
     replay::walk_from(folder, &loaded.extents(), from, |_, batch| {

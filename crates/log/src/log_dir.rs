@@ -98,7 +98,8 @@ impl LogDir {
         let power_was_lost = meta_properties::note_boot(&path, was_clean)?;
         let last_run = LastRun::read(&path);
         let was_used = has_partitions(&path)?;
-        let (tail, open_files) = (options.tail, options.open_files);
+        let tail = options.tail;
+        let open_files = options.open_files;
         let shared = DirShared::new(path, tail, open_files, reserve, options.clock);
         let dir = Self {
             shared: Arc::clone(&shared),
@@ -584,7 +585,8 @@ mod tests {
         let path = folder.path().join(crate::checkpoint::HIGH_WATERMARK);
         std::thread::scope(|scope| {
             for index in 0..2 {
-                let (dir, path) = (&dir, &path);
+                let dir = &dir;
+                let path = &path;
                 scope.spawn(move || {
                     let partition = TopicPartition::new(TopicName::new("t").unwrap(), index);
                     let config = LogConfig::default();

@@ -142,7 +142,8 @@ impl LogRange {
 
     /// Returns the transactions whose abort markers are in the range.
     pub fn aborted_transactions(&self) -> Result<Vec<AbortedTransaction>, LogError> {
-        let (base, next) = (self.base_offset, self.next_offset);
+        let base = self.base_offset;
+        let next = self.next_offset;
         self.log.check_aborts(base..next)?;
         let mut aborted = self.log.aborted_transactions(base, next)?;
         aborted.retain(|a| (base..next).contains(&a.last_offset));

@@ -55,7 +55,8 @@ pub(crate) fn claim(dir: &Path, cluster_id: &str, node_id: i32) -> Result<String
     }
     let found = need("cluster.id")?;
     if found != cluster_id {
-        let (path, expected) = (dir.to_path_buf(), cluster_id.to_owned());
+        let path = dir.to_path_buf();
+        let expected = cluster_id.to_owned();
         return Err(LogError::WrongCluster {
             path,
             found,

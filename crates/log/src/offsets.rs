@@ -91,7 +91,8 @@ impl Offsets {
     /// smaller ones first preserves their order. A concurrent truncation can break that order, so
     /// each end offset is also capped, for example the high watermark at the log end.
     pub(crate) fn view(&self) -> LogOffsets {
-        let (log_start, local_log_start) = (self.log_start(), self.local_log_start());
+        let log_start = self.log_start();
+        let local_log_start = self.local_log_start();
         let last_stable = get(&self.last_stable);
         let high_watermark = self.high_watermark();
         let written_end = self.written_end();

@@ -68,7 +68,8 @@ fn finish(mut out: BytesMut) -> Bytes {
 
 /// Decodes a snapshot. Returns `None` if it is malformed or corrupt.
 pub(crate) fn decode(snapshot: &[u8]) -> Option<ProducerState> {
-    let (mut bytes, mut state) = (checked_entries(snapshot)?, ProducerState::default());
+    let mut bytes = checked_entries(snapshot)?;
+    let mut state = ProducerState::default();
     while bytes.has_remaining() {
         let id = bytes.get_i64();
         let epoch = bytes.get_i16();

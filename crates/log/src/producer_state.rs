@@ -85,7 +85,8 @@ impl ProducerEntry {
 
     /// Returns the recent batch that `h` duplicates, if any (P-50).
     fn find_duplicate(&self, h: &BatchHeader) -> Option<BatchMetadata> {
-        let (first, last) = (h.base_sequence, h.last_sequence());
+        let first = h.base_sequence;
+        let last = h.last_sequence();
         let same = |b: &&BatchMetadata| b.first_sequence() == first && b.last_sequence == last;
         let has_sequence = h.base_sequence >= 0;
         let batches = self.batches().iter();
@@ -232,7 +233,8 @@ impl ProducerState {
                 .map(|marker| Verdict::Append(Some(marker)));
         }
         let verdict = self.check_data(h)?;
-        let (id, epoch) = (h.producer_id, h.producer_epoch);
+        let id = h.producer_id;
+        let epoch = h.producer_epoch;
         let is_new = matches!(verdict, Verdict::Append(_));
         if is_new
             && checks.must_be_verified
@@ -253,7 +255,8 @@ impl ProducerState {
             expected,
         };
         let has_sequence = h.base_sequence >= 0; // coordinator batches have no sequence (T-22)
-        let (id, epoch) = (h.producer_id, h.producer_epoch);
+        let id = h.producer_id;
+        let epoch = h.producer_epoch;
         let known = self.entries.get(&id).filter(|_| h.has_producer_id());
         if let Some(original) = known.and_then(|entry| entry.find_duplicate(h)) {
             return Ok(Verdict::Duplicate(original)); // P-50

@@ -172,13 +172,11 @@ mod tests {
 
     #[test]
     fn tiered_segment_rolls_despite_future_timestamps_and_on_a_small_disk() {
-        let (segment, tiered) = (
-            active(90_000),
-            LogConfig {
-                remote: true,
-                ..config()
-            },
-        );
+        let segment = active(90_000);
+        let tiered = LogConfig {
+            remote: true,
+            ..config()
+        };
         let at = |config, now| should_roll(&segment, &header(11, 90_000), config, now);
         assert_eq!(at(&tiered, 7_500), None);
         assert_eq!(at(&tiered, 7_501), Some(RollReason::Time));

@@ -37,7 +37,8 @@ struct Arrival {
 impl TailBudget {
     /// Creates a budget of `capacity` bytes.
     pub fn new(capacity: usize) -> Arc<Self> {
-        let (used, arrivals) = (AtomicUsize::new(0), Mutex::default());
+        let used = AtomicUsize::new(0);
+        let arrivals = Mutex::default();
         Arc::new(Self {
             capacity,
             used,
@@ -281,7 +282,8 @@ mod tests {
     fn oldest_written_batch_of_any_log_is_evicted_first() {
         let one = cost(&batch(0, GROUP_BYTES));
         let budget = TailBudget::new(3 * one);
-        let (a, b) = (Arc::new(Tail::default()), Arc::new(Tail::default()));
+        let a = Arc::new(Tail::default());
+        let b = Arc::new(Tail::default());
         for (tail, base) in [(&a, 0), (&b, 0), (&a, 2), (&b, 2)] {
             tail.push(batch(base, GROUP_BYTES), &budget);
         }
@@ -304,7 +306,8 @@ mod tests {
     fn stalled_directory_does_not_block_eviction() {
         let one = cost(&batch(0, GROUP_BYTES));
         let budget = TailBudget::new(12 * one);
-        let (hung, other) = (Arc::new(Tail::default()), Arc::new(Tail::default()));
+        let hung = Arc::new(Tail::default());
+        let other = Arc::new(Tail::default());
         for base in (0..20).step_by(2) {
             hung.push(batch(base, GROUP_BYTES), &budget);
         }

@@ -68,7 +68,8 @@ pub(crate) struct AbortSum {
 impl AbortSum {
     /// Sums up entries that come from the markers.
     pub(crate) fn of(entries: &[AbortedTransaction]) -> Self {
-        let (sum, is_checked) = (0, true);
+        let sum = 0;
+        let is_checked = true;
         let mut all = Self { sum, is_checked };
         entries.iter().for_each(|it| all.add(it));
         all

@@ -66,7 +66,9 @@ pub(crate) fn revoke(dir: &Path) -> Result<(), LogError> {
 fn fingerprint(dir: &Path) -> Option<String> {
     let marker = fs::metadata(dir.join(meta_properties::FILE_NAME)).ok()?;
     let boot = meta_properties::boot_id()?;
-    let (inode, seconds, nanos) = (marker.ino(), marker.ctime(), marker.ctime_nsec());
+    let inode = marker.ino();
+    let seconds = marker.ctime();
+    let nanos = marker.ctime_nsec();
     Some(format!("{inode} {seconds}.{nanos:09}\n{boot}"))
 }
 
@@ -77,7 +79,8 @@ mod tests {
     #[test]
     fn copied_directory_is_detected() {
         let folder = tempfile::tempdir().unwrap();
-        let (one, other) = (folder.path().join("one"), folder.path().join("other"));
+        let one = folder.path().join("one");
+        let other = folder.path().join("other");
         fs::create_dir_all(&one).unwrap();
         assert_eq!(LastRun::read(&one), None);
         meta_properties::claim(&one, "cluster", 1).unwrap();

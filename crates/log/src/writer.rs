@@ -50,9 +50,11 @@ const PREALLOCATE_FREE_DIVISOR: u64 = 16;
 
 /// Serves logs until the queue no longer needs this writer.
 pub(crate) fn run(dir: &Arc<DirShared>) {
-    let (mut items, mut last) = (Vec::new(), None);
+    let mut items = Vec::new();
+    let mut last = None;
     while let Some(turn) = dir.queue.next_turn(last.take()) {
-        let (log, _running) = (&last.insert(turn).log, dir.pending.begin(Operation::Write));
+        let log = &last.insert(turn).log;
+        let _running = dir.pending.begin(Operation::Write);
         if dir.reserve.is_full() {
             dir.reserve.refresh();
         }
@@ -256,8 +258,10 @@ struct Target {
 
 fn target(log: &Log) -> Option<Target> {
     let mut state = log.lock_state();
-    let (segment_bytes, base) = (state.config.segment_bytes, state.writer_base);
-    let (flush_messages, flush_ms) = (state.config.flush_messages, state.config.flush_ms);
+    let segment_bytes = state.config.segment_bytes;
+    let base = state.writer_base;
+    let flush_messages = state.config.flush_messages;
+    let flush_ms = state.config.flush_ms;
     let segment = state.segments.at_mut(base)?;
     let age_ms = segment.modified_ms.saturating_sub(segment.first_append_ms);
     let age_ms = u64::try_from(age_ms).unwrap_or(0);

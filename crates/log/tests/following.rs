@@ -184,7 +184,8 @@ impl Replicas {
     }
 
     fn check(&self) {
-        let (leader, follower) = (self.leader(), self.follower());
+        let leader = self.leader();
+        let follower = self.follower();
         let end = follower.log_end_offset();
         assert!(end <= leader.log_end_offset());
         let mut at = 0;
@@ -338,7 +339,8 @@ struct Repeated(Arc<AtomicBool>, Option<JoinHandle<()>>);
 impl Repeated {
     fn begin(log: &Arc<Log>, work: impl Fn(&Log) + Send + 'static) -> Self {
         let is_over = Arc::new(AtomicBool::new(false));
-        let (log, end) = (Arc::clone(log), Arc::clone(&is_over));
+        let log = Arc::clone(log);
+        let end = Arc::clone(&is_over);
         let repeat = move || {
             while !end.load(Ordering::Relaxed) {
                 work(&log);

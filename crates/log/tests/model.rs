@@ -201,14 +201,16 @@ impl World {
 
     fn expect_appended(&mut self, spec: Spec) {
         let batch = spec.build();
-        let (base, end) = (self.end(), self.end() + spec.timestamps.len() as i64);
+        let base = self.end();
+        let end = self.end() + spec.timestamps.len() as i64;
         let appended = self.fixture.append(batch.clone()).unwrap();
         assert_eq!(
             (appended.base_offset, appended.last_offset + 1),
             (base, end)
         );
         assert!(!appended.duplicate);
-        let (bytes, producer) = (stored(batch, base), spec.producer);
+        let bytes = stored(batch, base);
+        let producer = spec.producer;
         self.history.push(ModelBatch {
             base,
             end,
@@ -262,7 +264,8 @@ impl World {
     /// Returns the number of batches that survive when the newest file is good only up to
     /// `position`.
     fn left_after(&self, base: Offset, position: u64) -> usize {
-        let (mut at, mut left) = (0, 0);
+        let mut at = 0;
+        let mut left = 0;
         for (i, batch) in self.history.iter().enumerate() {
             if batch.base >= base {
                 at += batch.bytes.len() as u64;
@@ -340,7 +343,8 @@ impl World {
 
     fn read(&mut self, part: u16, max_bytes: usize, upper: u16, min_one: bool) {
         self.fixture.written();
-        let (start, end) = (self.start, self.end());
+        let start = self.start;
+        let end = self.end();
         let span = (end - start) as u64;
         let at = start + part_of(part, span) as i64;
         let upper = start + part_of(upper, span * 5 / 4) as i64;
@@ -349,7 +353,8 @@ impl World {
             .log()
             .read(at, max_bytes, upper, min_one)
             .unwrap();
-        let (mut want, mut want_end) = (Vec::new(), at);
+        let mut want = Vec::new();
+        let mut want_end = at;
         let from = self.history.iter().filter(|b| b.end > at && b.end > b.base);
         for (i, batch) in from.enumerate() {
             let fits = want.len() + batch.bytes.len() <= max_bytes || (min_one && i == 0);
@@ -363,7 +368,6 @@ impl World {
         assert_eq!(bytes_of(&read), want);
     }
 
-    #[expect(clippy::too_many_lines, reason = "a flat sequence of cases")]
     fn run(&mut self, step: &Step) {
         match step {
             Step::Append {
@@ -442,7 +446,8 @@ impl World {
 
     /// Reads the whole log in steps of `max_bytes` and checks that each record appears once.
     fn count_all(&self, max_bytes: usize) {
-        let (mut at, mut all) = (self.start, Vec::new());
+        let mut at = self.start;
+        let mut all = Vec::new();
         while at < self.end() {
             let read = self.fixture.read(at, max_bytes);
             assert!(read.end_offset > at);

@@ -10,7 +10,8 @@ use crate::support::{Fixture, Spec, bytes_of, partition, small};
 
 /// Opens a second log directory that shares the fixture's tail budget.
 fn second(fixture: &Fixture) -> (TempDir, Arc<LogDir>) {
-    let (temp, mut options) = (TempDir::new().unwrap(), fixture.options());
+    let temp = TempDir::new().unwrap();
+    let mut options = fixture.options();
     options.tail = Arc::clone(fixture.dir().tail());
     // Readers then open files all the time, including during a switch.
     options.open_files = 1;
@@ -25,7 +26,8 @@ fn caught_up(log: &Arc<Log>, target: &Arc<LogDir>) -> LogMove {
 }
 
 fn contents(log: &Log) -> Vec<u8> {
-    let (mut from, mut bytes) = (log.log_start_offset(), Vec::new());
+    let mut from = log.log_start_offset();
+    let mut bytes = Vec::new();
     while let Some(range) = log.range_from(from, i64::MAX).unwrap() {
         let read = log.read(from, usize::MAX, range.next_offset, true);
         bytes.extend(bytes_of(&read.unwrap()));
@@ -47,7 +49,8 @@ fn fill(fixture: &Fixture, batches: usize, value_size: usize) {
 
 /// Finishes the move, crashes, and checks that the target has the same log.
 fn finish_and_check(mut fixture: Fixture, running: LogMove, target: (TempDir, Arc<LogDir>)) {
-    let (before, offsets) = (contents(fixture.log()), fixture.log().offsets());
+    let before = contents(fixture.log());
+    let offsets = fixture.log().offsets();
     running.finish().unwrap();
     assert_eq!(contents(fixture.log()), before);
     assert!(!fixture.folder().exists() && fixture.dir().log(&partition()).is_none());

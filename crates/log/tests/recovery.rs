@@ -28,7 +28,8 @@ fn filled(batches: usize) -> Fixture {
 
 fn all_bytes(fixture: &Fixture) -> Vec<u8> {
     let log = fixture.log();
-    let (mut at, mut all) = (log.local_log_start_offset(), Vec::new());
+    let mut at = log.local_log_start_offset();
+    let mut all = Vec::new();
     while at < log.log_end_offset() {
         let read = fixture.read(at, 1000);
         all.extend(bytes_of(&read));
@@ -121,7 +122,8 @@ fn corruption_below_the_recovery_point_fails_the_load() {
 #[test]
 fn missing_short_and_corrupt_indexes_are_rebuilt() {
     let mut fixture = filled(30);
-    let (base, all) = (fixture.segment_files()[1], all_bytes(&fixture));
+    let base = fixture.segment_files()[1];
+    let all = all_bytes(&fixture);
     fixture.reopen_cleanly();
     for extension in ["index", "timeindex"] {
         let path = fixture.file(base, extension);
@@ -254,7 +256,8 @@ fn flushed_batches_are_not_scanned_at_startup() {
     for _ in 0..300 {
         fixture.put(Spec::count(2).build());
     }
-    let (bases, end) = (fixture.segment_files(), fixture.log().log_end_offset());
+    let bases = fixture.segment_files();
+    let end = fixture.log().log_end_offset();
     assert!(bases.len() > 1);
     fixture.close();
     let whole: Vec<_> = bases
@@ -369,7 +372,8 @@ fn partitions_are_recovered_by_as_many_threads_as_are_allowed() {
             .unwrap();
     }
     drop(dir);
-    let (state, changed) = (Mutex::new((0, 0)), Condvar::new());
+    let state = Mutex::new((0, 0));
+    let changed = Condvar::new();
     // Each thread calls this per partition. It blocks until all threads have arrived.
     let meet = || {
         let mut state_now = state.lock();
@@ -456,7 +460,8 @@ fn producer_state_is_rebuilt_from_the_snapshot_and_later_batches() {
 #[test]
 fn startup_cleans_up_interrupted_deletions_and_swaps() {
     let mut fixture = filled(30);
-    let (bases, all) = (fixture.segment_files(), all_bytes(&fixture));
+    let bases = fixture.segment_files();
+    let all = all_bytes(&fixture);
     fixture.close();
     let name = |base: Offset, suffix: &str| fixture.folder().join(format!("{base:020}.{suffix}"));
     // Segment 1 was fully cleaned, so its `.swap` file replaces it.

@@ -605,7 +605,8 @@ fn step_by_step(
     steps: &mpsc::Sender<(&'static str, Offset)>,
 ) -> mpsc::Sender<()> {
     let (resume, wait) = mpsc::channel();
-    let (steps, wait) = (Mutex::new(steps.clone()), Mutex::new(wait));
+    let steps = Mutex::new(steps.clone());
+    let wait = Mutex::new(wait);
     log.set_on_written(Box::new(move |end| {
         // The channels only fail once the test has dropped them.
         let _ = steps.lock().send((name, end.unwrap_or(-1)));
@@ -624,7 +625,8 @@ fn large_backlog_does_not_delay_a_small_log() {
         dir.create_log(id, TopicId::random(), LogConfig::default())
             .unwrap()
     };
-    let (large, small) = (create(100), create(101));
+    let large = create(100);
+    let small = create(101);
     let (steps, written) = mpsc::channel();
     let resume_large = step_by_step(&large, "large", &steps);
     let resume_small = step_by_step(&small, "small", &steps);
@@ -707,7 +709,9 @@ fn readers_see_no_gap_during_appends_rolls_and_retention() {
         let log = Arc::clone(fixture.log());
         let me = Arc::downgrade(&log);
         log.set_on_written(Box::new(move |end| {
-            if let (Ok(end), Some(log)) = (end, me.upgrade()) {
+            if let Ok(end) = end
+                && let Some(log) = me.upgrade()
+            {
                 log.set_high_watermark(end);
             }
         }));

@@ -17,7 +17,8 @@ fn append(log: &Log) {
 #[test]
 fn stuck_writers_delay_no_other_log_and_count_as_a_hang() {
     let fixture = Fixture::new(small(), 0);
-    let (dir, (reached, arrivals)) = (fixture.dir(), mpsc::channel());
+    let dir = fixture.dir();
+    let (reached, arrivals) = mpsc::channel();
     let release = Arc::new(Barrier::new(STUCK_LOGS as usize + 1));
     let create = |index| {
         let id = TopicPartition::new(partition().topic, 100 + index);
@@ -25,7 +26,8 @@ fn stuck_writers_delay_no_other_log_and_count_as_a_hang() {
     };
     let arrive = || arrivals.recv_timeout(Duration::from_secs(30)).unwrap();
     for log in (0..STUCK_LOGS).map(create) {
-        let (reached, release) = (reached.clone(), Arc::clone(&release));
+        let reached = reached.clone();
+        let release = Arc::clone(&release);
         // The callback runs within the writer's turn.
         log.set_on_written(Box::new(move |_| {
             reached.send(()).unwrap();

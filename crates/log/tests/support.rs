@@ -193,7 +193,8 @@ impl Fixture {
 
     /// Returns the local log as ranges of one segment each.
     pub(crate) fn ranges(&self) -> Vec<LogRange> {
-        let (mut from, mut ranges) = (0, Vec::new());
+        let mut from = 0;
+        let mut ranges = Vec::new();
         while let Some(range) = self.log().range_from(from, Offset::MAX).unwrap() {
             from = range.next_offset;
             ranges.push(range);

@@ -253,7 +253,8 @@ fn index_entry_without_its_marker_is_removed() {
     let mut fixture = Fixture::new(small(), 0);
     fixture.put(data(1, 0, 0));
     fixture.put(marker(1, 0, false, 0));
-    let (base, end) = (fixture.segment_files()[0], fixture.log().log_end_offset());
+    let base = fixture.segment_files()[0];
+    let end = fixture.log().log_end_offset();
     let before = fixture.log().aborted_transactions(0, end).unwrap();
     assert_eq!(before.len(), 1);
     fixture.put(data(1, 0, 2));
@@ -383,7 +384,8 @@ struct World {
 
 impl World {
     fn take(&mut self, step: &Step) {
-        let (fixture, model) = (&mut self.fixture, &mut self.model);
+        let fixture = &mut self.fixture;
+        let model = &mut self.model;
         match *step {
             Step::Write(pid) => {
                 let sequence = model.sequences.entry(pid).or_default();
@@ -417,7 +419,8 @@ impl World {
     }
 
     fn check(&self) {
-        let (log, model) = (self.fixture.log(), &self.model);
+        let log = self.fixture.log();
+        let model = &self.model;
         assert_eq!(log.last_stable_offset(), model.stable(), "F-30");
         assert_eq!(log.open_transactions().count, model.open.len() as u64);
         let stable = model.stable();

@@ -28,11 +28,11 @@ pub(crate) async fn admit<S: Service>(
     network: &Network,
     service: &Arc<S>,
 ) -> Option<Admitted> {
-    let (config, listener, ip) = (network.config.get(), &client.listener, client.peer.ip());
-    let (own, is_shared) = (
-        config.connection_limits_of(listener),
-        !config.is_inter_broker_only(listener),
-    );
+    let config = network.config.get();
+    let listener = &client.listener;
+    let ip = client.peer.ip();
+    let own = config.connection_limits_of(listener);
+    let is_shared = !config.is_inter_broker_only(listener);
     let max = MaxOpen {
         total: if is_shared {
             config.connection_limits().max_open

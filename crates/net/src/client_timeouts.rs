@@ -243,9 +243,11 @@ mod tests {
     async fn a_closed_connection_waits_for_earlier_responses_only_for_a_while() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let client = TcpStream::connect(listener.local_addr().unwrap());
-        let (client, socket) = (client.await.unwrap(), listener.accept().await.unwrap().0);
+        let client = client.await.unwrap();
+        let socket = listener.accept().await.unwrap().0;
         let (clock, time) = Clock::manual(0);
-        let (memory, in_flight) = (RequestMemory::new(0, clock.clone()), InFlight::default());
+        let memory = RequestMemory::new(0, clock.clone());
+        let in_flight = InFlight::default();
         let timeouts = ClientTimeouts::new(&clock, None, &memory, &in_flight);
         let request = in_flight.begin(1).await;
         let mut wait = Box::pin(timeouts.earlier_responses(&socket));
@@ -267,8 +269,10 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let socket = TcpStream::connect(listener.local_addr().unwrap());
         let socket = socket.await.unwrap();
-        let ((clock, time), idle) = (Clock::manual(0), Duration::from_secs(600));
-        let (memory, in_flight) = (RequestMemory::new(0, clock.clone()), InFlight::default());
+        let (clock, time) = Clock::manual(0);
+        let idle = Duration::from_secs(600);
+        let memory = RequestMemory::new(0, clock.clone());
+        let in_flight = InFlight::default();
         let timeouts = ClientTimeouts::new(&clock, Some(idle), &memory, &in_flight);
         let mut timer = IdleTimer::default();
         assert!(

@@ -69,7 +69,8 @@ pub(crate) async fn serve<S: Service>(
 impl<S: Service> Connection<S> {
     /// Serves requests in the caller's task, until the connection ends or moves.
     async fn serve_here(&mut self, network: &Network, service: &Arc<S>) -> CloseReason {
-        let (transport, in_flight) = (&self.transport, InFlight::default());
+        let transport = &self.transport;
+        let in_flight = InFlight::default();
         let (slots, responses) = mpsc::channel(MAX_PRODUCES);
         let idle = network.config.connections_max_idle();
         let timeouts = ClientTimeouts::new(&network.clock, idle, &network.memory, &in_flight);
@@ -103,7 +104,8 @@ impl<S: Service> Connection<S> {
         service: &Arc<S>,
     ) -> Option<(Box<Self>, CloseReason)> {
         let threads = &network.member_threads;
-        let (network, service) = (Arc::clone(network), Arc::clone(service));
+        let network = Arc::clone(network);
+        let service = Arc::clone(service);
         let served = async move {
             self.transport.watch_here();
             let end = self.serve_here(&network, &service).await;
@@ -190,7 +192,8 @@ mod tests {
     // W-5, W-7
     #[tokio::test(start_paused = true)]
     async fn responses_drain_for_a_limited_time_after_an_unparsable_request() {
-        let (minute, clock) = (Duration::from_secs(60), Clock::system());
+        let minute = Duration::from_secs(60);
+        let clock = Clock::system();
         let began = clock.instant();
         let late = async {
             clock.sleep(DRAIN / 2).await;
@@ -219,7 +222,8 @@ mod tests {
     // W-9
     #[tokio::test(start_paused = true)]
     async fn a_reset_drops_the_requests_of_a_closed_connection() {
-        let (clock, read) = (Clock::system(), async { CloseReason::ClosedByClient });
+        let clock = Clock::system();
+        let read = async { CloseReason::ClosedByClient };
         let end = run_both(read, pending(), async {}, None, &clock);
         assert!(clock.timeout(DRAIN, end).await.is_ok());
         let end = run_both(
@@ -235,7 +239,8 @@ mod tests {
     // W-10
     #[tokio::test(start_paused = true)]
     async fn half_closed_connection_ends_after_the_idle_timeout() {
-        let (idle, clock) = (Duration::from_secs(600), Clock::system());
+        let idle = Duration::from_secs(600);
+        let clock = Clock::system();
         let began = clock.instant();
         let never = pending::<Result<(), CloseReason>>();
         let end = run_both(

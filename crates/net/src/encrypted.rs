@@ -90,7 +90,8 @@ impl Encrypted {
     /// Encrypts the start of a file range, at most one piece, and returns the number of bytes.
     /// Fails if the file is shorter than the range.
     pub(crate) async fn encrypt_file(&self, range: &FileRange) -> io::Result<usize> {
-        let (position, len) = (range.position, range.len.min(PIECE_BYTES));
+        let position = range.position;
+        let len = range.len.min(PIECE_BYTES);
         let cached = PIECE.with_borrow_mut(|piece| {
             let piece = &mut piece[FILE_DATA_START..];
             let into = &mut [IoSliceMut::new(&mut piece[..len])];

@@ -102,7 +102,8 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("http://{}/keys", listener.local_addr().unwrap());
         let serve = async {
-            let (mut socket, mut request) = (listener.accept().await.unwrap().0, String::new());
+            let mut socket = listener.accept().await.unwrap().0;
+            let mut request = String::new();
             while !request.ends_with("\r\n\r\n") {
                 request.push(socket.read_u8().await.unwrap().into());
             }

@@ -82,7 +82,8 @@ fn start<S: Service>(
     if let Err(e) = socket_options::set(&socket, peer) {
         tracing::debug!(%peer, error = %e, "cannot set socket options");
     }
-    let (network, service) = (Arc::clone(network), Arc::clone(service));
+    let network = Arc::clone(network);
+    let service = Arc::clone(service);
     let shutdown = shutdown.clone();
     strandline_env::spawn("serve a connection", async move {
         match admitted.close_after {

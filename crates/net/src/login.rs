@@ -95,7 +95,8 @@ impl Logins {
     ) -> Option<BytesMut> {
         let in_flight = InFlight::default();
         let timeouts = ClientTimeouts::new(&network.clock, None, &network.memory, &in_flight);
-        let (mut buffer, mut queue) = (BytesMut::new(), PartQueue::default());
+        let mut buffer = BytesMut::new();
+        let mut queue = PartQueue::default();
         for _ in 0..MAX_FRAMES {
             let reply = match self.read_frame(transport, &mut buffer).await.ok()? {
                 Some(frame) if login.is_raw => login.raw(&frame),

@@ -156,7 +156,8 @@ impl OpenListeners {
             let (socket, phases) = match (socket, self.phases(listener).await) {
                 (Ok(socket), Ok(phases)) => (socket, phases),
                 (Err(error), _) | (_, Err(error)) => {
-                    let (name, address) = (&listener.name, &listener.address);
+                    let name = &listener.name;
+                    let address = &listener.address;
                     tracing::error!(%name, %address, %error, "cannot open a listener; the broker continues without it");
                     continue;
                 }
@@ -198,7 +199,8 @@ impl OpenListeners {
 
     fn sasl_context(&self, config: &BrokerConfig, name: &str) -> Result<SaslContext, SaslError> {
         let network = &self.network;
-        let (scram, metrics) = (Arc::clone(&network.scram), network.sasl_metrics.clone());
+        let scram = Arc::clone(&network.scram);
+        let metrics = network.sasl_metrics.clone();
         SaslContext::for_clients(config, name, scram, metrics)
     }
 
@@ -213,7 +215,8 @@ impl OpenListeners {
     /// Applies the changed SASL settings of an open listener.
     async fn follow_sasl(&self, listener: &Listener, phases: &Phases, stop: Shutdown) {
         let Some(logins) = &phases.sasl else { return };
-        let (name, old) = (listener.name.as_str(), logins.context());
+        let name = listener.name.as_str();
+        let old = logins.context();
         let next = match self.sasl_context(&self.network.config.get(), name) {
             Ok(next) if next.is_same(&old) => return,
             Ok(next) => Arc::new(next),
@@ -221,7 +224,9 @@ impl OpenListeners {
                 return tracing::error!(%name, %error, "cannot use the changed SASL settings: the listener keeps its previous ones until they are corrected");
             }
         };
-        if let (Some(tokens), Some(earlier)) = (next.tokens(), old.tokens()) {
+        if let Some(tokens) = next.tokens()
+            && let Some(earlier) = old.tokens()
+        {
             tokens.inherit_keys(earlier);
         }
         self.load_keys(Arc::clone(&next), name.into(), stop).await;
@@ -258,7 +263,8 @@ impl OpenListeners {
             self.network.tls.close(&listener.name);
             return Ok(None);
         }
-        let (network, name) = (Arc::clone(&self.network), listener.name.clone());
+        let network = Arc::clone(&self.network);
+        let name = listener.name.clone();
         let load = move || network.tls.open(&network.config.get(), &name);
         let loaded = self.network.io.run(load).await.map_err(io::Error::other)?;
         let handshakes = Handshakes::start(loaded.map_err(io::Error::other)?)?;
@@ -274,13 +280,16 @@ impl OpenListeners {
         advertised: (String, u16),
     ) {
         let stop = Shutdown::new();
-        let (name, bound) = (Arc::clone(&socket.name), socket.bound);
+        let name = Arc::clone(&socket.name);
+        let bound = socket.bound;
         if let Some(sasl) = &phases.sasl {
             self.load_keys(sasl.context(), Arc::clone(&name), stop.clone())
                 .await;
         }
-        let (network, service) = (Arc::clone(&self.network), Arc::clone(service));
-        let (stopped, phases) = (stop.clone(), Arc::new(phases));
+        let network = Arc::clone(&self.network);
+        let service = Arc::clone(service);
+        let stopped = stop.clone();
+        let phases = Arc::new(phases);
         let of_connections = Arc::clone(&phases);
         let shutdown = self.shutdown.clone();
         let (accepts, accepting) = oneshot::channel();

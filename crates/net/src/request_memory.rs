@@ -184,7 +184,8 @@ impl RequestMemory {
 
     /// Completes when a long poll has held `share` for a long time, and other requests need it.
     pub(crate) async fn wait_until_blocking(&self, share: &Share, kind: LongPoll) {
-        let (progress, budget) = (Progress::new(&self.clock), &share.budget);
+        let progress = Progress::new(&self.clock);
+        let budget = &share.budget;
         loop {
             self.wait_for_stall(&progress, || budget.has_waiters())
                 .await;
@@ -353,7 +354,8 @@ mod tests {
         let (clock, time) = Clock::manual(0);
         let memory = RequestMemory::new(4 << 20, clock);
         let request = || Box::pin(memory.for_request(None, MIB));
-        let (long_poll, mut other) = (request().await, request().await);
+        let long_poll = request().await;
+        let mut other = request().await;
         let [mut fetch, mut blocking] = [LongPoll::Fetch, LongPoll::Rebalance]
             .map(|kind| Box::pin(memory.wait_until_blocking(&long_poll, kind)));
         assert!(fetch.as_mut().now_or_never().is_none());

@@ -28,7 +28,8 @@ pub(super) fn set(socket: &TcpStream, peer: SocketAddr) -> io::Result<()> {
 
 /// Returns `true` if both ends have the same IP address or both are loopback addresses.
 fn is_local(local: SocketAddr, peer: SocketAddr) -> bool {
-    let (local, peer) = (local.ip().to_canonical(), peer.ip().to_canonical());
+    let local = local.ip().to_canonical();
+    let peer = peer.ip().to_canonical();
     local == peer || (local.is_loopback() && peer.is_loopback())
 }
 
@@ -46,7 +47,8 @@ mod tests {
 
     #[test]
     fn only_equal_or_loopback_addresses_are_local() {
-        let (here, other) = (Ipv4Addr::new(10, 0, 0, 1), Ipv4Addr::new(10, 0, 0, 2));
+        let here = Ipv4Addr::new(10, 0, 0, 1);
+        let other = Ipv4Addr::new(10, 0, 0, 2);
         assert!(is_local(at(here, 9092), at(here, 50_000)));
         assert!(is_local(
             at(Ipv6Addr::LOCALHOST, 9092),

@@ -114,13 +114,16 @@ impl PartQueue {
         // The client's progress is tracked only from the first write that would block.
         let mut progress: Option<Progress> = None;
         let mut yields = YieldCounter::default();
-        let (is_late, mut waited) = (self.was_slow, Duration::ZERO);
+        let is_late = self.was_slow;
+        let mut waited = Duration::ZERO;
         while let Some(first) = self.parts.front() {
             let is_plain = matches!(first, Part::Bytes(_));
             let sent = if let Part::File(range) = first {
                 let reload = (is_late || waited >= EVICTION_TIME).then_some(io);
                 send_file(socket, range, self.sent, reload).await
-            } else if let (Part::Bytes(bytes), 1) = (first, self.parts.len()) {
+            } else if let Part::Bytes(bytes) = first
+                && self.parts.len() == 1
+            {
                 // This system call is cheaper than a vectored write.
                 socket.try_write(
                     &bytes[self.sent..bytes.len().min(self.sent + self.pace.max_bytes())],
@@ -218,7 +221,8 @@ impl PartQueue {
 
     /// Collects slices of the in-memory parts before the next file range.
     fn memory_slices<'a>(&'a self, slices: &mut Vec<IoSlice<'a>>) {
-        let (mut skip, mut room) = (self.sent, self.pace.max_bytes());
+        let mut skip = self.sent;
+        let mut room = self.pace.max_bytes();
         for part in &self.parts {
             if slices.len() + 2 > MAX_SLICES || room == 0 {
                 return;
@@ -304,13 +308,15 @@ mod tests {
         io::Write::write_all(&mut file, &content).unwrap();
         let file = Arc::new(file);
 
-        let (memory, in_flight) = (RequestMemory::new(0, Clock::system()), InFlight::default());
+        let memory = RequestMemory::new(0, Clock::system());
+        let in_flight = InFlight::default();
         let mut queue = PartQueue::default();
         let mut expected = Vec::new();
         for round in 0..40_usize {
             let own = Bytes::from(vec![round as u8; round * 10_000 + 1]);
             let tail = batch(vec![round as u8 ^ 0x55; round * 2000]);
-            let (position, len) = (round as u64 * 777, round * 50_001);
+            let position = round as u64 * 777;
+            let len = round * 50_001;
             expected.extend_from_slice(&own);
             expected.extend_from_slice(&tail.to_bytes());
             expected.extend_from_slice(&content[position as usize..position as usize + len]);

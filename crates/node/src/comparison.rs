@@ -157,7 +157,8 @@ impl Comparison {
         match data {
             None => cursor.next = cursor.end,
             Some(data) => {
-                let (before, have) = (cursor.next, data.records.as_ref().map_or(0, |it| it.len()));
+                let before = cursor.next;
+                let have = data.records.as_ref().map_or(0, |it| it.len());
                 cursor.read(data, MAX_DECOMPRESSED_BYTES, &mut |record| {
                     queue.push_back(record);
                     ControlFlow::Continue(())

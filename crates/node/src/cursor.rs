@@ -93,14 +93,12 @@ mod tests {
     }
 
     fn read(bytes: &[u8]) -> Result<(Vec<Offset>, Offset), BatchError> {
-        let (mut cursor, mut seen) = (
-            Cursor {
-                next: 1,
-                end: 51,
-                times: 0..=9,
-            },
-            Vec::new(),
-        );
+        let mut cursor = Cursor {
+            next: 1,
+            end: 51,
+            times: 0..=9,
+        };
+        let mut seen = Vec::new();
         let data = PartitionData::default().with_records(Some(bytes.to_vec().into()));
         cursor.read(data, 100, &mut |it| {
             seen.push(it.offset);

@@ -108,7 +108,8 @@ mod tests {
                 value: value.map(str::to_owned),
             })
         };
-        let (plain, password) = ("log.retention.ms", "ssl.key.password");
+        let plain = "log.retention.ms";
+        let password = "ssl.key.password";
         let all = [setting(plain, Some("1")), setting(password, Some("MARK"))];
         let image = Image::empty("cluster").after(&all).unwrap();
         let exported = |secret: Option<&str>| {

@@ -113,7 +113,9 @@ mod tests {
 
     #[test]
     fn the_scrub_spends_at_most_its_share_of_the_other_fees() {
-        let (mut allowance, mut fees, mut spent) = (Allowance::default(), 0.0, 0.0);
+        let mut allowance = Allowance::default();
+        let mut fees = 0.0;
+        let mut spent = 0.0;
         for _ in 0..10_000 {
             fees += 1.0;
             allowance.earn(fees, 1.0);

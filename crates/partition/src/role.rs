@@ -152,7 +152,8 @@ impl<W, C: ChainHandle> Replica<W, C> {
         log: &mut impl ReplicaLog,
         now_ms: i64,
     ) -> Option<Ended<W>> {
-        let (me, epoch) = (self.members.me, assignment.leader_epoch);
+        let me = self.members.me;
+        let epoch = assignment.leader_epoch;
         let leader = assignment.state.leader;
         let leads = leader == Some(me);
         self.members = Members::of(me, &assignment.state);
@@ -196,7 +197,8 @@ impl<W, C: ChainHandle> Replica<W, C> {
             matches!(self.role, Role::Stopped(_)),
             "the last role has not ended"
         );
-        let (me, epoch) = (self.members.me, assignment.leader_epoch);
+        let me = self.members.me;
+        let epoch = assignment.leader_epoch;
         let leader = assignment.state.leader;
         self.role = if leader == Some(me) {
             self.last_led_epoch = epoch;

@@ -192,7 +192,9 @@ impl Client {
             }
         };
         let outcome = self.options.clock.timeout(limit, handshake).await;
-        if let (Some(encryption), Ok(result)) = (&self.options.encryption, &outcome) {
+        if let Some(encryption) = &self.options.encryption
+            && let Ok(result) = &outcome
+        {
             encryption.note_outcome(
                 &self.address,
                 result.as_ref().ok().map(|it| it.1.peer.node_id),

@@ -134,7 +134,8 @@ mod tests {
             let mut cuts: Vec<_> = cuts.iter().map(|cut| cut.index(bytes.len() + 1)).collect();
             cuts.extend([0, bytes.len()]);
             cuts.sort_unstable();
-            let (mut buffer, mut received) = (BytesMut::new(), Vec::new());
+            let mut buffer = BytesMut::new();
+            let mut received = Vec::new();
             for piece in cuts.windows(2) {
                 buffer.extend_from_slice(&bytes[piece[0]..piece[1]]);
                 while let Some(frame) = decode(&mut buffer).unwrap() {

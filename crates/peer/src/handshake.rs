@@ -125,7 +125,8 @@ const DIFFERENT_SECRETS: &str = "the two nodes have different values of strandli
 
 /// Compares the two hello messages. Returns the reason if the nodes are incompatible.
 fn incompatibility(client: &Hello, server: &Hello) -> Option<String> {
-    let (theirs, ours) = (&client.versions, &server.versions);
+    let theirs = &client.versions;
+    let ours = &server.versions;
     if theirs.start().max(ours.start()) > theirs.end().min(ours.end()) {
         return Some(format!(
             "the connecting node speaks versions {} to {} of the peer protocol, but the listening node speaks {} to {}",
@@ -181,7 +182,8 @@ impl<'t, S: AsyncRead + AsyncWrite + Unpin> Handshake<'t, S> {
     }
 
     async fn receive_magic(&mut self) -> Result<(), HandshakeError> {
-        let (mut bytes, mut filled) = ([0; MAGIC.len()], 0);
+        let mut bytes = [0; MAGIC.len()];
+        let mut filled = 0;
         while filled < bytes.len() {
             match self.socket.read(&mut bytes[filled..]).await? {
                 0 => break,

@@ -125,7 +125,8 @@ mod tests {
     fn take_all(queue: &mut Queue) -> Vec<Vec<u64>> {
         let mut all = Vec::new();
         loop {
-            let (mut frames, mut ids) = (queue.take(), Vec::new());
+            let mut frames = queue.take();
+            let mut ids = Vec::new();
             while let Some(frame) = frame::decode(&mut frames).unwrap() {
                 ids.push(frame.id);
             }

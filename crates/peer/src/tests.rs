@@ -110,7 +110,8 @@ impl Server {
             refuses: Mutex::default(),
             events: sender,
         });
-        let (tasks, shutdown) = (Tasks::new(), Shutdown::new());
+        let tasks = Tasks::new();
+        let shutdown = Shutdown::new();
         let served = Arc::clone(&service) as Arc<dyn PeerService>;
         PeerServer::start(listener, options, served, tasks.clone(), shutdown.clone());
         Self {
@@ -166,7 +167,8 @@ async fn a_thousand_concurrent_calls_share_one_connection() {
     };
     let client = server.client(limited);
     let calls = (0..1000).map(|n| {
-        let (client, request) = (client.clone(), Bytes::from(format!("number {n}")));
+        let client = client.clone();
+        let request = Bytes::from(format!("number {n}"));
         tokio::spawn(async move { (client.call(request.clone(), LONG).await.unwrap(), request) })
     });
     for call in futures::future::join_all(calls).await {
@@ -270,7 +272,8 @@ async fn directory_id_distinguishes_nodes_with_the_same_node_id() {
         identity: Arc::new(move || copied.clone()),
         ..options(2, None)
     };
-    let (first, second) = (server.client(options(2, None)), server.client(other));
+    let first = server.client(options(2, None));
+    let second = server.client(other);
     call(&first, "a").await.unwrap();
     call(&second, "a").await.unwrap();
     drop(second);

@@ -44,7 +44,8 @@ mod tests {
                 .step_by(7)
                 .chain([1_000_000])
             {
-                let (crc, rest) = (crc32c::crc32c(&bytes[..start]), &bytes[start..start + len]);
+                let crc = crc32c::crc32c(&bytes[..start]);
+                let rest = &bytes[start..start + len];
                 let whole = crc32c::crc32c(&bytes[..start + len]);
                 assert_eq!(with_vectors(crc, rest), whole, "{len} bytes at {start}");
                 assert_eq!(crc32c_append(crc, rest), whole);

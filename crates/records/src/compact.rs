@@ -172,7 +172,8 @@ impl DecompressedBatch {
             .saturating_sub(header.base_offset)
             .min(header.last_offset_delta.into())
             .max(0) as i32;
-        let (mut kept, mut body) = (Kept::default(), Vec::new());
+        let mut kept = Kept::default();
+        let mut body = Vec::new();
         self.walk(|record| {
             if record.offset_delta < skipped {
                 return Ok(());

@@ -53,7 +53,10 @@ struct Message {
 impl Message {
     fn take(bytes: &mut Bytes) -> Result<Option<Self>, BatchError> {
         let mut head = bytes.as_ref();
-        let (Ok(offset), Ok(length)) = (head.try_get_i64(), head.try_get_i32()) else {
+        let Ok(offset) = head.try_get_i64() else {
+            return Ok(None);
+        };
+        let Ok(length) = head.try_get_i32() else {
             return Ok(None);
         };
         let size = usize::try_from(length).map_err(|_| BatchError::Length(length))?;
@@ -87,7 +90,8 @@ impl Message {
             Ok(size) => (size <= body.len()).then(|| Some(body.split_to(size))),
             Err(_) => Some(None),
         };
-        let (key, value) = (field()?, field()?);
+        let key = field()?;
+        let value = field()?;
         body.is_empty().then_some(Self {
             offset,
             magic,
@@ -99,11 +103,9 @@ impl Message {
     }
 
     fn convert(self, max_bytes: usize) -> Result<Batch, BatchError> {
-        let (codec, kind, timestamp) = (
-            self.attributes.compression()?,
-            self.attributes.timestamp_type(),
-            self.timestamp,
-        );
+        let codec = self.attributes.compression()?;
+        let kind = self.attributes.timestamp_type();
+        let timestamp = self.timestamp;
         let messages = match codec {
             Compression::None => vec![self],
             codec => self.unwrap_set(codec, max_bytes)?,
@@ -130,10 +132,8 @@ impl Message {
         if (self.magic, codec) == (0, Compression::Lz4) {
             packed = with_right_lz4_checksum(&packed).into();
         }
-        let (mut rest, mut all) = (
-            Bytes::from(decompress(codec, &packed, max_bytes)?),
-            Vec::new(),
-        );
+        let mut rest = Bytes::from(decompress(codec, &packed, max_bytes)?);
+        let mut all = Vec::new();
         while !rest.is_empty() {
             let inner = Self::take(&mut rest)?
                 .filter(|it| it.attributes.compression() == Ok(Compression::None));
@@ -181,7 +181,8 @@ mod tests {
     }
 
     fn read(bytes: Vec<u8>) -> Result<Vec<(Offset, i64)>, BatchError> {
-        let (mut bytes, mut all) = (Bytes::from(bytes), Vec::new());
+        let mut bytes = Bytes::from(bytes);
+        let mut all = Vec::new();
         while let Some(batch) = take_fetched(&mut bytes, 1 << 20)? {
             batch.verify_crc()?;
             for record in records(&batch, 1 << 20)? {

@@ -83,10 +83,8 @@ impl Recompressor {
 
     /// Returns the records of `next` if they can join the earlier ones.
     fn joining(&self, next: &DecompressedBatch) -> Option<Vec<u8>> {
-        let (first, last) = (
-            self.originals.first()?.header(),
-            self.originals.last()?.header(),
-        );
+        let first = self.originals.first()?.header();
+        let last = self.originals.last()?.header();
         let room = self
             .options
             .max_batch_bytes
@@ -99,11 +97,10 @@ impl Recompressor {
 
     /// Returns `None` if the originals are better.
     fn joined(&self) -> Option<Batch> {
-        let (first, last) = (
-            self.originals.first()?.header(),
-            self.originals.last()?.header(),
-        );
-        let (old, is_alone) = (first.attributes, self.originals.len() == 1);
+        let first = self.originals.first()?.header();
+        let last = self.originals.last()?.header();
+        let old = first.attributes;
+        let is_alone = self.originals.len() == 1;
         if is_alone
             && (self.records.len() < MIN_BYTES || old.compression() == Ok(Compression::Zstd))
         {

@@ -85,7 +85,8 @@ impl Catalogue {
     /// Makes `cut` the newest cut. Fails with [`RecoveryError::Outpaced`] if its number is taken.
     /// After another error, the cut may still be committed.
     pub async fn commit(&self, cut: &Cut) -> Result<(), RecoveryError> {
-        let (key, bytes) = (self.cut_key(cut.number), cut.encode());
+        let key = self.cut_key(cut.number);
+        let bytes = cut.encode();
         // An unreadable cut would let the sweep delete the last readable one.
         Cut::decode(&key, &bytes)?;
         let put = self.bucket.put_new(&key, bytes).await?;
@@ -261,7 +262,9 @@ impl Catalogue {
 /// Returns `None` unless `bytes` are the piece's batches, with ascending offsets and epochs.
 fn batches_of(piece: &Piece, mut bytes: Bytes) -> Option<Vec<Batch>> {
     let is_whole = bytes.len() as u64 == piece.bytes;
-    let (mut batches, mut next, mut epoch) = (Vec::new(), piece.base_offset, i32::MIN);
+    let mut batches = Vec::new();
+    let mut next = piece.base_offset;
+    let mut epoch = i32::MIN;
     while !bytes.is_empty() {
         let header = BatchHeader::parse(&bytes).ok()?;
         let size = header.size_in_bytes().min(bytes.len());

@@ -262,7 +262,8 @@ impl Reader<'_> {
     fn piece(&mut self, objects: &[StoredObject], previous: Offset) -> Parsed<Piece> {
         let object = objects.get(self.narrow::<usize>()?);
         let object = object.ok_or("a piece has no object")?;
-        let (position, bytes) = (self.unsigned()?, self.unsigned()?);
+        let position = self.unsigned()?;
+        let bytes = self.unsigned()?;
         let base_offset = previous + self.offset()?;
         let next_offset = base_offset + self.offset()?;
         if position + bytes > object.bytes || next_offset >= MAX_NUMBER {

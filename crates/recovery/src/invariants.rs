@@ -42,7 +42,8 @@ pub(crate) fn check_export(
     update: &Update,
     local_start: Offset,
 ) -> Result<(), Violation> {
-    let (log, old) = (&update.log, &resume.offsets);
+    let log = &update.log;
+    let old = &resume.offsets;
     let kept = match update.is_continued {
         true => old.start..update.joined_from.unwrap_or(old.end),
         false => 0..0,
@@ -55,7 +56,8 @@ pub(crate) fn check_export(
         return Ok(());
     }
     let mut covered = log.log_start_offset.max(log.tiered_end).max(local_start);
-    let (new, end) = (log.pieces.iter().map(Piece::offsets), log.end_offset);
+    let new = log.pieces.iter().map(Piece::offsets);
+    let end = log.end_offset;
     for offsets in std::iter::once(kept)
         .chain(new)
         .chain(std::iter::once(end..end))

@@ -124,7 +124,8 @@ impl Layout {
             .next()
             .map_or(log.tiered_end, |it| it.base_offset);
         let missing_in_chain = non_empty(covered..resume);
-        let (mut pieces, mut next) = (Vec::new(), resume);
+        let mut pieces = Vec::new();
+        let mut next = resume;
         for piece in needed.clone() {
             // A log that is not tiered may be compacted, or have been.
             let has_hole = log.content == Content::Untiered && piece.base_offset > next;

@@ -93,7 +93,8 @@ impl Packer {
     }
 
     fn upload(&mut self) {
-        let (catalogue, id) = (self.catalogue.clone(), self.open);
+        let catalogue = self.catalogue.clone();
+        let id = self.open;
         let mut parts = std::mem::take(&mut self.parts);
         let put = async move {
             // Thousands of tiny parts would cost a system call each.

@@ -38,7 +38,9 @@ impl Catalogue {
         let downloads = stream::iter(select(cut, lost, MAX_BYTES.min(self.memory_bytes / 2)))
             .map(|object| async move { (object.id, self.get(&object).await) })
             .buffer_unordered(PARALLEL_REQUESTS);
-        let (mut contents, mut found, mut errors) = (HashMap::new(), HashSet::new(), Vec::new());
+        let mut contents = HashMap::new();
+        let mut found = HashSet::new();
+        let mut errors = Vec::new();
         for (id, content) in downloads.collect::<Vec<_>>().await {
             match content {
                 Err(error) if error.is_loss() => {
@@ -78,7 +80,8 @@ pub(crate) fn select(cut: &Cut, lost: &HashSet<ObjectId>, max_bytes: u64) -> Vec
         .flat_map(|log| &log.pieces)
         .map(|it| it.object)
         .collect();
-    let (mut chosen, mut by_size) = (Vec::new(), BTreeMap::<u32, Vec<_>>::new());
+    let mut chosen = Vec::new();
+    let mut by_size = BTreeMap::<u32, Vec<_>>::new();
     for object in cut.objects.values().filter(|it| !lost.contains(&it.id)) {
         let used = used.get(&object.id).copied().unwrap_or(0);
         let age_ms = cut.taken_ms.saturating_sub(object.created_ms);

@@ -68,7 +68,8 @@ mod tests {
     #[test]
     fn each_object_is_due_once_in_each_interval() {
         const HOUR: i64 = 3_600_000;
-        let (mut by_hour, week) = ([0; 168], 168 * HOUR);
+        let mut by_hour = [0; 168];
+        let week = 168 * HOUR;
         for random in 0..1680 {
             let object = StoredObject {
                 id: ObjectId { cut: 1, random },

@@ -138,7 +138,8 @@ fn the_second_format_stays_readable() {
 
 #[tokio::test]
 async fn repacking_and_sweeping_keep_the_catalogue_small_and_every_remaining_cut_complete() {
-    let (catalogue, mut cut) = (catalogue(), Cut::default());
+    let catalogue = catalogue();
+    let mut cut = Cut::default();
     for _ in 0..100 {
         cut = advance(&catalogue, &cut).await;
         if cut.number % 7 == 0 {
@@ -184,7 +185,8 @@ async fn deleted_records_leave_the_bucket_after_a_day() {
 
 #[tokio::test]
 async fn a_stale_writer_cannot_commit_even_under_a_swept_number() {
-    let (catalogue, mut cut) = (catalogue(), Cut::default());
+    let catalogue = catalogue();
+    let mut cut = Cut::default();
     for _ in 0..5 {
         cut = advance(&catalogue, &cut).await;
     }
@@ -225,7 +227,8 @@ async fn lost_objects_are_reported() {
     assert_eq!(kinds, [FindingKind::Missing, FindingKind::Corrupt]);
     let missing = catalogue.sweep(&cut, 0).await.unwrap();
     assert_eq!(missing, HashSet::from([ids[0]]));
-    let (before, mut lost) = (cut.clone(), HashSet::new());
+    let before = cut.clone();
+    let mut lost = HashSet::new();
     cut.mark_for_erasure(&ids.iter().copied().collect());
     let errors = catalogue
         .repack(&mut cut, &mut lost, &Background::default())

@@ -41,7 +41,8 @@ impl Catalogue {
         let prefixes = self.children(topics).await?;
         let partition = |prefix: &String| {
             let mut parts = prefix.split('/').skip(2);
-            let (id, index) = (parts.next()?.parse().ok()?, parts.next()?.parse().ok()?);
+            let id = parts.next()?.parse().ok()?;
+            let index = parts.next()?.parse().ok()?;
             let keys = PartitionKeys::new(&self.cluster_id, id, index).ok()?;
             (keys.prefix() == prefix && index >= 0).then_some((id, index))
         };

@@ -103,7 +103,8 @@ impl Replay {
 
     /// Follows the source. Returns only if the broker must stop.
     pub async fn follow(&self) -> ReplayError {
-        let (clock, lines) = (&self.follower.clock, Throttle::new(60_000));
+        let clock = &self.follower.clock;
+        let lines = Throttle::new(60_000);
         loop {
             clock.sleep(POLL_INTERVAL).await;
             match self.follower.poll().await {
@@ -149,10 +150,8 @@ impl Replay {
         index: i32,
     ) -> Result<Arc<ReplayedPartition>, PartitionError> {
         topic.partition(index).ok_or(PartitionError::Unknown)?;
-        let (id, now) = (
-            TopicPartition::new(topic.name().clone(), index),
-            self.follower.clock.instant(),
-        );
+        let id = TopicPartition::new(topic.name().clone(), index);
+        let now = self.follower.clock.instant();
         let open = || {
             ReplayedPartition::new(
                 id.clone(),

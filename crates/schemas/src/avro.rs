@@ -52,10 +52,8 @@ impl AvroSchema {
         configure_avro();
         // Some clients repeat the definitions of their references.
         let all = parse(&source.text, &[]).or_else(|_| parse(&source.text, &source.references))?;
-        let (nodes, is_raw) = (
-            Arc::new(Nodes::of(&all)?),
-            matches!(root(&all), Schema::Bytes),
-        );
+        let nodes = Arc::new(Nodes::of(&all)?);
+        let is_raw = matches!(root(&all), Schema::Bytes);
         let parsed = Parsed::try_new(all, |all| {
             GenericDatumReader::builder(root(all))
                 .resolved_writer_schemata(ResolvedSchema::new(all)?)

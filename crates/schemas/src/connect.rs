@@ -68,7 +68,8 @@ impl<'a> Envelope<'a> {
             payload: &'a RawValue,
         }
         let fields: Fields<'a> = serde_json::from_str(text).ok()?;
-        let (schema, payload) = (fields.schema.get(), fields.payload.get());
+        let schema = fields.schema.get();
+        let payload = fields.payload.get();
         (schema.starts_with('{') && schema.len() <= MAX_SOURCE_BYTES)
             .then_some(Self { schema, payload })
     }
@@ -231,7 +232,8 @@ impl Walk {
         text: &'a str,
     ) -> Option<Vec<Datum<'a>>> {
         self.spend(record_bytes(shape))?;
-        let (mut values, mut next) = (vec![Datum::Null; parts.len()], 0);
+        let mut values = vec![Datum::Null; parts.len()];
+        let mut next = 0;
         for_each_field(text, |name, it| {
             // The converter keeps the schema's order. A search counts against the budget.
             let found = match shape.get(next) {

@@ -18,7 +18,8 @@ type Tree = Unfolding<*const Value>;
 
 pub(crate) fn data_type(source: &Source) -> Result<DataType, Undecodable> {
     let parse = |text: &str| serde_json::from_str::<Value>(text).map_err(Undecodable::new);
-    let (root, mut documents) = (parse(&source.text)?, Vec::new());
+    let root = parse(&source.text)?;
+    let mut documents = Vec::new();
     for (name, text) in &source.references {
         documents.push((&**name, parse(text)?));
     }

@@ -123,7 +123,8 @@ pub(crate) fn split(count: i64, per_second: i64) -> (i64, u32) {
 /// MySQL's times can be negative, or longer than a day.
 fn time(count: i64, per_second: i64) -> Datum<'static> {
     let (seconds, nanos) = split(count.saturating_abs(), per_second);
-    let (sign, hours) = (if count < 0 { "-" } else { "" }, seconds / 3600);
+    let sign = if count < 0 { "-" } else { "" };
+    let hours = seconds / 3600;
     match Datum::time(seconds % 3600, nanos) {
         Ok(Datum::Text(rest)) => Datum::Text(format!("{sign}{hours:02}{}", &rest[2..])),
         _ => Datum::Null,

@@ -65,7 +65,8 @@ impl Registry {
         topic: &str,
         wanted: &Wanted,
     ) -> Result<Resolved, RegistryUnavailable> {
-        let (mut resolved, mut bytes) = (Resolved::default(), 0);
+        let mut resolved = Resolved::default();
+        let mut bytes = 0;
         let subject = |part: Part| format!("{topic}-{}", part.name());
         for part in [Part::Key, Part::Value] {
             self.with_misses(&subject(part), |it, _| it.repeated = wanted.repeated(part));
@@ -134,7 +135,8 @@ impl Registry {
             Some((found, until_ms)) if self.clock.monotonic_ms() < until_ms => return Ok(found),
             expired => expired.and_then(|it| it.0.ok()),
         };
-        if let (SchemaId::Number(number), None) = (id, &old)
+        if let SchemaId::Number(number) = id
+            && old.is_none()
             && !(has_reserve
                 && self.with_misses(subject, |it, now_ms| it.has_reserve_for(number, now_ms)))
             && !self.may_request(subject, number).await?
@@ -205,7 +207,8 @@ impl Registry {
     }
 
     fn with_misses<T>(&self, subject: &str, work: impl FnOnce(&mut Misses, i64) -> T) -> T {
-        let (mut all, now_ms) = (self.misses.lock(), self.clock.monotonic_ms());
+        let mut all = self.misses.lock();
+        let now_ms = self.clock.monotonic_ms();
         if all.len() > MAX_SUBJECTS {
             all.retain(|_, it| !it.is_over(now_ms));
         }

@@ -167,7 +167,8 @@ impl AuditLog {
             if let Some(call) = actor.call {
                 line["call"] = call.into();
             }
-            if let (Value::Object(line), Value::Object(details)) = (&mut line, shortened(details()))
+            if let Value::Object(line) = &mut line
+                && let Value::Object(details) = shortened(details())
             {
                 line.extend(details);
             }

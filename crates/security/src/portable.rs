@@ -50,7 +50,8 @@ impl PortableClient {
     /// # Errors
     /// Fails if the settings or the stores are unusable.
     pub fn pack(config: &ClientConfig) -> Result<String, String> {
-        let (ssl, protocol) = (&config.ssl, config.security_protocol);
+        let ssl = &config.ssl;
+        let protocol = config.security_protocol;
         let login = config.named_login.clone();
         match (&login, protocol.has_sasl()) {
             (Some(_), false) => {

@@ -27,7 +27,8 @@ pub fn unseal(passphrase: &str, sealed: &[u8]) -> Option<Vec<u8>> {
 }
 
 fn key(passphrase: &str, salt: &[u8; SALT_BYTES]) -> Option<LessSafeKey> {
-    let (mut key, algorithm) = ([0; 32], pbkdf2::PBKDF2_HMAC_SHA256);
+    let mut key = [0; 32];
+    let algorithm = pbkdf2::PBKDF2_HMAC_SHA256;
     pbkdf2::derive(algorithm, ITERATIONS, salt, passphrase.as_bytes(), &mut key);
     Some(LessSafeKey::new(UnboundKey::new(&AES_256_GCM, &key).ok()?))
 }

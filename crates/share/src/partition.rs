@@ -153,8 +153,10 @@ impl SharePartition {
     pub fn acquire(&mut self, extents: &[Extent], demand: &mut Demand) -> Option<Acquisition> {
         let next = self.next_offset()?;
         let first = extents.partition_point(|it| it.offsets.end <= next);
-        let (mut choice, mut used) = (Choice::new(demand), Vec::new());
-        let (new, window_end) = (InFlight::default(), self.window_end());
+        let mut choice = Choice::new(demand);
+        let mut used = Vec::new();
+        let new = InFlight::default();
+        let window_end = self.window_end();
         let mut has_changed = false;
         for (
             index,
@@ -186,7 +188,8 @@ impl SharePartition {
                 used.push(index);
             }
         }
-        let (ranges, ticket) = (choice.finish(), self.ticket + 1);
+        let ranges = choice.finish();
+        let ticket = self.ticket + 1;
         for Acquired {
             offsets,
             delivery_count,
@@ -231,7 +234,9 @@ impl SharePartition {
         for (range, verdict) in all {
             self.check(member, range, *verdict)?;
         }
-        let (renewed, limits, tally) = (self.lock(member, now_ms), &self.limits, &mut self.tally);
+        let renewed = self.lock(member, now_ms);
+        let limits = &self.limits;
+        let tally = &mut self.tally;
         for (range, verdict) in all {
             if *verdict == Verdict::Accept {
                 skipped::complete(&mut self.skipped, range);

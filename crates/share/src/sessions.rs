@@ -201,7 +201,8 @@ mod tests {
 
     #[test]
     fn each_epoch_is_accepted_once() {
-        let (mut sessions, a) = (Sessions::default(), &member(0));
+        let mut sessions = Sessions::default();
+        let a = &member(0);
         assert_eq!(sessions.advance(a, 1), Err(SessionError::NotFound));
         sessions.open(a, 7, 1).unwrap();
         let accepted = [0, 2, 1, 1, -2, 2, -1].map(|epoch| sessions.advance(a, epoch).is_ok());
@@ -210,7 +211,8 @@ mod tests {
 
     #[test]
     fn a_fetch_adds_and_forgets_partitions() {
-        let (mut sessions, a) = (Sessions::default(), &member(0));
+        let mut sessions = Sessions::default();
+        let a = &member(0);
         sessions.open(a, 7, 1).unwrap();
         sessions.fetch(a, ids([2, 1, 2]), vec![]).unwrap();
         let view = sessions.fetch(a, ids([2, 0]), ids([1])).unwrap();
@@ -222,7 +224,8 @@ mod tests {
 
     #[test]
     fn an_old_connection_does_not_end_the_new_session() {
-        let (mut sessions, a) = (Sessions::default(), member(0));
+        let mut sessions = Sessions::default();
+        let a = member(0);
         sessions.open(&a, 7, 1).unwrap();
         sessions.open(&a, 8, 1).unwrap();
         assert_eq!(

@@ -58,7 +58,8 @@ impl<T: Clone + Default + PartialEq> Spans<T> {
         if range.end > self.end() {
             self.runs.push((range.end, T::default()));
         }
-        let (first, after) = (self.split(from), self.split(range.end));
+        let first = self.split(from);
+        let after = self.split(range.end);
         for index in first..after {
             let length = self.runs[index].0 - self.start_of(index);
             change(&mut self.runs[index].1, length);
@@ -113,9 +114,11 @@ mod tests {
     fn runs_agree_with_an_array_and_are_joined() {
         for_each_seed(50, |seed| {
             let mut random = Random::new(seed);
-            let (mut spans, mut array) = (Spans::new(0), [0; 60]);
+            let mut spans = Spans::new(0);
+            let mut array = [0; 60];
             for step in 0..100 {
-                let (from, value) = (random.below(50), 1 + random.below(2));
+                let from = random.below(50);
+                let value = 1 + random.below(2);
                 let to = from + random.below(10);
                 spans.update(from as i64..to as i64, |it, _| *it = value);
                 array[from..to].fill(value);

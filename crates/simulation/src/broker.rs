@@ -120,7 +120,8 @@ impl Broker {
             leader_epoch: image.leader_epoch,
             partition_epoch: image.partition_epoch,
         };
-        let (disk, has_moved) = (&mut self.disk, !image.partition.replicas.contains(&self.id));
+        let disk = &mut self.disk;
+        let has_moved = !image.partition.replicas.contains(&self.id);
         // The producers of an ended term get an error, which promises nothing.
         match &mut self.replica {
             Some(replica) if has_moved => {
@@ -177,7 +178,8 @@ impl Broker {
 
     /// Returns the records that the broker acknowledges now.
     pub(crate) fn acknowledge(&mut self) -> Vec<Produced> {
-        let (written, committed) = (offset(self.disk.written), offset(self.disk.high_watermark));
+        let written = offset(self.disk.written);
+        let committed = offset(self.disk.high_watermark);
         let waiters = self.replica.as_mut().and_then(Replica::waiters);
         waiters.map_or(Vec::new(), |it| it.take_reached(written, committed))
     }
@@ -192,7 +194,8 @@ impl Broker {
     /// On the leader, advances the high watermark. Returns the leader epoch and an ISR proposal, if
     /// a proposal is needed.
     pub(crate) fn lead(&mut self, now_ms: i64) -> Option<(i32, IsrProposal)> {
-        let (replica, image) = (self.replica.as_mut()?, self.image.as_ref()?);
+        let replica = self.replica.as_mut()?;
+        let image = self.image.as_ref()?;
         let around = LeaderContext {
             min_isr: self.min_isr,
             max_lag_ms: MAX_LAG_MS,

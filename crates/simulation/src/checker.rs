@@ -75,7 +75,8 @@ impl Checker {
         topic: &Topic,
         now_ms: i64,
     ) {
-        let (tiered, settings) = (&bucket.entries, &topic.settings);
+        let tiered = &bucket.entries;
+        let settings = &topic.settings;
         if let Some(last) = tiered[..bucket.log_start].last() {
             let left_bytes = (self.longest_log - bucket.log_start) as u64 * topic.record_bytes;
             assert!(

@@ -46,13 +46,14 @@ enum Stage {
 impl Catalogue {
     /// Captures the partition on a leader that knows its high watermark, unless a cut is in progress.
     pub(crate) fn capture(&mut self, (at, broker): (usize, &Broker), random: &mut Random) {
-        let (Some(term), None) = (broker.term(), &self.attempt) else {
+        let Some(term) = broker.term() else {
             return;
         };
-        let (start, end) = (
-            offset(broker.disk.log_start),
-            offset(broker.disk.high_watermark),
-        );
+        if self.attempt.is_some() {
+            return;
+        }
+        let start = offset(broker.disk.log_start);
+        let end = offset(broker.disk.high_watermark);
         let mut resume = self.newest.resume(0);
         let joined = self.newest.pieces.iter().rev().nth(1 + random.below(8));
         resume.join = joined.map(|it| Join {
@@ -112,8 +113,9 @@ impl Catalogue {
         let lost = Refusal::Skipped("the leader is gone, or cannot read");
         let chain = broker.replica.as_ref().ok_or(lost.clone())?.chain().clone();
         let Stage::Exporting(export, step) = &mut attempt.stage else {
-            let (content, offsets, resume) =
-                (Content::Untiered, attempt.offsets.clone(), &attempt.resume);
+            let content = Content::Untiered;
+            let offsets = attempt.offsets.clone();
+            let resume = &attempt.resume;
             let known = Export::known_tiered_end(
                 content,
                 offsets.end,
@@ -133,14 +135,13 @@ impl Catalogue {
             attempt.stage = Stage::Exporting(Box::new(export), step);
             return Ok(());
         };
-        let (facts, disk) = (facts(broker, attempt.epoch, &attempt.resume), &broker.disk);
+        let facts = facts(broker, attempt.epoch, &attempt.resume);
+        let disk = &broker.disk;
         if let Step::Read(range) = step {
             let from = len(range.start).max(disk.local_start);
             let to = len(range.end).min(from + 3).min(disk.log.len());
-            let (entries, offsets) = (
-                disk.log.get(from..to).unwrap_or_default(),
-                offset(from)..offset(to),
-            );
+            let entries = disk.log.get(from..to).unwrap_or_default();
+            let offsets = offset(from)..offset(to);
             match entries.last().filter(|_| !fails) {
                 Some(last) if export.read(&offsets, last.epoch, &facts).is_ok() => {
                     export.push(self.put(entries, offsets))
@@ -154,11 +155,9 @@ impl Catalogue {
     }
 
     fn put(&mut self, entries: &[Entry], offsets: Range<Offset>) -> Piece {
-        let (cut, random, bytes) = (
-            self.number + 1,
-            self.objects.len() as u64,
-            entries.len() as u64,
-        );
+        let cut = self.number + 1;
+        let random = self.objects.len() as u64;
+        let bytes = entries.len() as u64;
         let id = ObjectId { cut, random };
         self.objects.insert(
             id,
@@ -230,7 +229,8 @@ impl Catalogue {
 }
 
 fn facts(broker: &mut Broker, epoch: LeaderEpoch, resume: &Resume) -> Facts {
-    let (disk, replica) = (&broker.disk, broker.replica.as_mut().unwrap());
+    let disk = &broker.disk;
+    let replica = broker.replica.as_mut().unwrap();
     let resumed = usize::try_from(resume.offsets.end - 1)
         .ok()
         .filter(|at| *at >= disk.log_start);

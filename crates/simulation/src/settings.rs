@@ -46,10 +46,8 @@ impl Topic {
     /// Three of four topics have the defaults.
     pub(crate) fn draw(random: &mut Random) -> Self {
         // A quiet partition waits for the upload delay, and a busier one rolls early.
-        let (record_bytes, mut settings) = (
-            [1 << 10, 1 << 20, 16 << 20][random.below(3)],
-            default_settings(),
-        );
+        let record_bytes = [1 << 10, 1 << 20, 16 << 20][random.below(3)];
+        let mut settings = default_settings();
         if random.chance(25) {
             (settings.is_cheap, settings.retention_ms) = (random.chance(50), -1);
             settings.retention_bytes = 20 * record_bytes as i64;

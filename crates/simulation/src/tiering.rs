@@ -34,7 +34,8 @@ pub(crate) struct Turn {
 
 impl Turn {
     pub(crate) fn begin(broker: &Broker) -> Self {
-        let (replica, mut turn) = (broker.replica.as_ref().unwrap(), plan::Turn::default());
+        let replica = broker.replica.as_ref().unwrap();
+        let mut turn = plan::Turn::default();
         turn.is_over_rate = !broker.pressures.may_upload;
         Self {
             epoch: replica.last_led_epoch(),
@@ -68,7 +69,9 @@ impl Turn {
             let has_more = self.turn.has_uploaded;
             return Some(Outcome::Done { has_more });
         };
-        if let (Step::Upload(upload), Some(state)) = (step, &state) {
+        if let Step::Upload(upload) = step
+            && let Some(state) = &state
+        {
             self.check_cut(upload, state, storage);
         }
         (self.step, self.turn) = (Some(step), turn);
@@ -95,10 +98,8 @@ impl Turn {
         broker: &mut Broker,
         storage: &mut Storage<'_>,
     ) -> Option<()> {
-        let (now_ms, interval_ms) = (
-            storage.now.wall_ms,
-            storage.topic.settings.retention_check_interval_ms,
-        );
+        let now_ms = storage.now.wall_ms;
+        let interval_ms = storage.topic.settings.retention_check_interval_ms;
         match step {
             Step::Open | Step::FindMissing => drop(storage.bucket.load(&self.chain)),
             Step::Verify => self.verify(broker, storage.bucket)?,
@@ -155,7 +156,8 @@ impl Turn {
         broker: &mut Broker,
         storage: &mut Storage<'_>,
     ) -> Option<()> {
-        let (from, now_ms) = (len(plan.from), storage.now.wall_ms);
+        let from = len(plan.from);
+        let now_ms = storage.now.wall_ms;
         let segment_end = broker.disk.segment_end(from);
         let end = segment_end.unwrap_or(usize::MAX).min(len(plan.limit));
         if plan.accepts(plan.from, Some(end) == segment_end) {
@@ -190,9 +192,8 @@ impl Turn {
         Storage { topic, now, .. }: &Storage<'_>,
     ) -> Option<State> {
         let deleted_by_ms = self.progress(broker)?.deleted_by_ms;
-        let (disk, bytes) = (&broker.disk, |records: usize| {
-            records as u64 * topic.record_bytes
-        });
+        let disk = &broker.disk;
+        let bytes = |records: usize| records as u64 * topic.record_bytes;
         let mut state = State {
             settings: topic.settings,
             log: LogState {
@@ -221,7 +222,8 @@ impl Turn {
             ..State::default()
         };
         let from = len(state.next_to_upload()).min(disk.log.len());
-        let (waiting, sealed_end) = (&disk.log[from..], disk.segment_end(from));
+        let waiting = &disk.log[from..];
+        let sealed_end = disk.segment_end(from);
         let first = &waiting[..sealed_end.map_or(waiting.len(), |end| end - from)];
         state.untiered = Untiered {
             is_sealed: sealed_end.is_some(),

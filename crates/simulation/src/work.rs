@@ -88,8 +88,8 @@ impl Worker {
         let Some(jobs) = broker.jobs(self.kind) else {
             return false;
         };
-        let (has_failed, is_halted) =
-            (jobs.failure(self.kind).is_some(), jobs.is_halted(self.kind));
+        let has_failed = jobs.failure(self.kind).is_some();
+        let is_halted = jobs.is_halted(self.kind);
         let is_marked = self.barred.is_some_and(|it| it.0 == broker.roles);
         assert_eq!(
             has_failed || is_halted,

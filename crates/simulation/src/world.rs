@@ -214,7 +214,8 @@ impl World {
 
     /// Gives each kind of a broker's background work a few steps.
     fn work(&mut self, at: usize) {
-        let (cut, is_complete) = (&self.catalogue.newest, self.has_complete_cuts);
+        let cut = &self.catalogue.newest;
+        let is_complete = self.has_complete_cuts;
         let mut storage = Storage {
             bucket: &mut self.bucket,
             topic: &self.topic,
@@ -264,7 +265,8 @@ impl World {
     fn report(&mut self, at: usize) {
         let broker = &self.brokers[at];
         let Some(image) = &broker.image else { return };
-        let (from, end) = ((broker.id, broker.epoch), broker.disk.log_end());
+        let from = (broker.id, broker.epoch);
+        let end = broker.disk.log_end();
         if image.partition.awaits_log_ends()
             && self.controller.report(from, image.partition_epoch, end)
         {
@@ -277,7 +279,8 @@ impl World {
 
     /// Restores a new leader's missing records from the chain and the cut, and accepts the loss of the rest.
     fn continue_after_loss(&mut self, at: usize) {
-        let (leader, image) = (&mut self.brokers[at], &self.controller.image);
+        let leader = &mut self.brokers[at];
+        let image = &self.controller.image;
         self.bucket.take_over(&mut leader.disk, image.leader_epoch);
         self.catalogue.restore(&mut leader.disk, &self.bucket);
         self.checker.accept_loss(leader, image);
@@ -299,7 +302,8 @@ impl World {
 
     fn break_something(&mut self) {
         let at = self.random.below(self.brokers.len());
-        let (id, random) = (self.brokers[at].id, &mut self.random);
+        let id = self.brokers[at].id;
+        let random = &mut self.random;
         let broker = &mut self.brokers[at];
         match random.below(12) {
             // Kill the process. The page cache survives.
@@ -379,10 +383,8 @@ impl World {
             }
             let partition = &self.controller.image.partition;
             let is_new = |entry: &Entry| entry.value >= before;
-            let (retention_ms, now_ms) = (
-                self.topic.settings.retention_ms,
-                clocks(self.now_ms).wall_ms,
-            );
+            let retention_ms = self.topic.settings.retention_ms;
+            let now_ms = clocks(self.now_ms).wall_ms;
             let is_overdue = |ms| retention_ms >= 0 && now_ms - ms > retention_ms + DAY_MS;
             if partition.isr.len() == partition.replicas.len()
                 && self.checker.committed[..self.checker.in_cut]

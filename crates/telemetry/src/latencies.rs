@@ -60,7 +60,8 @@ impl LatencyCounts {
 
     /// Estimates a quantile in seconds, as Prometheus does. Returns 0 without observations.
     pub fn quantile(&self, quantile: f64) -> f64 {
-        let (mut rank, mut lower) = (quantile * self.total() as f64, 0.0);
+        let mut rank = quantile * self.total() as f64;
+        let mut lower = 0.0;
         for (count, upper) in self.0.iter().zip(LATENCY_BUCKETS) {
             let count = *count as f64;
             if rank <= count {

@@ -78,7 +78,8 @@ pub fn set_logger_levels<'a>(
     validate_only: bool,
 ) -> Result<(), LoggerError> {
     let mut state = STATE.lock();
-    let (known, mut changed) = (state.levels(), state.changed.clone());
+    let known = state.levels();
+    let mut changed = state.changed.clone();
     for (name, level) in changes {
         let is_path = |next: char| next.is_ascii_alphanumeric() || matches!(next, '_' | ':' | '.');
         let shown = || name.chars().take(MAX_NAME_BYTES).collect();

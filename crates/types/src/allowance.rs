@@ -95,7 +95,8 @@ mod tests {
     // W-9
     #[test]
     fn a_client_that_waits_gets_the_burst_and_then_the_rate() {
-        let (mut allowance, mut now_ms) = (Allowance::default(), 1_000_000);
+        let mut allowance = Allowance::default();
+        let mut now_ms = 1_000_000;
         assert_eq!(allowance.charge(1000.0, RATE, now_ms), 0);
         for _ in 0..100 {
             now_ms += allowance.charge(30.0, RATE, now_ms);
@@ -114,8 +115,9 @@ mod tests {
 
     #[test]
     fn paced_work_repays_its_whole_debt_at_the_current_rate() {
-        let (mut allowance, rate, mut copied) =
-            (Allowance::default(), Rate::of_bytes(50_000, 100), 0);
+        let mut allowance = Allowance::default();
+        let rate = Rate::of_bytes(50_000, 100);
+        let mut copied = 0;
         for now_ms in (0..=9990).step_by(30) {
             while allowance.pace(0, rate, now_ms) == 0 {
                 allowance.pace(1000, rate, now_ms);

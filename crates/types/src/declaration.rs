@@ -39,9 +39,11 @@ struct Parser<'a> {
 
 impl<'a> Parser<'a> {
     fn fields(&mut self, depth: usize) -> Result<Vec<DataField>> {
-        let (mut fields, mut columns) = (Vec::<DataField>::new(), 0);
+        let mut fields = Vec::<DataField>::new();
+        let mut columns = 0;
         loop {
-            let (start, name) = (*self, self.name()?);
+            let start = *self;
+            let name = self.name()?;
             if fields.iter().any(|it| it.name == name) {
                 return Err(start.expected("a name that is not declared yet"));
             }
@@ -77,7 +79,8 @@ impl<'a> Parser<'a> {
     }
 
     fn kind(&mut self, depth: usize) -> Result<DataType> {
-        let (start, word) = (*self, self.word().to_ascii_lowercase());
+        let start = *self;
+        let word = self.word().to_ascii_lowercase();
         Ok(DataType::Scalar(match &*word {
             "boolean" | "bool" => Scalar::Boolean,
             "int" | "integer" => Scalar::Int,
@@ -117,7 +120,8 @@ impl<'a> Parser<'a> {
 
     fn decimal(&mut self) -> Result<Scalar> {
         self.require('(')?;
-        let (start, precision) = (*self, self.word().parse());
+        let start = *self;
+        let precision = self.word().parse();
         let scale = if self.take(',') {
             self.word().parse()
         } else {

@@ -20,7 +20,8 @@ fn read<E>(
     mut next_byte: impl FnMut() -> Result<u8, E>,
     too_long: E,
 ) -> Result<u64, E> {
-    let (mut value, mut shift) = (0, 0);
+    let mut value = 0;
+    let mut shift = 0;
     loop {
         let byte = next_byte()?;
         // The last possible byte has room for fewer than seven bits, and none can follow it.

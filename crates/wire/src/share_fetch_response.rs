@@ -134,7 +134,8 @@ mod tests {
 
     #[test]
     fn every_version_matches_the_kafka_protocol_encoder() {
-        let (api, sizes) = (served(78).unwrap(), RECORDS.map(<[u8]>::len));
+        let api = served(78).unwrap();
+        let sizes = RECORDS.map(<[u8]>::len);
         for header in (api.min..=api.max).map(header) {
             let frame = encode_share_fetch_response(&header, &response(), &sizes).unwrap();
             let mut ours = frame.bytes.to_vec();

@@ -68,7 +68,8 @@ fn unknown_tags_stay_within_the_estimate() {
 /// Uses arrays of the smallest elements, with sizes up to the limit.
 #[test]
 fn small_elements_stay_within_the_estimate() {
-    let (metadata, list_groups) = (served(3).unwrap(), served(16).unwrap());
+    let metadata = served(3).unwrap();
+    let list_groups = served(16).unwrap();
     let mut largest = 0;
     for count in [0, 1, 100, 14_000, 20_000, 40_000, 1_000_000] {
         let mut topics = varint_bytes(count + 1);

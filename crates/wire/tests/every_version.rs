@@ -66,7 +66,8 @@ fn truncated_bodies_fail_and_trailing_bytes_are_ignored() {
             }
             // Some clients send trailing bytes. They are ignored, as in Kafka.
             let longer = Bytes::from([&body[..], &[0, 1, 255]].concat());
-            let (name, whole) = (api.name, check_body(api, version, &body));
+            let name = api.name;
+            let whole = check_body(api, version, &body);
             assert_eq!(check_body(api, version, &longer), whole, "{name} {version}");
             let again = each::decode_and_encode(&header(api, version), longer).unwrap();
             assert_eq!(again, body, "{name} {version}");

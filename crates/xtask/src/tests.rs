@@ -15,7 +15,9 @@ pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
 
 /// Returns `None` if no system tests are wanted.
 fn system_arguments(arguments: &[String]) -> Result<Option<Vec<String>>, Failure> {
-    let (mut is_wanted, mut passed, mut names) = (false, Vec::new(), Vec::new());
+    let mut is_wanted = false;
+    let mut passed = Vec::new();
+    let mut names = Vec::new();
     let mut rest = arguments.iter();
     while let Some(argument) = rest.next() {
         match argument.as_str() {

@@ -51,7 +51,8 @@ impl Compressor {
             }
         };
         let mut packed = Vec::with_capacity(zstd::zstd_safe::compress_bound(plain.len()) + 64);
-        let (mut input, mut output) = (InBuffer::around(plain), OutBuffer::around(&mut packed));
+        let mut input = InBuffer::around(plain);
+        let mut output = OutBuffer::around(&mut packed);
         encoder.run(&mut input, &mut output)?;
         if input.pos() < plain.len() || encoder.flush(&mut output)? > 0 {
             return Err(std::io::Error::other("the output exceeds its bound").into());
@@ -62,7 +63,8 @@ impl Compressor {
     }
 
     fn add_to_sample(&mut self, plain: usize, packed: usize) {
-        let (plain, packed) = (self.sample.0 + plain, self.sample.1 + packed);
+        let plain = self.sample.0 + plain;
+        let packed = self.sample.1 + packed;
         self.sample = (plain, packed);
         if plain >= SAMPLE_BYTES {
             self.sample = (0, 0);
@@ -107,7 +109,8 @@ impl Decompressor {
         };
         // The spare byte shows a response that is longer than announced.
         let mut plain = Vec::with_capacity(plain_bytes + 1);
-        let (mut input, mut output) = (InBuffer::around(packed), OutBuffer::around(&mut plain));
+        let mut input = InBuffer::around(packed);
+        let mut output = OutBuffer::around(&mut plain);
         decoder.run(&mut input, &mut output)?;
         if input.pos() != packed.len() || output.pos() != plain_bytes {
             return Err(TransferError::Invalid("its content has another size"));
@@ -140,7 +143,8 @@ mod tests {
     // Z-1
     #[test]
     fn a_response_profits_from_the_earlier_ones() {
-        let (mut leader, plain) = (Compressor::default(), noise(5000));
+        let mut leader = Compressor::default();
+        let plain = noise(5000);
         assert!(leader.compress(&plain, 0).unwrap().0.len() > 5000);
         assert!(leader.compress(&plain, 1).unwrap().0.len() < 100);
     }
@@ -176,7 +180,8 @@ mod tests {
         fn the_stream_survives_lost_responses_and_new_connections(
             steps in prop::collection::vec((0..6u8, prop_oneof![1..2000usize, 100_000..600_000usize]), 1..12),
         ) {
-            let (mut leader, mut follower) = (Compressor::default(), Decompressor::default());
+            let mut leader = Compressor::default();
+            let mut follower = Decompressor::default();
             for (event, bytes) in steps {
                 let plain = [noise(bytes), vec![event; bytes / 3]].concat();
                 if event == 0 {

@@ -109,7 +109,8 @@ impl Envelope {
         if let Some(key) = &mut key {
             bytes.try_copy_to_slice(&mut key.0).map_err(short)?;
         }
-        let (mut pieces, mut total) = (Vec::new(), 0);
+        let mut pieces = Vec::new();
+        let mut total = 0;
         while flags & PARCELS != 0 && bytes.has_remaining() {
             let piece = Piece {
                 parcel: Uuid::from_u128(bytes.try_get_u128().map_err(short)?),

@@ -59,7 +59,8 @@ mod tests {
 
     #[test]
     fn pauses_grow_until_the_store_has_worked_for_a_while() {
-        let (mut pauses, now) = (Pauses::default(), Instant::now());
+        let mut pauses = Pauses::default();
+        let now = Instant::now();
         let seconds = [(); 7].map(|()| pauses.next(now).as_secs());
         assert_eq!(seconds, [2, 4, 8, 16, 32, 60, 60]);
         assert_eq!(pauses.next(now + SETTLED), FIRST_PAUSE);

@@ -130,9 +130,12 @@ impl Parcels {
     /// Replaces the content of a sealed envelope with ranges of parcels. It stays if the round is
     /// small, or if an upload fails.
     pub async fn send(self: &Arc<Self>, turn: ParcelTurn, mut envelope: Envelope) -> Envelope {
-        let (Content::Inline(payload), Some(_)) = (&envelope.content, &envelope.key) else {
+        let Content::Inline(payload) = &envelope.content else {
             return envelope;
         };
+        if envelope.key.is_none() {
+            return envelope;
+        }
         let gathered = self
             .rounds
             .gather(turn.0, payload.clone(), |it| self.ship(it));

@@ -91,7 +91,8 @@ impl<T> Rounds<T> {
 
     /// Fails with the time of the next round.
     fn try_join(&self, follower: BrokerId) -> Result<Arc<Round<T>>, Instant> {
-        let (mut state, now) = (self.state.lock(), self.clock.instant());
+        let mut state = self.state.lock();
+        let now = self.clock.instant();
         let is_lagging = state.lagging.remove(&follower);
         state.expected.insert(follower);
         if let Some(round) = state.last.upgrade().filter(|it| it.admit(follower)) {
@@ -124,7 +125,8 @@ impl<T> Rounds<T> {
         close: impl FnOnce(Vec<Bytes>) -> T,
     ) -> (Arc<T>, usize) {
         self.state.lock().is_used = true;
-        let (round, mut index) = (Arc::clone(&turn.round), None);
+        let round = Arc::clone(&turn.round);
+        let mut index = None;
         round.gathering.send_modify(|it| {
             index = (!it.is_closed).then_some(it.responses.len());
             it.responses.extend(index.map(|_| response.clone()));

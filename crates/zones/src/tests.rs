@@ -65,7 +65,8 @@ impl Pair {
     }
 
     async fn open(&mut self, envelope: Envelope) -> Result<Bytes, TransferError> {
-        let (bytes, from) = (envelope.encode().concat(), (LEADER, Some(&*self.follower)));
+        let bytes = envelope.encode().concat();
+        let from = (LEADER, Some(&*self.follower));
         self.inbox.open(bytes.into(), from, &self.cpu).await
     }
 
@@ -94,7 +95,8 @@ async fn a_large_response_travels_encrypted_through_the_bucket() {
     assert!(pair.keys().await.is_empty());
     assert!(pair.open(small).await.unwrap() == response(300_000));
 
-    let (large, keys) = (pair.send(9 << 20).await, pair.keys().await);
+    let large = pair.send(9 << 20).await;
+    let keys = pair.keys().await;
     assert!(large.clone().encode().concat().len() < 100);
     assert!(keys.len() == 2 && keys.iter().all(|it| it.starts_with("parcels/cluster/1/")));
     for key in keys {
@@ -146,7 +148,8 @@ async fn the_follower_asks_for_bytes_after_a_damaged_slow_or_missing_parcel() {
 // Z-6
 #[tokio::test(start_paused = true)]
 async fn a_store_that_stays_slow_is_left_although_it_works() {
-    let (mut pair, slow) = (Pair::new(), Some(Fault::Slow(Duration::from_millis(700))));
+    let mut pair = Pair::new();
+    let slow = Some(Fault::Slow(Duration::from_millis(700)));
     pair.store.plan(On::Put, "parcels", [slow; 3]);
     pair.store.plan(On::Get, "parcels", [slow; 4]);
     for _ in 0..3 {
@@ -162,7 +165,8 @@ async fn a_store_that_stays_slow_is_left_although_it_works() {
 #[tokio::test(start_paused = true)]
 async fn a_follower_without_memory_asks_for_bytes_once() {
     let mut pair = Pair::new();
-    let (follower, envelope) = (Arc::clone(&pair.follower), pair.send(400_000).await);
+    let follower = Arc::clone(&pair.follower);
+    let envelope = pair.send(400_000).await;
     let _other = follower.room_to_download(500_000).await;
     assert!(matches!(
         pair.open(envelope).await,

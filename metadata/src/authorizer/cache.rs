@@ -41,7 +41,8 @@ impl TopicDecisions {
             Ok(at) => return Some(self.decisions[at].2),
             Err(at) => at,
         };
-        let (operations, bytes) = (decide()?, self.bytes + size_of::<Decision>() + name.len());
+        let operations = decide()?;
+        let bytes = self.bytes + size_of::<Decision>() + name.len();
         if bytes <= MAX_BYTES {
             self.bytes = bytes;
             self.decisions.insert(at, (id, name.into(), operations));

@@ -86,7 +86,8 @@ fn a_permission_counts_unless_a_denial_covers_all_its_names() {
         (&["t User:a * +Write", "* User:a * -Write"], false, false),
     ];
     for (acls, allows_without_acl, expected) in cases {
-        let (authorizer, image) = (Authorizer::new("", allows_without_acl), with_acls(acls));
+        let authorizer = Authorizer::new("", allows_without_acl);
+        let image = with_acls(acls);
         let any = |alice: Requester<'_>| {
             authorizer.allows_any(image.acls(), alice, Write, ResourceType::Topic)
         };

@@ -92,7 +92,8 @@ pub(crate) fn create(image: &Image, acls: &[Acl]) -> Decision<Vec<Result<(), Req
 /// Deletes the selected ACLs, and returns them per filter.
 pub(crate) fn delete(image: &Image, filters: &[AclFilter]) -> Decision<Vec<Vec<Acl>>> {
     check_count(filters.len())?;
-    let (mut selected, mut count) = (Vec::new(), 0);
+    let mut selected = Vec::new();
+    let mut count = 0;
     for filter in filters {
         let acls = filter.select(image.acls());
         let acls: Vec<_> = acls.take(MAX_RECORDS_PER_USER_OP + 1).collect();

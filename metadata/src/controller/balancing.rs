@@ -60,11 +60,13 @@ pub(crate) fn step(image: &Image, request: &BalancerStep) -> Decision<Vec<bool>>
         let text = format!("broker {} does not run the balancer", request.id);
         return Err(RequestError::InvalidRequest(text));
     }
-    let (mut records, mut seen) = (Vec::new(), HashSet::new());
+    let mut records = Vec::new();
+    let mut seen = HashSet::new();
     let mut copying: BTreeMap<_, Vec<_>> = BTreeMap::new();
     let mut start = |planned: &PlannedMove| {
         let topic = image.topics().by_id(planned.topic_id)?;
-        let (index, partition) = (planned.partition, topic.partition(planned.partition)?);
+        let index = planned.partition;
+        let partition = topic.partition(planned.partition)?;
         let next = next_state(image, partition, planned)?;
         seen.insert((topic.id(), index)).then_some(())?;
         if let Some(moving) = next.reassignment.clone() {
@@ -93,7 +95,8 @@ fn next_state(
     partition: &PartitionImage,
     planned: &PlannedMove,
 ) -> Option<PartitionState> {
-    let (state, target) = (partition.state(), BrokerList::from(planned.target.clone()));
+    let state = partition.state();
+    let target = BrokerList::from(planned.target.clone());
     let is_alive = |id| image.cluster().is_alive(id);
     let is_new = |id: &&BrokerId| !state.replicas.contains(id);
     let may_receive = |id: &BrokerId| is_alive(*id) && !image.is_cordoned(*id);

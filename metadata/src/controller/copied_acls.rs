@@ -28,7 +28,8 @@ pub(super) fn follow(image: &Image, changes: &AclChanges) -> Vec<Record> {
     let Some(import) = image.import().filter(|it| it.copies_acls) else {
         return Vec::new();
     };
-    let (mut known, mut records) = (known_of(image, &import.cluster_id), Vec::new());
+    let mut known = known_of(image, &import.cluster_id);
+    let mut records = Vec::new();
     let mut patterns = Patterns::of(image);
     for acl in &changes.granted {
         if known.has(acl) {

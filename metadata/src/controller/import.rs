@@ -172,7 +172,8 @@ fn end(
     is_last: bool,
     at_ms: Option<i64>,
 ) -> Vec<Record> {
-    let (mut records, import) = (Vec::new(), image.import().filter(|_| !is_last));
+    let mut records = Vec::new();
+    let import = image.import().filter(|_| !is_last);
     let mut import = import.map(|it| Box::new((**it).clone()));
     for topic in image.topics().iter().filter(|it| it.import().is_some()) {
         let is_named = topics.contains(&topic.id());
@@ -207,10 +208,8 @@ fn add(
         topics: wanted.clone().map(|it| it.0.clone()).collect(),
         ..CreateTopics::default()
     };
-    let ((mut records, results), mut problems) = (
-        create_topics(image, &request, validator, TopicId::random)?,
-        Vec::new(),
-    );
+    let (mut records, results) = create_topics(image, &request, validator, TopicId::random)?;
+    let mut problems = Vec::new();
     for ((topic, copy), result) in wanted.zip(results) {
         match result {
             Ok(created) => records.push(Record::TopicImport(

@@ -296,12 +296,14 @@ pub(crate) fn elect_longest(
         let topic = image.topics().by_id(topic_id)?;
         Some((topic, topic.partition(index)?))
     };
-    let (mut records, mut awaited) = (Vec::new(), BTreeSet::new());
+    let mut records = Vec::new();
+    let mut awaited = BTreeSet::new();
     for ((topic_id, index), reports) in current_reports(image, ends) {
         let Some((topic, partition)) = find(topic_id, index) else {
             continue;
         };
-        let (state, ends) = (partition.state(), &reports.ends);
+        let state = partition.state();
+        let ends = &reports.ends;
         let rules = rules_of(image, topic, validator.replica_rules());
         // Do not wait for brokers that an administrator has unregistered.
         let is_gone = |id: BrokerId| image.cluster().broker(id).is_none();

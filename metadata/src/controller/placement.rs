@@ -25,11 +25,13 @@ pub(crate) fn place(
     }
     let brokers = alternate_racks(brokers);
     let replicas = |partition: usize| {
-        let (leader, shift) = (first % total + partition, partition / total);
+        let leader = first % total + partition;
+        let shift = partition / total;
         let others = (0..total - 1).map(|at| leader + 1 + (shift + at) % (total - 1));
         let in_order = [leader].into_iter().chain(others);
         let mut left: Vec<_> = in_order.map(|at| brokers[at % total]).collect();
-        let (mut chosen, mut racks) = (Vec::new(), Vec::new());
+        let mut chosen = Vec::new();
+        let mut racks = Vec::new();
         while chosen.len() < replication_factor {
             let elsewhere = left.iter().position(|(_, rack)| !racks.contains(rack));
             let (id, rack) = left.remove(elsewhere.unwrap_or(0));
@@ -88,7 +90,8 @@ mod tests {
                 used.dedup();
                 prop_assert_eq!(used.len(), factor.min(racks).min(total));
             }
-            let (least, most) = (leads.iter().min().unwrap(), leads.iter().max().unwrap());
+            let least = leads.iter().min().unwrap();
+            let most = leads.iter().max().unwrap();
             prop_assert!(most - least <= 1);
         }
     }

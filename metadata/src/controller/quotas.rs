@@ -90,7 +90,8 @@ fn records_of(
     entity: &QuotaEntity,
     entry: &QuotaAlteration,
 ) -> Result<Vec<Record>, &'static str> {
-    let (mut seen, mut records) = (BTreeSet::new(), Vec::new());
+    let mut seen = BTreeSet::new();
+    let mut records = Vec::new();
     let is_address = matches!(entity[..], [(EntityType::Ip, _)]);
     for (name, value) in &entry.changes {
         if !seen.insert(name) {
@@ -105,7 +106,8 @@ fn records_of(
         };
         value.map_or(Ok(()), |value| check_value(key, value.get()))?;
         if image.quotas().get(entity, key) != *value {
-            let (entity, value) = (entity.clone(), *value);
+            let entity = entity.clone();
+            let value = *value;
             records.push(Record::ClientQuota(ClientQuotaRecord {
                 entity,
                 key,

@@ -36,7 +36,9 @@ pub(crate) fn reassign(
     image: &Image,
     request: &Reassign,
 ) -> Decision<Vec<Result<(), RequestError>>> {
-    let (mut records, mut results, mut seen) = (Vec::new(), Vec::new(), HashSet::new());
+    let mut records = Vec::new();
+    let mut results = Vec::new();
+    let mut seen = HashSet::new();
     for wanted in &request.partitions {
         let record = match seen.insert((&wanted.topic, wanted.partition)) {
             true => decide(image, wanted, request.may_change_factor),
@@ -56,7 +58,8 @@ fn decide(
     wanted: &NewReplicas,
     may_change_factor: bool,
 ) -> Result<Option<Record>, RequestError> {
-    let (name, index) = (&wanted.topic, wanted.partition);
+    let name = &wanted.topic;
+    let index = wanted.partition;
     let topic = image.topics().by_name(name);
     let topic = topic.ok_or_else(|| RequestError::UnknownTopicOrPartition(name.clone()))?;
     let partition = topic
@@ -91,7 +94,8 @@ fn begin(
     if target == *current {
         return Ok(state.clone());
     }
-    let (from, to) = (current.len(), target.len());
+    let from = current.len();
+    let to = target.len();
     if from != to && !may_change_factor {
         return Err(RequestError::InvalidReplicationFactor(format!(
             "the replication factor would change from {from} to {to}, which the request does not allow"

@@ -22,7 +22,8 @@ pub(crate) fn rewind(
 ) -> Decision<()> {
     let next_stamp = image.past().next_stamp(validator.now_ms());
     let records = request.0.iter().filter_map(|wanted| {
-        let (id, index) = (wanted.topic_id, wanted.partition);
+        let id = wanted.topic_id;
+        let index = wanted.partition;
         let partition = image.topics().by_id(id)?.partition(index)?;
         let last = image.past().last_rewind(id, index);
         let begun = last.filter(|it| it.leader_epoch == wanted.leader_epoch);

@@ -27,7 +27,8 @@ pub(crate) fn impose(
     topic: &TopicName,
     moves: &[(i32, Reassignment)],
 ) -> Vec<Record> {
-    let (mut senders, mut fetchers) = (Vec::new(), Vec::new());
+    let mut senders = Vec::new();
+    let mut fetchers = Vec::new();
     for (index, moving) in moves {
         senders.extend(moving.original.iter().map(|id| format!("{index}:{id}")));
         fetchers.extend(moving.adding().map(|id| format!("{index}:{id}")));

@@ -141,7 +141,8 @@ fn restore_topic(
     name: &str,
     validator: &dyn ConfigValidator,
 ) -> Result<Vec<Record>, RequestError> {
-    let (name, topic_id) = (new_name(image, name)?, kept.topic_id);
+    let name = new_name(image, name)?;
+    let topic_id = kept.topic_id;
     let usable = image
         .cluster()
         .brokers()
@@ -194,7 +195,8 @@ fn restore_topic(
 }
 
 fn restore_retention(image: &Image, hold: &RetentionHold) -> Result<Vec<Record>, RequestError> {
-    let (id, previous) = (hold.record.topic_id, hold.record.previous);
+    let id = hold.record.topic_id;
+    let previous = hold.record.previous;
     let topic = image.topics().by_id(id);
     let name = topic.ok_or(RequestError::UnknownTopicId(id))?.name();
     let default = image.default_retention().unwrap_or_default();

@@ -94,7 +94,8 @@ impl RaftId {
     }
 
     fn write(self, dir: &Path, more: &str) -> Result<(), OpenError> {
-        let (path, tmp) = (dir.join(FILE), dir.join("raft-id.tmp"));
+        let path = dir.join(FILE);
+        let tmp = dir.join("raft-id.tmp");
         let write = || {
             let mut file = File::create(&tmp)?;
             write!(file, "{}\n{}\n{more}", self.id, fingerprint(dir))?;
@@ -151,7 +152,8 @@ fn fingerprint(dir: &Path) -> String {
             let made = file.created().ok();
             let made = made.and_then(|at| at.duration_since(SystemTime::UNIX_EPOCH).ok());
             let made = made.unwrap_or_default().as_nanos();
-            let (written, nanos) = (file.mtime(), file.mtime_nsec());
+            let written = file.mtime();
+            let nanos = file.mtime_nsec();
             format!("{} {made} {written}.{nanos:09}", file.ino())
         },
     )
@@ -168,7 +170,8 @@ mod tests {
     #[test]
     fn a_directory_keeps_its_id_and_a_copy_is_noticed() {
         let folder = tempfile::tempdir().unwrap();
-        let (one, other) = (folder.path().join("one"), folder.path().join("other"));
+        let one = folder.path().join("one");
+        let other = folder.path().join("other");
         fs::create_dir_all(&one).unwrap();
         fs::create_dir_all(&other).unwrap();
         let first = RaftId::open(&one, NODE).unwrap();

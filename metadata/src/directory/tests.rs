@@ -12,10 +12,8 @@ fn ids_are_stable_across_restarts() {
     let dir = tempfile::tempdir().unwrap();
     let first = open(dir.path(), None).unwrap();
     assert_eq!(first.cluster_id(), None);
-    let (cluster, directory) = (
-        first.ensure_cluster_id().unwrap().to_owned(),
-        first.directory_id().to_owned(),
-    );
+    let cluster = first.ensure_cluster_id().unwrap().to_owned();
+    let directory = first.directory_id().to_owned();
     assert_eq!((cluster.len(), directory.len()), (22, 22));
     drop(first);
     let again = open(dir.path(), Some(&cluster)).unwrap();

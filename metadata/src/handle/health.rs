@@ -27,7 +27,8 @@ impl Metadata {
 
     /// Returns the other voters that are waiting for their disks. They still respond to heartbeats.
     pub async fn stalled_voters(&self) -> Vec<BrokerId> {
-        let (peers, own) = (self.member.peers(), self.directory.node_id());
+        let peers = self.member.peers();
+        let own = self.directory.node_id();
         let others = peers.voters.iter().filter(|voter| voter.node_id != own);
         let statuses =
             join_all(others.map(|it| fetch_status(peers, &it.address, STATUS_TIMEOUT))).await;

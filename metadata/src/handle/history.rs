@@ -66,7 +66,8 @@ impl Metadata {
     /// Returns a time that a majority of `voters` has reached, in ms since the Unix epoch. Returns
     /// `None` if too few of them report their time.
     pub async fn voters_time_ms(&self, voters: &[VoterAddress]) -> Option<i64> {
-        let (peers, own) = (self.member.peers(), self.directory.node_id());
+        let peers = self.member.peers();
+        let own = self.directory.node_id();
         let times = voters.iter().map(async |voter| match voter.node_id == own {
             true => Some(peers.clock.now_ms()),
             false => {

@@ -69,7 +69,8 @@ impl Metadata {
 
     /// Answers those questions of the voters, until the future is dropped. Returns at once on a voter.
     pub async fn report_links(&self, test: &dyn LinkTest) {
-        let (peers, from) = (self.member.peers(), self.directory.node_id());
+        let peers = self.member.peers();
+        let from = self.directory.node_id();
         let is_observer = peers.voters.iter().all(|it| it.node_id != from);
         let each = self
             .other_voters()

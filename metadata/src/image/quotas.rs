@@ -47,7 +47,8 @@ impl QuotasImage {
         let mut found = BTreeMap::new();
         for user in choices(EntityType::User, user) {
             for client_id in choices(EntityType::ClientId, client_id) {
-                let (is_per_user, is_per_client_id) = (user.is_some(), client_id.is_some());
+                let is_per_user = user.is_some();
+                let is_per_client_id = client_id.is_some();
                 let entity: QuotaEntity = user.clone().into_iter().chain(client_id).collect();
                 for (key, value) in self.0.get(&entity).into_iter().flatten() {
                     found.entry(*key).or_insert(AppliedQuota {

@@ -357,7 +357,8 @@ mod tests {
         let topic = |n: usize| TopicId(uuid::Uuid::from_u128(n as u128 + 1));
         let mut topics = TopicsImage::default();
         for n in 0..=REMEMBERED_REMOVALS {
-            let (name, topic_id) = (TopicName::new("t").unwrap(), topic(n));
+            let name = TopicName::new("t").unwrap();
+            let topic_id = topic(n);
             topics.create(&TopicRecord { name, topic_id }).unwrap();
             assert!(!topics.was_removed(topic_id));
             topics.remove(&RemoveTopicRecord { topic_id }).unwrap();

@@ -91,7 +91,8 @@ impl Quorum {
     /// Fences brokers whose session has expired in the term that began at `since`. Runs until cancelled.
     async fn fence_silent(self: &Arc<Self>, own: BrokerId, since: Instant, timeout: Duration) {
         let clock = &self.peers.clock;
-        let (mut confirmed, mut steady_since) = (since, since);
+        let mut confirmed = since;
+        let mut steady_since = since;
         loop {
             clock.sleep(timeout.min(CHECK_INTERVAL)).await;
             if self.node.confirm_leadership(None).await.is_err() {

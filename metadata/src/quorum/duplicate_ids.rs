@@ -22,7 +22,8 @@ impl Quorum {
         &self,
         request: &BrokerRegistration,
     ) -> Result<(), RequestError> {
-        let (id, clock) = (request.broker_id, &self.peers.clock);
+        let id = request.broker_id;
+        let clock = &self.peers.clock;
         let requested_at = clock.instant();
         while matches!(self.node.leadership(), Leadership::Here(_)) {
             let image = self.node.image();

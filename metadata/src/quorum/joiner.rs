@@ -97,7 +97,8 @@ impl Joiner<'_> {
             Err(error @ OpenError::Corrupt { .. }) => error,
             opened => return opened,
         };
-        let (clock, cluster_id) = (&self.peers.clock, self.options.directory.cluster_id());
+        let clock = &self.peers.clock;
+        let cluster_id = self.options.directory.cluster_id();
         let began = clock.instant();
         while !has_leader(cluster_id, &self.poll_voters().await) {
             if self.others().next().is_none() || clock.since(began) > LEADER_WAIT {
@@ -212,10 +213,8 @@ impl Joiner<'_> {
         if members().count() > 0 && members().all(|it| it.contradicts(is_kafkas)) {
             return Err(OpenError::OtherSettingsVersion);
         }
-        let (forms, stranded) = (
-            matches!(step, Step::Form { .. }),
-            stranded_entry(own, statuses),
-        );
+        let forms = matches!(step, Step::Form { .. });
+        let stranded = stranded_entry(own, statuses);
         if let Some(gate) = &self.options.gate {
             // A refusal after the join could leave the quorum without its majority.
             let newest = members().max_by_key(|it| (it.generation, it.offset));

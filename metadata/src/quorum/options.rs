@@ -38,7 +38,8 @@ impl StartOptions {
             lock: Some(self.directory.lock()),
             peers: peers.clone(),
         });
-        let (validator, timeout) = (Arc::clone(&self.validator), self.request_timeout);
+        let validator = Arc::clone(&self.validator);
+        let timeout = self.request_timeout;
         Ok(Quorum::new(node.await?, peers.clone(), validator, timeout))
     }
 

@@ -38,10 +38,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn startup_retries_until_success_or_local_failure() {
-        let (lost, clock) = (
-            |why: &str| Err(RequestError::Unavailable(why.to_owned())),
-            Clock::system(),
-        );
+        let lost = |why: &str| Err(RequestError::Unavailable(why.to_owned()));
+        let clock = Clock::system();
         let answers = RefCell::new(vec![Ok(7), Err(RequestError::Timeout), lost("deposed")]);
         let submit = || ready(answers.borrow_mut().pop().unwrap());
         assert_eq!(until_decided(submit, pending(), &clock).await, Ok(7));

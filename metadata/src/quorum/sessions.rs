@@ -207,7 +207,8 @@ mod tests {
 
     #[test]
     fn session_timeout_runs_from_the_election_or_the_last_heartbeat() {
-        let (sessions, id) = (Sessions::default(), BrokerId(1));
+        let sessions = Sessions::default();
+        let id = BrokerId(1);
         let (clock, control) = strandline_env::Clock::manual(0);
         let began = clock.instant();
         assert_eq!(sessions.last_heard(id, began), began);
@@ -226,9 +227,11 @@ mod tests {
     //
     #[test]
     fn repeated_registration_is_not_taken_for_another_process() {
-        let (sessions, id) = (Sessions::default(), BrokerId(1));
+        let sessions = Sessions::default();
+        let id = BrokerId(1);
         let now = strandline_env::Clock::manual(0).0.instant();
-        let (first, second) = (Uuid::from_u128(1), Uuid::from_u128(2));
+        let first = Uuid::from_u128(1);
+        let second = Uuid::from_u128(2);
         sessions.record_contact(id, Some(first), now);
         assert_eq!(sessions.other_process(id, first), None);
         assert_eq!(sessions.other_process(id, second), Some((now, true)));
@@ -236,7 +239,8 @@ mod tests {
 
     #[test]
     fn session_does_not_run_while_the_controller_is_cut_off() {
-        let (sessions, id) = (Sessions::default(), BrokerId(1));
+        let sessions = Sessions::default();
+        let id = BrokerId(1);
         let start = strandline_env::Clock::manual(0).0.instant();
         let at = |seconds| start + Duration::from_secs(seconds);
         *sessions.predecessor.lock() = Some((id, start));
@@ -255,7 +259,8 @@ mod tests {
     //
     #[test]
     fn an_old_message_does_not_shorten_the_session_of_a_former_controller() {
-        let (sessions, id) = (Sessions::default(), BrokerId(1));
+        let sessions = Sessions::default();
+        let id = BrokerId(1);
         let start = strandline_env::Clock::manual(0).0.instant();
         let at = |seconds| start + Duration::from_secs(seconds);
         for (elected, timeout, began) in [(2, 9, 0), (3, 2, 2), (20, 9, 20)] {

@@ -26,7 +26,8 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Watches the metadata log's writer. Runs until cancelled.
 pub(super) async fn watch(quorum: &Quorum, others: &[VoterAddress]) {
-    let (clock, stall) = (&quorum.peers.clock, &quorum.node.stall);
+    let clock = &quorum.peers.clock;
+    let stall = &quorum.node.stall;
     let mut last_led = None;
     let mut must_pull = || {
         if matches!(quorum.node.leadership(), Leadership::Here(_)) {
@@ -59,10 +60,12 @@ pub(super) async fn watch(quorum: &Quorum, others: &[VoterAddress]) {
 
 /// Counts checks instead of time, so that a pause of the whole process is no stall.
 async fn measure(quorum: &Quorum) {
-    let (stall, mut last) = (&quorum.node.stall, None);
+    let stall = &quorum.node.stall;
+    let mut last = None;
     loop {
         quorum.peers.clock.sleep(CHECK_INTERVAL).await;
-        let (write, was_hanging) = (quorum.node.write_in_progress(), stall.is_hanging());
+        let write = quorum.node.write_in_progress();
+        let was_hanging = stall.is_hanging();
         stall.set_length(match write {
             Some(_) if write == last => stall.length() + CHECK_INTERVAL,
             _ => Duration::ZERO,
@@ -80,7 +83,8 @@ async fn measure(quorum: &Quorum) {
 
 /// Pulls from one voter until cancelled.
 async fn pull(quorum: &Quorum, address: &str) {
-    let (node, client) = (&quorum.node, quorum.peers.client(address));
+    let node = &quorum.node;
+    let client = quorum.peers.client(address);
     loop {
         let image = node.image();
         let response = client.call(pull_request(&image), PULL_WAIT + CALL_TIMEOUT);

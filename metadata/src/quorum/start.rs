@@ -87,7 +87,8 @@ pub(crate) async fn open_cluster(
         }
         None => {
             let background = (&cluster.tasks, &cluster.shutdown);
-            let (voters, timeout) = (cluster.voters, options.request_timeout);
+            let voters = cluster.voters;
+            let timeout = options.request_timeout;
             let observer = Observer::open(&options.directory, voters, peers, timeout, background);
             Ok(Member::Observer(observer.await?))
         }
@@ -130,7 +131,8 @@ async fn open_voter(
         Arc::clone(&options.directory),
         peers.clone(),
     );
-    let (tasks, shutdown) = (cluster.tasks, cluster.shutdown);
+    let tasks = cluster.tasks;
+    let shutdown = cluster.shutdown;
     PeerServer::start(
         listener,
         peer_options,
@@ -151,11 +153,9 @@ async fn open_voter(
     joiner.service.enable_raft();
     let raft_id = options.directory.raft_id().id;
     spawn_background_tasks(&quorum, generation, &joiner, &tasks, &shutdown);
-    let (voter, until, own) = (
-        Arc::clone(&quorum),
-        shutdown.clone(),
-        options.directory.node_id(),
-    );
+    let voter = Arc::clone(&quorum);
+    let until = shutdown.clone();
+    let own = options.directory.node_id();
     tasks.spawn("watch the brokers", async move {
         until
             .run_until(voter.watch_brokers(own, cluster.session_timeout))
@@ -165,7 +165,8 @@ async fn open_voter(
         quorum.node.shutdown().await;
         return Err(OpenError::raft(error));
     }
-    let (voter, address) = (Arc::clone(&quorum), joiner.own.to_string());
+    let voter = Arc::clone(&quorum);
+    let address = joiner.own.to_string();
     tasks.spawn("correct the address of this voter", async move {
         shutdown
             .run_until(correct_address(&voter, raft_id, address))
@@ -175,7 +176,8 @@ async fn open_voter(
 }
 
 fn peer_options(directory: &Arc<Directory>, cluster: &ClusterOptions) -> PeerOptions {
-    let (node_id, directory) = (directory.node_id().0, Arc::clone(directory));
+    let node_id = directory.node_id().0;
+    let directory = Arc::clone(directory);
     PeerOptions {
         identity: Arc::new(move || NodeIdentity {
             node_id,
@@ -196,22 +198,26 @@ fn spawn_background_tasks(
     tasks: &Tasks,
     shutdown: &Shutdown,
 ) {
-    let (voter, until) = (Arc::clone(quorum), shutdown.clone());
+    let voter = Arc::clone(quorum);
+    let until = shutdown.clone();
     tasks.spawn("watch the controller", async move {
         until.run_until(voter.node.watch_leader()).await;
     });
-    let (voter, until) = (Arc::clone(quorum), shutdown.clone());
+    let voter = Arc::clone(quorum);
+    let until = shutdown.clone();
     tasks.spawn("promote learners", async move {
         until.run_until(voter.node.promote_learners()).await;
     });
-    let (voter, until) = (Arc::clone(quorum), shutdown.clone());
+    let voter = Arc::clone(quorum);
+    let until = shutdown.clone();
     let others: Vec<_> = joiner.others().cloned().collect();
     tasks.spawn("look for a newer quorum", async move {
         until
             .run_until(stop_if_superseded(&voter, generation, &others))
             .await;
     });
-    let (voter, until) = (Arc::clone(quorum), shutdown.clone());
+    let voter = Arc::clone(quorum);
+    let until = shutdown.clone();
     let others: Vec<_> = joiner.others().cloned().collect();
     tasks.spawn("watch the metadata disk", async move {
         until.run_until(stalled::watch(&voter, &others)).await;

@@ -38,7 +38,8 @@ pub(super) async fn find(
     cluster: &ClusterOptions,
     peer_options: &PeerOptions,
 ) -> Result<Vec<VoterAddress>, OpenError> {
-    let (listed, dir) = (&cluster.voters, options.directory.path());
+    let listed = &cluster.voters;
+    let dir = options.directory.path();
     let is_voter = listed
         .iter()
         .any(|it| it.node_id == options.directory.node_id());
@@ -66,7 +67,8 @@ pub(super) async fn find(
         );
     }
     let connect = || Peers::new(peer_options.clone(), &[], options.clock.clone());
-    let (mut peers, mut logger) = (connect(), WaitLogger::new(options.clock.clone()));
+    let mut peers = connect();
+    let mut logger = WaitLogger::new(options.clock.clone());
     loop {
         let (seen, of_quorum) = ask(&peers, listed).await;
         let why = match complete(listed, &[seen, of_quorum.clone()].concat()) {
@@ -91,7 +93,8 @@ pub(super) async fn find(
 
 /// Stores the voters for the next start.
 pub(super) async fn store(dir: &Path, voters: Vec<VoterAddress>) {
-    let (dir, path) = (dir.to_owned(), dir.join(FILE));
+    let dir = dir.to_owned();
+    let path = dir.join(FILE);
     let text = voters
         .iter()
         .map(ToString::to_string)

@@ -126,7 +126,8 @@ impl RaftNetworkV2<TypeConfig> for VoterConnection {
         rpc: AppendEntriesRequest<TypeConfig>,
         _option: RPCOption,
     ) -> RpcResult<AppendResult<TypeConfig>> {
-        let (prev, last) = (rpc.prev_log_id, rpc.last_log_id());
+        let prev = rpc.prev_log_id;
+        let last = rpc.last_log_id();
         match self.call(&RaftRequest::Append(rpc), APPEND_TIMEOUT).await? {
             RaftReply::Appended(reply) => reply
                 .into_result(prev, last)

@@ -87,7 +87,8 @@ impl RaftNode {
     /// [`Self::initialize`] or for a leader that adds it.
     pub(crate) fn open(options: RaftNodeOptions) -> BoxFuture<'static, Result<Self, OpenError>> {
         Box::pin(async move {
-            let (id, snapshot_entries) = (options.id, options.snapshot_entries);
+            let id = options.id;
+            let snapshot_entries = options.snapshot_entries;
             let peers = options.peers.clone();
             let dir = options.dir.join("snapshots");
             let cluster_id = options.cluster_id.clone();
@@ -270,7 +271,8 @@ impl RaftNode {
     /// Waits until [`Self::leadership`] differs from `known`.
     pub(crate) fn leadership_changed<'a>(&'a self, known: &'a Leadership) -> BoxFuture<'a, ()> {
         Box::pin(async move {
-            let (mut metrics, mut reported) = (self.raft.metrics(), self.stall.leader.subscribe());
+            let mut metrics = self.raft.metrics();
+            let mut reported = self.stall.leader.subscribe();
             while self.leadership() == *known {
                 let has_stopped = tokio::select! {
                     changed = metrics.changed() => changed.is_err(),
@@ -390,7 +392,8 @@ fn open_files(options: &RaftNodeOptions) -> Result<(LogStore, StateMachine), Ope
         fs::create_dir_all(&path).map_err(OpenError::io("create", &path))?;
         Ok::<PathBuf, OpenError>(path)
     };
-    let (log, snapshots) = (create_dir("log")?, create_dir("snapshots")?);
+    let log = create_dir("log")?;
+    let snapshots = create_dir("snapshots")?;
     crate::raft::wal::sync_dir(&options.dir).map_err(OpenError::io("sync", &options.dir))?;
     let (snapshots, found) = SnapshotStore::open(&snapshots, &options.cluster_id)?;
     let store = LogStore::open(&log, LogStoreOptions::default(), options.lock.clone())?;

@@ -78,7 +78,8 @@ pub(crate) fn apply_pull_response(response: &[u8], image: &Image) -> Result<Pull
     }
     let mut from = Reader::new(response);
     let address = from.opt_str()?.map(str::to_owned);
-    let (generation, term) = (from.uvarint()?, from.uvarint()?);
+    let generation = from.uvarint()?;
+    let term = from.uvarint()?;
     let leader = address.map(|address| KnownLeader {
         generation,
         term,
@@ -108,7 +109,8 @@ pub(crate) fn apply_pull_response(response: &[u8], image: &Image) -> Result<Pull
 
 fn apply_entries(from: &mut Reader<'_>, image: &Image) -> Result<Option<Image>, DecodeError> {
     let mut delta = Delta::new(image);
-    let (mut offset, mut epoch) = (image.offset(), image.epoch());
+    let mut offset = image.offset();
+    let mut epoch = image.epoch();
     for _ in 0..from.count()? {
         let entry = decode_entry(from.bytes()?)?;
         let index = i64::try_from(entry.log_id.index).map_err(|_| DecodeError::Overflow)?;
@@ -135,7 +137,8 @@ impl RaftNode {
     ) -> BoxFuture<'_, Result<Vec<u8>, DecodeError>> {
         Box::pin(async move {
             let mut from = Reader::new(&request);
-            let (after, generation) = (from.varint()?, from.uvarint()?);
+            let after = from.varint()?;
+            let generation = from.uvarint()?;
             let mut images = self.subscribe();
             let has_changed = |_: &Arc<Image>| {
                 let image = self.applied_image();
@@ -251,7 +254,8 @@ impl ImageStore {
         {
             return Ok(());
         }
-        let (snapshots, latest) = (Arc::clone(&self.snapshots), Arc::clone(image));
+        let snapshots = Arc::clone(&self.snapshots);
+        let latest = Arc::clone(image);
         let write = move || snapshots.put(&meta_of(&latest), &encode_image(&latest));
         let written = tokio::task::spawn_blocking(write).await;
         written.map_err(io::Error::other)??;

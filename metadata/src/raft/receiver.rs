@@ -142,7 +142,8 @@ impl Receiver {
         if ours > part.vote {
             return Ok(Ok(ours));
         }
-        let (vote, is_last) = (part.vote, part.is_last());
+        let vote = part.vote;
+        let is_last = part.is_last();
         let meta = part.meta.clone();
         if let Err(error) = incoming.append(part).await {
             return Ok(Err(error));
@@ -164,7 +165,8 @@ impl Receiver {
     /// Validates the snapshot before installation. openraft would stop the node if the snapshot
     /// were corrupt.
     async fn check(&self, path: &Path) -> io::Result<SnapshotFile> {
-        let (path, cluster_id) = (path.to_path_buf(), Arc::clone(&self.cluster_id));
+        let path = path.to_path_buf();
+        let cluster_id = Arc::clone(&self.cluster_id);
         let check = move || {
             let file = SnapshotFile::open(&path)?;
             snapshot::decode(&file.read()?, &path, &cluster_id).map_err(io::Error::other)?;
@@ -202,7 +204,8 @@ impl Incoming {
         // Forget the progress until the write succeeds. After a failed write, the sender must start
         // again from the first part.
         self.current = None;
-        let (path, len) = (self.path.clone(), part.bytes.len() as u64);
+        let path = self.path.clone();
+        let len = part.bytes.len() as u64;
         let write = move || write_at_end(&path, part.position == 0, &part.bytes);
         tokio::task::spawn_blocking(write)
             .await

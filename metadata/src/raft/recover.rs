@@ -35,7 +35,8 @@ pub(crate) async fn recover(
     cluster_id: &str,
     raft_id: u64,
 ) -> Result<Recovered, OpenError> {
-    let (log, snapshots) = (dir.join("log"), dir.join("snapshots"));
+    let log = dir.join("log");
+    let snapshots = dir.join("snapshots");
     for path in [&log, &snapshots] {
         fs::create_dir_all(path).map_err(OpenError::io("create", path))?;
     }

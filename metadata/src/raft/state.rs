@@ -49,7 +49,8 @@ impl RaftNode {
             let heard = metrics.heartbeat.as_ref()?.get(&id)?.as_ref()?;
             Some(openraft::Instant::elapsed(&heard.into_inner()))
         };
-        let (members, own) = (self.voters(), metrics.id);
+        let members = self.voters();
+        let own = metrics.id;
         let parsed = |address: &str| address.parse::<VoterAddress>().ok();
         let leader = members.iter().find(|member| member.leads);
         QuorumState {

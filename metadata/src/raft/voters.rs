@@ -163,9 +163,11 @@ impl RaftNode {
     /// Waits until most of the other voters respond. A change takes effect before it is committed,
     /// so without them it would stop the quorum, and nothing could undo it.
     async fn check_majority_without(&self, id: i32, raft_id: u64) -> ChangeResult {
-        let (clock, began) = (&self.peers.clock, self.peers.clock.instant());
+        let clock = &self.peers.clock;
+        let began = self.peers.clock.instant();
         loop {
-            let (waited, mut others) = (clock.since(began), self.state().voters);
+            let waited = clock.since(began);
+            let mut others = self.state().voters;
             if !matches!(self.leadership(), Leadership::Here(_)) {
                 return Err(RequestError::NotController);
             }
@@ -317,7 +319,8 @@ fn next_voters(membership: &Membership, ready: &BTreeSet<u64>) -> Option<BTreeSe
         .filter(|old| !ready.iter().any(|new| new != *old && replaces(new, old)))
         .copied()
         .collect();
-    let (mut replacements, mut additional) = (Vec::new(), Vec::new());
+    let mut replacements = Vec::new();
+    let mut additional = Vec::new();
     for new in ready {
         if current.iter().any(|old| replaces(new, old)) {
             replacements.push(*new);

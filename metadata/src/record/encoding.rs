@@ -84,7 +84,8 @@ fn decode_record(reader: &mut Reader<'_>) -> Result<Record, DecodeError> {
         .find(|kind| kind.id == id)
         .ok_or(DecodeError::UnknownRecord { kind: id })?;
     if version > kind.newest {
-        let (record, newest) = (kind.name, kind.newest);
+        let record = kind.name;
+        let newest = kind.newest;
         return Err(DecodeError::NewerRecord {
             record,
             version,

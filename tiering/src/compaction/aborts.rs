@@ -22,7 +22,8 @@ impl Aborts {
 
     /// Returns the aborted transaction of a data batch or a marker.
     pub(crate) fn of(&self, header: &BatchHeader) -> Option<AbortedTransaction> {
-        let (id, offset) = (header.producer_id, header.base_offset);
+        let id = header.producer_id;
+        let offset = header.base_offset;
         let (_, next) = self.0.range((id, offset)..=(id, Offset::MAX)).next()?;
         (header.attributes.is_transactional() && next.first_offset <= header.last_offset())
             .then_some(*next)

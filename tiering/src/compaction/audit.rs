@@ -35,7 +35,8 @@ pub(crate) struct Audit {
 impl Evidence {
     /// Decompresses the batch if its horizon has passed.
     pub(crate) fn of(batch: &Batch, overwritten: i32, scope: &Scope, horizons: Horizons) -> Self {
-        let (header, mut expired) = (batch.header(), 0);
+        let header = batch.header();
+        let mut expired = 0;
         let is_marker = header.attributes.is_control();
         let horizon = header
             .delete_horizon_ms()
@@ -72,8 +73,10 @@ impl Audit {
         if new.is_some_and(|new| identity(new) != identity(old)) {
             return broken("a batch must keep its offsets, its epoch and its producer");
         }
-        let (all, kept) = (old.record_count, new.map_or(0, |it| it.record_count));
-        let (is_marker, live) = (old.attributes.is_control(), all - evidence.overwritten);
+        let all = old.record_count;
+        let kept = new.map_or(0, |it| it.record_count);
+        let is_marker = old.attributes.is_control();
+        let live = all - evidence.overwritten;
         let (allowed, rule) = if evidence.is_undecided {
             (all..=all, "records after an open transaction must stay")
         } else if is_marker && all > 0 && self.with_records.remove(&old.producer_id) {

@@ -35,10 +35,8 @@ impl<'a> Download<'a> {
         entry: &SegmentEntry,
     ) -> impl Iterator<Item = (SegmentRef, Range<u64>)> + use<> {
         let segment = SegmentRef::new(keys, entry.clone(), u64::from(entry.block_bytes));
-        let (tail, of) = (
-            entry.log_bytes..entry.object_bytes,
-            Arc::clone(&segment.entry),
-        );
+        let tail = entry.log_bytes..entry.object_bytes;
+        let of = Arc::clone(&segment.entry);
         let batches = successors(Some(run_from(entry, 0)), move |it| {
             Some(run_from(&of, it.end))
         });

@@ -99,9 +99,11 @@ impl Filter {
             self.opaque_batches += 1;
             return Ok(Compacted::Unchanged);
         };
-        let (known, may_expire) = (horizons.of(&batch.header()), self.opaque_batches == 0);
+        let known = horizons.of(&batch.header());
+        let may_expire = self.opaque_batches == 0;
         let has_expired = may_expire && known.is_some_and(|ms| ms <= horizons.passed_ms);
-        let (mut failure, mut has_tombstone) = (None, false);
+        let mut failure = None;
+        let mut has_tombstone = false;
         let keeps = |record: &KeyedRecord<'_>| {
             let is_dead = self.dead.contains(self.number).unwrap_or_else(|error| {
                 failure = Some(error);

@@ -67,7 +67,8 @@ impl NewestRecords {
         self.spill()?;
         self.entries = Vec::new();
         let buffer_bytes = (self.capacity / self.runs.len()).clamp(1, 1 << 14) * ENTRY_BYTES;
-        let (mut readers, mut heads) = (Vec::new(), BinaryHeap::new());
+        let mut readers = Vec::new();
+        let mut heads = BinaryHeap::new();
         for (index, unread) in self.runs.iter().cloned().enumerate() {
             let mut reader = RunReader {
                 unread,

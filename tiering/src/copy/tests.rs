@@ -32,19 +32,19 @@ async fn copy(from: &Bucket, to: &Bucket) -> (Result<(), CopyError>, CopyProgres
 }
 
 async fn assert_same(from: &Bucket, to: &Bucket) {
-    let (ours, theirs) = (list(from).await.unwrap(), list(to).await.unwrap());
+    let ours = list(from).await.unwrap();
+    let theirs = list(to).await.unwrap();
     assert_eq!(sizes(&ours), sizes(&theirs));
     for object in ours {
         let key = &object.info.key;
         assert!(from.get(key).await.unwrap() == to.get(key).await.unwrap());
     }
-    let (original, copy) = (
-        bucket_id::read(from, "c").await,
-        bucket_id::read(to, "c").await,
-    );
-    let (Some(BucketId::Complete(original)), Some(BucketId::Complete(copy))) =
-        (original.unwrap(), copy.unwrap())
-    else {
+    let original = bucket_id::read(from, "c").await;
+    let copy = bucket_id::read(to, "c").await;
+    let Some(BucketId::Complete(original)) = original.unwrap() else {
+        panic!("both buckets must have an id");
+    };
+    let Some(BucketId::Complete(copy)) = copy.unwrap() else {
         panic!("both buckets must have an id");
     };
     assert_eq!(copy, original.for_copy(copy.id));
@@ -157,6 +157,7 @@ async fn finished_copy_that_a_broker_has_used_is_not_changed() {
 
 #[tokio::test]
 async fn empty_source_is_an_error() {
-    let ((_, from), (_, to)) = (faulty(), faulty());
+    let (_, from) = faulty();
+    let (_, to) = faulty();
     assert!(matches!(copy(&from, &to).await.0, Err(CopyError::Empty)));
 }

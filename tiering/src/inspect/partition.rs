@@ -76,7 +76,9 @@ impl PartitionCheck<'_> {
     }
 
     async fn check(&mut self, listed: &[ObjectInfo]) -> Result<(), InspectError> {
-        let (bucket, keys, orphan_before_ms) = (self.bucket, self.keys, self.orphan_before_ms);
+        let bucket = self.bucket;
+        let keys = self.keys;
+        let orphan_before_ms = self.orphan_before_ms;
         self.result.has_objects = !listed.is_empty();
         self.check_manifests(listed).await?;
         let mut snapshot = match Snapshot::load(bucket, keys).await {
@@ -113,13 +115,16 @@ impl PartitionCheck<'_> {
 
     /// Decodes all manifests, and checks that each may follow the previous one (T-3, T-5).
     async fn check_manifests(&mut self, listed: &[ObjectInfo]) -> Result<(), InspectError> {
-        let (bucket, keys) = (self.bucket, self.keys);
+        let bucket = self.bucket;
+        let keys = self.keys;
         let numbers = listed.iter().filter_map(|o| keys.parse_manifest(&o.key));
         let mut manifests = stream::iter(numbers)
             .map(|number| async move { (read_manifest(bucket, keys, number).await, number) })
             .buffered(PARALLEL_READS);
         let mut previous: Option<Manifest> = None;
-        let (mut violations, mut highest_epoch, mut has_forked) = (Vec::new(), None, false);
+        let mut violations = Vec::new();
+        let mut highest_epoch = None;
+        let mut has_forked = false;
         while let Some((read, number)) = manifests.next().await {
             match read {
                 Ok(manifest) => {
@@ -161,7 +166,8 @@ impl PartitionCheck<'_> {
         snapshot: &Snapshot,
         listed: &[ObjectInfo],
     ) -> Result<Vec<Finding>, InspectError> {
-        let (keys, checker) = (self.keys, self.segments);
+        let keys = self.keys;
+        let checker = self.segments;
         let sizes: &HashMap<&str, u64> = &listed.iter().map(|o| (&*o.key, o.size)).collect();
         let mut checks = stream::iter(snapshot.segments.iter().filter(|entry| !entry.is_gap()))
             .map(|entry| async move {
@@ -199,7 +205,8 @@ impl PartitionCheck<'_> {
         snapshot: Snapshot,
         mut missing: Vec<Finding>,
     ) -> Result<(), InspectError> {
-        let (keys, live) = (self.keys, snapshot.live_names());
+        let keys = self.keys;
+        let live = snapshot.live_names();
         let manifest_key = keys.manifest(snapshot.manifest.number);
         self.result.is_deleted = snapshot.manifest.deleted;
         self.result.has_table = snapshot.manifest.tagged.get(TABLE_TAG).is_some();

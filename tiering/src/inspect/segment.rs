@@ -81,7 +81,8 @@ impl<'a> SegmentChecker<'a> {
         let range = segment.layout.range(part);
         let size = range.end.saturating_sub(range.start);
         let memory = self.memory.acquire(size).await;
-        let (bucket, segment) = (Arc::clone(self.bucket), segment.clone());
+        let bucket = Arc::clone(self.bucket);
+        let segment = segment.clone();
         let task = strandline_env::spawn("verify a part of a segment object", async move {
             let _memory = memory;
             let corrupt = |error| TieringError::undecodable(&segment.key, error);

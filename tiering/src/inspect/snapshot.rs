@@ -53,7 +53,8 @@ impl Snapshot {
     }
 
     async fn with_lists(bucket: &Bucket, keys: &PartitionKeys, manifest: Manifest) -> Self {
-        let (mut segments, mut bad_lists) = (Vec::new(), Vec::new());
+        let mut segments = Vec::new();
+        let mut bad_lists = Vec::new();
         let mut lists = stream::iter(manifest.sealed.clone())
             .map(|pointer| async move { (read_list(bucket, keys, &pointer).await, pointer) })
             .buffered(PARALLEL_READS);

@@ -61,7 +61,8 @@ pub async fn verify_bucket(
         orphan_before_ms,
         files: AtomicU64::new(0),
     };
-    let (mut table_objects, mut with_table) = (Vec::new(), Vec::new());
+    let mut table_objects = Vec::new();
+    let mut with_table = Vec::new();
     if found.has_tables {
         table_objects = tables.list().await?;
     }

@@ -38,7 +38,8 @@ impl Manifest {
         let Some(field) = self.tagged.get(CLEANING_TAG) else {
             return Ok(Cleaning::default());
         };
-        let (mut r, what) = (Reader::new(field), "the state of compaction");
+        let mut r = Reader::new(field);
+        let what = "the state of compaction";
         Ok(Cleaning {
             cleaned_end: r.i64(what)?,
             round_end: r.i64(what)?,

@@ -33,7 +33,8 @@ pub(crate) fn encode_sealed(
     entries: &[SegmentEntry],
     uuid: Uuid,
 ) -> Option<(SealedPointer, Bytes)> {
-    let (first, last) = (entries.first()?, entries.last()?);
+    let first = entries.first()?;
+    let last = entries.last()?;
     let mut out = BytesMut::with_capacity(64 + entries.len() * 120);
     out.put_slice(MAGIC);
     out.put_u16(VERSION.max(manifest.oldest_reader));
@@ -45,7 +46,8 @@ pub(crate) fn encode_sealed(
     entries.iter().for_each(|entry| entry.encode(&mut out));
     TaggedFields::default().encode(&mut out);
     let bytes = append_checksum(out);
-    let (base_offset, last_offset) = (first.base_offset, last.last_offset);
+    let base_offset = first.base_offset;
+    let last_offset = last.last_offset;
     let times = entries.iter().filter(|entry| entry.max_timestamp >= 0);
     let min_timestamp = times.clone().map(|e| e.min_timestamp).min().unwrap_or(-1);
     let max_timestamp = times.map(|e| e.max_timestamp).max().unwrap_or(-1);
@@ -210,7 +212,9 @@ impl SealedLists {
         if let Some(list) = slot.get() {
             return Ok(Arc::clone(list));
         }
-        let (this, keys, pointer) = (Arc::clone(self), Arc::clone(keys), pointer.clone());
+        let this = Arc::clone(self);
+        let keys = Arc::clone(keys);
+        let pointer = pointer.clone();
         let fetch = strandline_env::spawn("fetch a sealed list", async move {
             let list = slot.get_or_try_init(|| this.fetch(&keys, &pointer)).await?;
             Ok(Arc::clone(list))
@@ -236,7 +240,8 @@ impl SealedLists {
         if absent.is_empty() {
             return;
         }
-        let (this, keys) = (Arc::clone(self), Arc::clone(keys));
+        let this = Arc::clone(self);
+        let keys = Arc::clone(keys);
         strandline_env::spawn("preload sealed lists", async move {
             for (slot, pointer) in absent {
                 // The next call tries again. A reader that needs the list reports the error.
@@ -321,7 +326,8 @@ impl SealedLists {
         pointer: &SealedPointer,
         number: u64,
     ) -> Result<Arc<Vec<SegmentEntry>>, TieringError> {
-        let (key, last_offset) = (keys.manifest(number), pointer.last_offset);
+        let key = keys.manifest(number);
+        let last_offset = pointer.last_offset;
         let bytes = match self.bucket.get(&key).await {
             Err(error) if error.is_not_found() => {
                 return Err(TieringError::Missing { key, last_offset });

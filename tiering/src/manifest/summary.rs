@@ -48,7 +48,8 @@ impl SealedPointer {
 }
 
 fn decode(field: &[u8]) -> Result<(u32, Summary), DecodeError> {
-    let (mut r, what) = (Reader::new(field), "a list's first segment");
+    let mut r = Reader::new(field);
+    let what = "a list's first segment";
     let removed = r.u32(what)?;
     let first = Summary {
         last_offset: r.i64(what)?,

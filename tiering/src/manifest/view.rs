@@ -69,7 +69,8 @@ impl ManifestView {
     /// Returns the first segment's timestamp, or `None` if nothing is tiered. For a sealed list of
     /// an older release, it is a lower bound.
     pub fn oldest_timestamp(&self) -> Option<i64> {
-        let (list, entry) = (self.manifest.sealed.first(), self.manifest.inline.first());
+        let list = self.manifest.sealed.first();
+        let entry = self.manifest.inline.first();
         let bound = |list: &SealedPointer| list.min_timestamp.min(list.max_timestamp);
         let sealed = list.map(|list| {
             list.first()

@@ -82,10 +82,8 @@ mod tests {
     #[test]
     fn used_windows_stay_and_others_leave() {
         let all: Vec<_> = (0..100).map(|at| entry(at * 5, at * 5 + 4)).collect();
-        let (mut windows, [used, other]) = (
-            Windows::new(4 * WINDOW_SEGMENTS),
-            [1, 2].map(Uuid::from_u128),
-        );
+        let mut windows = Windows::new(4 * WINDOW_SEGMENTS);
+        let [used, other] = [1, 2].map(Uuid::from_u128);
         let window = windows.add(used, &all, 100);
         assert_eq!(
             (&window.segments[..], window.next_aborted.as_ref()),

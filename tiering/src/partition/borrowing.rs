@@ -33,7 +33,8 @@ impl RemotePartition {
         let mut entries = view.segments_from(0).await?;
         let newest = source.inline.iter().rev();
         let small = newest.take_while(|entry| may_be_merged(entry)).count();
-        let (first_small, mut copies) = (entries.len() - small, Vec::new());
+        let first_small = entries.len() - small;
+        let mut copies = Vec::new();
         entries.retain(|it| it.next_offset() <= end);
         let taken_end = entries.last().map_or(0, |it| it.next_offset());
         for (at, entry) in entries.iter_mut().enumerate() {
@@ -41,7 +42,8 @@ impl RemotePartition {
                 continue;
             }
             if copies_all || at >= first_small {
-                let (from, to) = (original.keys.object(entry), self.keys.object(entry));
+                let from = original.keys.object(entry);
+                let to = self.keys.object(entry);
                 let bytes = entry.object_bytes;
                 copies.push(
                     async move { self.bucket().copy_within(&from, &to, bytes).await.map(drop) },

@@ -17,14 +17,17 @@ impl RemotePartition {
     /// Makes `folder` a copy of the newest known manifest's objects. Downloads only those that it lacks.
     pub async fn copy_to(&self, folder: &Path, now_ms: i64) -> Result<ChainCopy, TieringError> {
         let view = self.view();
-        let (entries, mut aborted) = (view.segments_from(0).await?, Vec::new());
+        let entries = view.segments_from(0).await?;
+        let mut aborted = Vec::new();
         for entry in entries.iter().filter(|it| !it.is_gap()) {
-            let (to, own) = (folder.to_owned(), entry.clone());
+            let to = folder.to_owned();
+            let own = entry.clone();
             let tail = match blocking(move || read_object(&to, &own)).await {
                 Ok((_, tail)) => tail,
                 Err(_) => {
                     let (bytes, tail) = retry_corrupt(|| self.download_whole(entry)).await?;
-                    let (to, own) = (folder.to_owned(), entry.clone());
+                    let to = folder.to_owned();
+                    let own = entry.clone();
                     blocking(move || write_object(&to, &own, &bytes)).await?;
                     tail
                 }
@@ -52,7 +55,8 @@ impl RemotePartition {
         entry: &SegmentEntry,
         epoch: LeaderEpoch,
     ) -> Result<bool, TieringError> {
-        let (copy, own) = (Arc::clone(copy), entry.clone());
+        let copy = Arc::clone(copy);
+        let own = entry.clone();
         match blocking(move || read_object(&copy.folder, &own)).await {
             // Another cluster owns a borrowed object.
             Ok((bytes, _)) if entry.lender().is_none() => self

@@ -323,7 +323,8 @@ fn new_plan(
     max_segments: u64,
     now_ms: i64,
 ) -> ExpirePlan {
-    let (start, bytes) = (manifest.log_start_offset, manifest.log_bytes());
+    let start = manifest.log_start_offset;
+    let bytes = manifest.log_bytes();
     ExpirePlan::new(request, start, bytes, max_segments, now_ms)
 }
 
@@ -375,7 +376,8 @@ fn apply(
     deleted: &HashSet<String>,
     due_ms: i64,
 ) -> bool {
-    let (start, deletes) = (manifest.log_start_offset, manifest.pending_deletes.len());
+    let start = manifest.log_start_offset;
+    let deletes = manifest.pending_deletes.len();
     manifest
         .pending_deletes
         .retain(|p| !deleted.contains(&p.relative));
@@ -395,7 +397,9 @@ fn remove_front(manifest: &mut Manifest, front: &ExpiredEntries, due_ms: i64) {
     manifest
         .sealed
         .drain(..front.lists.min(manifest.sealed.len()));
-    if let (Some(partial), Some(first)) = (&front.partial, manifest.sealed.first_mut()) {
+    if let Some(partial) = &front.partial
+        && let Some(first) = manifest.sealed.first_mut()
+    {
         *first = partial.clone();
     }
     manifest

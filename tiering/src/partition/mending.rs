@@ -78,8 +78,10 @@ impl RemotePartition {
     /// Returns the keys of the chain's objects that a listing lacks or has with another size, unless
     /// the store has them by now.
     pub async fn unlisted(&self, listing: &[u32]) -> Result<Vec<String>, TieringError> {
-        let (view, listed) = (self.view(), HashSet::<&u32>::from_iter(listing));
-        let (manifest, mut expected) = (view.manifest(), Vec::new());
+        let view = self.view();
+        let listed = HashSet::<&u32>::from_iter(listing);
+        let manifest = view.manifest();
+        let mut expected = Vec::new();
         let mut expect = |key: String, bytes| {
             let name = self.keys.relative(&key).unwrap_or_default();
             if !listed.contains(&fingerprint(name, bytes)) && expected.len() < MAX_UNLISTED {
@@ -173,7 +175,8 @@ impl RemotePartition {
     /// `None` if it has no object or is known to have a price per byte.
     pub fn price_of_check(&self, entry: &SegmentEntry) -> Option<f64> {
         let prices = &self.shared.costs.prices;
-        let (head, get) = (prices.request(Op::Head, 0), prices.request(Op::Get, 0));
+        let head = prices.request(Op::Head, 0);
+        let get = prices.request(Op::Get, 0);
         let is_cheap = !prices.charges_for_reading() && !is_moved(&self.chain.manifest(), entry);
         (is_cheap && !entry.is_gap()).then(|| head + get * (1 + requests_for(entry)) as f64)
     }

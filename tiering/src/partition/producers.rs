@@ -55,7 +55,8 @@ impl RemotePartition {
             .parts
             .iter()
             .map(|it| Layer::read(self.bucket(), &self.keys, *it, next_offset - 1));
-        let (mut layers, mut lost) = (Vec::new(), None);
+        let mut layers = Vec::new();
+        let mut lost = None;
         for read in futures::future::join_all(reads).await {
             match read {
                 // The layers below would bring back outdated sequences.
@@ -130,14 +131,10 @@ impl RemotePartition {
     }
 
     async fn load_producers(&self) -> Result<StoredProducers, TieringError> {
-        let (manifest, mut stored) = (
-            self.chain.manifest(),
-            std::mem::take(&mut *self.producers.lock()),
-        );
-        let (listed, last_offset) = (
-            manifest.producer_parts(),
-            manifest.end_offset().unwrap_or(0) - 1,
-        );
+        let manifest = self.chain.manifest();
+        let mut stored = std::mem::take(&mut *self.producers.lock());
+        let listed = manifest.producer_parts();
+        let last_offset = manifest.end_offset().unwrap_or(0) - 1;
         if stored.parts() == listed && self.has_parts(&listed).await? {
             return Ok(stored);
         }
@@ -168,7 +165,8 @@ impl RemotePartition {
                 .map(|it| (Arc::clone(it), Vec::new()))
                 .collect());
         }
-        let (mut stored, mut prepared) = (self.load_producers().await?, Vec::new());
+        let mut stored = self.load_producers().await?;
+        let mut prepared = Vec::new();
         for source in sources {
             let of = Arc::clone(source);
             let plan = self.shared.transfers.blocking(move || {

@@ -25,7 +25,8 @@ pub struct PreparedRead {
 
 impl From<RemoteRead> for PreparedRead {
     fn from(read: RemoteRead) -> Self {
-        let (active, end) = (None, None);
+        let active = None;
+        let end = None;
         Self { read, active, end }
     }
 }
@@ -38,7 +39,9 @@ impl PreparedRead {
 
     /// Returns the batches, and moves their reader on. The caller now accounts for their memory.
     pub fn take(self) -> RemoteRead {
-        if let (Some(active), Some(end)) = (self.active, &self.end) {
+        if let Some(active) = self.active
+            && let Some(end) = &self.end
+        {
             active.end(end);
         }
         self.read
@@ -104,7 +107,8 @@ impl RemotePartition {
         min_one: bool,
         cutoff: &Cutoff,
     ) -> Result<PreparedRead, TieringError> {
-        let (offset, view) = (offsets.start, self.view());
+        let offset = offsets.start;
+        let view = self.view();
         let end_offset = self.check_range(&view, offset)?;
         let fetcher = &self.shared.fetcher;
         let mut collector = Collector::new(offsets.clone(), max_bytes, min_one);

@@ -111,7 +111,8 @@ impl RemotePartition {
         epoch: LeaderEpoch,
         now_ms: i64,
     ) -> Result<bool, TieringError> {
-        let (view, uploader) = (self.view(), self.uploader());
+        let view = self.view();
+        let uploader = self.uploader();
         let checks: Vec<_> = new
             .iter()
             .map(|it| uploader.verify(&it.0.entry, &it.0.summary))
@@ -133,10 +134,8 @@ impl RemotePartition {
             Replaced::Suffix(base) => with_suffix(&view, base, &new).await?,
         };
         if let Replaced::All | Replaced::These(_) = old {
-            let (cleaning, end) = (
-                next.cleaning(),
-                new.last().map_or(0, SegmentEntry::next_offset),
-            );
+            let cleaning = next.cleaning();
+            let end = new.last().map_or(0, SegmentEntry::next_offset);
             let cleaned_end = cleaning.cleaned_end.max(end);
             next.set_cleaning(Cleaning {
                 cleaned_end,
@@ -172,11 +171,10 @@ impl RemotePartition {
         old: &[SegmentEntry],
         new: &[SegmentEntry],
     ) -> Result<(Manifest, Vec<String>), TieringError> {
-        let (mut next, mut unused) = (view.manifest().clone(), names(old));
-        let (base, last) = (
-            old.first().map_or(0, |it| it.base_offset),
-            old.last().map_or(0, |it| it.last_offset),
-        );
+        let mut next = view.manifest().clone();
+        let mut unused = names(old);
+        let base = old.first().map_or(0, |it| it.base_offset);
+        let last = old.last().map_or(0, |it| it.last_offset);
         // An upload may have sealed some of them since the round began.
         let lists = next.sealed.partition_point(|it| it.last_offset < base)
             ..next.sealed.partition_point(|it| it.base_offset <= last);
@@ -204,7 +202,8 @@ async fn with_only(
     view: &ManifestView,
     new: &[SegmentEntry],
 ) -> Result<(Manifest, Vec<String>), TieringError> {
-    let (mut next, old) = (view.manifest().clone(), view.segments_from(0).await?);
+    let mut next = view.manifest().clone();
+    let old = view.segments_from(0).await?;
     let mut unused = names(&old);
     unused.extend(next.sealed.iter().map(|it| it.relative.clone()));
     drop_segments(&mut next);

@@ -36,7 +36,9 @@ impl RemotePartition {
         };
         let view = self.view();
         let mut end = moved_end(view.manifest(), class).unwrap_or(0);
-        let (mut objects, mut bytes, mut has_more) = (0, 0, false);
+        let mut objects = 0;
+        let mut bytes = 0;
+        let mut has_more = false;
         while !has_more
             && let Some(entry) = view.segment_for_offset(end).await?
             && now_ms.saturating_sub(entry.created_ms) >= after_ms

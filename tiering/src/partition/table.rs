@@ -66,7 +66,8 @@ impl RemotePartition {
         epoch: LeaderEpoch,
         now_ms: i64,
     ) -> Result<(), TieringError> {
-        let (field, key) = (next.encode(), self.keys.manifests());
+        let field = next.encode();
+        let key = self.keys.manifests();
         let _alone = self.table_commits.write().await;
         self.commit(epoch, now_ms, |manifest| {
             let current = TableState::of(manifest, &key)?.unwrap_or_default();
@@ -95,7 +96,8 @@ impl RemotePartition {
             bytes: content.len() as u64,
             ..file
         };
-        let (bucket, key) = (self.bucket().clone(), self.staged_key(&file));
+        let bucket = self.bucket().clone();
+        let key = self.staged_key(&file);
         let put = async move { bucket.put(&key, content).await };
         let put = self.shared.uploads.run("stage a table file", put).await;
         put.ok_or(TieringError::Cancelled)??;
@@ -117,7 +119,8 @@ impl RemotePartition {
     ) -> Result<bool, TieringError> {
         let upload = self.uploads.read().await;
         self.check_may_write(epoch)?;
-        let (keys, partition) = (&self.table_keys(), self.id.partition);
+        let keys = &self.table_keys();
+        let partition = self.id.partition;
         let (once, others): (Vec<_>, Vec<_>) = state
             .staged()
             .partition(|it| it.stays_staged && !it.is_reopened);
@@ -161,7 +164,8 @@ impl RemotePartition {
 
     /// Only the handle that has staged the file sends a request, and only one. Returns `true` if that has arrived.
     async fn reveal_once(&self, keys: &TableKeys, file: &TableFile) -> Result<bool, TieringError> {
-        let (from, to) = (self.staged_key(file), keys.data(self.id.partition, file));
+        let from = self.staged_key(file);
+        let to = keys.data(self.id.partition, file);
         let may_copy = self.uncommitted_table.lock().uncopied.remove(&file.id);
         if may_copy && let Err(error) = self.bucket().copy_once(&from, &to, file.bytes).await {
             tracing::debug!(%error, "the first copy of a table's file has failed");
@@ -182,7 +186,8 @@ impl RemotePartition {
     }
 
     async fn reveal(&self, keys: &TableKeys, file: &TableFile) -> Result<bool, TieringError> {
-        let (from, to) = (self.staged_key(file), keys.data(self.id.partition, file));
+        let from = self.staged_key(file);
+        let to = keys.data(self.id.partition, file);
         let is_copied = match self.bucket().copy_within(&from, &to, file.bytes).await {
             // An earlier attempt has deleted the staged object if it has completed the copy.
             Err(error) if !error.is_not_found() => return Err(error.into()),
@@ -215,7 +220,8 @@ impl RemotePartition {
         epoch: LeaderEpoch,
         now_ms: i64,
     ) -> Result<(), TieringError> {
-        let (keys, partition) = (self.table_keys(), self.id.partition);
+        let keys = self.table_keys();
+        let partition = self.id.partition;
         let mut next = state.successor();
         let is_due = |retired: &mut RetiredFile| ids.contains(&retired.file.id);
         let due: Vec<_> = next.retired.extract_if(.., is_due).collect();

@@ -58,7 +58,8 @@ impl RemotePartition {
     }
 
     pub(super) fn count_upload(&self, bytes: u64) {
-        let (metrics, label) = (self.metrics(), &self.label());
+        let metrics = self.metrics();
+        let label = &self.label();
         metrics.uploaded_segments.get_or_create(label).inc();
         metrics.uploaded_bytes.get_or_create(label).inc_by(bytes);
         self.uploaded_bytes.fetch_add(bytes, Ordering::Relaxed);
@@ -178,7 +179,8 @@ impl RemotePartition {
         epoch: LeaderEpoch,
         now_ms: i64,
     ) -> Result<Option<Uploaded>, TieringError> {
-        let (all, mut last) = (self.written.lock().clone(), None);
+        let all = self.written.lock().clone();
+        let mut last = None;
         // Never commit an object from an earlier leader epoch.
         for written in all.into_iter().filter(|it| it.entry.leader_epoch == epoch) {
             last = Some(
@@ -200,10 +202,8 @@ impl RemotePartition {
             Some(by) => self.plan_shared_expiry(by, now_ms).await,
             None => None,
         };
-        let (parts, due_ms) = (
-            written.producers.clone(),
-            now_ms.saturating_add(self.shared.delete_grace_ms),
-        );
+        let parts = written.producers.clone();
+        let due_ms = now_ms.saturating_add(self.shared.delete_grace_ms);
         let insert = |manifest: &mut Manifest, entry: &SegmentEntry| {
             if append(manifest, entry)? == Verdict::Keep {
                 return Ok(Verdict::Keep);
@@ -217,7 +217,9 @@ impl RemotePartition {
                 .map_or(Verdict::Write, |it| it.apply(manifest)))
         };
         let committed = self.commit_object(written, insert, epoch, now_ms).await;
-        if let (Ok(uploaded), Some(expiry)) = (&committed, &expiry) {
+        if let Ok(uploaded) = &committed
+            && let Some(expiry) = &expiry
+        {
             self.count_expired(expiry.segments_in(uploaded.manifest_number));
         }
         let is_recoverable = |error: &TieringError| match error {

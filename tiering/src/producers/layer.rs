@@ -43,7 +43,8 @@ impl Layer {
                 ..Self::default()
             });
         };
-        let (mut r, what) = (Reader::new(rest), "the expired producers");
+        let mut r = Reader::new(rest);
+        let what = "the expired producers";
         Ok(Self {
             parts: ProducerPart::decode_all(&mut r)?,
             removed: r.list(8, what, |r| r.i64(what))?,

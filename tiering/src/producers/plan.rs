@@ -79,7 +79,8 @@ impl StoredProducers {
                 new_part: None,
             };
         };
-        let (mut changes, mut new_part) = (self.changes(&all), None);
+        let mut changes = self.changes(&all);
+        let mut new_part = None;
         let allowed = allowed_bytes(log_bytes);
         let repeated = changes.bytes(|it| !it.is_open() && it.last_offset() < base_offset);
         let mut bytes = changes.bytes(|it| !it.is_open());

@@ -47,7 +47,8 @@ impl Fetcher {
         parts: &[(Part, Reserved)],
         purpose: Purpose,
     ) -> Vec<ChunkHandle> {
-        let (mut handles, mut missing) = (Vec::with_capacity(parts.len()), Vec::new());
+        let mut handles = Vec::with_capacity(parts.len());
+        let mut missing = Vec::new();
         for (part, memory) in parts {
             let (handle, promise) = self.cache.claim(segment.layout.key(*part));
             handles.push(handle);
@@ -113,7 +114,8 @@ struct Fill {
 
 impl Fill {
     async fn run(self, missing: Vec<Missing>) {
-        let (fetcher, segment) = (&self.fetcher, &self.segment);
+        let fetcher = &self.fetcher;
+        let segment = &self.segment;
         let missing = join_all(missing.into_iter().map(|missing| self.load(missing))).await;
         let mut missing: Vec<_> = missing.into_iter().flatten().collect();
         let has_chunks = missing.iter().any(|it| matches!(it.part(), Part::Chunk(_)));
@@ -163,7 +165,8 @@ impl Fill {
     }
 
     async fn download(&self, mut run: Run) {
-        let (range, request_bytes) = (range_of(&run), self.fetcher.request_bytes);
+        let range = range_of(&run);
+        let request_bytes = self.fetcher.request_bytes;
         if run.len() > 1 && range.end - range.start > request_bytes && !has_tail(&run) {
             self.stream(&mut run).await;
         }
@@ -174,7 +177,9 @@ impl Fill {
     /// Delivers each chunk as it arrives. After a failure, `run` keeps the missing chunks.
     async fn stream(&self, run: &mut Run) {
         let (sender, mut arrivals) = mpsc::channel(run.len());
-        let (fetcher, key, range) = (&self.fetcher, &self.segment.key, range_of(run));
+        let fetcher = &self.fetcher;
+        let key = &self.segment.key;
+        let range = range_of(run);
         let request = async move {
             let _slot = self.slot().await;
             // The channel has room for all chunks.
@@ -242,7 +247,8 @@ impl Fill {
 
     /// Returns the received bytes, or those of a second download if they are corrupt.
     async fn verified(&self, part: Part, read: Received) -> Result<Bytes, Arc<TieringError>> {
-        let (fetcher, segment) = (&self.fetcher, &self.segment);
+        let fetcher = &self.fetcher;
+        let segment = &self.segment;
         let outline = match part {
             Part::Chunk(_) => Some(self.outline().await?),
             Part::Tail | Part::Whole => None,

@@ -190,7 +190,8 @@ impl HeldChunks {
         while let Some(first) = self.borrowed.first_entry()
             && let Some(permit) = memory.try_keep(first.get().bytes)
         {
-            let (held, memory) = (first.remove(), Some(Arc::new(permit)));
+            let held = first.remove();
+            let memory = Some(Arc::new(permit));
             self.keep(Held { memory, ..held });
         }
     }

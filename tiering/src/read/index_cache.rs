@@ -61,7 +61,8 @@ impl<T> IndexCache<T> {
             state.bytes -= state.entries.remove(&oldest).map_or(0, |entry| entry.bytes);
         }
         state.uses += 1;
-        let (value, used) = (Arc::clone(value), state.uses);
+        let value = Arc::clone(value);
+        let used = state.uses;
         state.by_use.insert(used, uuid);
         state.entries.insert(uuid, Entry { value, bytes, used });
     }

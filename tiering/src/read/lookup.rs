@@ -31,7 +31,8 @@ pub(crate) async fn offset_for_timestamp(
     while let Some(entry) = view.segment_for_timestamp(timestamp, from).await? {
         let next = entry.next_offset();
         let segment = fetcher.segment(keys, entry);
-        let (held, cutoff) = (&mut HeldChunks::default(), &Cutoff::default());
+        let held = &mut HeldChunks::default();
+        let cutoff = &Cutoff::default();
         let start = fetcher
             .seek(&segment, Target::Timestamp(timestamp, from), 0, held)
             .await?;
@@ -118,10 +119,8 @@ async fn scan_for_max_timestamp(
     start: u64,
     from: Offset,
 ) -> Result<Option<TimestampedOffset>, TieringError> {
-    let (greatest, is_whole) = (
-        segment.entry.max_timestamp,
-        segment.entry.base_offset >= from,
-    );
+    let greatest = segment.entry.max_timestamp;
+    let is_whole = segment.entry.base_offset >= from;
     let cutoff = &Cutoff::default();
     let mut reader = SegmentReader::new(fetcher, segment, held, cutoff, start);
     let mut best: Option<TimestampedOffset> = None;

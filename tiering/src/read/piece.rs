@@ -62,7 +62,8 @@ mod tests {
     fn medium_pieces_are_shared_while_the_budget_has_room() {
         let chunk = Bytes::from(vec![7; CHUNK]);
         let budget = ByteBudget::new(CHUNK as u64);
-        let (medium, small) = (5..5 + CHUNK / 8, 5..5 + CHUNK / 100);
+        let medium = 5..5 + CHUNK / 8;
+        let small = 5..5 + CHUNK / 100;
         let first = piece(&chunk, medium.clone(), &budget);
         let second = piece(&chunk, medium.clone(), &budget);
         assert!(is_shared(&chunk, &first) && !is_shared(&chunk, &second));

@@ -72,7 +72,8 @@ impl ReadAhead {
 
     /// Returns the window that the memory allows now, or `None` if it would not cover a read.
     fn window(&self, stream: &Stream, read: &ReadEnd) -> Option<WindowSize> {
-        let (fetcher, memory) = (&self.fetcher, &self.fetcher.memory);
+        let fetcher = &self.fetcher;
+        let memory = &self.fetcher.memory;
         let chunk_bytes = read.segment.layout.chunk_bytes;
         // A read starts inside a chunk.
         let read_bytes = read
@@ -154,7 +155,8 @@ pub(crate) struct ActiveRead {
 impl ActiveRead {
     /// Records where the read ended, and prefetches if the reader is sequential.
     pub(crate) fn end(mut self, read: &ReadEnd) {
-        let (stream, all) = (&mut self.stream, &self.readers.all);
+        let stream = &mut self.stream;
+        let all = &self.readers.all;
         if read.next_offset >= read.end_offset {
             // The reader continues in the local log, and leaves its share to other readers.
             *stream = Stream::default();

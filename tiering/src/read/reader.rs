@@ -110,7 +110,9 @@ impl<'a> SegmentReader<'a> {
 
     /// Requests the chunks for a read of up to `bytes`, and no more than the reader can keep.
     async fn request_read(&mut self, bytes: u64) -> Result<(), TieringError> {
-        let (fetcher, segment, layout) = (self.fetcher, self.segment, self.segment.layout);
+        let fetcher = self.fetcher;
+        let segment = self.segment;
+        let layout = self.segment.layout;
         let share = fetcher.memory.share();
         let is_new = self.position == 0 && self.held.is_empty();
         if is_new && fetcher.is_small(segment) && 2 * layout.object_bytes <= share {

@@ -74,7 +74,8 @@ impl Fetcher {
 
     /// Estimates without I/O where the batches below `offset` end in a segment.
     pub(crate) fn estimate_position(&self, segment: &SegmentRef, offset: Offset) -> u64 {
-        let (entry, target) = (&segment.entry, Target::Offset(offset));
+        let entry = &segment.entry;
+        let target = Target::Offset(offset);
         if offset > entry.last_offset {
             return entry.log_bytes;
         }
@@ -92,7 +93,8 @@ impl Fetcher {
     /// Returns the parts that the read may need. Returns `None` if the hints are missing or too
     /// vague, or if the reader could not keep the chunks that the read leaves.
     fn likely_parts(&self, segment: &SegmentRef, target: Target, bytes: u64) -> Option<Vec<Part>> {
-        let (entry, layout) = (&segment.entry, segment.layout);
+        let entry = &segment.entry;
+        let layout = segment.layout;
         if layout.is_whole() {
             return Some(vec![Part::Whole]);
         }

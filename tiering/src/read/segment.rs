@@ -114,7 +114,8 @@ impl SegmentRef {
     /// Parses the tail and checks it against the manifest entry.
     pub(crate) fn parse_tail(&self, end: &Bytes) -> Result<SegmentTail, DecodeError> {
         let tail = SegmentTail::parse(end)?;
-        let (entry, footer) = (&self.entry, &tail.footer);
+        let entry = &self.entry;
+        let footer = &tail.footer;
         let same = footer.base_offset == entry.base_offset
             && footer.last_offset == entry.last_offset
             && footer.log_bytes == entry.log_bytes

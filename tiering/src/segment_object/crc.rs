@@ -6,7 +6,8 @@
 const POLYNOMIAL: u32 = 0x82f6_3b78;
 /// Entry `n` is the factor that moves a checksum by 2ⁿ bytes.
 const SHIFTS: [u32; usize::BITS as usize] = {
-    let (mut shifts, mut at) = ([1 << (31 - 8); usize::BITS as usize], 1);
+    let mut shifts = [1 << (31 - 8); usize::BITS as usize];
+    let mut at = 1;
     while at < shifts.len() {
         shifts[at] = product(shifts[at - 1], shifts[at - 1]);
         at += 1;

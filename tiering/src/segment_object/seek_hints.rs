@@ -48,7 +48,8 @@ impl SeekHints {
         let end = u32::try_from(log_bytes)
             .ok()
             .filter(|_| log_bytes > tolerance)?;
-        let (offsets, times) = (entries(offsets).ok()?, entries(times).ok()?);
+        let offsets = entries(offsets).ok()?;
+        let times = entries(times).ok()?;
         let ends = offsets.iter().skip(1).map(|entry| entry.1).chain([end]);
         let mut out = BytesMut::new();
         out.put_u32(ends.zip(&offsets).map(|(end, entry)| end - entry.1).max()?);
@@ -77,7 +78,8 @@ impl SeekHints {
 impl Curve {
     /// Returns bounds for the position of the last index entry with a key at or below `key`.
     pub(crate) fn bounds(&self, key: i64) -> Range<u64> {
-        let (position, error) = (u64::from(self.estimate(key)), u64::from(self.error_bytes));
+        let position = u64::from(self.estimate(key));
+        let error = u64::from(self.error_bytes);
         position.saturating_sub(error)..position + error + 1
     }
 
@@ -140,7 +142,8 @@ fn entries(index: &[u8]) -> Result<Vec<Point>, DecodeError> {
 
 /// An index lookup is a step function of the key. Returns the points before and after each step.
 fn corners(index: &[Point]) -> Vec<Point> {
-    let (mut corners, mut before) = (Vec::new(), 0);
+    let mut corners = Vec::new();
+    let mut before = 0;
     for &(key, position) in index.chunk_by(|a, b| a.0 == b.0).filter_map(<[_]>::last) {
         if position > before {
             corners.extend([(key.saturating_sub(1), before), (key, position)]);

@@ -12,7 +12,8 @@ impl BatchSplitter {
         self.0.extend_from_slice(bytes);
         let mut batches = Vec::new();
         while !self.0.is_empty() && (self.0.len() >= BATCH_HEAD_BYTES || left_bytes == 0) {
-            let (have, need) = (self.0.len(), BatchHeader::parse(&self.0)?.size_in_bytes());
+            let have = self.0.len();
+            let need = BatchHeader::parse(&self.0)?.size_in_bytes();
             if need as u64 > have as u64 + left_bytes {
                 return Err(BatchError::Truncated { have, need });
             }

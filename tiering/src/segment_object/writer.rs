@@ -176,7 +176,8 @@ impl SegmentObjectWriter {
         let footer_crc = crc32c::crc32c(&end);
         tail.put_slice(&end);
         let tolerance = HINT_BLOCKS * u64::from(self.options.block_bytes);
-        let (offsets, times) = (&self.index.offsets, &self.index.times);
+        let offsets = &self.index.offsets;
+        let times = &self.index.times;
         let summary = SegmentSummary {
             footer,
             epochs,

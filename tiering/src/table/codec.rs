@@ -41,7 +41,8 @@ impl TableState {
             done: r.list(|r| Ok(r.next()?..r.next()?))?,
             files: r.list(Numbers::file)?,
             retired: r.list(|r| {
-                let (file, version) = (r.file()?, r.next()?);
+                let file = r.file()?;
+                let version = r.next()?;
                 Ok(RetiredFile { file, version })
             })?,
         })

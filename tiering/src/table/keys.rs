@@ -45,7 +45,9 @@ impl TableKeys {
 
     /// Returns the common prefix of the table's keys, without a trailing slash.
     pub fn prefix(&self) -> String {
-        let (topic, topic_id, cluster_id) = (&self.topic, self.topic_id, &self.cluster_id);
+        let topic = &self.topic;
+        let topic_id = self.topic_id;
+        let cluster_id = &self.cluster_id;
         format!("{TABLES}/{topic}/{topic_id}/{cluster_id}")
     }
 
@@ -56,7 +58,8 @@ impl TableKeys {
             || "__HIVE_DEFAULT_PARTITION__".to_owned(),
             |it| it.to_string(),
         );
-        let (prefix, name) = (self.prefix(), self.name(partition, file));
+        let prefix = self.prefix();
+        let name = self.name(partition, file);
         format!("{prefix}/data/timestamp_day={day}/{name}.parquet")
     }
 
@@ -65,7 +68,8 @@ impl TableKeys {
         if file.stays_staged && !file.is_reopened {
             return self.lasting_staged(partition, file);
         }
-        let (prefix, name) = (self.prefix(), self.name(partition, file));
+        let prefix = self.prefix();
+        let name = self.name(partition, file);
         format!("{prefix}/iceberg/small/{name}.copy")
     }
 
@@ -119,7 +123,9 @@ impl TableKeys {
 
     /// Readers skip names that start with `_` or `.`, so the topic does not come first.
     fn name(&self, partition: i32, file: &TableFile) -> String {
-        let (topic, first, last) = (&self.topic, file.first_offset, file.last_offset);
+        let topic = &self.topic;
+        let first = file.first_offset;
+        let last = file.last_offset;
         let id = file.id;
         format!("part-{topic:.MAX_TOPIC_CHARS$}-{partition}-{first:020}-{last:020}-{id:016x}")
     }

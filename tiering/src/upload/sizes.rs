@@ -44,7 +44,8 @@ impl Sizes {
     pub(super) fn begin(&mut self, bytes: u64, is_backlog: bool) -> Shape {
         let share = (self.memory_bytes - self.large_bytes) / self.connections as u64;
         // For a remote store, these are 8 and 64 MiB.
-        let (least, most) = ((self.max_put_bytes / 16).max(1), self.max_put_bytes / 2);
+        let least = (self.max_put_bytes / 16).max(1);
+        let most = self.max_put_bytes / 2;
         let share = (share - share % (least / 8).max(1)).min(most).max(least);
         let part_bytes = share + share / HEADROOM_DIVISOR;
         // One slow request must leave memory for other partitions.

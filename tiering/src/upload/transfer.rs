@@ -179,7 +179,8 @@ impl PartReader {
     ) -> Result<(Vec<Bytes>, u32, Rest), TieringError> {
         let base_offset = self.source.base_offset();
         let damaged = |why| TieringError::DamagedSource { base_offset, why };
-        let (mut pieces, mut crc) = (Vec::new(), 0);
+        let mut pieces = Vec::new();
+        let mut crc = 0;
         while self.position < limit && !self.feed.is_done() {
             let bytes = self.feed.next(&self.bucket, limit - self.position)?;
             crc = crc::join(crc, self.writer.push(&bytes).map_err(damaged)?, bytes.len());

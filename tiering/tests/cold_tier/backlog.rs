@@ -24,8 +24,10 @@ async fn upload_all(leader: &Leader, log: &Log, from: usize) -> Result<i64, Tier
 #[tokio::test]
 async fn no_part_is_larger_than_the_first_whatever_the_size_of_the_tail() {
     for (mib, snapshot_mib) in [(24, 0), (32, 1), (129, 0), (17, 30)] {
-        let ((store, bucket), log) = (faulty(), log_of(1, mib));
-        let (mut options, mut source) = (scaled(&bucket), log.source(0));
+        let (store, bucket) = faulty();
+        let log = log_of(1, mib);
+        let mut options = scaled(&bucket);
+        let mut source = log.source(0);
         options.upload_memory_bytes = 32 * MIB;
         source.snapshot = vec![0; snapshot_mib * MIB as usize].into();
         let leader = lead(&tier(options), id(0), 0).await;
@@ -33,7 +35,8 @@ async fn no_part_is_larger_than_the_first_whatever_the_size_of_the_tail() {
         assert_reads(&leader, &log, 0, usize::MAX, true).await;
         let mut parts = store.part_sizes();
         parts.sort_unstable();
-        let (first, last) = (parts[0].1, parts.pop().unwrap().1);
+        let first = parts[0].1;
+        let last = parts.pop().unwrap().1;
         assert!(
             parts.iter().all(|it| it.1 == first) && (1..=first).contains(&last),
             "{parts:?} {last}"
@@ -44,7 +47,8 @@ async fn no_part_is_larger_than_the_first_whatever_the_size_of_the_tail() {
 #[tokio::test(start_paused = true)]
 async fn backlog_of_one_partition_has_eight_requests_in_flight() {
     for (memory_mib, segments, mib) in [(256, 1, 1024), (256, 4, 90), (256, 8, 8), (64, 1, 100)] {
-        let ((store, bucket), log) = (faulty(), log_of(segments, mib));
+        let (store, bucket) = faulty();
+        let log = log_of(segments, mib);
         let mut options = scaled(&bucket);
         options.upload_memory_bytes = memory_mib * MIB;
         let leader = lead(&tier(options), id(0), 0).await;
@@ -71,7 +75,8 @@ async fn backlog_of_one_partition_has_eight_requests_in_flight() {
 
 #[tokio::test]
 async fn failures_in_a_backlog_leave_no_gap_and_no_orphan() {
-    let ((store, bucket), log) = (faulty(), log_of(6, 1));
+    let (store, bucket) = faulty();
+    let log = log_of(6, 1);
     let leader = lead(&tier(scaled(&bucket)), id(0), 0).await;
     store.plan(On::Put, "00000008-", [Some(Fault::Denied)]);
     assert_eq!(upload_all(&leader, &log, 0).await.unwrap(), 8);

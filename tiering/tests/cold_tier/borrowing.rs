@@ -16,7 +16,8 @@ async fn objects(bucket: &Bucket, cluster_id: &str) -> Vec<ObjectInfo> {
 }
 
 async fn read_all(partition: &Leader, end: i64) -> Vec<u8> {
-    let (mut at, mut bytes) = (0, Vec::new());
+    let mut at = 0;
+    let mut bytes = Vec::new();
     while at < end {
         let read = partition.read(at, 1 << 24, true).await.unwrap();
         bytes.extend(read.parts.concat());

@@ -134,7 +134,8 @@ async fn k2_r20_new_leader_adopts_a_late_commit_of_the_old_leader() {
 async fn another_writer_of_the_same_epoch_is_fenced() {
     for (bucket, _dir) in stores() {
         let log = Log::regular(2, 2);
-        let (one, other) = (open(&bucket, 3).await, open(&bucket, 3).await);
+        let one = open(&bucket, 3).await;
+        let other = open(&bucket, 3).await;
         one.upload(Arc::new(log.source(0)), log.next, 0)
             .await
             .unwrap();
@@ -153,7 +154,8 @@ async fn newest_leader_wins_a_race_and_each_range_is_committed_once() {
         let log = Arc::new(Log::regular(6, 2));
         let mut tasks = Vec::new();
         for epoch in 0..4 {
-            let (log, writer) = (Arc::clone(&log), open(&bucket, epoch).await);
+            let log = Arc::clone(&log);
+            let writer = open(&bucket, epoch).await;
             tasks.push(tokio::spawn(async move {
                 let mut won = Vec::new();
                 for at in 0..log.segments.len() {
@@ -284,7 +286,8 @@ async fn readers_skip_a_gap_and_retention_removes_it() {
     for (bucket, _dir) in stores() {
         let log = Log::regular(12, 2);
         let partition = open(&bucket, 0).await;
-        let (mut batches, mut lost) = (Vec::new(), 0);
+        let mut batches = Vec::new();
+        let mut lost = 0;
         for at in 0..log.segments.len() {
             let source = log.source(at);
             if at % 5 == 1 {
@@ -304,7 +307,8 @@ async fn readers_skip_a_gap_and_retention_removes_it() {
         assert_eq!((lost, partition.view().segment_count()), (3, 12));
         let again = open(&bucket, 1).await;
         for max_bytes in [1, 1000, usize::MAX] {
-            let (mut offset, mut got) = (0, Vec::new());
+            let mut offset = 0;
+            let mut got = Vec::new();
             while offset < log.next {
                 let read = again.read(offset, max_bytes, true).await.unwrap();
                 assert!(read.end_offset > offset);

@@ -57,8 +57,9 @@ async fn offsets(leader: &Leader) -> Vec<Offset> {
 async fn rounds_read_four_bytes_and_write_two_per_byte_produced_at_most() {
     const KEYS: usize = 2000;
     for memory_bytes in [1 << 20, KEYS * 24 / 10] {
-        let ((leader, mut log), mut random, mut reports) =
-            (start().await, Random::new(1), Vec::new());
+        let (leader, mut log) = start().await;
+        let mut random = Random::new(1);
+        let mut reports = Vec::new();
         for _ in 0..100 {
             for _ in 0..6 {
                 log.write(None, PLAIN, &[(); 50].map(|()| (random.below(KEYS), true)));
@@ -86,7 +87,8 @@ async fn rounds_read_four_bytes_and_write_two_per_byte_produced_at_most() {
         let share = |of: fn(&CompactionReport) -> u64| {
             reports.iter().map(of).sum::<u64>() as f64 / leader.uploaded_bytes() as f64
         };
-        let (read, written) = (share(|it| it.read_bytes), share(|it| it.written_bytes));
+        let read = share(|it| it.read_bytes);
+        let written = share(|it| it.written_bytes);
         println!(
             "{memory_bytes} bytes of memory, {} rounds: read {read:.2}, written {written:.2}",
             reports.len()
@@ -249,7 +251,8 @@ async fn a_stored_chain_of_version_3_can_be_read_and_compacted() {
     };
     let sample = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/compacted/version-3");
     if !sample.exists() {
-        let (leader, mut log) = (open(&sample, 0).await, KeyedLog::default());
+        let leader = open(&sample, 0).await;
+        let mut log = KeyedLog::default();
         log.write(Some(7), PLAIN, &[(1, true)]);
         log.end_transaction(7, false);
         for row in [(1, true), (2, true), (1, false), (3, true), (3, true)] {

@@ -46,7 +46,8 @@ async fn upload_aborted(leader: &Leader, log: &Log) -> AbortedTransaction {
 #[tokio::test]
 async fn k3_size_retention_ignores_an_uncommitted_object() {
     let (store, bucket) = faulty();
-    let (leader, log) = (open(&bucket, 0).await, Log::regular(2, 1));
+    let leader = open(&bucket, 0).await;
+    let log = Log::regular(2, 1);
     upload(&leader, &log, 0).await.unwrap();
     store.plan(On::Put, "/manifest/", [Some(Fault::Denied)]);
     upload(&leader, &log, 1).await.unwrap_err();
@@ -97,7 +98,8 @@ async fn k14_search_for_aborts_skips_segments_and_lists_without_aborts() {
 #[tokio::test]
 async fn k20_stalled_timestamp_lookup_does_not_block_other_work() {
     let (store, bucket) = faulty();
-    let (leader, log) = (open(&bucket, 0).await, Log::regular(2, 1));
+    let leader = open(&bucket, 0).await;
+    let log = Log::regular(2, 1);
     upload(&leader, &log, 0).await.unwrap();
     let stall = Some(Fault::Slow(Duration::from_secs(3600)));
     store.plan(On::Get, FIRST_OBJECT, [stall]);
@@ -119,7 +121,8 @@ async fn k20_stalled_timestamp_lookup_does_not_block_other_work() {
 #[tokio::test]
 async fn r1_deposed_leader_cannot_overwrite_the_records_of_its_successor() {
     let (_, bucket) = faulty();
-    let (old, new) = (open(&bucket, 0).await, open(&bucket, 1).await);
+    let old = open(&bucket, 0).await;
+    let new = open(&bucket, 1).await;
     let log = Log::regular(1, 1);
     log.upload(&new).await;
     let diverged = Log::new(&[vec![Spec::plain(10, 20, 999)]]);
@@ -131,7 +134,8 @@ async fn r1_deposed_leader_cannot_overwrite_the_records_of_its_successor() {
 #[tokio::test]
 async fn r3_repeated_commit_does_not_delete_the_live_object() {
     let (store, bucket) = faulty();
-    let (leader, log) = (open(&bucket, 0).await, Log::regular(1, 1));
+    let leader = open(&bucket, 0).await;
+    let log = Log::regular(1, 1);
     // The manifest is written, but the leader cannot confirm that it is the newest.
     store.plan(On::List, "", repeat_n(Some(Fault::Before), 100));
     upload(&leader, &log, 0).await.unwrap_err();
@@ -182,7 +186,8 @@ async fn r9_cached_indexes_are_evicted_at_their_size_limit() {
 #[tokio::test]
 async fn r14_u1_timestamp_lookup_downloads_a_small_part_of_one_segment() {
     let (_, bucket) = faulty();
-    let (tier, log) = (tier(small(&bucket)), Log::regular(3, 200));
+    let tier = tier(small(&bucket));
+    let log = Log::regular(3, 200);
     let leader = lead(&tier, id(0), 0).await;
     log.upload(&leader).await;
     let found = leader.offset_for_timestamp(35_005, 0).await.unwrap();
@@ -245,7 +250,8 @@ async fn r21_survey_finds_the_unfinished_upload_of_a_deleted_partition() {
 #[tokio::test]
 async fn a4_merge_planned_on_a_stale_manifest_is_not_committed() {
     let (_, bucket) = faulty();
-    let (old, log) = (open(&bucket, 0).await, Log::regular(2, 1));
+    let old = open(&bucket, 0).await;
+    let log = Log::regular(2, 1);
     log.upload(&old).await;
     let new = open(&bucket, 1).await;
     // The expired object still exists, so only the commit can stop the merge.
@@ -260,7 +266,8 @@ async fn a4_merge_planned_on_a_stale_manifest_is_not_committed() {
 async fn p2_p3_missing_or_truncated_object_does_not_count_as_tiered() {
     for kept_percent in [None, Some(99), Some(25), Some(0)] {
         let (store, bucket) = faulty();
-        let (leader, log) = (open(&bucket, 0).await, Log::regular(1, 1));
+        let leader = open(&bucket, 0).await;
+        let log = Log::regular(1, 1);
         // Interrupt the upload between its PUT and its verification.
         store.plan(On::Get, FIRST_OBJECT, [Some(Fault::Denied)]);
         upload(&leader, &log, 0).await.unwrap_err();
@@ -282,7 +289,8 @@ async fn p2_p3_missing_or_truncated_object_does_not_count_as_tiered() {
 #[tokio::test]
 async fn k1_late_commit_does_not_count_twice_for_size_retention() {
     let (_, bucket) = faulty();
-    let (old, log) = (open(&bucket, 0).await, Log::regular(3, 1));
+    let old = open(&bucket, 0).await;
+    let log = Log::regular(3, 1);
     upload(&old, &log, 0).await.unwrap();
     upload(&old, &log, 1).await.unwrap();
     let new = open(&bucket, 1).await;

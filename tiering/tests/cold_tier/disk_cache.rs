@@ -84,10 +84,13 @@ async fn k18_disk_cache_survives_a_restart_and_treats_corruption_as_a_miss() {
 
 #[tokio::test]
 async fn trimming_deletes_only_the_files_that_a_smaller_cache_does_not_use() {
-    let (dir, (store, bucket), log) = (tempfile::tempdir().unwrap(), faulty(), Log::regular(1, 4));
+    let dir = tempfile::tempdir().unwrap();
+    let (store, bucket) = faulty();
+    let log = Log::regular(1, 4);
     let mut options = with_disk(&bucket, dir.path());
     options.cache_disk_bytes = Some(100 << 20);
-    let (cache, tier) = (options.cache_dir.clone(), tier(options));
+    let cache = options.cache_dir.clone();
+    let tier = tier(options);
     trim_disk_cache(&cache, 0).unwrap();
     log.upload(&lead(&tier, id(0), 0).await).await;
     replay(&store, &tier, &log).await;

@@ -63,8 +63,11 @@ impl Broker {
     /// Returns the downloads as a multiple of the batches. Each object's indexes count only from
     /// their second download, because they do not shrink with the scale.
     async fn ratio(&self) -> f64 {
-        let (mut batches, mut indexes, mut offset) = (0, 0, 0);
-        let (view, count) = (self.partitions[0].view(), self.partitions.len() as u64);
+        let mut batches = 0;
+        let mut indexes = 0;
+        let mut offset = 0;
+        let view = self.partitions[0].view();
+        let count = self.partitions.len() as u64;
         while let Some(entry) = view.segment_for_offset(offset).await.unwrap() {
             batches += count * entry.log_bytes;
             indexes += count * (entry.object_bytes - entry.log_bytes);
@@ -262,7 +265,8 @@ async fn readers_that_were_overtaken_release_their_memory_soon() {
 async fn fetch_that_has_records_waits_for_its_downloads_but_not_for_read_ahead() {
     let log = log_of(1, 32);
     let broker = Broker::open(&stored(&log, 1).await, 1, MS * 40).await;
-    let (cutoff, mut offset) = (Cutoff::default(), 0);
+    let cutoff = Cutoff::default();
+    let mut offset = 0;
     cutoff.trigger();
     let mut next = async || read(&broker.partitions[0], &log, &mut offset, &cutoff).await;
     // The second read returns only the chunk that the first one has left.
@@ -276,7 +280,8 @@ async fn fetch_that_has_records_waits_for_its_downloads_but_not_for_read_ahead()
 async fn first_read_that_times_out_keeps_its_download_for_a_late_retry() {
     let log = log_of(1, 32);
     let broker = Broker::open(&stored(&log, 1).await, 1, MS * 700).await;
-    let (partition, cutoff) = (&broker.partitions[0], Cutoff::default());
+    let partition = &broker.partitions[0];
+    let cutoff = Cutoff::default();
     assert_eq!(read(partition, &log, &mut 0, &cutoff).await, 0);
     sleep(MS * 30_000).await;
     assert_eq!(read(partition, &log, &mut 0, &cutoff).await, 4096);

@@ -174,7 +174,8 @@ async fn segment_keys(bucket: &strandline_bucket::Bucket) -> Vec<String> {
 
 /// Reads from offset 0 until `end` or the first error.
 async fn read_all(reader: &RemotePartition, end: i64) -> (Vec<u8>, Option<TieringError>) {
-    let (mut got, mut at) = (Vec::new(), 0);
+    let mut got = Vec::new();
+    let mut at = 0;
     while at < end {
         match reader.read(at, 1 << 20, true).await {
             Ok(read) => {

@@ -56,7 +56,8 @@ impl Site {
 
     /// Uploads segments as the leader of `epoch`, and returns the new manifests.
     async fn upload(&self, epoch: i32, segments: Range<usize>, now_ms: u64) -> Vec<PathBuf> {
-        let (leader, before) = (self.lead(epoch).await, self.manifests().await.len());
+        let leader = self.lead(epoch).await;
+        let before = self.manifests().await.len();
         for at in segments {
             let source = Arc::new(self.log.source(at));
             let upload = leader.upload(source, self.log.next, now_ms as i64);
@@ -134,7 +135,8 @@ async fn readers_and_the_next_leader_continue_the_later_chain() {
             site.upload(LATER_EPOCH, 5..end, LATER_MS).await;
             restore(&lost, stored_ms);
 
-            let (readers, leadership) = (tier(small(&site.bucket)), Leadership::default());
+            let readers = tier(small(&site.bucket));
+            let leadership = Leadership::default();
             let reader = readers
                 .open_partition(id(0), leadership.clone())
                 .await
@@ -227,7 +229,8 @@ async fn a_later_chain_that_lacks_an_object_does_not_replace_an_intact_one() {
     for (merged_end, end) in [(6, 80), (8, 90)] {
         let site = Site::new().await;
         site.upload(1, 5..merged_end, LOST_MS).await;
-        let (leader, limits) = (site.lead(2).await, merge_limits(merged_end - 4));
+        let leader = site.lead(2).await;
+        let limits = merge_limits(merged_end - 4);
         leader.merge(limits, 2, LOST_MS as i64).await.unwrap();
         site.delete_segment(40, 0).await;
         let lost = site.lose(20).await;
@@ -251,7 +254,8 @@ async fn without_a_join_the_later_chain_applies_unless_a_new_leader_can_upload_i
             merge.await.unwrap();
         }
         let lost = site.lose(8).await;
-        let (later, mut log) = (site.lead(LATER_EPOCH).await, Log::regular(5, 1));
+        let later = site.lead(LATER_EPOCH).await;
+        let mut log = Log::regular(5, 1);
         for records in if has_merged {
             [10, 20, 10]
         } else {

@@ -39,10 +39,8 @@ fn older_than(retention_ms: i64) -> ExpireRequest {
 #[tokio::test(start_paused = true)]
 async fn a_manifest_stays_small_and_its_lists_fill_up() {
     let (_, bucket) = faulty();
-    let (log, leader) = (
-        Log::regular(250, 1),
-        lead(&sized(&bucket, 8), id(0), 0).await,
-    );
+    let log = Log::regular(250, 1);
+    let leader = lead(&sized(&bucket, 8), id(0), 0).await;
     log.upload(&leader).await;
     let view = leader.view();
     assert!(view.manifest().inline.len() <= 8);
@@ -57,11 +55,13 @@ async fn a_manifest_stays_small_and_its_lists_fill_up() {
 
 #[tokio::test(start_paused = true)]
 async fn a_large_manifest_of_an_older_release_is_evictable_and_its_next_commit_writes_the_list() {
-    let ((_, bucket), log) = (faulty(), Log::regular(90, 1));
+    let (_, bucket) = faulty();
+    let log = Log::regular(90, 1);
     log.upload(&lead(&sized(&bucket, 100), id(0), 0).await)
         .await;
     let tier = sized(&bucket, 8);
-    let (reader, leader) = (lead(&tier, id(0), 0).await, lead(&tier, id(0), 1).await);
+    let reader = lead(&tier, id(0), 0).await;
+    let leader = lead(&tier, id(0), 1).await;
     assert_eq!(
         (
             reader.view().manifest().inline.len(),
@@ -97,10 +97,12 @@ async fn a_large_manifest_of_an_older_release_is_evictable_and_its_next_commit_w
 
 #[tokio::test(start_paused = true)]
 async fn searches_read_a_list_only_if_it_has_their_result() {
-    let ((store, bucket), log) = (faulty(), Log::regular(450, 1));
+    let (store, bucket) = faulty();
+    let log = Log::regular(450, 1);
     log.upload(&lead(&sized(&bucket, 8), id(0), 0).await).await;
     let leader = lead(&sized(&bucket, 8), id(0), 1).await;
-    let (before, now_ms) = (store.gets(), 45_000);
+    let before = store.gets();
+    let now_ms = 45_000;
     assert_eq!(leader.view().oldest_timestamp(), Some(9));
     assert_eq!(
         leader
@@ -151,24 +153,20 @@ async fn a_round_of_compaction_overlaps_its_requests() {
     for (prefetch_bytes, parallel_uploads) in [(0, 1), (1 << 20, 4)] {
         let (store, bucket) = faulty();
         // All records have the same key.
-        let (log, leader) = (
-            Log::regular(60, 1),
-            lead(&sized(&bucket, 8), id(0), 0).await,
-        );
+        let log = Log::regular(60, 1);
+        let leader = lead(&sized(&bucket, 8), id(0), 0).await;
         log.upload(&leader).await;
         store.plan(
             On::Get,
             "",
             std::iter::repeat_n(Some(Fault::Slow(Duration::from_millis(40))), 10_000),
         );
-        let (began, options) = (
-            tokio::time::Instant::now(),
-            CompactionOptions {
-                prefetch_bytes,
-                parallel_uploads,
-                ..keyed::options(0)
-            },
-        );
+        let began = tokio::time::Instant::now();
+        let options = CompactionOptions {
+            prefetch_bytes,
+            parallel_uploads,
+            ..keyed::options(0)
+        };
         leader
             .compact(log.next, &options, &|| true, 0, 0)
             .await

@@ -44,7 +44,8 @@ async fn r2_uploaded_ranges_read_back_unchanged() {
         let partition = lead(&tier(small(&bucket)), id(0), 3).await;
         // Use ranges that end inside local segments. This happens after a leader change, because
         // replicas have different segment boundaries.
-        let (mut from, mut ranges) = (0, 0);
+        let mut from = 0;
+        let mut ranges = 0;
         while from < end {
             let limit = (from + 7 * (1 + ranges % 9)).min(end);
             let range = log.range_from(from, limit).unwrap().unwrap();
@@ -55,7 +56,8 @@ async fn r2_uploaded_ranges_read_back_unchanged() {
         assert!(ranges > 10 && log.segment_count() > 3);
         assert_eq!(partition.highest_offset(), Some(end - 1));
         assert!(log.range_from(end, end).unwrap().is_none());
-        let (mut offset, mut got) = (0, Vec::new());
+        let mut offset = 0;
+        let mut got = Vec::new();
         while offset < end {
             let read = partition.read(offset, 1500, true).await.unwrap();
             got.extend(read.parts.concat());

@@ -62,10 +62,8 @@ impl KeyedLog {
         codec: Compression,
         rows: &[(usize, bool)],
     ) {
-        let (mut builder, base) = (
-            BatchBuilder::new(codec, TimestampType::CreateTime, 0),
-            self.end(),
-        );
+        let mut builder = BatchBuilder::new(codec, TimestampType::CreateTime, 0);
+        let base = self.end();
         if let Some(id) = producer {
             self.open.entry(id).or_insert(base);
             builder = builder.with_producer(id, 0, 0).transactional();
@@ -85,7 +83,8 @@ impl KeyedLog {
     }
 
     pub(crate) fn end_transaction(&mut self, producer_id: i64, committed: bool) {
-        let (last_offset, first) = (self.end(), self.open.remove(&producer_id));
+        let last_offset = self.end();
+        let first = self.open.remove(&producer_id);
         self.push(
             EndTransactionMarker {
                 committed,
@@ -180,7 +179,8 @@ fn split(mut bytes: Bytes) -> Vec<Batch> {
 }
 
 pub(crate) async fn tiered(chain: &RemotePartition) -> Vec<Batch> {
-    let (mut all, mut at) = (Vec::new(), chain.view().log_start_offset());
+    let mut all = Vec::new();
+    let mut at = chain.view().log_start_offset();
     while Some(at) < chain.view().end_offset() {
         let read = chain.read(at, 1 << 20, true).await.unwrap();
         all.extend(split(read.parts.concat().into()));
@@ -203,7 +203,8 @@ pub(crate) fn committed(
     from: Offset,
 ) -> Vec<Record> {
     let mut ahead: Vec<_> = aborted.iter().filter(|it| it.last_offset >= from).collect();
-    let (mut skipped, mut found) = (BTreeSet::new(), Vec::new());
+    let mut skipped = BTreeSet::new();
+    let mut found = Vec::new();
     for batch in batches {
         let header = batch.header();
         skipped.extend(

@@ -9,7 +9,8 @@ use crate::support::{Log, assert_reads, bucket, faulty, id, lead, small, tier};
 
 #[tokio::test]
 async fn each_damaged_byte_of_a_sealed_list_is_found_and_replaced_from_memory() {
-    let (bucket, log) = (bucket("memory:"), Log::regular(8, 1));
+    let bucket = bucket("memory:");
+    let log = Log::regular(8, 1);
     let leader = lead(&tier(small(&bucket)), id(0), 0).await;
     log.upload(&leader).await;
     assert_reads(&leader, &log, 0, 1, true).await;
@@ -19,7 +20,8 @@ async fn each_damaged_byte_of_a_sealed_list_is_found_and_replaced_from_memory() 
         .map(|it| it.key)
         .find(|it| it.ends_with(&list.relative))
         .unwrap();
-    let (object, intact) = (ChainObject::List(list), bucket.get(&key).await.unwrap());
+    let object = ChainObject::List(list);
+    let intact = bucket.get(&key).await.unwrap();
     for at in 0..intact.len() {
         let mut damaged = intact.to_vec();
         damaged[at] ^= 1;
@@ -43,7 +45,8 @@ async fn each_damaged_byte_of_a_sealed_list_is_found_and_replaced_from_memory() 
 
 #[tokio::test]
 async fn a_damaged_manifest_is_replaced_after_an_attempt_with_an_unknown_outcome() {
-    let ((store, bucket), log) = (faulty(), Log::regular(2, 1));
+    let (store, bucket) = faulty();
+    let log = Log::regular(2, 1);
     let leader = lead(&tier(small(&bucket)), id(0), 0).await;
     log.upload(&leader).await;
     let keys = bucket
@@ -72,7 +75,8 @@ async fn a_damaged_manifest_is_replaced_after_an_attempt_with_an_unknown_outcome
 #[tokio::test]
 async fn a_lost_manifest_returns_unless_a_later_leader_has_continued_without_it() {
     for (kept, has_successor) in [(0, false), (1, false), (1, true)] {
-        let (bucket, log) = (bucket("memory:"), Log::regular(3, 1));
+        let bucket = bucket("memory:");
+        let log = Log::regular(3, 1);
         let leader = lead(&tier(small(&bucket)), id(0), 0).await;
         log.upload(&leader).await;
         let listed = bucket.list(&leader.manifests_key(), None).await.unwrap();
@@ -93,7 +97,8 @@ async fn a_lost_manifest_returns_unless_a_later_leader_has_continued_without_it(
 async fn a_leader_stores_the_lost_manifest_that_it_has_loaded() {
     // The second reader keeps some of the manifest's segments as a list.
     for inline_segments in [64, 1] {
-        let (bucket, log) = (bucket("memory:"), Log::regular(3, 1));
+        let bucket = bucket("memory:");
+        let log = Log::regular(3, 1);
         log.upload(&lead(&tier(small(&bucket)), id(0), 0).await)
             .await;
         let mut options = small(&bucket);

@@ -33,7 +33,8 @@ async fn count(interval_ms: i64, retention_ms: i64, is_small: bool) -> ([u64; 3]
         without_grace: false,
         ..expire_below(0)
     };
-    let (mut log, mut before) = (Log::default(), [0; 3]);
+    let mut log = Log::default();
+    let mut before = [0; 3];
     let mut stored_bytes = Vec::new();
     for now_ms in (0..2 * MONTH_MS).step_by(300_000) {
         if now_ms == MONTH_MS {

@@ -32,10 +32,8 @@ async fn open(bucket: &Arc<Bucket>, epoch: i32) -> Leader {
 impl World {
     async fn new(producers: i64) -> Self {
         let (_, bucket) = faulty();
-        let (leader, producers) = (
-            open(&bucket, 0).await,
-            (0..producers).map(|id| (id, (0, -1))).collect(),
-        );
+        let leader = open(&bucket, 0).await;
+        let producers = (0..producers).map(|id| (id, (0, -1))).collect();
         Self {
             bucket,
             leader,
@@ -171,7 +169,8 @@ async fn a_missing_part_costs_only_its_producers_until_the_next_upload() {
 #[tokio::test]
 async fn a_stored_sample_has_all_its_producers() {
     let sample = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/producers/layers-1");
-    let (folder, is_missing) = (tempfile::tempdir().unwrap(), !sample.exists());
+    let folder = tempfile::tempdir().unwrap();
+    let is_missing = !sample.exists();
     let mut world = World::new(400).await;
     world.bucket = bucket(&format!(
         "file://{}",
@@ -206,8 +205,9 @@ async fn below_the_feature_level_each_segment_has_all_producers() {
 #[tokio::test(start_paused = true)]
 async fn random_histories_keep_the_exact_state_in_few_parts() {
     for seed in 0..4 {
-        let (mut world, mut random, mut next_id) =
-            (World::new(2000).await, Random::new(seed), 2000);
+        let mut world = World::new(2000).await;
+        let mut random = Random::new(seed);
+        let mut next_id = 2000;
         for _ in 0..40 {
             let offset = world.log.next;
             for _ in 0..1 << random.below(10) {

@@ -195,7 +195,8 @@ async fn two_hundred_readers_fetch_each_chunk_once() {
         store.plan(On::Get, "", std::iter::repeat_n(slow, 1000));
         let mut readers = Vec::new();
         for _ in 0..200 {
-            let (partition, log) = (Arc::clone(&partition.partition), Arc::clone(&log));
+            let partition = Arc::clone(&partition.partition);
+            let log = Arc::clone(&log);
             readers.push(tokio::spawn(async move {
                 assert_reads(&partition, &log, 0, 1 << 20, true).await;
             }));
@@ -289,7 +290,8 @@ async fn replay(
     partition: &strandline_tiering::RemotePartition,
     max_bytes: usize,
 ) -> u64 {
-    let (before, mut offset) = (store.gets(), 0);
+    let before = store.gets();
+    let mut offset = 0;
     while offset < log.next {
         offset = assert_reads(partition, log, offset, max_bytes, true).await;
     }

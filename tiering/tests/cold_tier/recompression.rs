@@ -18,7 +18,8 @@ const OPTIONS: Recompression = Recompression {
 /// Returns all that a consumer learns about each record.
 fn seen(batches: &[Batch]) -> Vec<impl PartialEq + use<>> {
     let of_batch = |batch: &Batch| {
-        let (header, flags) = (batch.header(), batch.header().attributes);
+        let header = batch.header();
+        let flags = batch.header().attributes;
         let shared = (
             header.partition_leader_epoch,
             flags.timestamp_type(),
@@ -34,12 +35,11 @@ fn seen(batches: &[Batch]) -> Vec<impl PartialEq + use<>> {
 
 #[tokio::test]
 async fn records_epochs_and_transactions_stay_the_same() {
-    let (mut log, mut random) = (KeyedLog::default(), Random::new(1));
+    let mut log = KeyedLog::default();
+    let mut random = Random::new(1);
     for _ in 0..200 {
-        let (producer, has_append_time) = (
-            Some(random.below(4) as i64).filter(|id| *id < 2),
-            random.below(4) == 0,
-        );
+        let producer = Some(random.below(4) as i64).filter(|id| *id < 2);
+        let has_append_time = random.below(4) == 0;
         for key in 0..random.below(12) {
             log.epoch += i32::from(random.below(20) == 0);
             log.write(
@@ -58,10 +58,8 @@ async fn records_epochs_and_transactions_stay_the_same() {
             log.end_transaction(id, random.below(2) == 0);
         }
     }
-    let (leader, source) = (
-        lead(&tier(small(&bucket("memory:"))), id(0), 0).await,
-        log.source(0..log.end()),
-    );
+    let leader = lead(&tier(small(&bucket("memory:"))), id(0), 0).await;
+    let source = log.source(0..log.end());
     let bytes = source.bytes.len() as u64;
     leader
         .upload(Arc::new(Recompressed(source, OPTIONS)), log.end(), 0)
@@ -79,10 +77,8 @@ async fn records_epochs_and_transactions_stay_the_same() {
 
 #[tokio::test]
 async fn no_damage_gets_a_new_checksum() {
-    let (leader, mut log) = (
-        lead(&tier(small(&bucket("memory:"))), id(0), 0).await,
-        KeyedLog::default(),
-    );
+    let leader = lead(&tier(small(&bucket("memory:"))), id(0), 0).await;
+    let mut log = KeyedLog::default();
     (0..3).for_each(|key| log.write(None, Compression::None, &[(key, true)]));
     let size = log.batches[0].size_in_bytes();
     // Nothing protects a batch's leader epoch.
@@ -103,7 +99,9 @@ async fn no_damage_gets_a_new_checksum() {
 
 #[tokio::test]
 async fn a_large_range_is_sent_in_equal_parts() {
-    let ((store, bucket), mut log, mut random) = (faulty(), KeyedLog::default(), Random::new(1));
+    let (store, bucket) = faulty();
+    let mut log = KeyedLog::default();
+    let mut random = Random::new(1);
     let mut value: Vec<_> = (0..300_000).map(|_| random.below(256) as u8).collect();
     value.resize(400_000, 0);
     let mut builder = BatchBuilder::new(Compression::None, TimestampType::CreateTime, 0);

@@ -104,11 +104,13 @@ async fn r14_seek_takes_one_round_trip() {
         (0..1000).map(spec).collect(),
         (1000..1030).map(spec).collect(),
     ]);
-    let (store, latency) = (stored(&log, 1).await, MS * 1000);
+    let store = stored(&log, 1).await;
+    let latency = MS * 1000;
     for header in log.batches().step_by(13).map(|batch| batch.header()) {
         for is_by_time in [false, true] {
             let reader = &open(scaled(&distant(&store, latency)), 1).await[0];
-            let (began, before) = (Instant::now(), store.gets());
+            let began = Instant::now();
+            let before = store.gets();
             if is_by_time {
                 let found = reader.offset_for_timestamp(header.max_timestamp, 0).await;
                 assert_eq!(found.unwrap().unwrap().offset, header.last_offset());
@@ -126,7 +128,8 @@ async fn r14_seek_takes_one_round_trip() {
 #[tokio::test(start_paused = true)]
 async fn r14_seek_by_time_skips_deleted_records() {
     let segment = |times: std::ops::Range<i64>| times.map(|at| Spec::plain(1, 951, at)).collect();
-    let (latency, from) = (MS * 1000, 300);
+    let latency = MS * 1000;
+    let from = 300;
     // The greatest timestamp is in the first segment, and then in the second.
     for (second, newest) in [(0..9, 399), (400..409, 408)] {
         let store = stored(&Log::new(&[segment(0..400), segment(second)]), 1).await;
@@ -146,7 +149,9 @@ async fn r14_seek_by_time_skips_deleted_records() {
 
 #[tokio::test(start_paused = true)]
 async fn r14_seek_into_a_sealed_list_takes_one_round_trip() {
-    let ((store, bucket), log, latency) = (faulty(), log_of(9, 8), MS * 1000);
+    let (store, bucket) = faulty();
+    let log = log_of(9, 8);
+    let latency = MS * 1000;
     let mut options = scaled(&bucket);
     options.seal_segments = 4;
     log.upload(&lead(&tier(options), id(0), 0).await).await;
@@ -166,7 +171,9 @@ async fn consumer_that_falls_back_to_the_cold_tier_loses_only_a_few_round_trips(
     let store = stored(&log, 1).await;
     for latency in [MS * 50, MS * 600] {
         let readers = open(scaled(&distant(&store, latency)), 1).await;
-        let (began, mut offset, mut longest) = (Instant::now(), 201, Duration::ZERO);
+        let began = Instant::now();
+        let mut offset = 201;
+        let mut longest = Duration::ZERO;
         while offset < log.next {
             let asked = Instant::now();
             offset = assert_reads(&readers[0], &log, offset, MIB as usize, true).await;

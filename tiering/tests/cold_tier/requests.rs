@@ -34,7 +34,8 @@ async fn concurrent_uploads_share_a_small_memory() {
     let (_, bucket) = faulty();
     let mut options = scaled(&bucket);
     options.upload_memory_bytes = 32 * MIB;
-    let (tier, log) = (tier(options), log_of(1, 80));
+    let tier = tier(options);
+    let log = log_of(1, 80);
     let uploads = (0..6).map(async |index| {
         let leader = lead(&tier, id(index), 0).await;
         log.upload(&leader).await;
@@ -47,13 +48,15 @@ async fn concurrent_uploads_share_a_small_memory() {
 
 #[tokio::test]
 async fn x3_cost_is_reported_while_a_topic_is_open() {
-    let ((_, bucket), mut registry) = (faulty(), Registry::default());
+    let (_, bucket) = faulty();
+    let mut registry = Registry::default();
     let mut options = scaled(&bucket);
     options.prices = "put.per.1000.requests=250\nstorage.per.gib.month=262144"
         .parse()
         .unwrap();
     let tier = RemoteTier::open(options, &mut registry).unwrap();
-    let (leader, log) = (lead(&tier, id(0), 0).await, log_of(1, 3));
+    let leader = lead(&tier, id(0), 0).await;
+    let log = log_of(1, 3);
     leader
         .upload(Arc::new(log.source(0)), log.next, 0)
         .await

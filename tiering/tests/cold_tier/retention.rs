@@ -320,7 +320,6 @@ proptest! {
     }
 }
 
-#[expect(clippy::too_many_lines, reason = "one match arm per step")]
 async fn run(steps: Vec<Step>) {
     let (_, bucket) = faulty();
     let mut model = Model::new();

@@ -81,7 +81,8 @@ pub(crate) async fn consume(partitions: &[Arc<RemotePartition>], from: Offset, t
 
 /// Returns a bucket whose GETs have a latency and share one link equally.
 pub(crate) fn distant(store: &Arc<FaultyStore>, latency: Duration) -> Arc<Bucket> {
-    let (store, free_at) = (Arc::clone(store), Arc::new(Mutex::new(Instant::now())));
+    let store = Arc::clone(store);
+    let free_at = Arc::new(Mutex::new(Instant::now()));
     Bucket::over_plain_store(
         Arc::new(Link {
             store,
@@ -113,14 +114,16 @@ impl ObjectStore for Link {
         let GetResultPayload::Stream(mut body) = got.payload else {
             unreachable!("the store is in memory")
         };
-        let (body, free_at) = (body.next().await.unwrap()?, Arc::clone(&self.free_at));
+        let body = body.next().await.unwrap()?;
+        let free_at = Arc::clone(&self.free_at);
         let pieces: Vec<_> = body
             .chunks(MIB as usize)
             .map(|piece| body.slice_ref(piece))
             .collect();
         let pieces = stream::iter(pieces).then(move |piece| {
             let mib = Duration::from_secs(piece.len() as u64) / MIB as u32;
-            let (now, mut free_at) = (Instant::now(), free_at.lock());
+            let now = Instant::now();
+            let mut free_at = free_at.lock();
             *free_at = now.max(*free_at) + mib / LINK_SPEED;
             let arrival = (now + mib / RESPONSE_SPEED).max(*free_at);
             async move {

@@ -185,7 +185,8 @@ async fn check_default_deadline(
     resource: &ConfigResource,
     alteration: &ConfigAlteration,
 ) -> Result<(), Failure> {
-    let (broker, image) = (&context.broker, context.broker.metadata.image());
+    let broker = &context.broker;
+    let image = context.broker.metadata.image();
     let wanted = altered(
         &image,
         resource,
@@ -227,13 +228,14 @@ async fn check_bucket(
     resource: &ConfigResource,
     alteration: &ConfigAlteration,
 ) -> Result<(), Failure> {
-    let (broker, image) = (&context.broker, context.broker.metadata.image());
+    let broker = &context.broker;
+    let image = context.broker.metadata.image();
     let validator = Validator::new(Arc::clone(&broker.config));
     // The controller reports the other errors.
-    let (Some(topic), Ok(wanted)) = (
-        image.topics().by_name(&resource.name),
-        altered(&image, resource, alteration, &validator),
-    ) else {
+    let Some(topic) = image.topics().by_name(&resource.name) else {
+        return Ok(());
+    };
+    let Ok(wanted) = altered(&image, resource, alteration, &validator) else {
         return Ok(());
     };
     let previous = image.configs().get(resource);
@@ -267,7 +269,8 @@ async fn check_bucket(
 /// Checks that the listeners can use their TLS and SASL settings if this broker's overrides are
 /// `stored`.
 async fn check_security(context: &RequestContext, stored: &ConfigMap) -> Result<(), Failure> {
-    let (broker, config) = (Arc::clone(&context.broker), context.broker.config.get());
+    let broker = Arc::clone(&context.broker);
+    let config = context.broker.config.get();
     let mut dynamic = config.dynamic().clone();
     dynamic.broker.clone_from(stored);
     let check = move || {
@@ -313,10 +316,8 @@ async fn alter(
     } else {
         context.broker.controller.alter_configs(command).await
     };
-    let (after, principal) = (
-        context.broker.metadata.image(),
-        context.client.principal.to_string(),
-    );
+    let after = context.broker.metadata.image();
+    let principal = context.client.principal.to_string();
     for (change, result) in resources.iter().zip(altered.iter().flatten()) {
         if result.is_ok() && !validate_only {
             lines::settings_changed(change, (&before, &after), &principal);

@@ -52,7 +52,8 @@ pub(crate) fn response(
 }
 
 fn request_move(broker: &Broker, topic: &str, index: i32, path: &Path) -> Result<(), ErrorCode> {
-    let (config, image) = (broker.config.get(), broker.metadata.image());
+    let config = broker.config.get();
+    let image = broker.metadata.image();
     let id = TopicName::new(topic).map(|name| TopicPartition::new(name, index));
     if id
         .as_ref()
@@ -70,7 +71,10 @@ fn request_move(broker: &Broker, topic: &str, index: i32, path: &Path) -> Result
         return Err(ErrorCode::InvalidReplicaAssignment);
     }
     let known = image.topics().by_name(topic);
-    let (Ok(id), Some(known)) = (id, known.filter(|it| it.partition(index).is_some())) else {
+    let Ok(id) = id else {
+        return Err(ErrorCode::UnknownTopicOrPartition);
+    };
+    let Some(known) = known.filter(|it| it.partition(index).is_some()) else {
         return Err(ErrorCode::UnknownTopicOrPartition);
     };
     let fits = |log: &Log| {

@@ -58,11 +58,9 @@ fn describe(
     request: &DescribeConfigsRequest,
     resource: &DescribeConfigsResource,
 ) -> Result<Vec<DescribeConfigsResourceResult>, Failure> {
-    let (kind, name, keys) = (
-        resource.resource_type,
-        &*resource.resource_name,
-        keys(resource),
-    );
+    let kind = resource.resource_type;
+    let name = &*resource.resource_name;
+    let keys = keys(resource);
     let access = context.require_for_settings(DescribeConfigs, kind, name);
     access.map_err(|code| (code, DENIED.to_owned()))?;
     if kind == BROKER_LOGGER {
@@ -79,7 +77,8 @@ fn entries(
     resource: &DescribeConfigsResource,
     keys: Option<&[String]>,
 ) -> Result<Vec<ConfigEntry>, Failure> {
-    let (broker, name) = (&context.broker, resource.resource_name.as_str());
+    let broker = &context.broker;
+    let name = resource.resource_name.as_str();
     match ConfigResourceType::from_id(resource.resource_type) {
         Some(ConfigResourceType::Topic) => {
             TopicName::new(name).map_err(|e| (ErrorCode::InvalidTopicException, e.to_string()))?;

@@ -16,10 +16,8 @@ pub(crate) async fn handle(
     context: &RequestContext,
     request: ListPartitionReassignmentsRequest,
 ) -> ListPartitionReassignmentsResponse {
-    let (broker, response) = (
-        &context.broker,
-        ListPartitionReassignmentsResponse::default(),
-    );
+    let broker = &context.broker;
+    let response = ListPartitionReassignmentsResponse::default();
     // Tools treat an unlisted reassignment as finished, so the response must not use stale
     // metadata.
     let timeout = millis_or_zero(request.timeout_ms);

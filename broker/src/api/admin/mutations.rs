@@ -31,10 +31,8 @@ pub(crate) async fn within_quota<T: Mutation, R, F: Future<Output = PerTopic<R>>
         let fail_all = |error: RequestError| (0..count).map(|_| Err(error.clone())).collect();
         return submit(changes).await.unwrap_or_else(fail_all);
     };
-    let (image, default) = (
-        context.broker.metadata.image(),
-        context.broker.config.num_partitions(),
-    );
+    let image = context.broker.metadata.image();
+    let default = context.broker.config.num_partitions();
     let costs: Vec<_> = changes.iter().map(|it| it.cost(&image, default)).collect();
     // Older versions do not know the error, so they are only throttled.
     let is_strict = context.version()

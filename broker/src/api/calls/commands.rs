@@ -83,9 +83,8 @@ async fn groups_beyond(context: &RequestContext, entry: &Undoable) -> Vec<String
 }
 
 pub(super) fn list_rewinds(context: &RequestContext, after: i64) -> Rewinds {
-    let (image, may_see) = (context.broker.metadata.image(), |it: Resource<'_>| {
-        context.may_quietly(Describe, it)
-    });
+    let image = context.broker.metadata.image();
+    let may_see = |it: Resource<'_>| context.may_quietly(Describe, it);
     let partitions = image.past().rewinds_after(after).filter_map(|it| {
         let topic = image.topics().by_id(it.topic_id)?.name();
         let mut report = it
@@ -129,8 +128,10 @@ pub(super) async fn undo(
     undo: commands::Undo,
     replaces: bool,
 ) -> Result<(), Refusal> {
-    let (entry, name) = (find(context, undo.key)?, undo.name.as_str());
-    let (broker, topic_id) = (&*context.broker, entry.topic_id);
+    let entry = find(context, undo.key)?;
+    let name = undo.name.as_str();
+    let broker = &*context.broker;
+    let topic_id = entry.topic_id;
     let request = if entry.cause == Cause::LoweredRetention {
         require(context, AlterConfigs, Resource::topic(&entry.topic), "")?;
         Undo::RestoreRetention(topic_id)
@@ -166,7 +167,8 @@ pub(super) async fn undo(
             // The first cut after the change makes the copy.
             broker.ask_exporter(DemandCut, LONG_TIMEOUT).await?;
         }
-        let (name, principal) = (name.to_owned(), context.client.principal.to_string());
+        let name = name.to_owned();
+        let principal = context.client.principal.to_string();
         match replaced.map(|it| it.id()) {
             Some(replaced) => Undo::ReplaceTopic {
                 topic_id,
@@ -249,7 +251,8 @@ fn require_level(image: &Image, what: &str) -> Result<(), Refusal> {
 }
 
 pub(super) async fn abandon(context: &RequestContext, gone: Gone) -> Result<Vec<Waiting>, Refusal> {
-    let (broker, image) = (&*context.broker, context.broker.metadata.image());
+    let broker = &*context.broker;
+    let image = context.broker.metadata.image();
     if let Some(id) = gone
         .brokers
         .iter()
@@ -274,7 +277,8 @@ pub(super) async fn abandon(context: &RequestContext, gone: Gone) -> Result<Vec<
 }
 
 pub(super) async fn purge(context: &RequestContext, key: UndoKey) -> Result<(), Refusal> {
-    let (entry, principal) = (find(context, key)?, context.client.principal.to_string());
+    let entry = find(context, key)?;
+    let principal = context.client.principal.to_string();
     let purged = context.broker.metadata.undo(Undo::Purge(vec![key]));
     purged.await.map_err(refusal)?;
     tracing::info!(topic = entry.topic, topic_id = %entry.topic_id, principal, "ended an undo window early: purging its records");

@@ -177,7 +177,8 @@ impl<'a> Record<'a> {
 
 impl Drop for Record<'_> {
     fn drop(&mut self) {
-        let (context, code) = (self.context, self.code);
+        let context = self.context;
+        let code = self.code;
         let name = context.call.unwrap_or("unknown");
         context.broker.metrics.requests.count_call(name, code);
         if let Some(change) = self.change.take() {

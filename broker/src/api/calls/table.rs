@@ -61,7 +61,8 @@ macro_rules! table {
                 matches!(reply, $rejected)
             })?
             async fn handle(self, $context: &RequestContext, $sender: Option<Sender>) -> Result<Self::Reply, Refusal> {
-                let ($call, $broker) = (self, &$context.broker);
+                let $call = self;
+                let $broker = &$context.broker;
                 $handler
             }
         }

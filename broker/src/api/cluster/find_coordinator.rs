@@ -96,7 +96,8 @@ impl Coordinators {
             KEY_TYPE_TRANSACTION => TRANSACTION_STATE_TOPIC,
             _ => {
                 let why = "only group and transaction coordinators are supported";
-                let (code, why) = (ErrorCode::InvalidRequest, StrBytes::from_static_str(why));
+                let code = ErrorCode::InvalidRequest;
+                let why = StrBytes::from_static_str(why);
                 return Self::None { code, why };
             }
         };

@@ -21,7 +21,8 @@ use crate::cluster::auto_create::{self, AutoCreation};
 use crate::error_codes;
 
 pub(crate) async fn handle(context: &RequestContext, request: MetadataRequest) -> MetadataResponse {
-    let (version, broker) = (context.version(), &context.broker);
+    let version = context.version();
+    let broker = &context.broker;
     broker
         .departures
         .wait_for_decision(&broker.metadata, &broker.clock)
@@ -218,7 +219,8 @@ fn describe(image: &Image, topic: &TopicImage, context: &RequestContext) -> Meta
 }
 
 fn cluster(context: &RequestContext, image: &Image) -> MetadataResponse {
-    let (departures, now) = (&context.broker.departures, context.broker.clock.instant());
+    let departures = &context.broker.departures;
+    let now = context.broker.clock.instant();
     let named = image.cluster().brokers();
     let named = named.filter(|b| departures.is_listed(b, now));
     let brokers = named.filter_map(|b| {

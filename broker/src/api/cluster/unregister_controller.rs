@@ -15,7 +15,8 @@ pub(crate) async fn handle(
     context: &RequestContext,
     request: UnregisterControllerRequest,
 ) -> UnregisterControllerResponse {
-    let (broker, id) = (&context.broker, BrokerId(request.controller_id));
+    let broker = &context.broker;
+    let id = BrokerId(request.controller_id);
     let refuse = |code, why: String| request.refusal(context.version(), code, &why);
     let mut members = broker.metadata.describe_quorum().await.voters;
     members.retain(|member| member.node_id.unwrap_or(broker.node_id) == id);

@@ -44,7 +44,8 @@ fn describe(
     id: &str,
 ) -> Result<ConsumerGroupDescription, (ErrorCode, Option<&'static str>)> {
     // After this error, and after GROUP_ID_NOT_FOUND, an admin client tries DescribeGroups.
-    let (image, config) = (context.broker.image(), context.broker.config.get());
+    let image = context.broker.image();
+    let config = context.broker.config.get();
     if features::require_consumer_groups(&image, &config).is_err() {
         return Err((ErrorCode::UnsupportedVersion, None));
     }

@@ -72,7 +72,8 @@ fn convert(
     request: ConsumerGroupHeartbeatRequest,
 ) -> ConsumerHeartbeatRequest {
     let copy = |text: StrBytes| text.as_str().to_owned();
-    let (names, owned) = (request.subscribed_topic_names, request.topic_partitions);
+    let names = request.subscribed_topic_names;
+    let owned = request.topic_partitions;
     ConsumerHeartbeatRequest {
         group_id: copy(request.group_id.0),
         member_id: copy(request.member_id),

@@ -60,7 +60,8 @@ pub(super) async fn find(
         return Ok(None);
     };
     let view = broker.groups.cluster();
-    let (image, expression) = (Arc::clone(&view.image), regex.clone());
+    let image = Arc::clone(&view.image);
+    let expression = regex.clone();
     // The job holds the turn, because it continues if the client disconnects.
     let job = move || (search(&expression, &image), turn);
     let Ok((names, _turn)) = broker.cpu.run(job).await else {

@@ -189,7 +189,8 @@ mod tests {
 
     #[test]
     fn each_partition_of_a_group_is_returned_once() {
-        let (mut seen, partitions) = (Seen::new(), vec![0, 1, 0, 1, 1]);
+        let mut seen = Seen::new();
+        let partitions = vec![0, 1, 0, 1, 1];
         let mut ask = |group| {
             let topics = [("t", &partitions), ("u", &partitions), ("t", &partitions)];
             let left = unseen(&mut seen, group, topics.into_iter());

@@ -110,7 +110,8 @@ fn apply_quotas(
     wanted: &[RequestedPartition],
     limits: &mut Limits,
 ) {
-    let (mut cold, mut replayed) = (Vec::new(), Vec::new());
+    let mut cold = Vec::new();
+    let mut replayed = Vec::new();
     if meter.limits_remote() {
         let is_remote = |w: &&RequestedPartition| matches!(plan(w, limits), Plan::Remote(_));
         let partitions = wanted.iter().filter(is_remote).flat_map(|w| &w.partition);

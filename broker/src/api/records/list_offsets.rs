@@ -100,7 +100,8 @@ async fn add_first_unread(
     request: &ListOffsetsRequest,
     topics: &mut [ListOffsetsTopicResponse],
 ) {
-    let (mut wanted, mut responses) = (Vec::new(), Vec::new());
+    let mut wanted = Vec::new();
+    let mut responses = Vec::new();
     for (topic, out) in request.topics.iter().zip(topics) {
         for (p, out) in topic.partitions.iter().zip(&mut out.partitions) {
             if let Some(field) = p.unknown_tagged_fields.get(&FIRST_UNREAD_TAG)

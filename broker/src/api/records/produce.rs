@@ -59,7 +59,8 @@ pub(crate) async fn start(
 ) -> Result<Slot, WireError> {
     let frame_bytes = body.len();
     let request: ProduceRequest = decode_produce(&context.header, body)?;
-    let (topics, timeout_ms) = (topics(&request), request.timeout_ms);
+    let topics = topics(&request);
+    let timeout_ms = request.timeout_ms;
     let acks = RequiredAcks::from_wire(request.acks);
     let jobs = match transaction::of_request(&context, &request) {
         _ if acks.is_none() => reject_all(&request, ErrorCode::InvalidRequiredAcks),
@@ -81,7 +82,9 @@ pub(crate) async fn start(
     let mut leadership = LeadershipCheck::new(timeout_ms, &mut session.next_check_at);
     let mut waited = Duration::ZERO;
     for mut job in jobs {
-        let (topic, index, sequences) = (job.topic, job.index, job.sequences);
+        let topic = job.topic;
+        let index = job.index;
+        let sequences = job.sequences;
         let partition = (topics.get(topic), index);
         let attempt = sequences.map_or(Attempt::First, |batch| retries.begin(partition, batch));
         if !matches!(attempt, Attempt::Follows(_)) {
@@ -243,9 +246,8 @@ async fn validate_on_pool(
     let broker = &context.broker;
     let options = Appender::of(&partition).validate_options(broker.config.full_produce_check());
     let now_ms = broker.clock.now_ms();
-    let (meter, check) = (context.meter.clone(), move || {
-        validate_produce(records, &options, now_ms)
-    });
+    let meter = context.meter.clone();
+    let check = move || validate_produce(records, &options, now_ms);
     let job = move || match meter {
         Some(meter) => meter.timed_call(check),
         None => check(),
@@ -294,7 +296,8 @@ async fn append(
     {
         return failed(PartitionResult::error(ErrorCode::NotEnoughReplicas));
     }
-    let (size, records) = (batch.size_in_bytes(), batch.header().record_count);
+    let size = batch.size_in_bytes();
+    let records = batch.header().record_count;
     Appender::of(&partition).wait_for_room().await;
     let epoch = partition.leader_epoch();
     let appended = if batch.header().attributes.is_transactional() {

@@ -28,7 +28,8 @@ async fn serve(
 ) -> Result<ShareAcknowledgeResponse, Failure> {
     let group_id = request.group_id.as_ref().map(|it| it.as_str());
     let member = ShareMember::new(context, group_id, request.member_id.as_deref())?;
-    let (queues, epoch) = (&context.broker.queues, request.share_session_epoch);
+    let queues = &context.broker.queues;
+    let epoch = request.share_session_epoch;
     queues
         .with_sessions(|it| it.advance(&member.id, epoch))
         .map_err(error_codes::for_share_session)?;
@@ -41,7 +42,8 @@ async fn serve(
         queues.close_session(&member.id);
     }
 
-    let (mut response, mut hints) = (ShareAcknowledgeResponse::default(), LeaderHints::default());
+    let mut response = ShareAcknowledgeResponse::default();
+    let mut hints = LeaderHints::default();
     let deadline = context.broker.clock.after(SAVE_TIMEOUT);
     for (topic, applied) in request.topics.iter().zip(applied) {
         let mut out = ShareAcknowledgeTopicResponse::default().with_topic_id(topic.topic_id);

@@ -75,7 +75,8 @@ impl RequestContext {
             return Ok(());
         };
         let image = self.broker.image();
-        let (acls, id) = (image.acls(), TopicId(id));
+        let acls = image.acls();
+        let id = TopicId(id);
         let topic = || match id.is_zero() {
             true => Some(Resource::topic(name)),
             false => Some(Resource::topic(image.topics().by_id(id)?.name())),
@@ -112,7 +113,8 @@ impl RequestContext {
     /// Returns `true` if there is a topic name that the client may write to.
     pub(crate) fn may_write_any_topic(&self) -> bool {
         self.authorizer().is_none_or(|authorizer| {
-            let (image, client) = (self.broker.image(), self.requester());
+            let image = self.broker.image();
+            let client = self.requester();
             authorizer.allows_any(
                 image.acls(),
                 client,

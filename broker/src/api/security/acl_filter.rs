@@ -22,13 +22,15 @@ pub(crate) const UNKNOWN_ID: &str =
 /// treats such a request as malformed.
 pub(crate) fn has_reserved_id(header: &RequestHeader, body: Bytes) -> Result<bool, WireError> {
     let in_filter = |it: &DeleteAclsFilter| {
-        let (kind, pattern) = (it.resource_type_filter, it.pattern_type_filter);
+        let kind = it.resource_type_filter;
+        let pattern = it.pattern_type_filter;
         [kind, pattern, it.operation, it.permission_type].contains(&0)
     };
     Ok(if header.api.api == Api::CreateAcls {
         let request: CreateAclsRequest = decode_request(header, body)?;
         request.creations.iter().any(|it| {
-            let (kind, pattern) = (it.resource_type, it.resource_pattern_type);
+            let kind = it.resource_type;
+            let pattern = it.resource_pattern_type;
             [kind, pattern, it.operation, it.permission_type].contains(&0)
         })
     } else if header.api.api == Api::DeleteAcls {

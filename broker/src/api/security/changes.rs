@@ -132,7 +132,8 @@ changes! {
         });
         for t in &request.topics {
             for p in &t.partitions {
-                let (topic, index) = (short_name(&t.name), p.partition_index);
+                let topic = short_name(&t.name);
+                let index = p.partition_index;
                 let code = codes.get(&(topic, index)).copied().or(response.map(|r| r.error_code));
                 line(json!({"group": short_name(&request.group_id), "topic": topic, "partition": index}), code);
             }
@@ -144,7 +145,8 @@ changes! {
         });
         for t in &request.topics {
             for p in &t.partitions {
-                let (topic, index) = (short_name(&t.topic_name), p.partition_index);
+                let topic = short_name(&t.topic_name);
+                let index = p.partition_index;
                 let code = codes.get(&(topic, index)).copied().or(response.map(|r| r.error_code));
                 line(json!({"group": short_name(&request.group_id), "topic": topic, "partition": index, "offset": p.start_offset}), code);
             }
@@ -167,7 +169,8 @@ changes! {
             });
             for t in &marker.topics {
                 for index in &t.partition_indexes {
-                    let (topic, id) = (short_name(&t.name), marker.producer_id.0);
+                    let topic = short_name(&t.name);
+                    let id = marker.producer_id.0;
                     let target = json!({"topic": topic, "partition": index, "producer_id": id, "commit": marker.transaction_result});
                     line(target, codes.get(&(topic, *index)).copied());
                 }

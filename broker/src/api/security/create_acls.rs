@@ -73,7 +73,8 @@ pub(crate) fn parse(creation: &AclCreation) -> Option<Acl> {
 
 /// Returns `true` if an id is valid only in a filter.
 fn is_filter(creation: &AclCreation) -> bool {
-    let (kind, pattern) = (creation.resource_type, creation.resource_pattern_type);
+    let kind = creation.resource_type;
+    let pattern = creation.resource_pattern_type;
     pattern == MATCH || [kind, pattern, creation.operation, creation.permission_type].contains(&ANY)
 }
 

@@ -44,7 +44,8 @@ pub(crate) async fn check(
         let why = "the controller does not respond".to_owned();
         return Err((ErrorCode::RequestTimedOut, why));
     }
-    let (image, config) = (broker.metadata.image(), broker.config.get());
+    let image = broker.metadata.image();
+    let config = broker.config.get();
     let validator = Validator::new(Arc::clone(&broker.config));
     let wanted = altered(&image, group, alteration, &validator).map_err(|it| failure(&it))?;
     let stored = image.configs().get(group).map(AsRef::as_ref);

@@ -59,7 +59,8 @@ pub(super) async fn check_acls(
     // Another broker may just have added a replacement.
     broker.controller.has_newest_image().await;
     let before = BTreeSet::from_iter(ON_CLUSTER.select(broker.metadata.image().acls()));
-    let (image, mut after) = (image_of(before.clone()), before.clone());
+    let image = image_of(before.clone());
+    let mut after = before.clone();
     for acl in deleted.iter().flat_map(|it| it.select(image.acls())) {
         after.remove(&acl);
     }
@@ -120,7 +121,8 @@ pub(super) async fn check_users(
     };
     for change in changes {
         let Ok(record) = &*change else { continue };
-        let (user, mechanism) = (record.user.as_str(), record.mechanism.name());
+        let user = record.user.as_str();
+        let mechanism = record.mechanism.name();
         let is_own = (own.user(), own.mechanism()) == (user, mechanism);
         let affected = match record.credential.clone() {
             None if is_own => Some(broker.node_id),
@@ -186,7 +188,9 @@ pub(crate) async fn check_settings(
         return Ok(());
     }
     for (id, other) in identities::of_others(broker).await {
-        if let (Some(user), Some(mechanism), Some(_)) = (other.user, other.mechanism, other.address)
+        if let Some(user) = other.user
+            && let Some(mechanism) = other.mechanism
+            && other.address.is_some()
             && !NodeLogin::stays_valid((&old, &new), listener, &mechanism, &user)
         {
             return Err(refusal(format!(
@@ -199,7 +203,8 @@ pub(crate) async fn check_settings(
 
 /// Fails if a broker that accepts the current login rejects the one in `next`.
 async fn try_login(broker: &Broker, next: &Arc<LiveConfig>) -> Result<(), Failure> {
-    let (clock, old) = (&broker.clock, &broker.peers());
+    let clock = &broker.clock;
+    let old = &broker.peers();
     let new = &Peers::new(
         next,
         &broker.controller,

@@ -18,7 +18,8 @@ pub(crate) async fn handle(
     context: &RequestContext,
     request: AlterShareGroupOffsetsRequest,
 ) -> AlterShareGroupOffsetsResponse {
-    let (mut topics, mut offsets) = (Vec::new(), BTreeMap::new());
+    let mut topics = Vec::new();
+    let mut offsets = BTreeMap::new();
     for topic in request.topics {
         let found = coordinator::readable_topic(context, &topic.topic_name);
         let partitions = topic.partitions.iter().map(|partition| {

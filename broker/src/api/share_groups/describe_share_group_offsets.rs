@@ -31,7 +31,8 @@ pub(crate) async fn handle(
     context: &RequestContext,
     request: DescribeShareGroupOffsetsRequest,
 ) -> DescribeShareGroupOffsetsResponse {
-    let (peers, mut groups) = (context.broker.peers(), Vec::new());
+    let peers = context.broker.peers();
+    let mut groups = Vec::new();
     for wanted in once(&request.groups, |it| it.group_id.as_str()) {
         consume_budget().await;
         let out = Group::default().with_group_id(wanted.group_id.clone());
@@ -48,7 +49,8 @@ async fn describe(
     peers: &Peers,
     wanted: &WantedGroup,
 ) -> Result<Vec<Topic>, Failure> {
-    let (broker, group_id) = (&context.broker, Arc::<str>::from(wanted.group_id.as_str()));
+    let broker = &context.broker;
+    let group_id = Arc::<str>::from(wanted.group_id.as_str());
     coordinator::require_enabled(broker)?;
     let access = context.require(Describe, Resource::group(&group_id));
     access.map_err(|code| (code, None))?;
@@ -91,7 +93,8 @@ async fn describe(
 
 /// An unknown or denied topic has no id.
 fn named_topic(context: &RequestContext, wanted: &WantedTopic) -> Topic {
-    let (image, name) = (context.broker.image(), &wanted.topic_name);
+    let image = context.broker.image();
+    let name = &wanted.topic_name;
     let denial = context.require(Describe, Resource::topic(name)).err();
     let topic = image.topics().by_name(name).filter(|_| denial.is_none());
     let code = denial.map_or(0, |code| code.code());
@@ -128,7 +131,8 @@ fn without_offset(index: i32) -> Partition {
 
 fn rows(topics: &mut [Topic]) -> impl Iterator<Item = ((TopicId, i32), &mut Partition)> {
     topics.iter_mut().flat_map(|topic| {
-        let (id, rows) = (TopicId(topic.topic_id), topic.partitions.iter_mut());
+        let id = TopicId(topic.topic_id);
+        let rows = topic.partitions.iter_mut();
         rows.map(move |row| ((id, row.partition_index), row))
     })
 }

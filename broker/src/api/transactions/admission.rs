@@ -149,10 +149,8 @@ impl Admission<'_> {
             guards = self.issue_guards();
             request.partitions = self.guarded_partitions(&guards);
         };
-        let (transactions, retry) = (
-            &self.broker.transactions,
-            self.broker.transaction_retry_policy(),
-        );
+        let transactions = &self.broker.transactions;
+        let retry = self.broker.transaction_retry_policy();
         let added = transactions.add_anywhere(request, retry, before_each);
         (added.await, guards)
     }

@@ -47,11 +47,10 @@ pub(crate) async fn handle(
 /// A running producer that asks for its next epoch always passes.
 fn is_throttled(context: &RequestContext, request: &InitProducerIdRequest) -> bool {
     static THROTTLED: Throttle = Throttle::new(60_000);
-    let (broker, principal) = (&context.broker, context.client.principal.as_str());
-    let (per_second, now_ms) = (
-        broker.config.get().strandline.new_producers_per_second,
-        broker.clock.monotonic_ms(),
-    );
+    let broker = &context.broker;
+    let principal = context.client.principal.as_str();
+    let per_second = broker.config.get().strandline.new_producers_per_second;
+    let now_ms = broker.clock.monotonic_ms();
     if request.producer_id.0 != NO_PRODUCER_ID
         || broker.new_producers.admit(principal, per_second, now_ms)
     {

@@ -65,7 +65,8 @@ impl Balancer {
     /// Returns the plan for the current drains, which can also balance the cluster.
     pub(crate) async fn report(&self, must_balance: bool) -> Result<Report, Refusal> {
         // A command takes an empty plan for a finished drain, so the metadata must not be stale.
-        let (host, timeout) = (&self.host, millis_or_zero(BALANCER_TIMEOUT_MS));
+        let host = &self.host;
+        let timeout = millis_or_zero(BALANCER_TIMEOUT_MS);
         let is_newest = host
             .clock
             .timeout(timeout, host.controller.has_newest_image());
@@ -149,8 +150,8 @@ impl Balancer {
         let snapshot = self
             .collect(image.cluster().alive_ids(), USAGE_TIMEOUT)
             .await;
-        let (image, weighs_traffic) =
-            (Arc::clone(image), config.strandline.balancer_traffic_enable);
+        let image = Arc::clone(image);
+        let weighs_traffic = config.strandline.balancer_traffic_enable;
         // A large plan must not occupy the I/O pool, which fetches need.
         let planned = spawn_blocking(move || {
             let cluster = snapshot.cluster(&image, weighs_traffic);
@@ -186,9 +187,10 @@ impl Balancer {
     }
 
     async fn is_store_down(&self) -> bool {
-        let (Some(tier), clock) = (self.host.replicas.tier(), &self.host.clock) else {
+        let Some(tier) = self.host.replicas.tier() else {
             return false;
         };
+        let clock = &self.host.clock;
         let mut last = self.store.lock().await;
         if let Some((_, is_down)) = last.filter(|(at, _)| clock.since(*at) < STORE_TEST_INTERVAL) {
             return is_down;

@@ -59,7 +59,8 @@ impl Rounds {
         let clock = self.balancer.host.clock.clone();
         let mut images = self.balancer.metadata.subscribe();
         loop {
-            let (image, started) = (Arc::clone(&images.borrow_and_update()), clock.instant());
+            let image = Arc::clone(&images.borrow_and_update());
+            let started = clock.instant();
             let wait = self.round(&image).await;
             // Rounds take longer in a large cluster, so it runs fewer of them.
             let pause = (clock.since(started) * 2).clamp(MIN_PAUSE, MAX_PAUSE);
@@ -75,7 +76,8 @@ impl Rounds {
     /// Does the work that is due. Returns how long to wait if the metadata does not change.
     async fn round(&mut self, image: &Arc<Image>) -> Duration {
         let balancer = Arc::clone(&self.balancer);
-        let (config, clock) = (balancer.host.config.get(), &balancer.host.clock);
+        let config = balancer.host.config.get();
+        let clock = &balancer.host.clock;
         if image.cluster().balancer() != Some(balancer.node_id)
             || balancer.metadata.check_balancer_level().is_err()
         {

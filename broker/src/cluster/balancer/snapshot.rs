@@ -155,10 +155,8 @@ pub(super) fn additions<'i>(
     image: &'i Image,
     wanted: &NewReplicas,
 ) -> Option<(TopicId, &'i PartitionImage, Vec<BrokerId>)> {
-    let (topic, target) = (
-        image.topics().by_name(&wanted.topic)?,
-        wanted.target.as_ref()?,
-    );
+    let topic = image.topics().by_name(&wanted.topic)?;
+    let target = wanted.target.as_ref()?;
     let partition = topic.partition(wanted.partition)?;
     let brokers = image.cluster().brokers().map(|broker| broker.id);
     let added = brokers.filter(|id| target.contains(id) && !partition.replicas.contains(id));

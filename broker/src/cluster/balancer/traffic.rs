@@ -34,10 +34,8 @@ impl Meter {
             it.seconds >= 0.01 || it.written + it.read >= 1.0
         });
         for partition in partitions {
-            let ((written, read), leads) = (
-                partition.traffic.take(),
-                LedPartition::of(partition).is_some(),
-            );
+            let (written, read) = partition.traffic.take();
+            let leads = LedPartition::of(partition).is_some();
             // Consumers that read from a follower stay there when the leader moves.
             let read = if leads { read } else { 0 };
             if let Some(seconds) = seconds.filter(|_| leads || written > 0) {

@@ -125,7 +125,8 @@ mod tests {
     #[tokio::test]
     async fn dropped_caller_is_skipped_and_does_not_block_others() {
         let bundles = Bundles::new(100);
-        let (gate, sent) = (Semaphore::new(0), Cell::new(0));
+        let gate = Semaphore::new(0);
+        let sent = Cell::new(0);
         let send = |queries: Vec<i32>| {
             sent.set(sent.get() + queries.len());
             async {

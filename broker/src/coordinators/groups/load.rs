@@ -34,7 +34,8 @@ fn feed(loader: &mut Loader, batch: &Batch, partition: &Partition) -> Result<(),
         if let Err(e) = fed {
             // An external tool wrote this record. Skip it so that the other records can still be
             // loaded.
-            let (partition, offset) = (&partition.id, record.offset);
+            let partition = &partition.id;
+            let offset = record.offset;
             tracing::warn!(%partition, offset, error = %e, "skipping an unreadable record while loading the group coordinator");
         }
     }

@@ -253,7 +253,8 @@ pub(super) fn send(
             markers: Arc::clone(&markers),
             partition: partition.clone(),
         };
-        let (this, partition) = (pending.clone(), partition.clone());
+        let this = pending.clone();
+        let partition = partition.clone();
         let is_appended = writer.write_now(&partition, markers.end, move |written| match written {
             Ok(()) => this.done(),
             Err(_) => this.write_in_background(),
@@ -275,7 +276,8 @@ struct PendingMarker {
 
 impl PendingMarker {
     fn done(&self) {
-        let (id, producer) = (&*self.markers.transactional_id, self.markers.end.producer);
+        let id = &*self.markers.transactional_id;
+        let producer = self.markers.end.producer;
         self.shard
             .call(|machine, now| machine.on_marker_written(id, producer, &self.partition, now));
     }
@@ -287,9 +289,12 @@ impl PendingMarker {
     }
 
     async fn write_with_retry(self) {
-        let (writer, markers, partition) = (&self.writer, &self.markers, &self.partition);
+        let writer = &self.writer;
+        let markers = &self.markers;
+        let partition = &self.partition;
         let id = &*markers.transactional_id;
-        let (mut wait, mut late) = (FIRST_BACKOFF, None);
+        let mut wait = FIRST_BACKOFF;
+        let mut late = None;
         // Once the shard is unloaded, the next coordinator is responsible for its transactions.
         while self.shard.read(TransactionShard::is_active) {
             match writer.write_and_keep(partition, markers.end).await {
@@ -311,7 +316,8 @@ impl PendingMarker {
                     let now_ms = writer.clock.monotonic_ms();
                     let late = late.get_or_insert_with(|| writer.late.begin(partition, now_ms));
                     if let Some(warning) = late.failed(now_ms) {
-                        let (markers, late_ms) = (warning.markers, warning.late_ms);
+                        let markers = warning.markers;
+                        let late_ms = warning.late_ms;
                         tracing::warn!(transactional_id = id, %partition, %error, markers, late_ms, "transaction markers cannot be written: read_committed consumers of the partition are blocked until a retry succeeds");
                     }
                     writer.clock.sleep(wait).await;

@@ -36,7 +36,8 @@ impl KnownRewinds {
     }
 
     pub(super) fn newest(&self) -> Arc<Rewinds> {
-        let (image, known) = (self.metadata.image(), self.known.load_full());
+        let image = self.metadata.image();
+        let known = self.known.load_full();
         if image.past().last_stamp() <= known.last_stamp {
             return known;
         }
@@ -148,7 +149,8 @@ pub(super) fn answer(
 }
 
 fn read(partition: &Partition, since_ms: i64, history: &mut History) -> Result<(), LoadError> {
-    let (log, end) = (&partition.log, partition.log.high_watermark());
+    let log = &partition.log;
+    let end = partition.log.high_watermark();
     let Some(first) = log.offset_for_timestamp(since_ms, end)? else {
         return Ok(());
     };

@@ -76,7 +76,8 @@ impl Listener for HttpListener {
             drop(oldest.abort);
             let _ = oldest.closed.await;
         }
-        let ((abort, aborted), (sender, closed)) = (oneshot::channel(), oneshot::channel());
+        let (abort, aborted) = oneshot::channel();
+        let (sender, closed) = oneshot::channel();
         self.open.push_back(Handle { abort, closed });
         let client = Client {
             peer,

@@ -11,7 +11,8 @@ use crate::observability::health::Node;
 use crate::observability::scrape::detail::Detail;
 
 pub(super) fn write(page: &mut Page, node: &Node, detail: Detail) {
-    let (image, is_active) = (node.metadata.image(), node.metadata.is_controller());
+    let image = node.metadata.image();
+    let is_active = node.metadata.is_controller();
     page.gauge(
         &[
             "strandline_active_controller",

@@ -105,7 +105,8 @@ impl LagReader {
     async fn ask(&self, leader: Leader<'_>, wanted: Vec<Question>) -> HashMap<Place, Report> {
         let now = leader.broker.clock.monotonic();
         let ends = leader.high_watermarks(&wanted).await;
-        let (mut reports, mut lagging) = (HashMap::new(), Vec::new());
+        let mut reports = HashMap::new();
+        let mut lagging = Vec::new();
         for (mut question, end) in wanted.into_iter().zip(ends) {
             let Some(high_watermark) = end else { continue };
             question.offsets.retain(|offset| {

@@ -16,8 +16,10 @@ use crate::observability::scrape::detail::Detail;
 type Labelled = (Labels, Arc<Partition>);
 
 pub(super) fn write(page: &mut Page, broker: &Broker, detail: Detail) {
-    let (led, followed) = (broker.replicas.led(), broker.replicas.followed());
-    let (led, followed) = (labelled(led, detail), labelled(followed, detail));
+    let led = broker.replicas.led();
+    let followed = broker.replicas.followed();
+    let led = labelled(led, detail);
+    let followed = labelled(followed, detail);
     write_counts(page, &led, followed.len());
     write_failures(page, broker);
     write_halts(page, broker, &led);
@@ -105,7 +107,8 @@ fn write_counts(page: &mut Page, led: &[Labelled], followed: usize) {
 
 /// Counts the assigned replicas that have no working log. The other metrics omit them.
 fn write_failures(page: &mut Page, broker: &Broker) {
-    let (mut unserved, mut offline) = (0, 0);
+    let mut unserved = 0;
+    let mut offline = 0;
     for topic in broker.metadata.image().topics().iter() {
         for (partition, index) in topic.partitions().iter().zip(0..) {
             if partition.replicas.contains(&broker.node_id) {
@@ -204,7 +207,8 @@ fn write_offsets(page: &mut Page, led: &[Labelled]) {
 }
 
 fn write_tier_lag(page: &mut Page, led: &[Labelled], detail: Detail, now_ms: i64) {
-    let (mut lags, mut overdue) = (Vec::new(), 0);
+    let mut lags = Vec::new();
+    let mut overdue = 0;
     for (labels, partition) in led {
         if partition.config().remote_storage_enable {
             let lag = lag::tier_lag(partition, now_ms);

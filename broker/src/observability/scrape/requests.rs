@@ -95,7 +95,8 @@ pub(super) fn write(
 }
 
 fn write_durations(page: &mut Page, start: &Snapshot, now: &Snapshot) {
-    let (mut totals, mut quantiles) = (Vec::new(), Vec::new());
+    let mut totals = Vec::new();
+    let mut quantiles = Vec::new();
     for ((api, all), earlier) in served_apis()
         .iter()
         .zip(&now.durations)
@@ -104,7 +105,8 @@ fn write_durations(page: &mut Page, start: &Snapshot, now: &Snapshot) {
         if all.total() == 0 {
             continue;
         }
-        let (labels, recent) = (Labels::of("request", api.name), all.since(earlier));
+        let labels = Labels::of("request", api.name);
+        let recent = all.since(earlier);
         for (name, quantile) in QUANTILES {
             let ms = recent.quantile(quantile) * 1000.0;
             quantiles.push((labels.clone().and("quantile", name), ms));

@@ -43,7 +43,8 @@ impl<P: Clone> Claims<P> {
         is_busy: impl Fn(&Key) -> bool,
     ) -> Vec<(Key, Option<P>)> {
         self.pending.extend(changes);
-        let ((leader, path), mut settled) = (self.lane, Vec::new());
+        let (leader, path) = self.lane;
+        let mut settled = Vec::new();
         if self.pending.is_empty() {
             return settled;
         }
@@ -77,10 +78,13 @@ mod tests {
     // Z-2
     #[test]
     fn a_partition_moves_only_after_its_fetcher_has_let_go() {
-        let (owners, key) = (Owners::default(), (uuid::Uuid::nil(), 0));
+        let owners = Owners::default();
+        let key = (uuid::Uuid::nil(), 0);
         let fetcher = |leader, path| Claims::new(Arc::clone(&owners), (BrokerId(leader), path));
-        let (mut old, mut new) = (fetcher(1, Path::Direct(0)), fetcher(1, Path::Bucket));
-        let (comes, leaves) = (vec![(key, Some(()))], vec![(key, None)]);
+        let mut old = fetcher(1, Path::Direct(0));
+        let mut new = fetcher(1, Path::Bucket);
+        let comes = vec![(key, Some(()))];
+        let leaves = vec![(key, None)];
         assert_eq!(old.settle(comes.clone(), |_| false), comes);
         assert_eq!(new.settle(comes.clone(), |_| false), []);
         assert_eq!(old.settle(leaves.clone(), |_| true), leaves);

@@ -70,9 +70,12 @@ mod tests {
 
     #[tokio::test]
     async fn stuck_steps_delay_only_their_own_directory() {
-        let (mut steps, clock) = (DiskSteps::default(), Clock::system());
+        let mut steps = DiskSteps::default();
+        let clock = Clock::system();
         let key = |index: usize| (uuid::Uuid::nil(), index as i32);
-        let (bad, good, mut ends) = (Path::new("bad"), Path::new("good"), Vec::new());
+        let bad = Path::new("bad");
+        let good = Path::new("good");
+        let mut ends = Vec::new();
         for index in 0..=MAX_STEPS_PER_DIR {
             let (end, ended) = oneshot::channel();
             let step = ended.map(Result::unwrap).boxed();

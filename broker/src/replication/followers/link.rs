@@ -52,7 +52,8 @@ impl Link {
         mut request: FetchRequest,
         limit: Duration,
     ) -> Result<Option<FetchResponse>, CallError> {
-        let (broker, tags) = (&self.broker, &mut request.unknown_tagged_fields);
+        let broker = &self.broker;
+        let tags = &mut request.unknown_tagged_fields;
         tags.insert(SENDER_TAG, self.peers.stamp());
         let parcels = (self.path == Path::Bucket).then(|| broker.usable_parcels());
         let parcels = parcels.flatten().map(|it| &**it);

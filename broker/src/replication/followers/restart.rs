@@ -102,7 +102,8 @@ impl Restarts {
         };
         // A restart also fails if the topic was deleted or the leader has changed.
         broker.controller.has_newest_metadata().await;
-        let (image, (topic_id, index)) = (broker.metadata.image(), partition.identity());
+        let image = broker.metadata.image();
+        let (topic_id, index) = partition.identity();
         let current = image
             .topics()
             .by_id(topic_id)
@@ -120,7 +121,9 @@ async fn restart_with(
     position: FollowerPosition,
     first: FirstBatch,
 ) -> Result<(), String> {
-    let (own, old, now_ms) = (Arc::clone(broker), Arc::clone(old), broker.clock.now_ms());
+    let own = Arc::clone(broker);
+    let old = Arc::clone(old);
+    let now_ms = broker.clock.now_ms();
     let begin = move || {
         let start = RemoteStart {
             log_start_offset: first.offset.min(first.offsets.log_start),
@@ -166,7 +169,8 @@ async fn restart(
     // leader's disk to the bucket.
     let on_leader = start_on_leader(peers, partition, position.leader, EARLIEST_LOCAL).await?;
     let earliest = start_on_leader(peers, partition, position.leader, EARLIEST).await?;
-    let (stored, local) = (earliest.next_offset, on_leader.next_offset);
+    let stored = earliest.next_offset;
+    let local = on_leader.next_offset;
     let chain = broker.replicas.fresh_chain(partition);
     let chain =
         chain.filter(|it| it.exists() && Follower::of(partition).needs_chain((stored, local)));
@@ -209,7 +213,8 @@ async fn restart(
             producers_on_leader(broker, peers, partition, position.leader, start.next_offset)
                 .await?;
     }
-    let (own, old) = (Arc::clone(broker), Arc::clone(partition));
+    let own = Arc::clone(broker);
+    let old = Arc::clone(partition);
     let restarted = broker.io.run(move || {
         let new = own.replicas.restart_follower(&old, &position, &start);
         new.map(|new| {

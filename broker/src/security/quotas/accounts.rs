@@ -183,7 +183,8 @@ impl Accounts {
         user: &str,
         client_id: &str,
     ) -> Self {
-        let (applied, hasher) = (rules.quotas.of_client(user, client_id), &quotas.hasher);
+        let applied = rules.quotas.of_client(user, client_id);
+        let hasher = &quotas.hasher;
         let own = QuotaKey::ALL.map(|key| {
             let quota = applied.get(&key)?;
             let user = quota.is_per_user.then_some(user);
@@ -275,7 +276,8 @@ impl Accounts {
 
     /// Like [`Accounts::charge`], for reads from the bucket.
     pub(super) fn charge_remote(&self, groups: &[String], unit: Unit, amount: f64) -> i64 {
-        let (reader, now_ms) = (self.reader(groups), self.quotas.clock.monotonic_ms());
+        let reader = self.reader(groups);
+        let now_ms = self.quotas.clock.monotonic_ms();
         let mut used = self.quotas.remote.lock();
         used.charge(&self.rules.remote, reader, (unit, amount), now_ms)
     }

@@ -39,7 +39,9 @@ impl Members {
         let mut members: HashMap<_, Vec<_>> = HashMap::new();
         for (client_id, host, assignment) in described {
             let address = host.trim_start_matches('/').parse::<IpAddr>();
-            if let (Ok(address), Some(partitions)) = (address, assigned_partitions(assignment)) {
+            if let Ok(address) = address
+                && let Some(partitions) = assigned_partitions(assignment)
+            {
                 let address = address.to_canonical();
                 let same_id = members.entry(client_id.to_owned()).or_default();
                 same_id.push(Member {

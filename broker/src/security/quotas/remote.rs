@@ -49,7 +49,8 @@ pub(super) struct RemoteLimits {
 
 impl RemoteLimits {
     pub(super) fn new(config: &BrokerConfig) -> Self {
-        let (kafka, own) = (&config.settings, &config.strandline);
+        let kafka = &config.settings;
+        let own = &config.strandline;
         let shared = |limit: i64| {
             (limit < i64::MAX).then_some(Rate {
                 per_second: limit as f64,
@@ -106,7 +107,8 @@ impl RemoteLimits {
         unit: Unit,
         reader: Reader<'a>,
     ) -> impl Iterator<Item = (Owner<'a>, Rate)> {
-        let (users, groups) = (&self.users[unit as usize], &self.groups[unit as usize]);
+        let users = &self.users[unit as usize];
+        let groups = &self.groups[unit as usize];
         let of_groups = reader.groups.iter();
         let of_groups = of_groups.map(|group| (Owner::Group(group), groups.of(group)));
         let all = of_groups.chain([(Owner::User(reader.user), users.of(reader.user))]);
@@ -183,7 +185,8 @@ mod tests {
             groups: bytes("a:100"),
             burst_ms: 1000.0,
         };
-        let (mut used, group) = (RemoteUse::default(), ["a".to_owned()]);
+        let mut used = RemoteUse::default();
+        let group = ["a".to_owned()];
         let mut read = |user, groups, unit, amount| {
             let reader = Reader {
                 user,

@@ -71,7 +71,8 @@ impl Envelope {
         originals: Option<&[Record]>,
         mut end: Offset,
     ) -> Result<Letters, BatchError> {
-        let (mut batch, mut omitted) = (builder(Compression::None), Vec::new());
+        let mut batch = builder(Compression::None);
+        let mut omitted = Vec::new();
         let mut found = originals.unwrap_or_default().iter().peekable();
         for (offset, cause) in due
             .iter()
@@ -164,7 +165,9 @@ impl Envelope {
             ("__dlq.errors.delivery.count", &count),
             ("__dlq.errors.message", message),
         ];
-        let (mut key, mut value, mut headers) = (None, None, Vec::new());
+        let mut key = None;
+        let mut value = None;
+        let mut headers = Vec::new();
         match content {
             Content::Nothing => {}
             Content::Omitted(why, own_key) => {

@@ -44,7 +44,8 @@ pub(super) async fn read(
             end_offset: read.end_offset,
         });
     }
-    let (partition, due) = (Arc::clone(partition), due.to_vec());
+    let partition = Arc::clone(partition);
+    let due = due.to_vec();
     let job = broker.io.run(move || {
         let read = match cold {
             Some(read) => read,
@@ -65,7 +66,8 @@ fn select(read: &LogRead, due: &[DeadLetters]) -> Result<(Vec<Record>, Offset), 
         let next = due.get(due.partition_point(|it| it.offsets.end <= first));
         next.is_some_and(|it| it.offsets.start <= last)
     };
-    let (mut found, mut decoded_bytes) = (Vec::new(), 0);
+    let mut found = Vec::new();
+    let mut decoded_bytes = 0;
     for batch in read.batches()? {
         let header = batch.header();
         if !is_due(header.base_offset, header.last_offset()) {

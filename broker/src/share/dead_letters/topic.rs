@@ -142,14 +142,18 @@ fn room(settings: &TopicConfig) -> Room {
 }
 
 pub(crate) async fn append(broker: &Broker, mut field: Bytes) -> Result<(), String> {
-    let (Ok(topic_id), Ok(index)) = (field.try_get_u128(), field.try_get_i32()) else {
+    let Ok(topic_id) = field.try_get_u128() else {
+        return Err("the request is too short".to_owned());
+    };
+    let Ok(index) = field.try_get_i32() else {
         return Err("the request is too short".to_owned());
     };
     let partition = broker
         .replicas
         .by_id(TopicId(Uuid::from_u128(topic_id)), index);
     let partition = partition.map_err(|error| error.to_string())?;
-    let (appender, now_ms) = (Appender::of(&partition), broker.clock.now_ms());
+    let appender = Appender::of(&partition);
+    let now_ms = broker.clock.now_ms();
     let options = appender.validate_options(true);
     let batch = broker
         .cpu

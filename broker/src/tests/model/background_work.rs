@@ -53,7 +53,8 @@ struct Script {
 
 impl Script {
     fn start<const K: usize>(world: &World, room: usize) -> Self {
-        let ((look, looks), (job, jobs)) = (mpsc::channel(99), mpsc::channel(99));
+        let (look, looks) = mpsc::channel(99);
+        let (job, jobs) = mpsc::channel(99);
         let work = Scripted::<K> {
             room,
             looks: look,
@@ -83,10 +84,8 @@ const COMPACTION: usize = Kind::Compaction as usize;
 #[tokio::test]
 async fn each_kind_has_its_own_bound_so_a_long_compaction_delays_no_upload() {
     let world = world_of(SETUP).await;
-    let (mut rounds, mut turns) = (
-        Script::start::<COMPACTION>(&world, 1),
-        Script::start::<TIERING>(&world, 2),
-    );
+    let mut rounds = Script::start::<COMPACTION>(&world, 1);
+    let mut turns = Script::start::<TIERING>(&world, 2);
     let round = rounds.ask(&world, TIERED).await.unwrap();
     assert!(rounds.ask(&world, COMPACTED).await.is_none());
     let running = [
@@ -148,10 +147,8 @@ async fn a_job_that_panics_backs_off_and_does_not_stop_the_broker() {
 #[tokio::test]
 async fn a_violation_halts_the_work_until_the_role_ends() {
     let world = world_of(SETUP).await;
-    let (mut rounds, partition) = (
-        Script::start::<COMPACTION>(&world, 1),
-        world.partition(TIERED),
-    );
+    let mut rounds = Script::start::<COMPACTION>(&world, 1);
+    let partition = world.partition(TIERED);
     let round = rounds.ask(&world, TIERED).await.unwrap();
     assert!(rounds.ask(&world, PLAIN).await.is_none());
     round

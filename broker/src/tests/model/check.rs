@@ -88,7 +88,8 @@ impl Reader<'_> {
         // A fetch may be empty while a chunk is loading from the bucket.
         let deadline = Deadline::begin();
         let fetched = loop {
-            let (topic, committed) = (self.topic, self.committed);
+            let topic = self.topic;
+            let committed = self.committed;
             let fetched = self.world.fetch(topic, committed, offset, max_bytes).await;
             let is_done = !fetched.batches.is_empty() || fetched.code != 0;
             let waits = self.world.partition(topic).log.local_log_start_offset() > offset;
@@ -96,7 +97,8 @@ impl Reader<'_> {
                 break fetched;
             }
         };
-        let (start, end) = (self.model.start, self.model.end);
+        let start = self.model.start;
+        let end = self.model.end;
         if offset < start || offset > end {
             assert_eq!(fetched.code, 1, "F-20: {offset} of {start}..{end}");
             return offset;

@@ -37,7 +37,8 @@ async fn join(world: &World) -> m::JoinGroupResponse {
 
 /// Joins two members and calls `between` while they wait.
 async fn join_two(world: &World, between: impl FnOnce()) -> [m::JoinGroupResponse; 2] {
-    let (first, second) = (join(world), join(world));
+    let first = join(world);
+    let second = join(world);
     let mut both = std::pin::pin!(futures::future::join(first, second));
     assert!(futures::poll!(both.as_mut()).is_pending());
     between();

@@ -107,7 +107,8 @@ async fn follower() -> (World, Arc<Partition>) {
     let partition = world.partition(TIERED);
     partition.log.roll(world.now_ms()).unwrap();
     world.wait_until_sealed(TIERED);
-    let (image, other) = (world.broker().metadata.image(), BrokerId(9));
+    let image = world.broker().metadata.image();
+    let other = BrokerId(9);
     let replicas = || Some([world.broker().node_id, other].into_iter().collect());
     change_partition(&world, &image, TOPICS[TIERED], |change| {
         (change.replicas, change.isr) = (replicas(), replicas());
@@ -138,7 +139,8 @@ fn delete_copies(world: &World, partition: &Partition) -> i64 {
 }
 
 pub(super) async fn set_tiering(world: &World, is_enabled: bool) {
-    let (topic, purge) = (TOPICS[TIERED], "remote.log.delete.on.disable");
+    let topic = TOPICS[TIERED];
+    let purge = "remote.log.delete.on.disable";
     world.set_config(2, topic, purge, true).await;
     let name = "remote.storage.enable";
     world.set_config(2, topic, name, is_enabled).await;

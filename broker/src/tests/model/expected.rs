@@ -99,7 +99,9 @@ impl ModelPartition {
 
     /// Records a batch that was appended to the log.
     pub(super) fn insert(&mut self, batch: ModelBatch) {
-        if let (Some(number), false) = (batch.transaction, batch.is_control) {
+        if let Some(number) = batch.transaction
+            && !batch.is_control
+        {
             let first = self.open.entry(number).or_insert(batch.base);
             *first = batch.base.min(*first);
         }
@@ -125,7 +127,9 @@ impl ModelPartition {
     /// Ends a transaction whose marker is at offset `last`.
     pub(super) fn end_transaction(&mut self, marker: Marker, last: Offset) {
         let first = self.open.remove(&marker.transaction);
-        if let (Some(first), false) = (first, marker.committed) {
+        if let Some(first) = first
+            && !marker.committed
+        {
             let producer_id = marker.producer_id;
             self.aborted.push(Aborted {
                 producer_id,

@@ -117,7 +117,9 @@ impl History {
                 then,
             } => {
                 let ended = self.end(*which, *commit).await;
-                if let (Some(number), Then::KillBeforeComplete) = (ended, then) {
+                if let Some(number) = ended
+                    && let Then::KillBeforeComplete = then
+                {
                     self.kill_before_complete(number).await;
                 }
             }

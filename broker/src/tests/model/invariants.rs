@@ -56,10 +56,8 @@ async fn an_export_with_overlapping_pieces_halts_only_its_partition() {
     for end in 1..=2 {
         write(&world, COMPACTED, 1).await;
         let cut = take_incomplete_cut(world.broker()).await;
-        let (halted, other) = (
-            log_of(&cut, &world, TIERED),
-            log_of(&cut, &world, COMPACTED),
-        );
+        let halted = log_of(&cut, &world, TIERED);
+        let other = log_of(&cut, &world, COMPACTED);
         assert!(halted.stale_since_ms.is_some() && halted.resume(0).offsets == (0..2));
         assert_eq!(
             (other.stale_since_ms, other.resume(0).offsets),

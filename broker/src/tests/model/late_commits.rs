@@ -71,7 +71,8 @@ pub(super) async fn fetch(world: &World, require_stable: bool) -> (i16, i64) {
 
 /// Advances the clock until `request` times out.
 async fn advance_until_timeout<T>(world: &World, request: impl Future<Output = T>) -> T {
-    let (mut request, deadline) = (std::pin::pin!(request), Deadline::begin());
+    let mut request = std::pin::pin!(request);
+    let deadline = Deadline::begin();
     loop {
         if let Poll::Ready(outcome) = poll!(&mut request) {
             return outcome;

@@ -165,8 +165,10 @@ async fn only_the_leader_uploads() {
 async fn a_turn_of_an_earlier_term_does_nothing() {
     let world = world_of(SETUP).await;
     write(&world, TIERED, 2).await;
-    let (partition, broker) = (world.partition(TIERED), world.broker());
-    let (epoch, chain) = (partition.leader_epoch(), partition.chain());
+    let partition = world.partition(TIERED);
+    let broker = world.broker();
+    let epoch = partition.leader_epoch();
+    let chain = partition.chain();
     let mut stale = tiering::TierTurn::new(&partition, epoch, chain, &broker.io);
     let away = elect(&world, &broker.metadata.image(), TOPICS[TIERED], None).await;
     elect(&world, &away, TOPICS[TIERED], Some(broker.node_id)).await;
@@ -265,7 +267,8 @@ async fn epoch_bump_with_the_same_leader_keeps_pending_appends() {
 #[tokio::test]
 async fn leader_raises_the_metadata_epoch_above_its_log() {
     let world = world_of(SETUP).await;
-    let (partition, host) = (world.partition(TIERED), world.broker().host());
+    let partition = world.partition(TIERED);
+    let host = world.broker().host();
     let seen = partition.leader_epoch() + 10;
     partition.log.begin_leadership(seen).unwrap();
     host.controller.raise_leader_epochs(1).await.unwrap();
@@ -307,7 +310,8 @@ async fn follower_adopts_a_lower_log_start_only_if_the_bucket_has_those_records(
     write(&world, TIERED, 3).await;
     let partition = world.partition(TIERED);
     partition.log.set_log_start_offset(3).unwrap();
-    let (image, other) = (world.broker().metadata.image(), BrokerId(9));
+    let image = world.broker().metadata.image();
+    let other = BrokerId(9);
     let replicas = || Some([world.broker().node_id, other].into_iter().collect());
     change_partition(&world, &image, TOPICS[TIERED], |change| {
         (change.replicas, change.isr) = (replicas(), replicas());

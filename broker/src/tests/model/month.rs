@@ -59,16 +59,17 @@ async fn monthly_cost(
         .alter(2, TOPICS[TIERED], changes.map(alterable).into())
         .await;
     assert_eq!(altered.error_code, 0);
-    let (partition, tier) = (
-        world.partition(TIERED),
-        world.broker().replicas.tier().unwrap(),
-    );
+    let partition = world.partition(TIERED);
+    let tier = world.broker().replicas.tier().unwrap();
     for _ in 0..retention_hours * 80 / minutes {
         pass(&world, minutes, partitions).await;
     }
     let count =
         || [Op::Put, Op::List, Op::Get].map(|op| tier.bucket().metrics().requests(op, "ok"));
-    let (before, steps, mut local, mut tiered) = (count(), counted_hours * 60 / minutes, 0, 0);
+    let before = count();
+    let steps = counted_hours * 60 / minutes;
+    let mut local = 0;
+    let mut tiered = 0;
     for _ in 0..steps {
         pass(&world, minutes, partitions).await;
         local += partition.log.size_in_bytes();
@@ -80,10 +81,8 @@ async fn monthly_cost(
     // A directory does not count the parts of a large object. In a container of 1 GiB, S3 needs seven PUTs for it.
     let puts = puts + 7.0 * (2.0 * gets - puts).max(0.0);
     let manifest = partition.chain().get().unwrap().view();
-    let (segments, pending) = (
-        manifest.manifest().inline.len(),
-        manifest.manifest().pending_deletes.len(),
-    );
+    let segments = manifest.manifest().inline.len();
+    let pending = manifest.manifest().pending_deletes.len();
     assert!(
         pending <= 2 && world.segment_objects(partition.identity().0).len() <= segments + pending
     );

@@ -239,7 +239,10 @@ impl History {
     /// Checks that a non-transactional batch is rejected during a transaction (P-57).
     pub(super) async fn produce_outside_transaction(&mut self, which: usize, to: usize) {
         let producer = &self.transactional[which];
-        let (Some((id, epoch)), Some(number)) = (producer.pid, producer.open) else {
+        let Some((id, epoch)) = producer.pid else {
+            return;
+        };
+        let Some(number) = producer.open else {
             return;
         };
         if !self.model[to].open.contains_key(&number) {
@@ -248,7 +251,8 @@ impl History {
         let sequence = producer.next[&to];
         let mut builder = BatchBuilder::new(Compression::None, TimestampType::CreateTime, 0)
             .with_producer(id, epoch, sequence);
-        let (key, now_ms) = (b"key-0", self.world.now_ms());
+        let key = b"key-0";
+        let now_ms = self.world.now_ms();
         builder
             .append(now_ms, Some(key), Some(b"outside"), &[])
             .unwrap();

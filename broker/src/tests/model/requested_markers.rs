@@ -25,7 +25,8 @@ const PRODUCER: Producer = Producer {
 
 /// Writes a record of a transaction whose coordinator is elsewhere.
 fn write(world: &World, sequence: i32) {
-    let (partition, now_ms) = (world.partition(PLAIN), world.now_ms());
+    let partition = world.partition(PLAIN);
+    let now_ms = world.now_ms();
     let guard = Appender::of(&partition).begin_verification(PRODUCER, sequence, false, now_ms);
     let batch = BatchBuilder::new(Compression::None, TimestampType::CreateTime, 0);
     let batch = batch.with_producer(PRODUCER.id, PRODUCER.epoch, sequence);
@@ -85,7 +86,8 @@ async fn delayed_marker_does_not_end_the_next_transaction() {
     let world = world_of(SETUP).await;
     write(&world, 0);
     // The first request is still in flight.
-    let (delayed, repeated) = (sender(&world, 1), sender(&world, 2));
+    let delayed = sender(&world, 1);
+    let repeated = sender(&world, 2);
     assert_eq!(
         request_marker(&world, repeated, None).await,
         Some(ErrorCode::None)

@@ -45,7 +45,8 @@ fn idempotent(producer_id: i64, sequence: i32) -> Bytes {
 
 /// Returns the base offsets of all batches that a consumer reads from the tiered topic.
 pub(super) async fn offsets(world: &World) -> Vec<Offset> {
-    let (mut offsets, mut from) = (Vec::new(), 0);
+    let mut offsets = Vec::new();
+    let mut from = 0;
     loop {
         let read = world.fetch(TIERED, false, from, 1 << 20).await;
         let Some(last) = read.batches.last() else {

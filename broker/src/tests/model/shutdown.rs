@@ -45,7 +45,8 @@ async fn replaced_broker_takes_no_leadership_of_its_successor() {
     let world = World::coordinating("group").await;
     let broker = world.broker();
     let partition = Arc::clone(&broker.replicas.led()[0]);
-    let (epoch, before) = (partition.leader_epoch(), broker.metadata.image());
+    let epoch = partition.leader_epoch();
+    let before = broker.metadata.image();
     let registered = before.cluster().broker(broker.node_id).unwrap();
     let successor = BrokerRegistration {
         broker_id: broker.node_id,

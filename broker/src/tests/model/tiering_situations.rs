@@ -97,7 +97,8 @@ async fn failed_expiry_does_not_block_uploads() {
     })
     .await;
     let store = FaultyStore::in_memory();
-    let (options, registry) = (BucketOptions::default(), &mut Registry::default());
+    let options = BucketOptions::default();
+    let registry = &mut Registry::default();
     let bucket = Bucket::over_store(Arc::clone(&store), options, registry);
     let options = RemoteTierOptions::new(bucket, "cluster", BrokerId(1), "/nowhere".into());
     let tier = RemoteTier::open(options, registry).unwrap();
@@ -107,10 +108,8 @@ async fn failed_expiry_does_not_block_uploads() {
         partition: 0,
     };
     let partition = world.partition(TIERED);
-    let (epoch, chain) = (
-        partition.leader_epoch(),
-        Chain::new(Some(Arc::new(tier)), id),
-    );
+    let epoch = partition.leader_epoch();
+    let chain = Chain::new(Some(Arc::new(tier)), id);
     chain.set_write_epoch(Some(epoch));
     let remote = chain.open().await.unwrap();
     for at in 0..3 {
@@ -187,7 +186,8 @@ async fn chain_is_opened_even_if_the_caller_is_cancelled() {
 #[tokio::test]
 async fn topic_metrics_are_removed_with_the_last_partition() {
     let store = FaultyStore::in_memory();
-    let (options, mut registry) = (BucketOptions::default(), Registry::default());
+    let options = BucketOptions::default();
+    let mut registry = Registry::default();
     let bucket = Bucket::over_store(store, options, &mut registry);
     let options = RemoteTierOptions::new(bucket, "cluster", BrokerId(1), "/nowhere".into());
     let tier = RemoteTier::open(options, &mut registry).unwrap();
@@ -208,7 +208,8 @@ async fn topic_metrics_are_removed_with_the_last_partition() {
         };
         tier.open_partition(id, leadership.clone()).await.unwrap()
     };
-    let (first, second) = (open(0).await, open(1).await);
+    let first = open(0).await;
+    let second = open(1).await;
     assert!(has_topic());
     first.delete_all(0, 0).await.unwrap();
     drop(first);

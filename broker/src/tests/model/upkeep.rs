@@ -45,7 +45,8 @@ impl History {
             } => {
                 // Include offsets just outside the log.
                 let model = &self.model[*topic];
-                let (from, span) = (model.start - 1, model.end - model.start + 3);
+                let from = model.start - 1;
+                let span = model.end - model.start + 3;
                 let offset = from + span * i64::from(*part) / i64::from(u16::MAX);
                 let reader = self.reader(*topic, *committed);
                 reader.read(offset.max(0), *max_bytes).await;
@@ -122,7 +123,8 @@ impl History {
         let is_young = |at: i64| self.setup.retention_ms < 0 || at >= limit_ms;
         let young = gone.iter().filter(|(_, r)| is_young(r.timestamp));
         if let Some(youngest) = young.map(|(batch, _)| batch.last + 1).max() {
-            let (limit, left) = (self.setup.retention_bytes, model.bytes_from(youngest));
+            let limit = self.setup.retention_bytes;
+            let left = model.bytes_from(youngest);
             assert!(
                 limit >= 0 && left >= limit,
                 "L-30: {} begins at {start}, which leaves {left} bytes of {limit}",
@@ -247,7 +249,8 @@ impl History {
             let seen = batch.cleaned_ms.map(|at| now_ms - at);
             let is_late = seen.is_some_and(|age| age >= DELETE_RETENTION_MS);
             let is_aborted = batch.transaction.is_some_and(|n| outcome(n) == Some(false));
-            let (is_control, is_cleanable) = (batch.is_control, batch.last < end);
+            let is_control = batch.is_control;
+            let is_cleanable = batch.last < end;
             // A restart can repeat a marker. The records need only the first one.
             let is_needed = is_control && batch.transaction.is_some_and(|n| in_use.remove(&n));
             batch.records.retain(|record| {

@@ -111,7 +111,8 @@ impl World {
     pub(super) async fn start(&mut self) {
         self.shutdown = Shutdown::new();
         let config = broker_config(self.settings()).unwrap();
-        let (registry, clock) = (MetricsRegistry::new(), self.clock.clone());
+        let registry = MetricsRegistry::new();
+        let clock = self.clock.clone();
         let sockets = Sockets {
             clients: &[],
             controller: None,
@@ -426,7 +427,8 @@ fn cut_last_batch(partition: &Path) {
     let logs = files.filter(|path| path.extension().is_some_and(|extension| extension == "log"));
     let newest = logs.max().unwrap();
     let bytes = Bytes::from(fs::read(&newest).unwrap());
-    let (mut last, mut next) = (0, 0);
+    let mut last = 0;
+    let mut next = 0;
     while next < bytes.len() {
         let header = BatchHeader::parse(&bytes[next..]).unwrap();
         (last, next) = (next, next + header.size_in_bytes());
@@ -443,7 +445,8 @@ pub(super) fn copy(from: &Path, to: &Path) {
     };
     for entry in entries {
         let entry = entry.unwrap();
-        let (source, target) = (entry.path(), to.join(entry.file_name()));
+        let source = entry.path();
+        let target = to.join(entry.file_name());
         if source.is_dir() {
             copy(&source, &target);
         } else if !target.try_exists().unwrap() {
@@ -458,11 +461,14 @@ pub(super) fn copy(from: &Path, to: &Path) {
 /// Makes a copied data directory look like the one of the last run. The broker would otherwise take it
 /// for a restored backup, and rewind its partitions.
 fn pass_as_original(data_dir: &Path) {
-    let (logs, path) = (data_dir.join("log"), data_dir.join("log/last-run"));
+    let logs = data_dir.join("log");
+    let path = data_dir.join("log/last-run");
     let marker = fs::metadata(logs.join("meta.properties")).unwrap();
     let text = fs::read_to_string(&path).unwrap_or_default();
     if let [epoch, _, boot] = text.splitn(3, '\n').collect::<Vec<_>>()[..] {
-        let (inode, seconds, nanos) = (marker.ino(), marker.ctime(), marker.ctime_nsec());
+        let inode = marker.ino();
+        let seconds = marker.ctime();
+        let nanos = marker.ctime_nsec();
         fs::write(
             path,
             format!("{epoch}\n{inode} {seconds}.{nanos:09}\n{boot}"),

@@ -79,7 +79,8 @@ pub(super) async fn run(exam: &Exam<'_>) {
 
 /// Returns the number of objects that remain. Other checks report a failing listing.
 async fn delete_objects(exam: &Exam<'_>) -> Result<usize, BucketError> {
-    let (bucket, mut keys) = (exam.bucket, exam.keys.lock().clone());
+    let bucket = exam.bucket;
+    let mut keys = exam.keys.lock().clone();
     let list = async || bucket.list(&exam.folder, None).await.unwrap_or_default();
     keys.extend(list().await.into_iter().map(|object| object.key));
     keys.sort();
@@ -97,7 +98,8 @@ async fn delete_objects(exam: &Exam<'_>) -> Result<usize, BucketError> {
 
 /// Returns `None` if versions may remain. Brokers do not need the permissions for this.
 async fn delete_versions(exam: &Exam<'_>) -> Option<()> {
-    let (bucket, folder) = (exam.bucket, &exam.folder);
+    let bucket = exam.bucket;
+    let folder = &exam.folder;
     let rest = bucket
         .rest
         .as_ref()

@@ -105,7 +105,8 @@ pub(super) async fn copy(exam: &Exam<'_>, key: &str) {
 
 /// Lets several writers create the same key. Exactly one must win, and all must agree on it.
 pub(super) async fn race(exam: &Exam<'_>) {
-    let (check, bucket) = ("conditional writes", exam.bucket);
+    let check = "conditional writes";
+    let bucket = exam.bucket;
     let bodies = [RACE_BYTES; CONNECTIONS].map(random_bytes);
     exam.check(check, WRITE, async {
         let key = exam.new_key();

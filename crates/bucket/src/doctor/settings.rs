@@ -91,15 +91,11 @@ async fn headers(exam: &Exam<'_>, rest: &Rest, url: String) -> Option<HeaderMap>
 }
 
 async fn clock(exam: &Exam<'_>, rest: &Rest) -> Option<()> {
-    let (clock, url) = (
-        &exam.bucket.clock,
-        rest.url(exam.bucket.path(&exam.folder).as_ref(), &[]),
-    );
-    let (before_ms, found, after_ms) = (
-        clock.now_ms(),
-        headers(exam, rest, url).await,
-        clock.now_ms(),
-    );
+    let clock = &exam.bucket.clock;
+    let url = rest.url(exam.bucket.path(&exam.folder).as_ref(), &[]);
+    let before_ms = clock.now_ms();
+    let found = headers(exam, rest, url).await;
+    let after_ms = clock.now_ms();
     let date = found
         .and_then(|it| DateTime::parse_from_rfc2822(it.get(header::DATE)?.to_str().ok()?).ok());
     let Some(theirs_ms) = date.map(|it| it.timestamp_millis()) else {
@@ -129,7 +125,8 @@ async fn clock(exam: &Exam<'_>, rest: &Rest) -> Option<()> {
 
 /// Returns `None` if the bucket may lock new objects.
 pub(super) async fn protection(exam: &Exam<'_>) -> Option<()> {
-    let (kind, Some(rest)) = (exam.bucket.kind, &exam.bucket.rest) else {
+    let kind = exam.bucket.kind;
+    let Some(rest) = &exam.bucket.rest else {
         return Some(());
     };
     let found = match exam.bucket.protection().await {

@@ -67,11 +67,14 @@ async fn timed<T>(
 }
 
 pub(super) async fn throughput(exam: &Exam<'_>) {
-    let (bucket, mebibyte) = (exam.bucket, random_bytes(1 << 20));
+    let bucket = exam.bucket;
+    let mebibyte = random_bytes(1 << 20);
     exam.check("throughput", WRITE, async {
-        let (mut up, mut down) = (0.0, 0.0);
+        let mut up = 0.0;
+        let mut down = 0.0;
         for mib in ROUND_MIB {
-            let (keys, bytes) = ([exam; CONNECTIONS].map(Exam::new_key), (mib as u64) << 20);
+            let keys = [exam; CONNECTIONS].map(Exam::new_key);
+            let bytes = (mib as u64) << 20;
             let sent = timed(exam, keys.iter().map(|key| bucket.put(key, vec![mebibyte.clone(); mib]))).await?;
             let received = timed(exam, keys.iter().map(|key| bucket.stream_pieces(key, 0..bytes, 1 << 20, 1 << 20, &drop))).await?;
             [up, down] = [sent, received].map(|it| bytes as f64 * CONNECTIONS as f64 / 1e6 / it.as_secs_f64());

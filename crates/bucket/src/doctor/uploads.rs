@@ -37,7 +37,8 @@ pub(super) async fn checksums(exam: &Exam<'_>) {
 
 pub(super) async fn multipart(exam: &Exam<'_>) {
     exam.check("multipart", PARTS, async {
-        let (key, parts) = (exam.new_key(), [PART_BYTES, 1024].map(random_bytes));
+        let key = exam.new_key();
+        let parts = [PART_BYTES, 1024].map(random_bytes);
         exam.bucket
             .put_parts(&key, stream::iter(parts.clone().map(Ok::<_, Infallible>)))
             .await?;
@@ -56,7 +57,8 @@ pub(super) async fn multipart(exam: &Exam<'_>) {
 }
 
 pub(super) async fn unfinished(exam: &Exam<'_>) {
-    let (check, bucket) = ("unfinished uploads", exam.bucket);
+    let check = "unfinished uploads";
+    let bucket = exam.bucket;
     if !matches!(bucket.kind, StoreKind::S3 | StoreKind::Gcs) {
         return;
     }

@@ -18,7 +18,8 @@ pub(super) fn open(
     container: &str,
     options: &BucketOptions,
 ) -> object_store::Result<(MicrosoftAzure, Rest)> {
-    let (azure, env) = (&options.azure, &options.environment);
+    let azure = &options.azure;
+    let env = &options.environment;
     let builder = from_environment(env);
     let account = (azure.account.clone())
         .or_else(|| builder.get_config_value(&Key::AccountName))

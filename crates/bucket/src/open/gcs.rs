@@ -32,7 +32,8 @@ pub(super) fn open(
         .with_client_options(transport.options.clone())
         .with_http_connector(transport.clone())
         .with_retry(no_retries());
-    let (file, plain) = (credentials_file(&builder, options), builder.clone());
+    let file = credentials_file(&builder, options);
+    let plain = builder.clone();
     let load = move || plain.clone().build().map(|it| Arc::clone(it.credentials()));
     let credentials = reloading(load()?, Vec::from_iter(file), &options.clock, move || {
         load().ok()

@@ -114,7 +114,8 @@ pub(super) fn region(bucket: &str, options: &BucketOptions) -> Result<String> {
 
 /// Returns the addresses and the configured region.
 fn locate(bucket: &str, options: &BucketOptions, profile: &Profile) -> Result<(Endpoints, String)> {
-    let (s3, env) = (&options.s3, &options.environment);
+    let s3 = &options.s3;
+    let env = &options.environment;
     let region = (s3.region.clone())
         .or_else(|| env.get("AWS_REGION"))
         .or_else(|| env.get("AWS_DEFAULT_REGION"))

@@ -17,7 +17,9 @@ const BODY: Bytes = Bytes::from_static(b"checksum");
 /// Selects the checksum of later uploads, with small objects whose keys start with `key`. Returns
 /// `None` if the store verifies none. Uploads then keep the standard checksum, as after an error.
 pub(crate) async fn select(bucket: &Bucket, key: &str) -> Result<Option<Algorithm>, BucketError> {
-    let (current, mut written, mut found) = (bucket.checksum(), Vec::new(), Ok(None));
+    let current = bucket.checksum();
+    let mut written = Vec::new();
+    let mut found = Ok(None);
     for algorithm in current.candidates() {
         let checksum = Checksum {
             algorithm: Some(*algorithm),
@@ -49,10 +51,8 @@ struct Trial<'b> {
 
 impl<'b> Trial<'b> {
     fn new(bucket: &'b Bucket, key: String, checksum: Checksum) -> Self {
-        let (right, mut wrong) = (
-            checksum.of(&BODY.into()),
-            checksum.of(&Bytes::from("other").into()),
-        );
+        let right = checksum.of(&BODY.into());
+        let mut wrong = checksum.of(&Bytes::from("other").into());
         if checksum.algorithm != Some(Algorithm::Sha256) {
             wrong.sha256.clone_from(&right.sha256);
         }
@@ -66,7 +66,8 @@ impl<'b> Trial<'b> {
     }
 
     async fn run(&self, written: &mut Vec<String>) -> Result<bool, BucketError> {
-        let (bucket, path) = (self.bucket, &self.bucket.path(&self.key));
+        let bucket = self.bucket;
+        let path = &self.bucket.path(&self.key);
         let put = || bucket.store.put(path, BODY.into());
         written.push(self.key.clone());
         let verifies_objects = matches!(self.send(|| self.wrong.attach(put())).await?, Err(400))

@@ -40,7 +40,9 @@ impl Rig {
 
     /// Returns the whole seconds that the read took, and the number of repeats so far.
     async fn read(&self, first: (u64, u64), later: (u64, u64)) -> Result<(u64, u64)> {
-        let (store, next, began) = (Arc::clone(&self.store), Mutex::new(first), Instant::now());
+        let store = Arc::clone(&self.store);
+        let next = Mutex::new(first);
+        let began = Instant::now();
         let send = move |range| {
             respond(
                 Arc::clone(&store),
@@ -67,13 +69,11 @@ async fn respond(
     (head_ms, step_ms): (u64, u64),
 ) -> Result<GetResult> {
     sleep(Duration::from_millis(head_ms)).await;
-    let (path, options) = (
-        Path::from("k"),
-        GetOptions {
-            range,
-            ..GetOptions::default()
-        },
-    );
+    let path = Path::from("k");
+    let options = GetOptions {
+        range,
+        ..GetOptions::default()
+    };
     let mut result = store.get_opts(&path, options).await?;
     let all = store.get_range(&path, result.range.clone()).await?;
     let steps: Vec<_> = all.chunks(STEP_BYTES).map(Bytes::copy_from_slice).collect();

@@ -45,10 +45,8 @@ async fn every_kind_of_upload_has_a_checksum_and_is_repeated_if_it_was_damaged()
 #[tokio::test]
 async fn crc_replaces_the_hash_only_over_tls_and_if_objects_and_parts_are_verified() {
     let verified = || [error(400, "BadDigest"), object("")];
-    let (ignored, unknown) = (
-        || [object(""), object("")],
-        || [error(400, "Unknown"), error(400, "Unknown")],
-    );
+    let ignored = || [object(""), object("")];
+    let unknown = || [error(400, "Unknown"), error(400, "Unknown")];
     for (is_tls, objects, parts, is_selected) in [
         (true, verified(), verified(), true),
         (false, verified(), verified(), true),

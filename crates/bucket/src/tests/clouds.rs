@@ -24,7 +24,8 @@ async fn put_if_absent_uses_each_stores_condition() {
 
 #[tokio::test]
 async fn all_stores_use_the_proxy_even_for_large_reads() {
-    let (server, proxy) = (Server::start().await, Server::start().await);
+    let server = Server::start().await;
+    let proxy = Server::start().await;
     for url in ["s3://b", "gs://b", "az://b"] {
         let bucket = server.open(url, |options| options.proxy = Some(proxy.endpoint.clone()));
         assert!(

@@ -48,7 +48,8 @@ async fn s3_uses_the_role_of_the_instance() {
 
 #[tokio::test]
 async fn s3_uses_the_identity_of_the_pod() {
-    let (server, token) = (Server::start().await, file_with("pod"));
+    let server = Server::start().await;
+    let token = file_with("pod");
     server.on("authorization: pod", [reply(200, AWS_ROLE)]);
     let variables = [
         ("AWS_CONTAINER_CREDENTIALS_FULL_URI", &*server.endpoint),
@@ -102,7 +103,8 @@ async fn azure_uses_the_managed_identity() {
 
 #[tokio::test]
 async fn azure_uses_the_workload_identity() {
-    let (server, token) = (Server::start().await, file_with("federated"));
+    let server = Server::start().await;
+    let token = file_with("federated");
     server.on("POST /tenant/oauth2", [reply(200, AZURE_TOKEN)]);
     let variables = [
         ("AZURE_AUTHORITY_HOST", &*server.endpoint),
@@ -146,7 +148,8 @@ async fn gcs_uses_the_key_file_of_a_service_account() {
         "private_key_id": "1",
         "private_key": include_str!("../../../security/testdata/broker-pkcs1.pem"),
     });
-    let (server, file) = (Server::start().await, file_with(&account.to_string()));
+    let server = Server::start().await;
+    let file = file_with(&account.to_string());
     let variables = [(
         "GOOGLE_APPLICATION_CREDENTIALS",
         file.path().to_str().unwrap(),

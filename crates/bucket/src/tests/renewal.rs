@@ -123,7 +123,8 @@ async fn replaced_file_is_used_and_an_incomplete_one_is_not() {
             ["OLD", "NEW"].map(gcs),
         ),
     ] {
-        let (server, file) = (Server::start().await, file_with(&old));
+        let server = Server::start().await;
+        let file = file_with(&old);
         let (bucket, time) =
             open_with_clock(&server, url, (variable, file.path().to_str().unwrap()));
         for content in [&old, "", &new[..32], &new] {

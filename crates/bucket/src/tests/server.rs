@@ -100,7 +100,8 @@ impl Server {
     }
 
     async fn serve(self: Arc<Self>, socket: TcpStream) -> std::io::Result<()> {
-        let (mut socket, mut head) = (BufReader::new(socket), String::new());
+        let mut socket = BufReader::new(socket);
+        let mut head = String::new();
         while socket.read_line(&mut head).await? > 2 {}
         let len = head
             .lines()

@@ -67,10 +67,8 @@ fn region_of(host: &str) -> Option<&str> {
 
 fn signed(keys: &AwsKeys, host: &str, now_ms: i64) -> BTreeMap<String, String> {
     let now = chrono::DateTime::from_timestamp_millis(now_ms).unwrap_or_default();
-    let (day, time) = (
-        now.format("%Y%m%d").to_string(),
-        now.format("%Y%m%dT%H%M%SZ").to_string(),
-    );
+    let day = now.format("%Y%m%d").to_string();
+    let time = now.format("%Y%m%dT%H%M%SZ").to_string();
     let scope = [
         &day,
         region_of(host).unwrap_or(&keys.region),

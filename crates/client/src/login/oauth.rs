@@ -136,7 +136,8 @@ async fn ask(
         .basic_auth(id, Some(secret.expose()))
         .header(CONTENT_TYPE, "application/x-www-form-urlencoded")
         .header(ACCEPT, "application/json");
-    let (mut response, mut body) = (request.body(form).send().await.map_err(failed)?, Vec::new());
+    let mut response = request.body(form).send().await.map_err(failed)?;
+    let mut body = Vec::new();
     if !response.status().is_success() {
         return Err(format!(
             "the token endpoint responds with status {}: check clientId, clientSecret and scope",

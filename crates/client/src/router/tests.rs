@@ -201,7 +201,8 @@ async fn create(router: &Router<Fake>, to: To<'_>) -> Result<()> {
 
 #[tokio::test(start_paused = true)]
 async fn a_frozen_first_bootstrap_server_causes_no_wait() {
-    let ((router, world), began) = (connect(&[1, 2]), Instant::now());
+    let (router, world) = connect(&[1, 2]);
+    let began = Instant::now();
     world.lock().frozen = vec![1];
     create(&router, To::Any).await.unwrap();
     assert_eq!(world.lock().creations, [2]);
@@ -218,7 +219,8 @@ async fn another_broker_stands_in_for_a_frozen_controller() {
 
 #[tokio::test(start_paused = true)]
 async fn only_a_router_that_has_reached_a_broker_retries() {
-    let ((router, world), began) = (connect(&[4, 5]), Instant::now());
+    let (router, world) = connect(&[4, 5]);
+    let began = Instant::now();
     let step = async || create(&router, To::Any).await;
     assert!(matches!(
         router.retry(step).await,
@@ -262,7 +264,8 @@ async fn a_broker_at_its_limit_of_connections_is_left_only_if_it_freezes() {
 
 #[tokio::test(start_paused = true)]
 async fn a_change_outlasts_a_broker_that_freezes_and_reports_the_lost_attempt() {
-    let ((router, world), began) = (connect(&[1]), Instant::now());
+    let (router, world) = connect(&[1]);
+    let began = Instant::now();
     world.lock().work = HOUR / 2;
     let freeze = async {
         sleep(100 * SECOND).await;
@@ -290,7 +293,8 @@ async fn a_change_outlasts_a_broker_that_freezes_and_reports_the_lost_attempt() 
 
 #[tokio::test(start_paused = true)]
 async fn metadata_comes_from_another_broker_if_the_last_one_has_frozen() {
-    let ((router, world), began) = (connect(&[1]), Instant::now());
+    let (router, world) = connect(&[1]);
+    let began = Instant::now();
     router.metadata(None).await.unwrap();
     world.lock().frozen = vec![1];
     router.metadata(None).await.unwrap();
@@ -309,7 +313,8 @@ async fn added_partitions_appear_without_an_error() {
 
 #[tokio::test(start_paused = true)]
 async fn a_retry_follows_a_new_leader_to_its_new_address() {
-    let ((router, world), began) = (connect(&[3]), Instant::now());
+    let (router, world) = connect(&[3]);
+    let began = Instant::now();
     router.leaders("t").await.unwrap();
     world.lock().ports = [(2, 7), (3, 3)].into();
     world.lock().leaders = vec![2];

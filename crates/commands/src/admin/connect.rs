@@ -113,7 +113,8 @@ fn router(bootstrap: Vec<HostPort>, config: &ClientConfig) -> Result<Router, Adm
 
 fn explain_retry(retries: u32, error: &Error) {
     if retries == EXPLAINED_RETRY {
-        let (seconds, why) = (<Router>::RETRY_TIME.as_secs(), error.to_string());
+        let seconds = <Router>::RETRY_TIME.as_secs();
+        let why = error.to_string();
         print_error(&format!(
             "retrying for up to {seconds} s: {}",
             printable::text(why.as_bytes())

@@ -139,7 +139,8 @@ pub(crate) fn import(options: &ImportOptions) -> Result<Output, AdminError> {
             Action::Promote(it) => promote(router, it).await?,
             Action::Verify(it) => return verify::run(router, it, &options.connect).await,
             Action::Restart { topic, partition } => {
-                let (topic, partitions) = (topic.clone(), partition.clone());
+                let topic = topic.clone();
+                let partitions = partition.clone();
                 ask(router, Command::Restart(Restart { topic, partitions })).await?
             }
             Action::Cancel { topics } => ask(router, Command::Cancel(topics.clone())).await?,
@@ -240,14 +241,17 @@ async fn promote(router: &Router, options: &PromoteOptions) -> Result<Report, Ad
         allows_consumers: options.allow_consumers,
         is_forced: options.force,
     };
-    let (mut polls, mut ends, mut writing) = (Polls::new(options.timeout), None, Vec::new());
+    let mut polls = Polls::new(options.timeout);
+    let mut ends = None;
+    let mut writing = Vec::new();
     let mut quiet_since = polls.clock.instant();
     loop {
         let mut report = ask(router, Command::Promote(request.clone())).await?;
         if report.is_applied || report.has(State::Stopped) {
             return Ok(report);
         }
-        let (earlier, is_ready) = (ends.replace(report.ends()), report.problems.is_empty());
+        let earlier = ends.replace(report.ends());
+        let is_ready = report.problems.is_empty();
         if earlier != ends {
             let old = |name| earlier.as_ref().and_then(|it| *it.get(name)?);
             let grown = report

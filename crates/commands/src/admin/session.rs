@@ -29,7 +29,8 @@ pub(super) async fn watch<S: Status>(
         note_duration("--timeout", Duration::from_secs(seconds.into()));
     }
     let clock = Clock::system();
-    let (started, mut shown) = (clock.instant(), None);
+    let started = clock.instant();
+    let mut shown = None;
     loop {
         let asked = clock.instant();
         let status = query().await?;

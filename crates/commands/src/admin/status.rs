@@ -76,7 +76,8 @@ impl Status for DrainStatus {
     }
 
     fn progress(&self) -> String {
-        let (id, replicas) = (self.broker, count(self.replicas, "replica"));
+        let id = self.broker;
+        let replicas = count(self.replicas, "replica");
         match (self.placement, self.replicas) {
             (Placement::Draining, 0) => format!("broker {id} is drained: it holds no replicas"),
             (Placement::Unregistered, 0) => {

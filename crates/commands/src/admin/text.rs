@@ -58,7 +58,8 @@ pub(super) fn plan(report: &Report) -> String {
     let pause = plan.pause.map(|it| format!("balancing pauses: {it}"));
     let stuck = stuck(plan).into_iter().map(|it| format!("waiting: {it}"));
     let skipped = plan.skipped.iter().map(|it| {
-        let (broker, goal) = (it.broker, goal(it.goal));
+        let broker = it.broker;
+        let goal = goal(it.goal);
         format!(
             "not moved from broker {broker} (goal: {goal}): {}",
             skipped(it)
@@ -130,7 +131,8 @@ fn broker(it: &BrokerSummary) -> [String; 7] {
         (Placement::Draining, false) => "draining, down",
         (Placement::Unregistered, _) => "unregistered",
     };
-    let (before, after) = (it.before, it.after);
+    let before = it.before;
+    let after = it.after;
     [
         it.id.to_string(),
         it.rack.clone().unwrap_or_else(|| "-".to_owned()),
@@ -153,7 +155,8 @@ fn change(before: String, after: String) -> String {
 fn traffic(plan: &Plan) -> Option<String> {
     let rate = |before, after| change(format!("{}/s", size(before)), format!("{}/s", size(after)));
     let rows = plan.brokers.iter().map(|it| {
-        let (before, after) = (it.before, it.after);
+        let before = it.before;
+        let after = it.after;
         [
             it.id.to_string(),
             rate(before.led_bytes_per_second, after.led_bytes_per_second),

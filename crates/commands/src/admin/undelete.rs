@@ -92,7 +92,8 @@ async fn change(
     options: &UndeleteOptions,
     entry: Undoable,
 ) -> Result<(String, Changed), AdminError> {
-    let (key, topic) = (entry.key, entry.topic.clone());
+    let key = entry.key;
+    let topic = entry.topic.clone();
     let mut changed = Changed {
         entry,
         rewound: Vec::new(),
@@ -174,7 +175,8 @@ async fn restored_topic(
     changed: &mut Changed,
     (name, stamp): (&str, i64),
 ) -> String {
-    let (clock, entry) = (router.clock(), &mut changed.entry);
+    let clock = router.clock();
+    let entry = &mut changed.entry;
     let began = clock.instant();
     let partitions = offsets::partitions(router, name, &[])
         .await

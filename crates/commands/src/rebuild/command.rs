@@ -151,10 +151,8 @@ impl Rebuild<'_> {
             .as_deref()
             .or(own_id.as_deref().filter(|_| !self.options.as_copy));
         let old_id = source::choose_cluster(&self.bucket, wanted).await?;
-        let (catalogue, old_tier) = (
-            Catalogue::new(Arc::clone(&self.bucket), &old_id),
-            self.tier(&old_id)?,
-        );
+        let catalogue = Catalogue::new(Arc::clone(&self.bucket), &old_id);
+        let old_tier = self.tier(&old_id)?;
         // This fails for an unfinished copy of a bucket.
         old_tier.find_identity().await?;
         let new_id = self.new_id(&old_id, own_id, target).await?;
@@ -258,7 +256,8 @@ impl Rebuild<'_> {
     }
 
     fn tier(&self, cluster_id: &str) -> Result<RemoteTier, RebuildError> {
-        let (bucket, cache_dir) = (Arc::clone(&self.bucket), self.live.get().cache_dir.clone());
+        let bucket = Arc::clone(&self.bucket);
+        let cache_dir = self.live.get().cache_dir.clone();
         let mut options = RemoteTierOptions::new(bucket, cluster_id, self.node_id, cache_dir);
         options.cache_disk_bytes = Some(0);
         Ok(RemoteTier::open(options, &mut Registry::default())?)
@@ -309,7 +308,8 @@ impl Rebuild<'_> {
         if !self.options.ignore_acls {
             access::check_authorizer(&source.image, &config)?;
         }
-        let (own, old) = (default_retention(&config), source.cut.retention);
+        let own = default_retention(&config);
+        let old = source.cut.retention;
         if own.is_shorter_than(old) {
             return Err(RebuildError::Refused(format!(
                 "this node's default retention is shorter than the cluster's, and would delete its records: set log.retention.ms={} and \

@@ -61,7 +61,8 @@ impl Groups {
             else {
                 continue;
             };
-            let (key, entry) = ((group_id, topic, partition), (record.offset, value));
+            let key = (group_id, topic, partition);
+            let entry = (record.offset, value);
             match header.attributes.is_transactional() {
                 true => self
                     .pending
@@ -129,7 +130,8 @@ impl Groups {
         end_of: impl Fn(&str, i32) -> Option<Offset>,
     ) -> Vec<(OffsetKey, Offset, CommittedOffset)> {
         let lowered = |(key, (_, value)): (OffsetKey, Entry)| {
-            let (value, end) = (value?, end_of(&key.1, key.2)?);
+            let value = value?;
+            let end = end_of(&key.1, key.2)?;
             let was = value.offset;
             let value = CommittedOffset {
                 offset: end,

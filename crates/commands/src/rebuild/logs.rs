@@ -75,7 +75,8 @@ impl LogWriter {
         start: &RemoteStart,
         config: LogConfig,
     ) -> Result<(), RebuildError> {
-        let (id, topic_id) = (&partition.id, partition.topic_id);
+        let id = &partition.id;
+        let topic_id = partition.topic_id;
         let dir = self.dirs.dir_for(id, topic_id)?;
         let mut open = Open {
             log: dir.create_unflushed_log_at(id.clone(), topic_id, config, start)?,
@@ -116,7 +117,8 @@ impl LogWriter {
         partition: &Planned,
         open: &mut Open<'_>,
     ) -> Result<BTreeSet<Bytes>, RebuildError> {
-        let (mut keys, id) = (BTreeSet::new(), &partition.id);
+        let mut keys = BTreeSet::new();
+        let id = &partition.id;
         let first = partition.layout.local_start_offset;
         for piece in &partition.layout.pieces {
             let mut bytes = self.read(piece)?;
@@ -168,7 +170,8 @@ impl LogWriter {
         if partition.is_importing {
             return Ok(());
         }
-        let (exported, end) = (partition.exported.as_ref(), open.log.log_end_offset());
+        let exported = partition.exported.as_ref();
+        let end = open.log.log_end_offset();
         let cut_end = exported.map_or(0, |log| log.end_offset);
         let is_short = end < cut_end || exported.is_some_and(|log| log.stale_since_ms.is_some());
         let rebuilt = Rebuilt {

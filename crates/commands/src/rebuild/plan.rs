@@ -235,7 +235,8 @@ impl Planner<'_> {
         let rebuilds = i32::try_from(self.source.cut.rebuilds).unwrap_or(i32::MAX);
         let margin = EPOCH_MARGIN.saturating_mul(rebuilds.saturating_add(1));
         let with_history = self.with_history(&image, &chains);
-        let (mut partitions, mut settings) = (Vec::new(), Vec::new());
+        let mut partitions = Vec::new();
+        let mut settings = Vec::new();
         for topic in image.topics().iter() {
             let config = topic_config(&image, topic.name(), self.config);
             if tiered.contains(&(topic.id(), 0)) && !config.remote_storage_enable {
@@ -392,7 +393,8 @@ impl Planner<'_> {
                 found.insert(*topic_id, (view.manifest().topic.clone(), index + 1));
             }
         }
-        let (old, mut records) = (&self.source.image, Vec::new());
+        let old = &self.source.image;
+        let mut records = Vec::new();
         for topic in old.topics().iter() {
             if deleted_ms
                 .get(&topic.id())

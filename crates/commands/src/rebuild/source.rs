@@ -36,7 +36,8 @@ pub(super) async fn choose_cluster(
     wanted: Option<&str>,
 ) -> Result<String, RebuildError> {
     let found = Catalogue::clusters(bucket).await?;
-    let (url, list) = (bucket.url(), found.join(", "));
+    let url = bucket.url();
+    let list = found.join(", ");
     Err(RebuildError::Refused(match (wanted, found.as_slice()) {
         (_, []) => format!(
             "{url} has no recovery catalogue: check the URL. A cluster exports one unless strandline.recovery.interval.ms is 0"
@@ -137,7 +138,8 @@ async fn read_newest(
 ) -> Result<Source, RebuildError> {
     // The heartbeat is read first, so the listing has the cut that it names.
     let heartbeat = catalogue.heartbeat().await?.and_then(|it| it.0);
-    let (numbers, mut damage) = (catalogue.numbers().await?, Vec::new());
+    let numbers = catalogue.numbers().await?;
+    let mut damage = Vec::new();
     if let Some(newer) = heartbeat.filter(|it| it.cut > numbers.last().copied().unwrap_or(0)) {
         damage.push(format!("cut {} is missing", newer.cut));
     }

@@ -61,11 +61,13 @@ pub(super) async fn split_segments(
     lost: &HashSet<ObjectId>,
 ) -> Result<(), RebuildError> {
     for partition in &mut plan.partitions {
-        let (Some(end), Some(chain), Some(log)) = (
-            partition.chain_end,
-            &partition.chain,
-            &mut partition.exported,
-        ) else {
+        let Some(end) = partition.chain_end else {
+            continue;
+        };
+        let Some(chain) = &partition.chain else {
+            continue;
+        };
+        let Some(log) = &mut partition.exported else {
             continue;
         };
         let view = chain.remote.view();
@@ -75,14 +77,16 @@ pub(super) async fn split_segments(
         else {
             continue;
         };
-        let (mut at, mut pieces) = (segment.base_offset.max(view.log_start_offset()), Vec::new());
+        let mut at = segment.base_offset.max(view.log_start_offset());
+        let mut pieces = Vec::new();
         while at < end {
             let read = chain.remote.read_range(at..end, SPLIT_BYTES, true).await?;
             let object = ObjectId {
                 cut: 0,
                 random: strandline_env::random(),
             };
-            let (path, bytes) = (spooled(spool, object), read.parts.concat());
+            let path = spooled(spool, object);
+            let bytes = read.parts.concat();
             let next_offset = if bytes.is_empty() {
                 end
             } else {
@@ -184,7 +188,8 @@ async fn take_chain(
         let earlier = own.remote.view().manifest().leader_epoch;
         partition.epoch = partition.epoch.max(earlier.saturating_add(1));
         own.leadership.begin(partition.epoch);
-        let (original, epoch) = (&chain.remote, partition.epoch);
+        let original = &chain.remote;
+        let epoch = partition.epoch;
         let copies_all = partition.is_compacted || original.view().manifest().cleaned_end() > 0;
         let end = partition.chain_end.unwrap_or(Offset::MAX);
         own.remote
@@ -232,7 +237,8 @@ pub(super) async fn write_logs(
             let settings = log_config(&topic, live.producer_id_expiration_ms());
             let write = async {
                 let start = start_of(partition).await?;
-                let (writer, partition) = (Arc::clone(writer), partition.clone());
+                let writer = Arc::clone(writer);
+                let partition = partition.clone();
                 blocking(move || writer.write(&partition, &start, settings)).await
             };
             let written = write.await.map_err(|error| error.of(&partition.id));

@@ -12,7 +12,8 @@ use crate::table::align_within;
 
 /// Describes the recovery point of each partition, and what is missing.
 pub(super) fn plan(source: &Source, plan: &Plan) -> String {
-    let (id, point) = (source.image.cluster_id(), time(source.recovery_point_ms));
+    let id = source.image.cluster_id();
+    let point = time(source.recovery_point_ms);
     let mut text = format!(
         "Cluster {id}, cut {}, recovery point {point}\n\n",
         source.cut.number
@@ -54,7 +55,8 @@ pub(super) fn partitions<'a>(
 }
 
 fn missing(partition: &Planned) -> String {
-    let (layout, mut parts) = (&partition.layout, Vec::new());
+    let layout = &partition.layout;
+    let mut parts = Vec::new();
     let Some(log) = &partition.exported else {
         return "un-tiered records (the partition is newer than the catalogue)".to_owned();
     };

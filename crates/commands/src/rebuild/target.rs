@@ -46,10 +46,8 @@ impl Target {
             )));
         }
         let directories: Vec<_> = config.log_dirs.iter().chain([metadata]).cloned().collect();
-        let (path, is_used) = (
-            metadata.join(REBUILD_MARKER),
-            has_unfinished_rebuild(metadata),
-        );
+        let path = metadata.join(REBUILD_MARKER);
+        let is_used = has_unfinished_rebuild(metadata);
         let text = fs::read(&path).unwrap_or_default();
         let earlier: Marker = serde_json::from_slice(&text).unwrap_or_default();
         for dir in directories
@@ -145,7 +143,8 @@ impl Target {
     }
 
     fn write_marker(&mut self) -> io::Result<()> {
-        let (text, mut old) = (serde_json::to_vec(&self.marker)?, Vec::new());
+        let text = serde_json::to_vec(&self.marker)?;
+        let mut old = Vec::new();
         self.file.read_to_end(&mut old)?;
         // A repeated run normally changes nothing, so a crash cannot leave an empty marker.
         if old != text {

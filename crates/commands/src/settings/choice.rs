@@ -113,7 +113,8 @@ impl Choice {
     /// Changes to the other meaning, because the node's cluster has it. Removes the empty metadata
     /// directory of the attempt so far.
     pub fn switch(self) -> Result<Self, Vec<String>> {
-        let (dir, meaning) = (self.current.dir(), self.other.loaded.config.meaning);
+        let dir = self.current.dir();
+        let meaning = self.other.loaded.config.meaning;
         let has_metadata = stored_meaning(dir)?.is_some();
         if dir != self.other.dir() {
             if has_metadata {

@@ -43,9 +43,10 @@ pub(crate) fn check_change(
         let number = |text: &str| text.trim().parse::<i64>().ok();
         let now = broker.layers.value(name).map(|given| given.text);
         let now = now.unwrap_or_else(|| broker.layers.static_text(name));
-        let (Some(next), Some(now)) =
-            (wanted.get(name).and_then(|text| number(text)), number(&now))
-        else {
+        let Some(next) = wanted.get(name).and_then(|text| number(text)) else {
+            continue;
+        };
+        let Some(now) = number(&now) else {
             continue;
         };
         if next != now && (next < 1 || next < now / 2 || next > now * 2) {
@@ -69,10 +70,8 @@ pub(crate) fn check_change(
 }
 
 fn check_cordoned(next: &BrokerConfig) -> Option<ConfigError> {
-    let (names, found) = (
-        &next.settings.cordoned_log_dirs,
-        next.cordoned_dirs().count(),
-    );
+    let names = &next.settings.cordoned_log_dirs;
+    let found = next.cordoned_dirs().count();
     let reason = if names == &["*"] {
         return None;
     } else if found != names.len() || names.iter().any(|name| name == "*") {

@@ -50,10 +50,8 @@ pub(super) fn derive_from_cluster(layers: &mut Layers) {
     } else {
         "0"
     };
-    let (cheap, is_new) = (
-        "strandline.tier.cheap.defaults.enable",
-        layers.dynamic.has_new_defaults,
-    );
+    let cheap = "strandline.tier.cheap.defaults.enable";
+    let is_new = layers.dynamic.has_new_defaults;
     let is_cheap = layers
         .value(cheap)
         .map_or(is_new, |it| it.text.trim().eq_ignore_ascii_case("true"));

@@ -51,7 +51,8 @@ fn is_for_scripts(name: &str) -> bool {
 /// belong to no listener, and have no effect.
 fn for_listener(name: &str) -> Option<String> {
     let (prefix, setting) = listener_override(name)?;
-    let (prefix, setting) = (prefix.to_ascii_lowercase().replace('.', "_"), setting.name);
+    let prefix = prefix.to_ascii_lowercase().replace('.', "_");
+    let setting = setting.name;
     let is_per_mechanism = setting.contains("sasl.oauthbearer.")
         || ["sasl.jaas.config", "connections.max.reauth.ms"].contains(&setting);
     let split = MECHANISMS

@@ -11,7 +11,8 @@ const COLUMNS: &str = "strandline.table.columns";
 const VALUE: &str = "strandline.table.value";
 
 pub(super) fn check(config: &TopicConfig, broker: &BrokerConfig) -> Vec<ConfigError> {
-    let (mut errors, value) = (Vec::new(), quote(&config.strandline_table_columns));
+    let mut errors = Vec::new();
+    let value = quote(&config.strandline_table_columns);
     match parse_declaration(&config.strandline_table_columns) {
         Err(why) => errors.push(ConfigError::InvalidValue {
             name: COLUMNS.to_owned(),

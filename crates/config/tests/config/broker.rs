@@ -39,7 +39,8 @@ fn defaults_configure_a_standalone_local_broker() {
 fn caches_and_pools_follow_the_memory_unless_set() {
     let mib = |file: &str| {
         let config = broker(file);
-        let (ours, pools) = (&config.strandline, config.pool_sizes());
+        let ours = &config.strandline;
+        let pools = config.pool_sizes();
         let sizes = [
             config.settings.queued_max_request_bytes as u64,
             config.settings.log_cleaner_dedupe_buffer_size as u64,
@@ -270,7 +271,8 @@ fn roles_must_match_voters_and_listeners() {
         );
         load(&text).map(|loaded| loaded.config.settings.is_broker())
     };
-    let (clients, controller) = ("PLAINTEXT://a:9092", "CONTROLLER://a:9093");
+    let clients = "PLAINTEXT://a:9092";
+    let controller = "CONTROLLER://a:9093";
     let both = &format!("{clients},{controller}");
     assert_eq!(node(1, "process.roles=broker,controller", both), Ok(true));
     assert_eq!(node(1, "process.roles=controller", controller), Ok(false));

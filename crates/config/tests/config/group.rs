@@ -25,10 +25,8 @@ fn contradicting_broker_settings_are_rejected() {
 #[test]
 fn an_override_is_validated_and_later_limited_by_the_broker_settings() {
     let overrides = map(&[("consumer.session.timeout.ms", "60000")]);
-    let (wide, narrow) = (
-        broker(""),
-        broker("group.consumer.max.session.timeout.ms=50000"),
-    );
+    let wide = broker("");
+    let narrow = broker("group.consumer.max.session.timeout.ms=50000");
     assert_eq!(
         validate_group(&overrides, &wide.consumer_groups, &wide.share_groups),
         Ok(())

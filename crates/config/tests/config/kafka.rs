@@ -37,7 +37,8 @@ fn kafka(scope: &str) -> Vec<KafkaSetting> {
         .filter_map(|line| {
             let mut columns = line.split('\t');
             (columns.next()? == scope).then_some(())?;
-            let (name, config_type) = (columns.next()?, columns.next()?);
+            let name = columns.next()?;
+            let config_type = columns.next()?;
             let default = columns
                 .next()
                 .filter(|text| !matches!(*text, "<null>" | "<required>"));

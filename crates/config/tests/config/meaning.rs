@@ -177,7 +177,8 @@ fn an_older_cluster_keeps_its_settings_and_gets_warnings() {
 
 #[test]
 fn the_data_is_in_a_log_directory_and_never_moves() {
-    let (a, b) = ("/a/strandline.data/metadata", "/b/strandline.data/metadata");
+    let a = "/a/strandline.data/metadata";
+    let b = "/b/strandline.data/metadata";
     for (file, used, expected) in [
         ("log.dirs=/a,/b", "", a),
         ("log.dir=/b", "", b),

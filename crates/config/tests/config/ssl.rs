@@ -40,7 +40,8 @@ fn secrets_are_hidden_in_debug_text_descriptions_and_errors() {
         validate_broker_dynamic(&wanted, &config, DynamicFor::Broker).unwrap_err()
     };
     let errors = ["ssl.key.password", "listener.name.a.ssl.key.password"].map(change);
-    let (ssl, described) = (config.ssl("A"), describe_broker(&config, None));
+    let ssl = config.ssl("A");
+    let described = describe_broker(&config, None);
     assert!(!format!("{config:?} {ssl:?} {described:?} {errors:?}").contains("hunter2"));
     assert_eq!(ssl.keystore_password.unwrap().expose(), "hunter2");
 }

@@ -164,10 +164,8 @@ fn a_topic_keeps_the_place_of_its_compaction() {
             TopicKind::User,
         )
     };
-    let (new, old) = (
-        store(true, None, &[COMPACT]),
-        store(false, None, &[COMPACT]),
-    );
+    let new = store(true, None, &[COMPACT]);
+    let old = store(false, None, &[COMPACT]);
     for (stored, is_tiered) in [
         (store(false, Some(&new), &[COMPACT]), true),
         (store(true, Some(&old), &[COMPACT]), false),
@@ -348,7 +346,8 @@ fn enabling_and_disabling_tiering_is_validated() {
     let internal = TopicConfig::resolve(&offsets, &broker(""), TopicKind::Internal);
     assert_eq!(errors(internal).len(), 1);
     let change = |before: &[(&str, &str)], after: &[(&str, &str)]| {
-        let (before, after) = (map(before), map(after));
+        let before = map(before);
+        let after = map(after);
         errors(TopicConfig::resolve_change(
             Some(&before),
             &after,

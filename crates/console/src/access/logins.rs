@@ -66,7 +66,8 @@ impl Logins {
         given: Credentials,
         peer: SocketAddr,
     ) -> Result<Login> {
-        let (clock, audit) = (&self.node.host.clock, self.node.audit.clone());
+        let clock = &self.node.host.clock;
+        let audit = self.node.audit.clone();
         let context = self.node.backend.sasl(listener);
         let context =
             context.ok_or_else(|| unavailable(format!("listener {listener} is not open")))?;
@@ -75,7 +76,8 @@ impl Logins {
             .timeout(MAX_WAIT, Arc::clone(&self.hashing).acquire_owned())
             .await;
         let turn = turn.map_err(|_| ErrorKind::Busy.with("too many logins are in progress"))?;
-        let (now_ms, monotonic_ms) = (clock.now_ms(), clock.monotonic_ms());
+        let now_ms = clock.now_ms();
+        let monotonic_ms = clock.monotonic_ms();
         // The job records its own result, so a client cannot hide an attempt by disconnecting.
         let job = tokio::task::spawn_blocking(move || {
             let _turn = turn;
@@ -117,7 +119,8 @@ impl Logins {
 
     /// Starts a session and returns its secret. It may replace the user's oldest session.
     pub(crate) fn open(&self, login: Login) -> Result<String> {
-        let (mut sessions, now_ms) = (self.sessions.lock(), self.node.host.clock.monotonic_ms());
+        let mut sessions = self.sessions.lock();
+        let now_ms = self.node.host.clock.monotonic_ms();
         sessions.retain(|_, it| it.until_ms > now_ms);
         let own = sessions
             .iter()

@@ -27,7 +27,8 @@ pub(crate) struct Cluster {
 
 /// Returns the policy, or a text that says why the console is off and how to turn it on.
 pub(crate) fn decide(config: &BrokerConfig, cluster: Cluster) -> Result<Policy, String> {
-    let (ours, exposure) = (&config.strandline, exposure(config, cluster));
+    let ours = &config.strandline;
+    let exposure = exposure(config, cluster);
     let is_old = (!cluster.is_new).then_some("an earlier version created this cluster");
     let why_off = match ours.console_enable {
         None => exposure.or(is_old),
@@ -46,7 +47,8 @@ pub(crate) fn decide(config: &BrokerConfig, cluster: Cluster) -> Result<Policy, 
     let Some(listener) = listener(config, cluster)? else {
         return Ok(policy);
     };
-    let (name, has_sasl) = (&listener.name, listener.security_protocol.has_sasl());
+    let name = &listener.name;
+    let has_sasl = listener.security_protocol.has_sasl();
     policy.sasl_listener = has_sasl.then(|| name.clone());
     policy.needs_certificate = asks_for_certificate(config, listener)
         && (!has_sasl || config.ssl(name).client_auth == ClientAuth::Required);

@@ -110,10 +110,8 @@ impl Call {
         }
         let Client { node, caller } = &self.client;
         node.backend.record_denial(caller, operation, resource);
-        let (kind, name) = (
-            resource.kind.name().to_lowercase(),
-            short_name(resource.name),
-        );
+        let kind = resource.kind.name().to_lowercase();
+        let name = short_name(resource.name);
         Err(ErrorKind::Denied.with(format!(
             "{} lacks {} on {kind} {name}",
             caller.principal,

@@ -165,10 +165,8 @@ pub(super) fn of(
     let since_ms = health
         .recovery_point_ms
         .or(reports.iter().map(|it| it.1.started_ms).min());
-    let (age_ms, interval_ms) = (
-        since_ms.map_or(0, |it| health.as_of_ms - it),
-        health.recovery_interval_ms,
-    );
+    let age_ms = since_ms.map_or(0, |it| health.as_of_ms - it);
+    let interval_ms = health.recovery_interval_ms;
     if interval_ms > 0 && age_ms > STALE_RECOVERY_MS.max(interval_ms.saturating_mul(2)) {
         let summary = format!(
             "The recovery point is at least {} minutes old, so the loss of all disks would lose more.",
@@ -235,7 +233,8 @@ fn of_nodes(health: &Health) -> Vec<Finding> {
 
 /// Finds the zones that the quorum cannot do without. Only with three zones could it do without each.
 fn of_zones(health: &Health) -> Vec<Finding> {
-    let (mut zones, voters) = (BTreeMap::<_, Vec<_>>::new(), &health.quorum.voters);
+    let mut zones = BTreeMap::<_, Vec<_>>::new();
+    let voters = &health.quorum.voters;
     for broker in &health.brokers {
         if let Some(zone) = broker.rack.as_deref().filter(|it| !it.is_empty()) {
             let voter = voters.iter().find(|it| it.id == broker.id);

@@ -30,10 +30,8 @@ const MAX_NAMED_TOPICS: usize = 20;
 ))]
 pub(super) async fn list_groups(call: Call) -> Result<Response> {
     let query: ListQuery = call.query()?;
-    let (all, matches) = (
-        call.console.overview.groups().await?,
-        paging::matcher(query.search.as_deref()),
-    );
+    let all = call.console.overview.groups().await?;
+    let matches = paging::matcher(query.search.as_deref());
     let is_shown = |it: &&TopicLag| {
         query.topic.as_ref().is_none_or(|only| *only == it.topic) && call.may_see(&it.topic)
     };
@@ -92,10 +90,12 @@ pub(super) async fn list_groups(call: Call) -> Result<Response> {
 ))]
 pub(super) async fn get_group(call: Call) -> Result<Response> {
     let query: GroupQuery = call.query()?;
-    let (name, overview) = (&query.name, &call.console.overview);
+    let name = &query.name;
+    let overview = &call.console.overview;
     call.require(Describe, Resource::group(name))?;
     let state = read(&call, name).await?;
-    let (is_share, mut positions) = (state.kind == GroupType::Share, positions(&state));
+    let is_share = state.kind == GroupType::Share;
+    let mut positions = positions(&state);
     positions.retain(|it| call.may_see(&it.topic));
     add_lag(&call, &mut positions, is_share).await;
     let committed = positions.iter().filter(|it| it.is_started);
@@ -112,7 +112,8 @@ pub(super) async fn get_group(call: Call) -> Result<Response> {
         .by_name
         .get(name)
         .is_some_and(|it| it.topics.iter().all(|it| call.may_see(&it.topic)));
-    let (mut history, at_ms) = (overview.lag_history.lock().of(name), call.now_ms());
+    let mut history = overview.lag_history.lock().of(name);
+    let at_ms = call.now_ms();
     history.retain(|it| sees_all && it.at_ms < at_ms - 1000);
     history.push(LagSample {
         at_ms,
@@ -145,7 +146,8 @@ pub(super) async fn read(call: &Call, name: &str) -> Result<GroupState> {
 
 /// Returns the partitions that the group knows or reads. Only a share group's have their lag.
 fn positions(group: &GroupState) -> Vec<Position> {
-    let (mut all, mut known) = (Vec::new(), group.partitions());
+    let mut all = Vec::new();
+    let mut known = group.partitions();
     for (topic, index) in group.unstarted.iter().cloned() {
         known.entry(topic).or_default().entry(index).or_default();
     }

@@ -32,7 +32,8 @@ pub(super) async fn get_health(call: Call) -> Result<Response> {
         call.client.node.backend.broken_links()
     );
     let (reports, quorum) = &*status?;
-    let ((partitions, load), config) = (count(&call), call.client.node.host.config.get());
+    let (partitions, load) = count(&call);
+    let config = call.client.node.host.config.get();
     let mut health = Health {
         status: Severity::Ok,
         findings: Vec::new(),
@@ -99,7 +100,9 @@ fn import(call: &Call, reports: &Answers<Status>) -> Option<Import> {
 }
 
 fn count(call: &Call) -> (Partitions, Load) {
-    let (mut all, mut load, image) = (Partitions::default(), Load::new(), &*call.image);
+    let mut all = Partitions::default();
+    let mut load = Load::new();
+    let image = &*call.image;
     let min_in_sync = call.client.node.backend.min_in_sync(image);
     for topic in image.topics().iter() {
         let name = topic.name().as_str();
@@ -121,10 +124,8 @@ fn count(call: &Call) -> (Partitions, Load) {
             add(&mut all.stopped_imports);
         }
         for partition in topic.partitions() {
-            let (leader, in_sync) = (
-                topic_rows::leader(image, partition),
-                topic_rows::in_sync(image, partition).count(),
-            );
+            let leader = topic_rows::leader(image, partition);
+            let in_sync = topic_rows::in_sync(image, partition).count();
             for id in partition.replicas.iter() {
                 let own = load.entry(*id).or_default();
                 *own = (own.0 + usize::from(leader == Some(*id)), own.1 + 1);

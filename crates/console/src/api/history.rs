@@ -25,18 +25,19 @@ use crate::reports::replays::IDLE_MS;
 pub(super) async fn get_history(call: Call) -> Result<Response> {
     let query: ListQuery = call.query()?;
     let (rows, matching) = TopicRows::search(&call, &query).await?;
-    let ((topics, paging), usage) = (rows.page(&matching, &query)?, &rows.usage);
+    let (topics, paging) = rows.page(&matching, &query)?;
+    let usage = &rows.usage;
     let mut cold_bytes = HashMap::<&str, u64>::new();
     for (replay, bytes) in &usage.rest.replays {
         *cold_bytes.entry(&replay.topic).or_default() += bytes;
     }
-    let (mut storage, mut fees, mut incomplete_topics, mut fee_per_byte) =
-        (Storage::default(), 0.0, 0, HashMap::new());
+    let mut storage = Storage::default();
+    let mut fees = 0.0;
+    let mut incomplete_topics = 0;
+    let mut fee_per_byte = HashMap::new();
     for topic in &matching {
-        let (name, own) = (
-            topic.name().as_str(),
-            usage.topics.get(&topic.id()).copied().unwrap_or_default(),
-        );
+        let name = topic.name().as_str();
+        let own = usage.topics.get(&topic.id()).copied().unwrap_or_default();
         storage.add(&own.storage);
         fees += own.fees;
         incomplete_topics += usize::from(own.partitions != topic.partitions().len());
@@ -47,7 +48,8 @@ pub(super) async fn get_history(call: Call) -> Result<Response> {
         );
     }
     let sees_all = call.may(Describe, Resource::CLUSTER);
-    let (mut readers, mut running) = (BTreeMap::new(), Vec::new());
+    let mut readers = BTreeMap::new();
+    let mut running = Vec::new();
     for (it, bytes) in &usage.rest.replays {
         let is_visible = sees_all || it.principal == call.client.caller.principal.as_str();
         let Some(fee) = fee_per_byte.get(&*it.topic).filter(|_| is_visible) else {
@@ -109,7 +111,8 @@ pub(super) async fn get_timeline(call: Call) -> Result<Response> {
     let topic = call.topic(call.topic_name(), Describe)?;
     let usage = call.console.overview.usage(Some(topic.id())).await?;
     let own = usage.topics.get(&topic.id()).copied().unwrap_or_default();
-    let (mut bins, mut covered) = (Vec::new(), own.partitions);
+    let mut bins = Vec::new();
+    let mut covered = own.partitions;
     if let Some(span) = Span::union(own.storage.bucket, own.storage.disk) {
         (bins, covered) = (extents::bins(span), 0);
         for (_, (count, filled)) in call

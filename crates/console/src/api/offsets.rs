@@ -146,10 +146,8 @@ async fn checked(call: &Call, new: &NewOffsets) -> Result<ByTopic<i64>> {
         }
     }
     for (name, offsets) in &by_topic {
-        let (partitions, indexes) = (
-            call.partitions(name, Read)?,
-            Vec::from_iter(offsets.keys().copied()),
-        );
+        let partitions = call.partitions(name, Read)?;
+        let indexes = Vec::from_iter(offsets.keys().copied());
         for (it, offset) in partitions
             .bounds(&indexes)
             .await?

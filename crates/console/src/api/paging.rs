@@ -45,10 +45,8 @@ pub(crate) fn sorted_page<'n>(
     mut rows: Vec<(f64, &'n str)>,
     query: &ListQuery,
 ) -> Result<(Vec<&'n str>, Paging)> {
-    let (is_descending, is_by_name) = (
-        query.descending == Some(true),
-        query.sort.unwrap_or_default() == Default::default(),
-    );
+    let is_descending = query.descending == Some(true);
+    let is_by_name = query.sort.unwrap_or_default() == Default::default();
     rows.sort_unstable_by(|a, b| {
         let order = if is_by_name {
             a.1.cmp(b.1)

@@ -31,7 +31,8 @@ const CHANGED: &str = "the record at this offset differs from the letter's copy,
     responses((status = 200, description = "OK", body = Sent)),
 ))]
 pub(super) async fn send_message(call: Call) -> Result<Response> {
-    let (new, mut headers) = (call.json::<NewMessage>()?, Vec::new());
+    let new = call.json::<NewMessage>()?;
+    let mut headers = Vec::new();
     for it in new.headers.into_iter().flatten() {
         headers.push((it.key.into(), bytes("a header", it.value)?));
     }

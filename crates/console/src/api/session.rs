@@ -71,7 +71,8 @@ pub(super) async fn sign_out(call: Call) -> Result<Response> {
 }
 
 pub(crate) fn cookie(headers: &HeaderMap, node: &Node) -> Option<Proof> {
-    let (name, all) = (cookie_name(node), headers.get_all(header::COOKIE));
+    let name = cookie_name(node);
+    let all = headers.get_all(header::COOKIE);
     // The cookies of other programs on this host may be any bytes.
     let mut pairs = all
         .iter()
@@ -99,10 +100,8 @@ fn cookie_name(node: &Node) -> String {
 }
 
 fn with_cookie(call: &Call, value: &str, response: Response) -> Response {
-    let (node, origin) = (
-        &call.client.node,
-        text(&call.head.headers, header::ORIGIN.as_str()),
-    );
+    let node = &call.client.node;
+    let origin = text(&call.head.headers, header::ORIGIN.as_str());
     let is_secure =
         node.host.config.get().has_https() || origin.is_some_and(|it| it.starts_with("https:"));
     let cookie = format!(

@@ -50,14 +50,10 @@ pub(super) async fn get_settings(call: Call) -> Result<Response> {
     responses((status = 200, description = "OK", body = SettingsEffect)),
 ))]
 pub(super) async fn change_settings(call: Call) -> Result<Response> {
-    let (topic, change) = (
-        call.topic(call.topic_name(), AclOperation::AlterConfigs)?,
-        call.json::<SettingsChange>()?,
-    );
-    let (broker, kind) = (
-        call.client.node.host.config.get(),
-        TopicKind::of(topic.name()),
-    );
+    let topic = call.topic(call.topic_name(), AclOperation::AlterConfigs)?;
+    let change = call.json::<SettingsChange>()?;
+    let broker = call.client.node.host.config.get();
+    let kind = TopicKind::of(topic.name());
     let stored = call.image.configs().topic(topic.name());
     let mut overrides = stored.map(|it| Overrides::clone(it)).unwrap_or_default();
     let (before, _) = TopicConfig::resolve_stored(&overrides, &broker, kind);
@@ -103,7 +99,8 @@ pub(super) async fn change_settings(call: Call) -> Result<Response> {
 
 async fn predict(call: &Call, topic: &TopicImage, limits: Limits) -> Result<Removal> {
     call.require(AclOperation::Describe, Resource::topic(topic.name()))?;
-    let (mut total, mut covered) = (Removal::default(), 0);
+    let mut total = Removal::default();
+    let mut covered = 0;
     for (_, (count, removal)) in call
         .console
         .reporter

@@ -94,10 +94,8 @@ fn narrow(operation: &mut Value) {
 
 #[test]
 fn the_description_matches_the_routes_and_their_types() {
-    let (path, text) = (
-        concat!(env!("CARGO_MANIFEST_DIR"), "/openapi.json"),
-        format!("{}\n", description()),
-    );
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/openapi.json");
+    let text = format!("{}\n", description());
     if std::env::var_os("STRANDLINE_WRITE_DOCS").is_some() {
         std::fs::write(path, &text).unwrap();
     }

@@ -28,7 +28,8 @@ type Consumers<'g> = HashMap<&'g str, (usize, Option<i64>)>;
 
 impl<'c> TopicRows<'c> {
     pub(super) async fn load(call: &'c Call, only: Option<TopicId>) -> Result<Self> {
-        let (overview, host) = (&call.console.overview, &call.client.node.host);
+        let overview = &call.console.overview;
+        let host = &call.client.node.host;
         let (usage, groups) = Box::pin(futures::future::try_join(
             overview.usage(only),
             overview.groups(),
@@ -66,10 +67,8 @@ impl<'c> TopicRows<'c> {
         if let Some(topic) = only {
             return Ok((rows, vec![topic]));
         }
-        let (matches, all) = (
-            paging::matcher(query.search.as_deref()),
-            call.image.topics().iter().map(|it| &**it),
-        );
+        let matches = paging::matcher(query.search.as_deref());
+        let all = call.image.topics().iter().map(|it| &**it);
         let listed = all.filter(|it| query.internal == Some(true) || !it.name().is_internal());
         Ok((
             rows,
@@ -84,9 +83,11 @@ impl<'c> TopicRows<'c> {
         topics: &[&TopicImage],
         query: &ListQuery,
     ) -> Result<(Vec<Topic>, Paging)> {
-        let (consumers, mut keyed) = (self.consumers(), Vec::new());
+        let consumers = self.consumers();
+        let mut keyed = Vec::new();
         for topic in topics {
-            let (name, usage) = (topic.name().as_str(), || self.usage.topics.get(&topic.id()));
+            let name = topic.name().as_str();
+            let usage = || self.usage.topics.get(&topic.id());
             let key = match query.sort.unwrap_or_default() {
                 Sort::Name => None,
                 Sort::Partitions => Some(topic.partitions().len() as f64),
@@ -126,7 +127,9 @@ impl<'c> TopicRows<'c> {
     }
 
     fn row(&self, topic: &TopicImage, consumers: &Consumers<'_>) -> Topic {
-        let (call, name, partitions) = (self.call, topic.name(), topic.partitions());
+        let call = self.call;
+        let name = topic.name();
+        let partitions = topic.partitions();
         let usage = self
             .usage
             .topics

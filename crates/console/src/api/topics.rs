@@ -40,14 +40,10 @@ pub(super) async fn list_topics(call: Call) -> Result<Response> {
     responses((status = 200, description = "OK", body = TopicDetail)),
 ))]
 pub(super) async fn get_topic(call: Call) -> Result<Response> {
-    let (topic, query) = (
-        call.topic(call.topic_name(), Describe)?,
-        call.query::<PageQuery>()?,
-    );
-    let (rows, resource) = (
-        TopicRows::load(&call, Some(topic.id())).await?,
-        Resource::topic(topic.name()),
-    );
+    let topic = call.topic(call.topic_name(), Describe)?;
+    let query = call.query::<PageQuery>()?;
+    let rows = TopicRows::load(&call, Some(topic.id())).await?;
+    let resource = Resource::topic(topic.name());
     let (page, paging) = paging::page(
         topic.partitions().iter().enumerate(),
         query.page,
@@ -112,7 +108,8 @@ pub(super) async fn create_topic(call: Call) -> Result<Response> {
     responses((status = 204, description = "Done")),
 ))]
 pub(super) async fn add_partitions(call: Call) -> Result<Response> {
-    let (name, count) = (call.topic_name(), call.json::<PartitionCount>()?);
+    let name = call.topic_name();
+    let count = call.json::<PartitionCount>()?;
     refuse_internal(&call, Alter)?;
     topics::grow(&call.client, name, count.partitions, false).await?;
     Ok(done())
@@ -125,7 +122,8 @@ pub(super) async fn add_partitions(call: Call) -> Result<Response> {
     responses((status = 204, description = "Done")),
 ))]
 pub(super) async fn delete_topic(call: Call) -> Result<Response> {
-    let (name, query) = (call.topic_name(), call.deletion::<DeleteQuery>()?);
+    let name = call.topic_name();
+    let query = call.deletion::<DeleteQuery>()?;
     refuse_internal(&call, Delete)?;
     let id = call.topic(name, Delete)?.id();
     if query.id.is_some_and(|it| it != id.to_string()) {

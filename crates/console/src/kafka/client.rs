@@ -36,7 +36,8 @@ impl strandline_client::Client for Client {
     }
 
     async fn call<R: Message>(&self, to: To<'_>, request: &R, terms: Terms) -> Result<R::Response> {
-        let ((api, range), metadata) = (versions::usable(R::KEY, terms)?, &self.node.metadata);
+        let (api, range) = versions::usable(R::KEY, terms)?;
+        let metadata = &self.node.metadata;
         // The coordinator may be too old for the request.
         if api.api == Api::ShareGroupDescribe && require_share_groups(&metadata.image()).is_err() {
             return Err(Error::Unsupported(api.name));
@@ -63,7 +64,8 @@ impl Client {
             To::Broker(..0) => Err(Error::NoLeader("a partition".to_owned())),
             To::Broker(id) => Ok(BrokerId(id)),
             To::Coordinator(name) => {
-                let (title, image) = (format!("group {name}"), self.node.metadata.image());
+                let title = format!("group {name}");
+                let image = self.node.metadata.image();
                 let topic = image.topics().by_name(CONSUMER_OFFSETS_TOPIC);
                 let topic = topic.ok_or_else(|| Error::Missing(title.clone()))?;
                 let index = partition_for_key(name, topic.partitions().len() as i32);
@@ -74,7 +76,8 @@ impl Client {
     }
 
     async fn execute(&self, broker: BrokerId, frame: Bytes) -> Result<Bytes> {
-        let (Self { node, caller }, mut paused) = (self, Duration::ZERO);
+        let Self { node, caller } = self;
+        let mut paused = Duration::ZERO;
         loop {
             let pause = match node.backend.execute(broker, caller, frame.clone()).await {
                 Ok(response) => return Ok(response),

@@ -119,7 +119,8 @@ impl Partitions {
         max_bytes: i32,
         wait_ms: i32,
     ) -> Result<Vec<PartitionData>> {
-        let (name, id) = (self.topic.name().as_str(), self.current()?.id());
+        let name = self.topic.name().as_str();
+        let id = self.current()?.id();
         let wanted = from.iter().map(|it| (name, id, it.0, -1, it.1)).collect();
         let limits = (wait_ms, max_bytes, max_bytes);
         let response = fetch(&self.client, leader.0, wanted, limits, self.is_committed).await?;

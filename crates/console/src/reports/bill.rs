@@ -30,8 +30,10 @@ struct Choices {
 
 /// Returns the items that `Usage` does not have yet. May block on a disk.
 pub(super) fn measure(node: &Node, uptime: Duration, doubled_bytes: u64) -> BillPart {
-    let (host, traffic) = (&node.host, node.backend.zone_traffic());
-    let (tier, led) = (host.replicas.tier(), host.replicas.led());
+    let host = &node.host;
+    let traffic = node.backend.zone_traffic();
+    let tier = host.replicas.tier();
+    let led = host.replicas.led();
     let prices = tier.map(|it| it.prices().clone()).unwrap_or_default();
     let per_month = MONTH.div_duration_f64(uptime.max(MIN_STEADY_PERIOD));
     let crossing = |bytes: u64| bytes as f64 * per_month * prices.zone_byte();
@@ -113,7 +115,8 @@ fn advise(items: &Items, it: Choices) -> Vec<Advice> {
 
 /// Adds up the reports about all topics.
 pub(super) fn sum<'a>(reports: impl Iterator<Item = &'a Usage>, prices: &Prices) -> Bill {
-    let (mut items, mut advice) = (Items::default(), BTreeMap::<&str, Advice>::new());
+    let mut items = Items::default();
+    let mut advice = BTreeMap::<&str, Advice>::new();
     for usage in reports {
         items.add(&usage.bill.items);
         items.requests += usage.shared_fees;

@@ -51,9 +51,11 @@ impl<T: Send + Sync + 'static> Cache<T> {
             return Ok(Arc::clone(value));
         }
         if let Ok(turn) = Arc::clone(&self.computing).try_lock_owned() {
-            let (clock, slot) = (self.clock.clone(), Arc::clone(&self.last));
+            let clock = self.clock.clone();
+            let slot = Arc::clone(&self.last);
             strandline_env::spawn("collect the brokers' reports", async move {
-                let (_turn, began) = (turn, clock.instant());
+                let _turn = turn;
+                let began = clock.instant();
                 let value = Arc::new(compute.await);
                 *slot.lock() = Some((value, clock.instant(), clock.since(began)));
             });

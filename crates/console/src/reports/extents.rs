@@ -57,7 +57,9 @@ impl Extent {
 impl Extents {
     /// Returns `None` if the partition needs a manifest that its leader has not loaded yet.
     pub(crate) fn of(partition: &Partition) -> Option<Self> {
-        let (offsets, mut bucket, mut disk) = (partition.log.offsets(), Vec::new(), Vec::new());
+        let offsets = partition.log.offsets();
+        let mut bucket = Vec::new();
+        let mut disk = Vec::new();
         let readable = |it: Extent| {
             it.within(offsets.log_start..Offset::MAX)
                 .filter(|_| it.bytes > 0)
@@ -162,7 +164,8 @@ pub(crate) fn bins(span: Span) -> Vec<Bin> {
 
 /// The outer bins also take the bytes beyond them.
 fn spread(extent: &Extent, bins: &mut [Bin], field: fn(&mut Bin) -> &mut u64) {
-    let (from_ms, mut given) = (i128::from(extent.span.from_ms), 0);
+    let from_ms = i128::from(extent.span.from_ms);
+    let mut given = 0;
     let length_ms = i128::from(extent.span.to_ms) - from_ms + 1;
     for bin in bins.iter_mut() {
         let passed_ms = (i128::from(bin.to_ms) - from_ms).clamp(0, length_ms);

@@ -76,7 +76,8 @@ pub(crate) fn catch_up_ms(history: &[LagSample]) -> Option<i64> {
         .iter()
         .filter(|it| last.at_ms - it.at_ms <= RATE_WINDOW_MS);
     let peak = recent.max_by_key(|it| it.lag.map(|lag| lag as f32 as i64))?;
-    let (left, read) = (last.lag? as f64, (peak.lag? - last.lag?) as f64);
+    let left = last.lag? as f64;
+    let read = (peak.lag? - last.lag?) as f64;
     (left > 0.0 && read > 0.0).then(|| (left / read * (last.at_ms - peak.at_ms) as f64) as i64)
 }
 
@@ -111,10 +112,8 @@ mod tests {
 
     #[test]
     fn many_groups_get_fewer_samples() {
-        let (mut history, groups) = (
-            LagHistory::default(),
-            Vec::from_iter((0..100_000).map(|it| group(it, 1))),
-        );
+        let mut history = LagHistory::default();
+        let groups = Vec::from_iter((0..100_000).map(|it| group(it, 1)));
         (0..7).for_each(|it| history.record(&groups, it * 15_000));
         assert_eq!(history.of("7").len(), 5);
     }

@@ -81,7 +81,8 @@ impl Overview {
     }
 
     pub(crate) async fn groups(&self) -> Result<Arc<Groups>> {
-        let (reporter, history) = (Arc::clone(&self.reporter), Arc::clone(&self.lag_history));
+        let reporter = Arc::clone(&self.reporter);
+        let history = Arc::clone(&self.lag_history);
         let compute = async move {
             let Answers::<Vec<GroupLag>> { each, freshness } =
                 reporter.ask_all(&Question::Groups).await;
@@ -97,7 +98,8 @@ impl Overview {
 }
 
 fn sum(answers: Answers<Usage>, bill: Option<Bill>) -> ClusterUsage {
-    let (mut topics, mut rest) = (HashMap::<TopicId, TopicUsage>::new(), Usage::default());
+    let mut topics = HashMap::<TopicId, TopicUsage>::new();
+    let mut rest = Usage::default();
     for (_, usage) in answers.each {
         for (id, it) in usage.topics {
             let topic = topics.entry(id).or_default();
@@ -121,10 +123,8 @@ fn sum(answers: Answers<Usage>, bill: Option<Bill>) -> ClusterUsage {
 
 async fn quorum(node: &Node) -> Quorum {
     let state = node.metadata.describe_quorum().await;
-    let (is_alone, newest) = (
-        !node.host.config.get().is_in_cluster(),
-        state.voters.iter().filter_map(|it| it.last_entry).max(),
-    );
+    let is_alone = !node.host.config.get().is_in_cluster();
+    let newest = state.voters.iter().filter_map(|it| it.last_entry).max();
     let mut voters = Vec::from_iter(state.voters.iter().filter(|it| it.votes).map(|it| {
         let id = it.node_id.unwrap_or(node.id);
         Voter {

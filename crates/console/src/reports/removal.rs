@@ -17,10 +17,8 @@ pub(crate) async fn predict(partition: &Partition, limits: Limits, now_ms: i64) 
             partition.id
         ))
     };
-    let (extents, log) = (
-        Extents::of(partition).ok_or_else(unknown)?,
-        partition.log.offsets(),
-    );
+    let extents = Extents::of(partition).ok_or_else(unknown)?;
+    let log = partition.log.offsets();
     let local = Vec::from_iter(extents.only_on_disk());
     let mut start = log.log_start;
     if limits.drops_bucket {

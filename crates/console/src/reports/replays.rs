@@ -31,7 +31,8 @@ struct Reads {
 impl Replays {
     /// Counts a read. `reader` has the topic, the principal and the client id.
     pub fn record(&self, reader: [&str; 3], bytes: usize, position_ms: Option<i64>, now_ms: i64) {
-        let (key, mut all) = (reader.map(|it| short_name(it).to_owned()), self.0.lock());
+        let key = reader.map(|it| short_name(it).to_owned());
+        let mut all = self.0.lock();
         if all.len() >= MAX_READERS && !all.contains_key(&key) {
             let oldest = all.values().map(|it| it.last_ms).min();
             all.retain(|_, it| Some(it.last_ms) != oldest);

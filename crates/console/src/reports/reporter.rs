@@ -120,8 +120,10 @@ impl Reporter {
     }
 
     pub(crate) async fn answer(&self, question: Question) -> Result<Bytes> {
-        let (node, clock) = (self.node.clone(), &self.node.host.clock);
-        let (uptime, started_ms) = (clock.since(self.started.0), self.started.1);
+        let node = self.node.clone();
+        let clock = &self.node.host.clock;
+        let uptime = clock.since(self.started.0);
+        let started_ms = self.started.1;
         let job: Box<dyn FnOnce() -> Result<Bytes> + Send> = match question {
             Question::Status => Box::new(move || encode(&status::measure(&node, started_ms))),
             Question::Usage(topic) => {
@@ -138,7 +140,8 @@ impl Reporter {
             Question::Unread(places) => Box::new(move || encode(&unread(&node, &places))),
             Question::Groups => return encode(&node.backend.groups().await),
             Question::Removal(id, limits) => {
-                let (led, mut total) = (usage::led(&node, id), Removal::default());
+                let led = usage::led(&node, id);
+                let mut total = Removal::default();
                 for partition in &led {
                     total.add(&removal::predict(partition, limits, clock.now_ms()).await?);
                 }

@@ -12,7 +12,8 @@ const MIN_FAILING_MS: i64 = 10_000;
 
 /// May block on a disk.
 pub(crate) fn measure(node: &Node, started_ms: i64) -> Status {
-    let (host, verdict) = (&node.host, health::verdict(&node.host));
+    let host = &node.host;
+    let verdict = health::verdict(&node.host);
     let open = host.log_dirs.all().iter().map(|dir| {
         let is_hanging = verdict
             .dirs
@@ -40,7 +41,8 @@ pub(crate) fn measure(node: &Node, started_ms: i64) -> Status {
         free_bytes: space.map(|it| it.1),
         fault: fault.map(str::to_owned),
     });
-    let (image, now_ms) = (node.metadata.image(), host.clock.now_ms());
+    let image = node.metadata.image();
+    let now_ms = host.clock.now_ms();
     let assigned = image.topics().iter().flat_map(|it| it.partitions());
     let damage = healing::findings(host);
     let mut status = Status {

@@ -33,8 +33,10 @@ pub(crate) fn led(node: &Node, id: TopicId) -> Vec<Arc<Partition>> {
 }
 
 pub(crate) fn measure(node: &Node, only: Option<TopicId>, uptime: Duration) -> Usage {
-    let (image, now_ms) = (node.metadata.image(), node.host.clock.now_ms());
-    let (mut usage, mut topics) = (Usage::default(), HashMap::<TopicId, TopicUsage>::new());
+    let image = node.metadata.image();
+    let now_ms = node.host.clock.now_ms();
+    let mut usage = Usage::default();
+    let mut topics = HashMap::<TopicId, TopicUsage>::new();
     let mut doubled_bytes = 0;
     for partition in only.map_or_else(|| node.host.replicas.led(), |id| led(node, id)) {
         let (id, index) = partition.identity();
@@ -82,7 +84,8 @@ pub(crate) fn measure(node: &Node, only: Option<TopicId>, uptime: Duration) -> U
 }
 
 fn describe(partition: &Partition, replicas: usize, now_ms: i64) -> (Offsets, Option<Storage>) {
-    let (log, extents) = (partition.log.offsets(), Extents::of(partition));
+    let log = partition.log.offsets();
+    let extents = Extents::of(partition);
     let offsets = Offsets {
         start: log.log_start,
         disk_start: log.local_log_start.max(log.log_start),
@@ -107,7 +110,8 @@ fn describe(partition: &Partition, replicas: usize, now_ms: i64) -> (Offsets, Op
 }
 
 pub(crate) fn timeline(node: &Node, id: TopicId, span: Span) -> (usize, Vec<Bin>) {
-    let (mut count, mut bins) = (0, extents::bins(span));
+    let mut count = 0;
+    let mut bins = extents::bins(span);
     for extents in led(node, id).iter().filter_map(|it| Extents::of(it)) {
         extents.add_to(&mut bins);
         count += 1;

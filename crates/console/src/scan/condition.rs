@@ -48,7 +48,8 @@ struct Word {
 
 /// Parses conditions that are joined by `and`.
 pub(crate) fn parse(mut rest: &str) -> Result<Vec<Condition>, String> {
-    let (rest, mut all) = (&mut rest, Vec::new());
+    let rest = &mut rest;
+    let mut all = Vec::new();
     loop {
         let path = path(rest)?;
         let comparison = match OPERATORS.iter().find(|it| skip(rest, it.0)) {
@@ -132,7 +133,8 @@ impl<'de> Visitor<'de> for Child<'_> {
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Result<bool, A::Error> {
-        let (mut holds, mut index) = (false, 0);
+        let mut holds = false;
+        let mut index = 0;
         while let Some(value) = list.next_element::<&RawValue>()? {
             holds |= matches!(self.0, Step::Element(it) if it.is_none_or(|it| it == index))
                 && self.1(value);
@@ -151,7 +153,8 @@ fn path(rest: &mut &str) -> Result<Vec<Step>, String> {
             steps.push(Step::Element(None));
         } else if skip(rest, "[") {
             let wrong = expected("an index or * and then ]", rest);
-            let (it, is_closed) = (word(rest, "]", "an index")?, skip(rest, "]"));
+            let it = word(rest, "]", "an index")?;
+            let is_closed = skip(rest, "]");
             steps.push(match it.text.parse() {
                 _ if is_closed && it.is_quoted => Step::Field(it.text),
                 Ok(index) if is_closed => Step::Element(Some(index)),

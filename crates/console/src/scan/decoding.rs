@@ -27,7 +27,9 @@ impl Decoding {
 
     /// Blocks while it loads a schema.
     pub(crate) fn texts(&mut self, record: &Record) -> Texts {
-        if let (Some(registry), None) = (&self.registry, &self.outage) {
+        if let Some(registry) = &self.registry
+            && self.outage.is_none()
+        {
             match registry.texts_blocking(&self.topic, record, &mut self.known) {
                 Ok(texts) => return texts,
                 Err(error) => self.outage = Some(error),

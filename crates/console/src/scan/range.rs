@@ -150,7 +150,8 @@ impl Selection {
             .iter_mut()
             .zip(starts)
             .for_each(|(it, start)| it.offsets.start = start);
-        let (ends, mut shortened) = (partitions.resolve(&bounds, self.to).await?, parts.clone());
+        let ends = partitions.resolve(&bounds, self.to).await?;
+        let mut shortened = parts.clone();
         shortened
             .iter_mut()
             .zip(ends)

@@ -67,7 +67,8 @@ impl Reader {
     }
 
     async fn fetch(&self, index: i32, cursor: &Cursor, max_bytes: i32) -> Result<PartitionData> {
-        let (mut retry, partitions) = (Retry::default(), &self.partitions);
+        let mut retry = Retry::default();
+        let partitions = &self.partitions;
         loop {
             self.check_limits()?;
             let attempt = async {
@@ -146,25 +147,26 @@ impl Reader {
         cursor: &mut Cursor,
         sink: &mut impl Sink,
     ) -> Result<Passed> {
-        let (index, before) = (data.partition_index, cursor.remaining());
+        let index = data.partition_index;
+        let before = cursor.remaining();
         if data.error_code != 0 {
             return Box::pin(self.skip_deleted(index, cursor)).await;
         }
-        let (client, bytes) = (
-            self.partitions.client.clone(),
-            data.records.as_ref().map_or(0, |it| it.len()),
-        );
+        let client = self.partitions.client.clone();
+        let bytes = data.records.as_ref().map_or(0, |it| it.len());
         let turn = Arc::clone(&self.output.console.decoders)
             .acquire_owned()
             .await;
-        let (mut own, mut filled, filter) =
-            (cursor.clone(), std::mem::take(sink), self.filter.clone());
+        let mut own = cursor.clone();
+        let mut filled = std::mem::take(sink);
+        let filter = self.filter.clone();
         let mut decoding = Decoding::new(
             self.output.console.registry.clone(),
             self.partitions.topic.name().as_str(),
         );
         let job = tokio::task::spawn_blocking(move || {
-            let (_turn, clock) = (turn, &client.node.host.clock);
+            let _turn = turn;
+            let clock = &client.node.host.clock;
             let began = clock.instant();
             let passed = pass(
                 data,
@@ -198,7 +200,8 @@ impl Reader {
     }
 
     async fn skip_deleted(&self, index: i32, cursor: &mut Cursor) -> Result<Passed> {
-        let (title, first) = (self.partitions.title(index), cursor.next);
+        let title = self.partitions.title(index);
+        let first = cursor.next;
         let start = only(self.partitions.list(&[index], EARLIEST).await?)?;
         if start <= first {
             return Err(ErrorKind::Conflict.with(format!(
@@ -225,10 +228,8 @@ fn pass(
     accept: &mut dyn FnMut(Record, Texts) -> ControlFlow<()>,
 ) -> (Passed, String) {
     // Records outside the times also count toward the turn.
-    let (times, mut passed) = (
-        std::mem::replace(&mut cursor.times, i64::MIN..=i64::MAX),
-        Passed::default(),
-    );
+    let times = std::mem::replace(&mut cursor.times, i64::MIN..=i64::MAX);
+    let mut passed = Passed::default();
     let mut undecoded = None;
     let result = cursor.read(data, MAX_DECOMPRESSED_BYTES, &mut |record| {
         passed.bytes += preview::size(&record);
@@ -257,7 +258,9 @@ fn pass(
     });
     cursor.times = times;
     // A filter would miss the matches in records that it cannot decode.
-    if let (Some(offset), Some(outage)) = (undecoded, &decoding.outage) {
+    if let Some(offset) = undecoded
+        && let Some(outage) = &decoding.outage
+    {
         cursor.next = offset;
         return (passed, outage.to_string());
     }

@@ -63,7 +63,8 @@ impl Sink for Matches {
 
 impl Search {
     pub(crate) async fn run(self) -> Result<()> {
-        let (output, mut merge) = (&self.reader.output, Merge::new(Vec::new(), 0, false));
+        let output = &self.reader.output;
+        let mut merge = Merge::new(Vec::new(), 0, false);
         let result = output.with_progress(Box::pin(self.find(&mut merge))).await;
         self.deliver(&mut merge, true).await?;
         output
@@ -97,7 +98,8 @@ impl Search {
         loop {
             let mut reads = FuturesUnordered::new();
             for (at, part) in merge.next_lanes(PARALLEL_READS) {
-                let (wanted, mut window) = (merge.wanted, windows[at]);
+                let wanted = merge.wanted;
+                let mut window = windows[at];
                 reads.push(async move { (at, self.step(part, wanted, &mut window).await, window) });
             }
             if reads.is_empty() {
@@ -119,7 +121,8 @@ impl Search {
         } else {
             FIRST_FETCH_BYTES
         };
-        let (window, mut unread) = (window.get_or_insert(limit as i64), part.offsets);
+        let window = window.get_or_insert(limit as i64);
+        let mut unread = part.offsets;
         let first = if self.is_backward {
             unread.start.max(unread.end - *window)
         } else {
@@ -136,7 +139,8 @@ impl Search {
             disk_start: part.disk_start,
             ..Matches::default()
         };
-        let (mut bytes, mut reached_ms) = (0, None);
+        let mut bytes = 0;
+        let mut reached_ms = None;
         while cursor.remaining() > 0 {
             let passed = self
                 .reader

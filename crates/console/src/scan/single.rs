@@ -27,7 +27,8 @@ impl Sink for Option<(Record, Texts)> {
 
 impl Single {
     pub(crate) async fn read(reader: Reader, partition: i32, offset: Offset) -> Result<Self> {
-        let (bounds, mut found) = (only(reader.partitions.bounds(&[partition]).await?)?, None);
+        let bounds = only(reader.partitions.bounds(&[partition]).await?)?;
+        let mut found = None;
         if (bounds.start..bounds.end).contains(&offset) {
             let mut cursor = Cursor {
                 next: offset,

@@ -54,7 +54,8 @@ impl Tail {
     }
 
     async fn follow(&self) -> Result<()> {
-        let (mut polls, mut busy) = (FuturesUnordered::new(), BTreeSet::new());
+        let mut polls = FuturesUnordered::new();
+        let mut busy = BTreeSet::new();
         loop {
             self.reader.check_limits()?;
             for (leader, from) in self.idle(&busy)? {
@@ -74,7 +75,8 @@ impl Tail {
     }
 
     fn idle(&self, busy: &BTreeSet<i32>) -> Result<BTreeMap<Option<BrokerId>, Vec<Place>>> {
-        let (topic, mut next) = (self.reader.partitions.current()?, self.next.lock());
+        let topic = self.reader.partitions.current()?;
+        let mut next = self.next.lock();
         if self.has_all {
             let added = next.len()..topic.partitions().len();
             next.extend(added.map(|it| (it as i32, 0)));
@@ -90,14 +92,13 @@ impl Tail {
     }
 
     fn long_transaction(&self, data: &PartitionData) -> Option<String> {
-        let (index, offset) = (data.partition_index, data.last_stable_offset);
+        let index = data.partition_index;
+        let offset = data.last_stable_offset;
         if !self.reader.partitions.is_committed || !(0..data.high_watermark).contains(&offset) {
             return None;
         }
-        let (now, mut all) = (
-            self.reader.output.console.node.host.clock.instant(),
-            self.held.lock(),
-        );
+        let now = self.reader.output.console.node.host.clock.instant();
+        let mut all = self.held.lock();
         let held = all.entry(index).or_insert((offset, Some(now)));
         if held.0 != offset {
             *held = (offset, Some(now));
@@ -114,14 +115,12 @@ impl Tail {
             partitions, output, ..
         } = &self.reader;
         let leader = leader.map_or_else(|| partitions.leader(from[0].0), Ok)?;
-        let (mut found, mut result) = (
-            Matches {
-                limit: MAX_MATCHES,
-                keeps_last: true,
-                ..Matches::default()
-            },
-            Ok(()),
-        );
+        let mut found = Matches {
+            limit: MAX_MATCHES,
+            keeps_last: true,
+            ..Matches::default()
+        };
+        let mut result = Ok(());
         let mut lines = String::new();
         for data in partitions
             .fetch(leader, from, 4 * FETCH_BYTES, WAIT_MS)
@@ -131,7 +130,8 @@ impl Tail {
                 self.long_transaction(&data)
                     .map(|it| json_line(&Event::Notice(it))),
             );
-            let (index, checked) = (data.partition_index, self.reader.check(&data));
+            let index = data.partition_index;
+            let checked = self.reader.check(&data);
             let is_empty =
                 data.error_code == 0 && data.records.as_ref().is_none_or(|it| it.is_empty());
             let next = self

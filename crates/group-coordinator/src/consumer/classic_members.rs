@@ -197,7 +197,8 @@ pub(crate) fn leave(
         let member = group.member(id, instance_id).map_err(|it| it.error);
         member.map(|member| Arc::clone(&member.id))
     };
-    let (mut ids, mut members) = (Vec::new(), Vec::new());
+    let mut ids = Vec::new();
+    let mut members = Vec::new();
     for leaving in request.members {
         members.push(LeaveReplyMember {
             error: find(&leaving).map(|id| ids.push(id)).err(),

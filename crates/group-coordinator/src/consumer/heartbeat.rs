@@ -42,7 +42,8 @@ pub(crate) fn check_request(
 
 fn fault_of(request: &ConsumerHeartbeatRequest) -> Option<&'static str> {
     let is_blank = |text: &String| text.trim().is_empty();
-    let (epoch, is_join) = (request.member_epoch, request.member_epoch == 0);
+    let epoch = request.member_epoch;
+    let is_join = request.member_epoch == 0;
     let optional = [&request.instance_id, &request.rack_id, &request.topic_regex];
     let mut texts = [&request.group_id, &request.member_id, &request.client_id]
         .into_iter()
@@ -107,7 +108,8 @@ pub(crate) fn heartbeat(
     let is_full = request.rebalance_timeout_ms.is_some()
         && (request.topic_names.is_some() || request.topic_regex.is_some())
         && request.owned.is_some();
-    let (owned, matched) = (request.owned.take(), request.matched.take());
+    let owned = request.owned.take();
+    let matched = request.matched.take();
     let details = updated(&group.member(&id, None)?.details, request);
     let has_new_subscription = group.update_member(&id, details, matched, context);
     group.update_target(context);

@@ -57,7 +57,8 @@ impl ConsumerGroup {
         owned: Option<&TopicPartitions>,
         cluster: &dyn Cluster,
     ) -> Current {
-        let (current, wanted) = (&member.current, self.wanted(member, cluster));
+        let current = &member.current;
+        let wanted = self.wanted(member, cluster);
         let (mut assigned, revoking): (Held, Held) =
             (current.assigned.iter()).partition(|(partition, _)| wanted.contains(partition));
         if may_own_any(owned, &revoking) {

@@ -60,7 +60,8 @@ impl StoredGroup {
     /// Returns the group, or `None` if it has no epoch record. The group's changed keys are those
     /// that were repaired.
     pub(crate) fn restore(mut self, id: Arc<str>) -> Option<ConsumerGroup> {
-        let (stored_keys, epoch) = (self.keys(), self.epoch?);
+        let stored_keys = self.keys();
+        let epoch = self.epoch?;
         let mut group = ConsumerGroup::new(id);
         (group.epoch, group.topics_hash) = (epoch.epoch, epoch.stamp);
         group.target = self.target_epoch.unwrap_or(group.target);

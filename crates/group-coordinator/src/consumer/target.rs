@@ -30,7 +30,8 @@ impl ConsumerGroup {
         };
         let is_new_vote = old.assignor != details.assignor;
         let old_assignor = is_new_vote.then(|| self.assignor(context.config));
-        let (old, new) = (&old.subscription, Arc::clone(&details.subscription));
+        let old = &old.subscription;
+        let new = Arc::clone(&details.subscription);
         // After a failover, each member gets its viewer back. That alone needs no new target.
         let is_new_viewer =
             old.viewer != new.viewer && old.regex == new.regex && old.names == new.names;
@@ -119,7 +120,8 @@ impl ConsumerGroup {
     }
 
     fn problem(&self, cluster: &dyn Cluster) -> Problem<'_> {
-        let (mut topics, mut positions) = (Vec::new(), BTreeMap::new());
+        let mut topics = Vec::new();
+        let mut positions = BTreeMap::new();
         for name in self.subscribed_topics() {
             if let Some(topic) = cluster.topic(name) {
                 positions.insert(name, topics.len());

@@ -50,7 +50,8 @@ impl TopicPattern {
 }
 
 fn translate(expression: &str) -> Result<String, &'static str> {
-    let (mut rest, mut out) = (expression, String::new());
+    let mut rest = expression;
+    let mut out = String::new();
     let mut depth = 0_usize;
     let mut follows_repetition = false;
     while let Some(next) = take(&mut rest) {
@@ -155,7 +156,9 @@ fn class(rest: &mut &str, out: &mut String) -> Result<(), &'static str> {
         out.push('^');
         *rest = after;
     }
-    let (mut is_first, mut may_start_range, mut is_in_range) = (true, false, false);
+    let mut is_first = true;
+    let mut may_start_range = false;
+    let mut is_in_range = false;
     loop {
         let next = take(rest).ok_or(UNCLOSED)?;
         let mut is_character = true;

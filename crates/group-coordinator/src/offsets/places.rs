@@ -98,7 +98,8 @@ impl<'a> Places<'a> {
 
     /// Returns the moves that are possible now, and whether a pending commit may need another later.
     pub(crate) fn moves(self) -> (Vec<Move>, bool) {
-        let (mut moves, mut must_repeat) = (Vec::new(), false);
+        let mut moves = Vec::new();
+        let mut must_repeat = false;
         for (from, slots) in &self.0.topics {
             for (&partition, slot) in slots {
                 must_repeat |= slot.pending.values().any(|it| self.is_misplaced(from, it));

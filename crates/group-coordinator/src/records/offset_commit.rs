@@ -89,7 +89,8 @@ impl CommittedOffset {
         } else {
             NO_EXPIRY_MS
         };
-        let (mut topic_id, mut seen_rewind) = (Uuid::nil(), 0);
+        let mut topic_id = Uuid::nil();
+        let mut seen_rewind = 0;
         reader.each_tag(|tag, field| {
             if tag == TOPIC_ID_TAG {
                 topic_id = Uuid::from_bytes(field.array("topic id")?);

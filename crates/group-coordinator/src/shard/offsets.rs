@@ -35,8 +35,10 @@ impl GroupShard {
             effects.reply(id, Request::OffsetCommit(request).refusal(error));
             return;
         }
-        let (group_id, member_id) = (request.group_id, request.member_id);
-        let (topics, retention_ms) = (request.topics, request.retention_time_ms);
+        let group_id = request.group_id;
+        let member_id = request.member_id;
+        let topics = request.topics;
+        let retention_ms = request.retention_time_ms;
         let CommitPlan {
             records,
             offsets,

@@ -33,7 +33,8 @@ impl GroupShard {
             effects.reply(id, Request::TxnOffsetCommit(request).refusal(error));
             return;
         }
-        let (group_id, producer) = (request.group_id, request.producer);
+        let group_id = request.group_id;
+        let producer = request.producer;
         let CommitPlan {
             records,
             offsets,

@@ -38,7 +38,8 @@ fn assign_pool(partitions: &[PartitionId], previous: &[&Target]) -> Vec<Target> 
     }
     let readers = members.div_ceil(partitions.len());
     let places = readers * partitions.len();
-    let (quota, mut spare) = (places / members, places % members);
+    let quota = places / members;
+    let mut spare = places % members;
     let mut free: BTreeMap<_, _> = partitions.iter().map(|it| (*it, readers)).collect();
     let mut keep = |share: &mut Target, previous: &Target, limit: usize| {
         for partition in previous {

@@ -59,7 +59,8 @@ pub(crate) fn heartbeat(
     request: ShareHeartbeatRequest,
 ) -> Result<ConsumerHeartbeatReply, Rejection> {
     check_member(group, &request, context.config.share_max_size)?;
-    let (id, sent_epoch) = (Arc::from(&*request.member_id), request.member_epoch);
+    let id = Arc::from(&*request.member_id);
+    let sent_epoch = request.member_epoch;
     let mut reply = ConsumerHeartbeatReply {
         member_id: request.member_id.clone(),
         member_epoch: sent_epoch,
@@ -75,7 +76,8 @@ pub(crate) fn heartbeat(
         group.partitions.is_changed |= group.members.by_id.is_empty();
         group.partitions.verify_again();
     }
-    let (is_full, cluster) = (request.topic_names.is_some(), context.cluster);
+    let is_full = request.topic_names.is_some();
+    let cluster = context.cluster;
     let old = group.members.by_id.get(&id).map(|it| it.details.clone());
     let details = updated(old.unwrap_or_default(), request);
     if group.members.put(&id, details) || group.checked_version != Some(cluster.version()) {

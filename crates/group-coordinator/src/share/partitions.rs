@@ -47,7 +47,8 @@ impl Partitions {
     ) -> (BTreeMap<TopicId, i32>, bool) {
         self.drop_purged(cluster);
         let mut bytes: usize = self.topics.values().map(ShareTopic::max_bytes).sum();
-        let (mut counts, mut is_complete) = (BTreeMap::new(), true);
+        let mut counts = BTreeMap::new();
+        let mut is_complete = true;
         for name in names {
             let Some((id, count)) = cluster.topic(name) else {
                 continue;

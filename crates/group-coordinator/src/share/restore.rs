@@ -48,7 +48,8 @@ impl StoredShareGroup {
             return None;
         }
         let mut group = ShareGroup::new(id);
-        let (members, partitions) = (&mut group.members, &mut group.partitions);
+        let members = &mut group.members;
+        let partitions = &mut group.partitions;
         partitions.topics = self.topics.unwrap_or_default();
         // A deletion begins only in an empty group, so any members have left.
         if !partitions.is_deleting() {

@@ -118,14 +118,12 @@ fn commit_result_depends_on_group_state_and_sender() {
         Sender::OldGeneration,
         Sender::NextGeneration,
     ];
-    let (ok, na, fenced, gen_, reb, unk) = (
-        None,
-        Some(Na),
-        Some(Fenced),
-        Some(Gen),
-        Some(Reb),
-        Some(Unk),
-    );
+    let ok = None;
+    let na = Some(Na);
+    let fenced = Some(Fenced);
+    let gen_ = Some(Gen);
+    let reb = Some(Reb);
+    let unk = Some(Unk);
     let matrix = [
         // `Group::None` uses generation 1, so `OldGeneration` sends 0. A negative generation would
         // count as anonymous.

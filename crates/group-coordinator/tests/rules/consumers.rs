@@ -292,7 +292,8 @@ fn a_consumer_group_is_listed_and_deleted() {
     h.commit(member_commit("a", 2, 0));
     assert_eq!(h.shard.describe_group(GROUP), Err(GroupIdNotFound));
     for (kind, count) in [("Consumer", 1), ("classic", 0)] {
-        let (states, types) = (vec!["reconciling".into()], vec![kind.into()]);
+        let states = vec!["reconciling".into()];
+        let types = vec![kind.into()];
         let listed = h.shard.list_groups(&ListGroupsFilter { states, types });
         assert_eq!(listed.unwrap().len(), count);
     }

@@ -185,7 +185,8 @@ fn last_record_of_a_key_wins() {
         harness.log.remove(0)
     };
     let mut loader = Loader::new();
-    let [first, last] = [offset(1), offset(2)];
+    let first = offset(1);
+    let last = offset(2);
     let feed = |loader: &mut Loader, record: &CoordinatorRecord| {
         loader.feed(&record.key, record.value.as_deref()).unwrap();
     };

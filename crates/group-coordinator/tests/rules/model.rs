@@ -139,7 +139,8 @@ impl World {
         for (index, client) in clients.iter_mut().take(2).enumerate() {
             client.instance_id = Some(format!("i{index}"));
         }
-        let (sent, generations) = (BTreeMap::new(), BTreeMap::new());
+        let sent = BTreeMap::new();
+        let generations = BTreeMap::new();
         Self {
             harness,
             clients,
@@ -154,7 +155,6 @@ impl World {
         self.sent.insert(id, sent);
     }
 
-    #[expect(clippy::too_many_lines, reason = "one match arm per step")]
     fn run(&mut self, step: &Step) {
         match *step {
             Step::Join { client, variant } => self.join(client, variant),

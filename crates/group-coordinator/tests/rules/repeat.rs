@@ -32,7 +32,8 @@ enum Step {
 }
 
 fn step() -> impl Strategy<Value = Step> {
-    let (group, producer) = (0..GROUPS, 0..PRODUCERS);
+    let group = 0..GROUPS;
+    let producer = 0..PRODUCERS;
     prop_oneof![
         4 => group.clone().prop_map(Step::JoinAndSync),
         4 => (group.clone(), 0_i64..100).prop_map(|(g, offset)| Step::Commit(g, offset)),

@@ -110,10 +110,8 @@ fn a_pending_offset_does_not_keep_the_committed_one_from_its_topic() {
             harness.commit(commit_to(&harness, commit(-1, "", 50))),
             None
         );
-        let (pending, producer) = (
-            commit_to(&harness, commit(-1, "", 70)),
-            Producer { id: 7, epoch: 0 },
-        );
+        let pending = commit_to(&harness, commit(-1, "", 70));
+        let producer = Producer { id: 7, epoch: 0 };
         harness.send(Request::TxnOffsetCommit(TxnOffsetCommitRequest {
             group_id: pending.group_id,
             producer,

@@ -27,7 +27,8 @@ impl History {
     }
 
     fn step(&mut self, kind: u8, n: usize) {
-        let (member, name) = (MEMBERS[n % 3], TOPICS[n % 2]);
+        let member = MEMBERS[n % 3];
+        let name = TOPICS[n % 2];
         let h = &mut self.w.h;
         let (topic, count) = h.cluster.topics.get(name).copied().unwrap_or((T, 0));
         match kind {
@@ -134,7 +135,8 @@ fn check_recovery(w: &mut World) {
         }
         w.serve_all();
     }
-    let (mut assigned, mut subscribed) = (BTreeSet::new(), BTreeSet::new());
+    let mut assigned = BTreeSet::new();
+    let mut subscribed = BTreeSet::new();
     for member in members(w) {
         let topics = member
             .topic_names

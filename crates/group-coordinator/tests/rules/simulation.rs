@@ -79,9 +79,11 @@ impl World {
     }
 
     fn fault(&mut self) {
-        let (slot, topics) = (self.below(5) as usize, self.some_topics());
+        let slot = self.below(5) as usize;
+        let topics = self.some_topics();
         let delay_ms = self.below(15_000) as i64;
-        let (choice, now_ms) = (self.below(120), self.h.now.monotonic_ms);
+        let choice = self.below(120);
+        let now_ms = self.h.now.monotonic_ms;
         match (choice, &mut self.members[slot]) {
             (0..30, None) => {
                 let is_static = self.below(3) == 0;
@@ -234,7 +236,8 @@ impl World {
 
     fn check_convergence(&self) {
         let members = || self.members.iter().flatten();
-        let (mut wanted, mut owned) = (BTreeSet::<(TopicId, i32)>::new(), Vec::new());
+        let mut wanted = BTreeSet::<(TopicId, i32)>::new();
+        let mut owned = Vec::new();
         for member in members() {
             let topics = member
                 .topics

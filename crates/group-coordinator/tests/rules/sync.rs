@@ -264,7 +264,8 @@ fn heartbeat_reports_a_rebalance_only_while_preparing() {
 fn every_request_of_a_member_keeps_it_alive() {
     let mut harness = Harness::new();
     let (ids, generation) = harness.stable_group(2);
-    let (leader, follower) = (&ids[0], &ids[1]);
+    let leader = &ids[0];
+    let follower = &ids[1];
     for round in 0..12 {
         harness.run_for(SESSION_MS - 1);
         assert_eq!(

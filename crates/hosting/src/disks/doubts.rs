@@ -184,14 +184,16 @@ impl Doubts {
 
     /// Keeps the bucket from replacing a log that is set aside, until an operator agrees. Blocks.
     pub fn await_consent(&self, dirs: &LogDirs) {
-        let (_writing, mut state) = (self.1.lock(), self.0.lock());
+        let _writing = self.1.lock();
+        let mut state = self.0.lock();
         state.doubt = Doubt::Emptied;
         store_unlocked(dirs, state);
     }
 
     /// Stops waiting for absent disks. Blocks.
     pub(crate) fn consent(&self, dirs: &LogDirs, accepts_loss: bool) {
-        let (_writing, mut state) = (self.1.lock(), self.0.lock());
+        let _writing = self.1.lock();
+        let mut state = self.0.lock();
         state.accepts_loss |= accepts_loss && state.doubt != Doubt::None;
         if state.doubt == Doubt::Emptied {
             state.doubt = Doubt::Returned;
@@ -201,7 +203,8 @@ impl Doubts {
 
     /// Doubts a replica whose log is about to be filled from the bucket. Blocks.
     pub(crate) fn add(&self, dirs: &LogDirs, key: Key) {
-        let (_writing, mut state) = (self.1.lock(), self.0.lock());
+        let _writing = self.1.lock();
+        let mut state = self.0.lock();
         state.unsettled.insert(key);
         if state.doubt == Doubt::None {
             state.doubt = Doubt::Short;
@@ -218,7 +221,8 @@ impl Doubts {
         // The test takes the locks of partitions, whose holders may ask for doubts.
         let keys: Vec<_> = self.0.lock().unsettled.iter().copied().collect();
         let settled: HashSet<_> = keys.into_iter().filter(|key| is_settled(*key)).collect();
-        let (_writing, mut state) = (self.1.lock(), self.0.lock());
+        let _writing = self.1.lock();
+        let mut state = self.0.lock();
         state.unsettled.retain(|key| !settled.contains(key));
         if state.unsettled.is_empty() && state.doubt != Doubt::None {
             let generation = state.generation;
@@ -279,7 +283,8 @@ fn write(dir: &LogDir, doubt: Doubt, generation: u64) -> Result<(), LogError> {
 }
 
 fn store_unlocked(dirs: &LogDirs, state: MutexGuard<'_, State>) {
-    let (doubt, generation) = (state.doubt, state.settled_in);
+    let doubt = state.doubt;
+    let generation = state.settled_in;
     drop(state);
     store(dirs, doubt, generation);
 }

@@ -89,7 +89,8 @@ impl CleanerThreads {
         }
         for (number, thread) in all.iter().enumerate().take(wanted) {
             if !thread.is_running.swap(true, Ordering::AcqRel) {
-                let (pool, is_running) = (thread.pool.clone(), Arc::clone(&thread.is_running));
+                let pool = thread.pool.clone();
+                let is_running = Arc::clone(&thread.is_running);
                 let work = Arc::clone(self).supervise(pool, number, is_running);
                 self.host.tasks.spawn("clean logs", work);
             }

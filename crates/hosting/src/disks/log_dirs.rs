@@ -93,7 +93,8 @@ impl LogDirs {
         config_of: &(dyn Fn(&TopicPartition, TopicId) -> Option<LogConfig> + Sync),
     ) -> Result<LoadedLogs, LogDirsError> {
         let mut all = LoadedLogs::default();
-        let (opened, is_any_lost) = (std::mem::take(&mut self.open), !self.lost.is_empty());
+        let opened = std::mem::take(&mut self.open);
+        let is_any_lost = !self.lost.is_empty();
         let exists = |partition: &TopicPartition| {
             let found: Vec<_> = opened.iter().map(|dir| dir.has_folder(partition)).collect();
             let is_certain = !is_any_lost && !found.contains(&None);
@@ -408,7 +409,8 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let paths = ["a", "b"].map(|name| folder.path().join(name));
         let dirs = LogDirs::open(&paths, &options()).unwrap();
-        let (old, new) = (create(&dirs, 0), TopicId::random());
+        let old = create(&dirs, 0);
+        let new = TopicId::random();
         // While the old log's directory is online, the new topic must use that directory.
         assert_eq!(dirs.dir_for(&id(0), new).unwrap().path(), old);
         let obstacle = old.join("recovery-point-offset-checkpoint.tmp");

@@ -31,11 +31,14 @@ pub fn start(host: &Host, shutdown: &Shutdown) {
 }
 
 async fn run(host: Host) {
-    let (moves, mut quota) = (host.log_dirs.moves(), Allowance::default());
+    let moves = host.log_dirs.moves();
+    let mut quota = Allowance::default();
     loop {
         let next = moves.next().await;
-        let (partition, from) = (next.log.partition(), next.log.log_dir());
-        let (from, to) = (from.display(), next.target.path().display());
+        let partition = next.log.partition();
+        let from = next.log.log_dir();
+        let from = from.display();
+        let to = next.target.path().display();
         if !next.log.is_in(next.target.path()) {
             tracing::info!(%partition, %from, %to, "moving a log to another log directory");
             match move_log(&host, &next, &mut quota).await {
@@ -58,11 +61,13 @@ async fn move_log(
     request: &RequestedMove,
     quota: &mut Allowance,
 ) -> Result<bool, MoveError> {
-    let (log, target) = (Arc::clone(&request.log), Arc::clone(&request.target));
+    let log = Arc::clone(&request.log);
+    let target = Arc::clone(&request.target);
     let Ok(started) = host.io.run(move || LogMove::start(log, target)).await else {
         return Ok(false);
     };
-    let (mut running, mut progress) = (started?, request.progress);
+    let mut running = started?;
+    let mut progress = request.progress;
     while host.log_dirs.moves().report(request, progress) {
         if progress.is_caught_up {
             let finished = host.io.run(move || running.finish()).await;

@@ -82,7 +82,8 @@ impl RequestedMoves {
     }
 
     pub(crate) fn remove(&self, done: &RequestedMove) {
-        let (mut requested, partition) = (self.requested.lock(), done.log.partition());
+        let mut requested = self.requested.lock();
+        let partition = done.log.partition();
         if requested.get(partition).is_some_and(|it| it.is_same(done)) {
             requested.remove(partition);
         }

@@ -94,7 +94,8 @@ impl Tails {
 
     /// Forgets a log. Returns `false` if it was unknown.
     pub(crate) fn remove(&self, log: &KeptLog) -> bool {
-        let (mut logs, key) = (self.logs.lock(), (log.topic_id, log.index));
+        let mut logs = self.logs.lock();
+        let key = (log.topic_id, log.index);
         self.damaged_at.lock().remove(&key);
         let all = logs.remove(&key).unwrap_or_default();
         let (same, others): (Vec<_>, Vec<_>) = all.into_iter().partition(|it| it == log);

@@ -44,7 +44,8 @@ pub fn vouched(
 pub fn is_before_cut(dirs: &LogDirs, (image, node_id): (&Image, BrokerId), cut: &Cut) -> bool {
     let mut logs = dirs.all().iter().flat_map(|dir| dir.logs());
     logs.any(|log| {
-        let (topic_id, index) = (log.topic_id(), log.partition().partition);
+        let topic_id = log.topic_id();
+        let index = log.partition().partition;
         let state = image
             .topics()
             .by_id(topic_id)
@@ -89,7 +90,8 @@ pub fn begin_run(
 /// Returns `false` if a directory was rolled back to a snapshot. That directory no longer vouches
 /// for its records.
 pub async fn confirm(host: &Host, run: LastRun) -> bool {
-    let (dirs, broker_epoch) = (Arc::clone(&host.log_dirs), host.controller.broker_epoch());
+    let dirs = Arc::clone(&host.log_dirs);
+    let broker_epoch = host.controller.broker_epoch();
     let compare = move || {
         let has_ended = run.has_ended && run.broker_epoch >= dirs.last_broker_epoch();
         // A new directory has no earlier run to be rolled back to.
@@ -159,7 +161,8 @@ pub(crate) async fn vouch_again(host: &Host) {
     if !is_settled || host.replicas.has_broken() {
         return;
     }
-    let (log_dirs, broker_epoch) = (Arc::clone(&host.log_dirs), host.controller.broker_epoch());
+    let log_dirs = Arc::clone(&host.log_dirs);
+    let broker_epoch = host.controller.broker_epoch();
     let begin = move || {
         for dir in log_dirs.all() {
             if let Err(error) = dir.begin_run(broker_epoch, true) {
@@ -188,7 +191,8 @@ mod tests {
     fn a_broker_vouches_only_for_replicas_on_intact_disks() {
         let folder = tempfile::tempdir().unwrap();
         let paths = ["a", "b"].map(|name| folder.path().join(name));
-        let (topic_id, topic) = (TopicId::random(), TopicName::new("t").unwrap());
+        let topic_id = TopicId::random();
+        let topic = TopicName::new("t").unwrap();
         let dirs = open(&paths);
         assert!(begin_run(&dirs, None, false, 5).is_empty());
         for (index, dir) in (0..).zip(dirs.all()) {

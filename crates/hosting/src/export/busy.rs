@@ -33,11 +33,9 @@ impl<'h> BusyUploads<'h> {
 
     /// Starts tiering a partition if it is busy. Returns `true` if its export should [wait](Self::wait).
     pub async fn start(&self, captured: &Captured, resume: &Resume) -> bool {
-        let (partition, end, broker) = (
-            &captured.partition,
-            captured.offsets.end,
-            self.host.config.get(),
-        );
+        let partition = &captured.partition;
+        let end = captured.offsets.end;
+        let broker = self.host.config.get();
         let content = captured.content(broker.strandline.recovery_untiered_enable);
         let from = resume
             .offsets
@@ -49,10 +47,8 @@ impl<'h> BusyUploads<'h> {
         }
         let config = partition.config();
         let is_delayed = config.remote_copy_lag_ms != 0 || config.strandline_tier_max_delay_ms == 0;
-        let (interval_ms, pressures) = (
-            broker.strandline.recovery_interval_ms,
-            self.host.replicas.neighbours().pressures(),
-        );
+        let interval_ms = broker.strandline.recovery_interval_ms;
+        let pressures = self.host.replicas.neighbours().pressures();
         if let Some((bytes, roll_bytes)) = busy_bytes(interval_ms, is_delayed, &pressures)
             && self.has_bytes(captured, from, bytes).await
             && partition.can_tier_now(end)
@@ -78,7 +74,8 @@ impl<'h> BusyUploads<'h> {
 
     /// Waits for a partition's demanded uploads, unless they fail or stall.
     pub async fn wait(&mut self, captured: &Captured) {
-        let (partition, clock) = (&captured.partition, &self.host.clock);
+        let partition = &captured.partition;
+        let clock = &self.host.clock;
         while let Some(end) = partition.demanded_end()
             && partition.tiered_end() < captured.offsets.end
             && partition.can_tier_now(end)

@@ -43,7 +43,8 @@ impl Captured {
             .then(|| log.limit_compaction());
         let is_current = partition.is_high_watermark_current();
         // Both are read before the high watermark, so that they cannot be newer than it.
-        let (start, last_stable) = (log.stored_start_offset(), log.last_stable_offset());
+        let start = log.stored_start_offset();
+        let last_stable = log.last_stable_offset();
         is_current.then_some(Self {
             erasure: due_erasure(&partition, host),
             offsets: start..log.high_watermark().max(start),
@@ -97,7 +98,8 @@ impl Captured {
         packer: &mut Packer,
         host: &Host,
     ) -> Result<Update, ExportError> {
-        let (partition, kind) = (&self.partition, Kind::Export);
+        let partition = &self.partition;
+        let kind = Kind::Export;
         if partition.with_jobs(kind, |it| it.is_halted(kind)) == Some(true) {
             return Err(Refusal::Skipped("its export would have broken an invariant").into());
         }
@@ -115,9 +117,9 @@ impl Captured {
         packer: &mut Packer,
         host: &Host,
     ) -> Result<Update, ExportError> {
-        let (partition, chain, facts) = (&self.partition, self.partition.chain(), || {
-            self.facts(resume, host)
-        });
+        let partition = &self.partition;
+        let chain = self.partition.chain();
+        let facts = || self.facts(resume, host);
         let content = self.content(host.config.get().strandline.recovery_untiered_enable);
         let tiered_end = match Export::known_tiered_end(
             content,
@@ -155,11 +157,9 @@ impl Captured {
     }
 
     pub(super) fn facts(&self, resume: &Resume, host: &Host) -> Facts {
-        let (partition, log, config) = (
-            &self.partition,
-            self.partition.log(),
-            self.partition.config(),
-        );
+        let partition = &self.partition;
+        let log = self.partition.log();
+        let config = self.partition.config();
         Facts {
             // The tiered end and the log start explain a start on the disk only if they are read after it.
             local_start: log.local_log_start_offset(),
@@ -192,7 +192,8 @@ fn has_deadline(config: &TopicConfig) -> bool {
 
 /// Returns the log's `cleanings` if it must be exported again now.
 fn due_erasure(partition: &LedPartition, host: &Host) -> Option<u32> {
-    let (config, now_ms) = (partition.config(), host.clock.monotonic_ms());
+    let config = partition.config();
+    let now_ms = host.clock.monotonic_ms();
     let applies = has_deadline(&config) && partition.is_compacted_locally();
     let cleanings = applies.then(|| partition.log().cleanings())??;
     let is_due = partition

@@ -23,7 +23,8 @@ pub(super) async fn read(
     range: Range<Offset>,
     io: &Pool,
 ) -> Result<Batches, ExportError> {
-    let (log, from) = (Arc::clone(partition.log()), range.start);
+    let log = Arc::clone(partition.log());
+    let from = range.start;
     let read = io.run(move || read_log(&log, range)).await;
     let read = read.map_err(|_| RecoveryError::Cancelled)?;
     if read.is_ok() {
@@ -47,12 +48,16 @@ pub(super) fn read_log(log: &Log, range: Range<Offset>) -> Result<Batches, Expor
         .verify(from, &mut read)?
         .filter(|_| read.parts.is_empty())
     {
-        let (path, reason) = (log.folder().to_path_buf(), damage.reason);
+        let path = log.folder().to_path_buf();
+        let reason = damage.reason;
         return Err(LogError::Corrupt { path, reason }.into());
     }
     let bytes = read.join(STEP_BYTES, yield_on_any_thread)?;
     let batches = read.batches()?;
-    let (Some(first), Some(last)) = (batches.first(), batches.last()) else {
+    let Some(first) = batches.first() else {
+        return Err(Refusal::DELETED.into());
+    };
+    let Some(last) = batches.last() else {
         return Err(Refusal::DELETED.into());
     };
     let mut checked = 0;

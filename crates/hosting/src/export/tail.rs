@@ -42,20 +42,16 @@ async fn open(
     host: &Host,
     (id, index): (TopicId, i32),
 ) -> Result<Option<(OpenKeptLog, Arc<KeptTopicRecord>, TopicConfig)>, ExportError> {
-    let (logs, dirs) = (
-        host.replicas.tails.of((id, index)),
-        Arc::clone(&host.log_dirs),
-    );
+    let logs = host.replicas.tails.of((id, index));
+    let dirs = Arc::clone(&host.log_dirs);
     let kept = host.controller.image().undo().topic(id).cloned();
     let Some((topic, kept)) =
         kept.and_then(|it| Some((exported_config(&it, &host.config.get())?, it)))
     else {
         return Ok(None);
     };
-    let (partition, config) = (
-        TopicPartition::new(kept.name.clone(), index),
-        log_config(&topic, i64::MAX),
-    );
+    let partition = TopicPartition::new(kept.name.clone(), index);
+    let config = log_config(&topic, i64::MAX);
     let open = move || {
         let opened = logs.iter().filter_map(|it| {
             Some(dir_of(&dirs, it)?.open_kept(it, partition.clone(), config.clone()))
@@ -98,7 +94,8 @@ async fn tiered_offsets(
     log: &Log,
 ) -> Result<(Offset, Offset), ExportError> {
     let view = tier.open_partition(id, Leadership::default()).await?.view();
-    let (own, end) = (log.stored_start_offset(), view.end_offset().unwrap_or(0));
+    let own = log.stored_start_offset();
+    let end = view.end_offset().unwrap_or(0);
     // H-1: without its checkpoint, a log knows only its local start. S-20 applies if the chain ends earlier.
     Ok(match !log.is_log_start_known() && end >= own {
         true => (view.log_start_offset(), end),
@@ -119,14 +116,12 @@ pub async fn export_tail(
         .await?
         .zip(host.replicas.tier())
         .ok_or(gone)?;
-    let (log, id) = (
-        &open.log,
-        RemotePartitionId {
-            topic_id,
-            topic: kept.name.to_string(),
-            partition,
-        },
-    );
+    let log = &open.log;
+    let id = RemotePartitionId {
+        topic_id,
+        topic: kept.name.to_string(),
+        partition,
+    };
     let is_local = log.is_log_start_known()
         && !log.depends_on_bucket()
         && (!topic.remote_storage_enable || resume.content == Content::Compacted);
@@ -157,7 +152,8 @@ pub async fn export_tail(
             }
             Step::Read(range) | Step::Probe(range) => range,
         };
-        let (log, from) = (Arc::clone(log), range.start);
+        let log = Arc::clone(log);
+        let from = range.start;
         let read = host.io.run(move || read_log(&log, range)).await;
         if let Ok(Err(ExportError::Log(LogError::Corrupt { .. }))) = &read {
             let mut damaged = host.replicas.tails.damaged_at.lock();

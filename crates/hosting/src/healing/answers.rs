@@ -19,7 +19,8 @@ pub(crate) async fn batches(host: &Host, key: Key, offsets: Range<Offset>) -> An
     let Some(partition) = host.replicas.hosted_by_id(key) else {
         return Answer::Reached(false);
     };
-    let (log, wanted) = (Arc::clone(&partition.log), offsets.clone());
+    let log = Arc::clone(&partition.log);
+    let wanted = offsets.clone();
     match host.io.run(move || read(&log, wanted)).await {
         Ok(Ok(copy)) => Answer::Batches(copy),
         Ok(Err(LogError::Corrupt { .. })) => {
@@ -40,7 +41,8 @@ fn read(log: &Log, offsets: Range<Offset>) -> Result<Option<Vec<u8>>, LogError> 
     }
     let mut read = log.read(start, MAX_BYTES, offsets.end, false)?;
     if let Some(damage) = log.verify(start, &mut read)? {
-        let (path, reason) = (log.folder().to_path_buf(), damage.reason);
+        let path = log.folder().to_path_buf();
+        let reason = damage.reason;
         return Err(LogError::Corrupt { path, reason });
     }
     Ok(Some(read.join(MAX_BYTES, || ())?.into()))

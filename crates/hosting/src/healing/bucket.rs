@@ -32,7 +32,8 @@ impl Mender<'_> {
         key: &str,
         known: &DoubtedObject,
     ) -> Result<bool, TieringError> {
-        let (partition, remote) = (self.partition, self.remote);
+        let partition = self.partition;
+        let remote = self.remote;
         let Some(object) = remote.find_object(key).await? else {
             return Ok(true);
         };
@@ -51,7 +52,8 @@ impl Mender<'_> {
             self.note(key, |it| it.confirmed = Some(stamp));
         }
         lineage::check(partition, remote, self.epoch)?;
-        let (offsets, is_missing) = (object.offsets(), stamp.is_none());
+        let offsets = object.offsets();
+        let is_missing = stamp.is_none();
         if let Some(source) = self.replace(&object).await? {
             partition
                 .neighbours
@@ -72,23 +74,23 @@ impl Mender<'_> {
     }
 
     fn note(&self, key: &str, change: impl FnOnce(&mut DoubtedObject)) {
-        let (suspects, own) = (
-            &self.partition.neighbours.suspects,
-            self.partition.identity(),
-        );
+        let suspects = &self.partition.neighbours.suspects;
+        let own = self.partition.identity();
         suspects.with(own, |it| it.objects.get_mut(key).map(change));
     }
 
     /// Makes all replicas keep the object's records. Returns where the others' logs start.
     async fn pin(&self, key: &str) -> Vec<(BrokerId, Offset)> {
-        let (partition, neighbours) = (self.partition, &self.partition.neighbours);
+        let partition = self.partition;
+        let neighbours = &self.partition.neighbours;
         neighbours.suspects.add_object(
             partition.identity(),
             key,
             true,
             partition.clock.monotonic_ms(),
         );
-        let (members, mut starts) = (partition.members(), Vec::new());
+        let members = partition.members();
+        let mut starts = Vec::new();
         for id in neighbours
             .others()
             .into_iter()
@@ -109,7 +111,8 @@ impl Mender<'_> {
 
     /// Lets the other replicas delete the object's records. A pin that this misses ends by itself.
     pub(super) async fn unpin(&self, key: &str) {
-        let (partition, members) = (self.partition, self.partition.members());
+        let partition = self.partition;
+        let members = self.partition.members();
         let Some(siblings) = partition.neighbours.health.siblings.get() else {
             return;
         };
@@ -127,7 +130,9 @@ impl Mender<'_> {
 
     /// Returns the source of the intact copy, if this broker has one.
     async fn replace(&self, object: &ChainObject) -> Result<Option<&'static str>, TieringError> {
-        let (partition, remote, epoch) = (self.partition, self.remote, self.epoch);
+        let partition = self.partition;
+        let remote = self.remote;
+        let epoch = self.epoch;
         let ChainObject::Segment(entry) = object else {
             let is_done = remote
                 .rewrite(object, epoch, partition.clock.now_ms())
@@ -150,7 +155,9 @@ impl Mender<'_> {
     }
 
     async fn upload(&self, damaged: &SegmentEntry) -> Result<(), TieringError> {
-        let (partition, remote, epoch) = (self.partition, self.remote, self.epoch);
+        let partition = self.partition;
+        let remote = self.remote;
+        let epoch = self.epoch;
         let uploader = Uploader {
             partition,
             remote,
@@ -173,10 +180,12 @@ impl Mender<'_> {
 
     /// Gives the leadership to a replica that has the records. Returns `false` if none takes it.
     async fn hand_over(&self, object: &ChainObject, starts: Vec<(BrokerId, Offset)>) -> bool {
-        let (partition, leader_epoch) = (self.partition, self.epoch);
-        let (ChainObject::Segment(entry), Some(siblings)) =
-            (object, partition.neighbours.health.siblings.get())
-        else {
+        let partition = self.partition;
+        let leader_epoch = self.epoch;
+        let ChainObject::Segment(entry) = object else {
+            return false;
+        };
+        let Some(siblings) = partition.neighbours.health.siblings.get() else {
             return false;
         };
         for (successor, _) in starts

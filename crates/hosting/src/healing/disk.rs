@@ -88,7 +88,9 @@ fn note_remaining(partition: &Partition, searched: &Range<Offset>, left: &[(Flaw
             known
         });
     for (flaw, is_lost) in left.iter().filter(|it| !known.contains(&it.0.offsets())) {
-        let (offsets, path, reason) = (flaw.offsets(), flaw.path.display(), &flaw.damage.reason);
+        let offsets = flaw.offsets();
+        let path = flaw.path.display();
+        let reason = &flaw.damage.reason;
         let next = match is_lost {
             true => "no other replica and no object has them intact",
             false => "the repair waits for another replica or for the bucket",
@@ -202,13 +204,16 @@ impl Search<'_> {
             .suspects
             .repaired_on_disk
             .fetch_add(1, Ordering::Relaxed);
-        let (offsets, path, reason) = (flaw.offsets(), flaw.path.display(), &flaw.damage.reason);
+        let offsets = flaw.offsets();
+        let path = flaw.path.display();
+        let reason = &flaw.damage.reason;
         tracing::warn!(partition = %partition.id, ?offsets, %path, reason, source, "repaired records that were damaged on this disk");
         partition.watchers.wake();
     }
 
     async fn rebuild_epochs(&self, flaw: &Flaw, is_confirmed: bool) -> Result<bool, LogError> {
-        let (partition, at) = (self.partition, flaw.damage.from);
+        let partition = self.partition;
+        let at = flaw.damage.from;
         let is_changed = match self
             .on_log(move |log| log.rebuild_epochs(at, is_confirmed))
             .await
@@ -230,11 +235,11 @@ impl Search<'_> {
 
     /// Returns the first copy that has the flaw's bytes, and where it is.
     async fn find_copy(&self, flaw: &Flaw, evidence: &mut Evidence) -> Option<(Fit, &'static str)> {
-        let (partition, io, key) = (self.partition, self.io, self.partition.identity());
-        let (members, siblings) = (
-            partition.members(),
-            partition.neighbours.health.siblings.get(),
-        );
+        let partition = self.partition;
+        let io = self.io;
+        let key = self.partition.identity();
+        let members = partition.members();
+        let siblings = partition.neighbours.health.siblings.get();
         for id in members.replicas.iter().filter(|it| **it != members.me) {
             let question = Question::Batches {
                 partition: key,
@@ -290,7 +295,8 @@ impl Search<'_> {
 
     /// Gives up the local copy in favour of one that has the records in other bytes.
     async fn without_patch(&self, flaw: &Flaw, mut evidence: Evidence) -> Step {
-        let (partition, to) = (self.partition, flaw.damage.to);
+        let partition = self.partition;
+        let to = flaw.damage.to;
         // Another replica can lead without records that are not committed.
         evidence.is_on_replica |= flaw.damage.from >= partition.log.high_watermark()
             && !partition.others_in_sync().is_empty();
@@ -320,10 +326,8 @@ impl Search<'_> {
     }
 
     async fn drop_below(&self, end: Offset) -> bool {
-        let (end, now_ms) = (
-            local_retention::unpinned(self.partition, end),
-            self.partition.clock.now_ms(),
-        );
+        let end = local_retention::unpinned(self.partition, end);
+        let now_ms = self.partition.clock.now_ms();
         let dropped = self.on_log(move |log| {
             log.roll_below(end, now_ms)?;
             log.delete_local_below(end, now_ms)

@@ -22,7 +22,9 @@ pub(super) async fn of_cut(
     (id, index): Key,
     flaw: &Flaw,
 ) -> Result<Option<Vec<Batch>>, RecoveryError> {
-    let (offsets, mut batches, mut bytes) = (flaw.offsets(), Vec::new(), 0);
+    let offsets = flaw.offsets();
+    let mut batches = Vec::new();
+    let mut bytes = 0;
     let pieces = cut
         .get()
         .await?
@@ -110,12 +112,11 @@ pub(super) async fn of_chain(
     remote: &Arc<RemotePartition>,
     flaw: &Flaw,
 ) -> Result<Option<Vec<Batch>>, TieringError> {
-    let (view, offsets) = (remote.view(), flaw.offsets());
-    let (mut at, end) = (
-        // The chain can start within the first batch.
-        offsets.start.max(view.manifest().log_start_offset),
-        offsets.end.min(view.end_offset().unwrap_or(0)),
-    );
+    let view = remote.view();
+    let offsets = flaw.offsets();
+    // The chain can start within the first batch.
+    let mut at = offsets.start.max(view.manifest().log_start_offset);
+    let end = offsets.end.min(view.end_offset().unwrap_or(0));
     let mut parts = Vec::new();
     while at < end && view.contains(at) && (parts.len() as u64) < flaw.size_in_bytes() + SPARE_BYTES
     {
@@ -150,6 +151,7 @@ pub(super) fn parse(bytes: Vec<u8>) -> Option<Vec<Batch>> {
 
 /// Compares a flaw with a copy, on a thread that may block.
 pub(super) async fn fit(io: &Pool, flaw: &Flaw, copy: Option<Vec<Batch>>) -> Option<Fit> {
-    let (flaw, copy) = (flaw.clone(), copy?);
+    let flaw = flaw.clone();
+    let copy = copy?;
     io.run(move || flaw.fit(&copy)).await.ok()
 }

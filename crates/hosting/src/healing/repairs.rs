@@ -33,7 +33,8 @@ impl Work for Repairs {
     }
 
     async fn scan(&mut self) -> Scan {
-        let (replicas, mut scan) = (self.0.replicas.clone(), Scan::default());
+        let replicas = self.0.replicas.clone();
+        let mut scan = Scan::default();
         for key in replicas.neighbours().suspects.keys() {
             scan.checked += 1;
             match replicas.hosted_by_id(key) {
@@ -70,10 +71,8 @@ impl Work for Repairs {
     fn start(&mut self, Job { partition, .. }: Job) -> BoxFuture<'static, Outcome> {
         let io = self.0.io.clone();
         Box::pin(async move {
-            let (on_disk, in_bucket) = (
-                repair_log(&partition, &io).await,
-                repair_chain(&partition, &io).await,
-            );
+            let on_disk = repair_log(&partition, &io).await;
+            let in_bucket = repair_chain(&partition, &io).await;
             match (on_disk, in_bucket) {
                 (Left::Nothing, Ok(true)) => Outcome::DONE,
                 (_, Err(error))
@@ -100,12 +99,16 @@ enum Left {
 }
 
 async fn repair_log(partition: &Partition, io: &Pool) -> Left {
-    let (suspects, key) = (&partition.neighbours.suspects, partition.identity());
+    let suspects = &partition.neighbours.suspects;
+    let key = partition.identity();
     let mut ranges = suspects.with(key, |it| {
         [it.flaws.clone(), Vec::from_iter(it.on_disk.take())].concat()
     });
     ranges.sort_by_key(|it| it.start);
-    let (Some(first), Some(end)) = (ranges.first(), ranges.iter().map(|it| it.end).max()) else {
+    let Some(first) = ranges.first() else {
+        return Left::Nothing;
+    };
+    let Some(end) = ranges.iter().map(|it| it.end).max() else {
         return Left::Nothing;
     };
     let offsets = first.start..end.saturating_add(1);
@@ -123,13 +126,17 @@ async fn repair_log(partition: &Partition, io: &Pool) -> Left {
 
 /// Returns `true` if no damaged object remains.
 async fn repair_chain(partition: &Partition, io: &Pool) -> Result<bool, TieringError> {
-    let (suspects, key) = (&partition.neighbours.suspects, partition.identity());
+    let suspects = &partition.neighbours.suspects;
+    let key = partition.identity();
     let (listing, has_objects) =
         suspects.with(key, |it| (it.listing.take(), !it.objects.is_empty()));
-    let (chain, Some(epoch)) = (partition.chain(), partition.term_epoch()) else {
+    let chain = partition.chain();
+    let Some(epoch) = partition.term_epoch() else {
         return Ok(tell_leader(partition).await);
     };
-    if let (Some(listing), Some(remote)) = (listing, chain.get()) {
+    if let Some(listing) = listing
+        && let Some(remote) = chain.get()
+    {
         for object in remote.unlisted(&listing).await? {
             suspects.add_object(key, &object, true, partition.clock.monotonic_ms());
         }
@@ -137,15 +144,13 @@ async fn repair_chain(partition: &Partition, io: &Pool) -> Result<bool, TieringE
         return Ok(true);
     }
     let remote = &chain.open().await?;
-    let (mender, mut result) = (
-        Mender {
-            partition,
-            remote,
-            epoch,
-            io,
-        },
-        Ok(true),
-    );
+    let mender = Mender {
+        partition,
+        remote,
+        epoch,
+        io,
+    };
+    let mut result = Ok(true);
     for (object, known) in suspects.with(key, |it| it.objects.clone()) {
         match mender.repair(&object, &known).await {
             Ok(true) => {
@@ -161,11 +166,15 @@ async fn repair_chain(partition: &Partition, io: &Pool) -> Result<bool, TieringE
 
 /// Returns `true` if the leader knows of all objects that this follower has found damaged.
 async fn tell_leader(partition: &Partition) -> bool {
-    let (neighbours, key) = (&partition.neighbours, partition.identity());
+    let neighbours = &partition.neighbours;
+    let key = partition.identity();
     let leader = partition.replica().followed_leader().map(|it| it.0);
     let objects = neighbours.suspects.with(key, |it| it.objects.clone());
     for (object, _) in objects.into_iter().filter(|it| !it.1.is_shared) {
-        let (Some(leader), Some(siblings)) = (leader, neighbours.health.siblings.get()) else {
+        let Some(leader) = leader else {
+            return false;
+        };
+        let Some(siblings) = neighbours.health.siblings.get() else {
             return false;
         };
         let question = Question::Damaged {

@@ -20,10 +20,8 @@ pub fn suspect_offsets(partition: &Partition, offsets: Range<Offset>) {
 /// Asks for a repair if the error is about a damaged or missing object. From now on, the log keeps its records.
 pub(crate) fn suspect_object(partition: &Partition, error: &TieringError) {
     if let Some(key) = error.damaged_key() {
-        let (suspects, now_ms) = (
-            &partition.neighbours.suspects,
-            partition.clock.monotonic_ms(),
-        );
+        let suspects = &partition.neighbours.suspects;
+        let now_ms = partition.clock.monotonic_ms();
         suspects.add_object(partition.identity(), key, false, now_ms);
         partition.ask_for(Kind::Repair);
     }
@@ -31,13 +29,11 @@ pub(crate) fn suspect_object(partition: &Partition, error: &TieringError) {
 
 /// Returns the offset from which the log must keep its tiered records for a repair.
 pub(crate) fn pinned_from(partition: &Partition) -> Offset {
-    let (start, now_ms) = (
-        // An object that has the log start needs only the records from there on.
-        Some(partition.log.local_log_start_offset())
-            .filter(|it| *it > partition.log.log_start_offset())
-            .unwrap_or(0),
-        partition.clock.monotonic_ms(),
-    );
+    // An object that has the log start needs only the records from there on.
+    let start = Some(partition.log.local_log_start_offset())
+        .filter(|it| *it > partition.log.log_start_offset())
+        .unwrap_or(0);
+    let now_ms = partition.clock.monotonic_ms();
     partition
         .neighbours
         .suspects

@@ -51,7 +51,8 @@ impl Scrub {
 
     /// Reads the file at the first call. Later, writes it if its content has changed.
     async fn sync(&mut self) -> Option<()> {
-        let (host, suspects) = (&self.host, &self.host.replicas.neighbours().suspects);
+        let host = &self.host;
+        let suspects = &self.host.replicas.neighbours().suspects;
         let dir = host.log_dirs.online().next()?.path().to_owned();
         if self.saved.is_none() {
             let saved = host.io.run(move || Saved::read(&dir)).await.ok()?;
@@ -100,11 +101,10 @@ impl Work for Scrub {
 
     async fn scan(&mut self) -> Scan {
         self.sync().await;
-        let (host, mut scan) = (&self.host, Scan::default());
-        let (interval_ms, now_ms) = (
-            host.config.get().strandline.tier_scrub_interval_ms,
-            host.clock.now_ms(),
-        );
+        let host = &self.host;
+        let mut scan = Scan::default();
+        let interval_ms = host.config.get().strandline.tier_scrub_interval_ms;
+        let now_ms = host.clock.now_ms();
         let elapsed_ms = host.clock.monotonic_ms()
             - std::mem::replace(&mut self.scanned_ms, host.clock.monotonic_ms());
         let Some(tier) = host.replicas.tier().filter(|_| interval_ms > 0) else {
@@ -115,8 +115,10 @@ impl Work for Scrub {
         let led: Vec<_> = led
             .filter_map(|it| Some((it.chain().get()?.size_in_bytes(), it)))
             .collect();
-        let (mut state, mut bytes, mut oldest_ms, mut has_full) =
-            (self.state.lock(), 0, now_ms, false);
+        let mut state = self.state.lock();
+        let mut bytes = 0;
+        let mut oldest_ms = now_ms;
+        let mut has_full = false;
         state
             .passes
             .retain(|key, _| host.replicas.is_assigned(*key));
@@ -157,7 +159,8 @@ impl Work for Scrub {
             let Some(remote) = partition.chain().get().filter(|_| is_on) else {
                 return Outcome::SKIPPED;
             };
-            let (background, of) = (remote.background().clone(), Arc::clone(&partition));
+            let background = remote.background().clone();
+            let of = Arc::clone(&partition);
             let work = async move { check_next(&of, &remote, &state).await };
             match background.run("scrub an object", work).await {
                 Some(Ok(has_more)) => Outcome::Done { has_more },
@@ -174,7 +177,8 @@ async fn check_next(
     remote: &RemotePartition,
     state: &Mutex<State>,
 ) -> Result<bool, TieringError> {
-    let (key, view) = (partition.identity(), remote.view());
+    let key = partition.identity();
+    let view = remote.view();
     let change = |change: &dyn Fn(&mut Pass)| state.lock().passes.get_mut(&key).map(change);
     let Some(at) = state.lock().passes.get(&key).and_then(|it| it.next) else {
         return Ok(false);
@@ -210,7 +214,8 @@ async fn check_next(
         change(&Pass::finish);
         return Ok(false);
     };
-    let (next, bytes) = (entry.next_offset(), entry.object_bytes);
+    let next = entry.next_offset();
+    let bytes = entry.object_bytes;
     if let Some(price) = remote.price_of_check(&entry) {
         if !state.lock().allowance.spend(price) {
             return Ok(true);

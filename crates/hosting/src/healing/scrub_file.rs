@@ -21,10 +21,8 @@ pub(super) struct Saved {
 impl Saved {
     /// Blocks.
     pub(super) fn read(dir: &Path) -> Self {
-        let (bytes, mut saved) = (
-            std::fs::read(dir.join(NAME)).unwrap_or_default(),
-            Self::default(),
-        );
+        let bytes = std::fs::read(dir.join(NAME)).unwrap_or_default();
+        let mut saved = Self::default();
         for line in String::from_utf8_lossy(&bytes).lines() {
             saved.add(&line.split(' ').collect::<Vec<_>>());
         }
@@ -61,7 +59,8 @@ impl Saved {
             },
         ) in &self.passes
         {
-            let (full_ms, next) = (full_ms.unwrap_or(-1), next.unwrap_or(-1));
+            let full_ms = full_ms.unwrap_or(-1);
+            let next = next.unwrap_or(-1);
             let _ = writeln!(text, "pass {id} {index} {began_ms} {full_ms} {next}");
         }
         for ((id, index), object) in &self.damaged {

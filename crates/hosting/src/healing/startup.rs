@@ -23,10 +23,12 @@ pub async fn repair_unloaded(
     tier: Option<&RemoteTier>,
     io: &Pool,
 ) -> bool {
-    let (of, own) = (Arc::clone(dir), id.clone());
+    let of = Arc::clone(dir);
+    let own = id.clone();
     // The next load reports a file that cannot be read.
     let flaws = io.run(move || of.flaws_of_unloaded(&own, is_dense)).await;
-    let (cut, mut has_answers) = (tier.map(NewestCut::new), true);
+    let cut = tier.map(NewestCut::new);
+    let mut has_answers = true;
     let flaws: Vec<_> = flaws.into_iter().flatten().flatten().collect();
     let is_one_epoch = flaws.iter().filter(|it| it.is_about_epoch()).count() == 1;
     for flaw in flaws {
@@ -89,11 +91,9 @@ async fn find_copy(
 }
 
 async fn write(partition: &TopicPartition, flaw: Flaw, patch: Patch, io: &Pool) {
-    let (offsets, path, reason) = (
-        flaw.offsets(),
-        flaw.path.clone(),
-        flaw.damage.reason.clone(),
-    );
+    let offsets = flaw.offsets();
+    let path = flaw.path.clone();
+    let reason = flaw.damage.reason.clone();
     if let Ok(Ok(())) = io.run(move || flaw.write(&patch)).await {
         tracing::warn!(%partition, ?offsets, path = %path.display(), reason, "repaired records that were damaged on this disk");
     }

@@ -23,10 +23,8 @@ pub(super) async fn watch(host: &Host) {
         true => CLUSTER_INTERVAL,
         false => STANDALONE_INTERVAL,
     };
-    let (dirs, verdict) = (
-        host.log_dirs.all(),
-        &host.replicas.neighbours().health.verdict,
-    );
+    let dirs = host.log_dirs.all();
+    let verdict = &host.replicas.neighbours().health.verdict;
     let mut latches = vec![[Latch::default(); 2]; dirs.len()];
     loop {
         let began = host.clock.instant();

@@ -16,10 +16,12 @@ use crate::replication::leader::Leader;
 /// # Errors
 /// Fails if the leader gives no answer.
 pub async fn learn_tiered_end(partition: &Partition) -> Result<Option<FollowerPosition>, AskError> {
-    let (log, followed) = (&partition.log, Follower::of(partition).leader_to_follow());
-    let (Some((leader, leader_epoch)), Some(siblings)) =
-        (followed, partition.neighbours.health.siblings.get())
-    else {
+    let log = &partition.log;
+    let followed = Follower::of(partition).leader_to_follow();
+    let Some((leader, leader_epoch)) = followed else {
+        return Ok(None);
+    };
+    let Some(siblings) = partition.neighbours.health.siblings.get() else {
         return Ok(None);
     };
     let is_tiered = || partition.config().remote_storage_enable;

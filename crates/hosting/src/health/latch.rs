@@ -36,7 +36,8 @@ mod tests {
 
     #[test]
     fn relapses_lengthen_the_hold_and_a_quiet_time_resets_it() {
-        let (mut latch, mut now_ms) = (Latch::default(), 0);
+        let mut latch = Latch::default();
+        let mut now_ms = 0;
         assert!(!latch.observe(false, now_ms));
         let mut hold_after = |pause_ms| {
             now_ms += pause_ms;

@@ -26,8 +26,10 @@ pub(super) async fn watch(host: &Host, siblings: &dyn Siblings) {
         return std::future::pending().await;
     }
     let neighbours = host.replicas.neighbours();
-    let (mut latch, mut failures) = (Latch::default(), 0_u32);
-    let (holds_isrs, mut was_silent) = (&neighbours.health.holds_isrs, false);
+    let mut latch = Latch::default();
+    let mut failures = 0_u32;
+    let holds_isrs = &neighbours.health.holds_isrs;
+    let mut was_silent = false;
     loop {
         host.clock.sleep(CHECK_INTERVAL).await;
         let others = neighbours.others();

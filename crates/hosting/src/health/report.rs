@@ -25,7 +25,8 @@ pub(super) async fn run(host: &Host, siblings: &dyn Siblings) {
         return std::future::pending().await;
     }
     let mut verdicts = host.replicas.neighbours().health.verdict.subscribe();
-    let (mut is_disk_confirmed, mut logged) = (false, Vec::new());
+    let mut is_disk_confirmed = false;
+    let mut logged = Vec::new();
     let refusals = Throttle::new(REPEATED_LINE_INTERVAL_MS);
     loop {
         let _ = host.clock.timeout(CHECK_INTERVAL, verdicts.changed()).await;

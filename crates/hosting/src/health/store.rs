@@ -67,7 +67,8 @@ pub(super) async fn watch(host: &Host) {
     let Some(tier) = host.replicas.tier() else {
         return std::future::pending().await;
     };
-    let (neighbours, mut signs) = (host.replicas.neighbours(), Signs::default());
+    let neighbours = host.replicas.neighbours();
+    let mut signs = Signs::default();
     loop {
         host.clock.sleep(CHECK_INTERVAL).await;
         let (has_failed, is_silent) = signs.observe(tier.bucket().activity());
@@ -109,7 +110,9 @@ pub(super) async fn answer(host: &Host) -> Answer {
 /// Decides whether only this broker has lost the bucket. Runs until cancelled.
 pub(super) async fn compare(host: &Host, siblings: &dyn Siblings) {
     let health = &host.replicas.neighbours().health;
-    let (mut latch, mut is_alone, mut down_since_ms) = (Latch::default(), false, None);
+    let mut latch = Latch::default();
+    let mut is_alone = false;
+    let mut down_since_ms = None;
     let judge = |latch: &mut Latch, is_alone| {
         let is_on = latch.observe(is_alone, host.clock.monotonic_ms());
         let set = |it: &mut Verdict| std::mem::replace(&mut it.has_no_bucket, is_on) != is_on;
@@ -118,10 +121,8 @@ pub(super) async fn compare(host: &Host, siblings: &dyn Siblings) {
     let mut next_survey = host.clock.instant();
     loop {
         host.clock.sleep(CHECK_INTERVAL).await;
-        let (is_down, now_ms) = (
-            host.replicas.neighbours().pressures().store == Store::Down,
-            host.clock.monotonic_ms(),
-        );
+        let is_down = host.replicas.neighbours().pressures().store == Store::Down;
+        let now_ms = host.clock.monotonic_ms();
         down_since_ms = is_down.then(|| down_since_ms.unwrap_or(now_ms));
         is_alone &= is_down;
         judge(&mut latch, is_alone);

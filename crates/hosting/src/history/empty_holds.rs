@@ -15,7 +15,8 @@ const RETRY_DELAY: Duration = Duration::from_secs(2);
 const PARALLEL: usize = 16;
 
 pub(super) async fn run(host: &Host, metadata: &Metadata, tier: &RemoteTier) {
-    let (mut checked, mut images) = (HashSet::new(), metadata.subscribe());
+    let mut checked = HashSet::new();
+    let mut images = metadata.subscribe();
     loop {
         let image = images.borrow_and_update().clone();
         let is_in_charge = image.cluster().exporter() == Some(host.replicas.neighbours().node_id);

@@ -83,7 +83,9 @@ impl Work for Hiding {
             self.commit().await;
             return Scan::default();
         }
-        let (image, mut due, mut checked) = (self.metadata.image(), Vec::new(), 0);
+        let image = self.metadata.image();
+        let mut due = Vec::new();
+        let mut checked = 0;
         let holds = image
             .undo()
             .holds()
@@ -134,7 +136,8 @@ struct Search {
 
 impl Search {
     fn of(partition: &Partition) -> Option<Self> {
-        let (retention, remote) = (lowered_retention(partition)?, partition.chain().get()?);
+        let retention = lowered_retention(partition)?;
+        let remote = partition.chain().get()?;
         let range = partition.log.log_start_offset()..lag::highest_tiered_offset(partition)? + 1;
         // The metadata may not have the last result yet.
         let last = partition
@@ -191,10 +194,10 @@ async fn expired(partition: Arc<Partition>) -> Option<Result<Found, TieringError
 }
 
 fn log(image: &Image, record: &HideRecordsRecord) {
-    let (Some(topic), Some(hold)) = (
-        image.topics().by_id(record.topic_id),
-        image.undo().hold(record.topic_id),
-    ) else {
+    let Some(topic) = image.topics().by_id(record.topic_id) else {
+        return;
+    };
+    let Some(hold) = image.undo().hold(record.topic_id) else {
         return;
     };
     let reason = "lowered retention";

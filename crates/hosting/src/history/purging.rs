@@ -63,16 +63,19 @@ fn since_ms(image: &Image, key: UndoKey) -> Option<i64> {
 /// Makes the changes final whose window is over.
 pub(super) async fn end_windows(host: &Host, metadata: &Metadata, tier: &RemoteTier) {
     let mut returned = Returned::default();
-    let (mut known, mut is_from_start) = (HashMap::<UndoKey, Seen>::new(), false);
+    let mut known = HashMap::<UndoKey, Seen>::new();
+    let mut is_from_start = false;
     loop {
-        let (image, now) = (metadata.image(), snapshot::now(&host.clock));
+        let image = metadata.image();
+        let now = snapshot::now(&host.clock);
         let open: Vec<_> = image
             .undo()
             .windows()
             .filter(|it| !it.1.is_purging && !returned.contains(&image, it.0))
             .collect();
         let seen = |(key, window): &(UndoKey, UndoWindow)| {
-            let (since_ms, Now { monotonic_ms, .. }) = (window.since_ms, now);
+            let since_ms = window.since_ms;
+            let Now { monotonic_ms, .. } = now;
             let earlier = known.get(key).filter(|it| it.since_ms == since_ms).copied();
             (
                 *key,
@@ -144,7 +147,8 @@ async fn early(host: &Host, image: &Image, mut open: Vec<(UndoKey, UndoWindow)>)
 /// principal that deletes many topics therefore ends only its own windows.
 fn excess<'a, T>(oldest_first: Vec<T>, limit: usize, principal: impl Fn(&T) -> &'a str) -> Vec<T> {
     let count = oldest_first.len().saturating_sub(limit);
-    let (mut later, mut ranked) = (HashMap::<_, usize>::new(), Vec::new());
+    let mut later = HashMap::<_, usize>::new();
+    let mut ranked = Vec::new();
     for entry in oldest_first.into_iter().rev().filter(|_| count > 0) {
         let rank = later.entry(principal(&entry)).or_default();
         *rank += 1;
@@ -176,7 +180,8 @@ async fn is_store_full(host: &Host) -> bool {
 
 /// Deletes the records of the changes that are final.
 pub(super) async fn delete_records(host: &Host, metadata: &Metadata, tier: &RemoteTier) {
-    let (warnings, mut pause) = (Throttle::new(60_000), INTERVAL);
+    let warnings = Throttle::new(60_000);
+    let mut pause = INTERVAL;
     loop {
         host.clock.sleep(pause).await;
         let image = metadata.image();
@@ -188,7 +193,8 @@ pub(super) async fn delete_records(host: &Host, metadata: &Metadata, tier: &Remo
         let keys: Vec<_> = keys
             .filter(|_| is_in_charge(host, &image) && !tier.is_locked())
             .collect();
-        let (mut done, count) = (Vec::new(), keys.len());
+        let mut done = Vec::new();
+        let count = keys.len();
         for key in keys {
             let (topic_id, topic) = topic_of(&image, key);
             match delete(host, &image, tier, key).await {

@@ -33,7 +33,8 @@ impl Returned {
         image: &Image,
         due: Vec<UndoKey>,
     ) -> Vec<UndoKey> {
-        let (newest, mut ended) = (NewestCut::new(tier), Vec::new());
+        let newest = NewestCut::new(tier);
+        let mut ended = Vec::new();
         for key in due {
             let Some(kept) = kept(image, key) else {
                 ended.push(key);

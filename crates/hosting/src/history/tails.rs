@@ -34,7 +34,8 @@ pub async fn release(host: &Host, fate: impl Fn(&KeptLog) -> Fate) {
     }
     let _unused = tails.in_use.lock().await;
     for (fate, log) in chosen.into_iter().filter(|it| tails.remove(&it.1)) {
-        let (dirs, is_unique) = (Arc::clone(&host.log_dirs), fate == Fate::SetAside);
+        let dirs = Arc::clone(&host.log_dirs);
+        let is_unique = fate == Fate::SetAside;
         let remove =
             move || dir_of(&dirs, &log).map_or(Ok(()), |dir| dir.release_kept(&log, is_unique));
         if let Ok(Err(error)) = host.io.run(remove).await {
@@ -52,10 +53,8 @@ pub(super) async fn run(host: &Host) {
             host.replicas.tails.added.notified().await;
         }
         host.clock.sleep(INTERVAL).await;
-        let (dirs, percent) = (
-            Arc::clone(&host.log_dirs),
-            host.config.get().strandline.disk_watermark_percent,
-        );
+        let dirs = Arc::clone(&host.log_dirs);
+        let percent = host.config.get().strandline.disk_watermark_percent;
         let short = move || {
             Vec::from_iter(
                 dirs.online()
@@ -87,7 +86,8 @@ pub(super) async fn run(host: &Host) {
 }
 
 fn fate(image: &Image, log: &KeptLog) -> Fate {
-    let (id, past) = (log.topic_id, image.past());
+    let id = log.topic_id;
+    let past = image.past();
     if image.topics().by_id(id).is_none() {
         return match image.undo().topic(id) {
             Some(kept) if !kept.window.is_purging => Fate::Wait,

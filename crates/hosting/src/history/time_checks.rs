@@ -49,7 +49,8 @@ impl Source {
 
 pub(super) async fn run(host: &Host, source: Option<Source>) {
     let Some(source) = source else { return };
-    let (second, mut retry_delay) = (&host.replicas.neighbours().second_clock, RETRY_DELAY);
+    let second = &host.replicas.neighbours().second_clock;
+    let mut retry_delay = RETRY_DELAY;
     loop {
         let mut pause = CHECK_INTERVAL;
         if second.is_due(snapshot::now(&host.clock)) {

@@ -111,11 +111,13 @@ mod tests {
             dir.create_log(id, TopicId::random(), LogConfig::default())
                 .unwrap()
         };
-        let (large, small) = (create(0), create(1));
+        let large = create(0);
+        let small = create(1);
         let rooms = [(); 2].map(|()| Arc::new(AppendRoom::default()));
         // Block the writer after the first batch.
         let (resume, wait) = mpsc::channel::<()>();
-        let (wait, room) = (parking_lot::Mutex::new(wait), Arc::clone(&rooms[0]));
+        let wait = parking_lot::Mutex::new(wait);
+        let room = Arc::clone(&rooms[0]);
         large.set_on_written(Box::new(move |_| {
             let _ = wait.lock().recv();
             room.notify_progress();

@@ -61,10 +61,12 @@ impl Chain {
             return Ok(remote);
         }
         let tier = self.0.tier.as_ref().ok_or(TieringError::Deleted)?;
-        let (tier, chain) = (Arc::clone(tier), Arc::clone(&self.0));
+        let tier = Arc::clone(tier);
+        let chain = Arc::clone(&self.0);
         detached("open a chain", async move {
             let _opening = opening;
-            let (id, permit) = (chain.id.clone(), chain.permit.clone());
+            let id = chain.id.clone();
+            let permit = chain.permit.clone();
             let remote = tier.open_partition(id, permit).await?;
             chain.opened.store(Some(Arc::clone(&remote)));
             Ok(remote)
@@ -113,7 +115,8 @@ impl Chain {
         if self.is_loaded_since(since_ms) {
             return Ok(());
         }
-        let (chain, clock) = (Arc::clone(&self.0), clock.clone());
+        let chain = Arc::clone(&self.0);
+        let clock = clock.clone();
         detached("refresh a chain", async move {
             let _opening = opening;
             remote.refresh().await?;
@@ -195,7 +198,8 @@ impl Chain {
         };
         let remote = match self.open().await {
             Err(error) if error.is_corruption() => {
-                let (id, permit) = (self.0.id.clone(), self.0.permit.clone());
+                let id = self.0.id.clone();
+                let permit = self.0.permit.clone();
                 tier.open_for_deletion(id, permit, clock.now_ms()).await
             }
             opened => opened,

@@ -149,16 +149,19 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn batches_pass_at_the_rate_until_the_limit_expires() {
-        let (intake, clock) = (Intake::default(), Clock::system());
+        let intake = Intake::default();
+        let clock = Clock::system();
         let source = || Source::Follower(BrokerId(2));
         intake.set(source(), Some(1000), clock.monotonic());
-        let (limits, began) = (intake.limits().unwrap(), clock.instant());
+        let limits = intake.limits().unwrap();
+        let began = clock.instant();
         for _ in 0..300 {
             intake.set(source(), Some(1000), clock.monotonic());
             limits[0].pass(10, &clock, || false).await;
         }
         assert!((2.9..3.4).contains(&clock.since(began).as_secs_f64()));
-        let (renewed, mut passed) = (clock.instant(), 0);
+        let renewed = clock.instant();
+        let mut passed = 0;
         while clock.since(renewed) < LIFETIME - STEP {
             limits[0].pass(10, &clock, || false).await;
             passed += 10;
@@ -178,7 +181,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn small_batches_pass_a_waiting_one_up_to_the_credit() {
-        let (intake, clock) = (Intake::default(), Clock::system());
+        let intake = Intake::default();
+        let clock = Clock::system();
         intake.set(Source::Disk(Vec::new()), Some(1), clock.monotonic());
         let limit = &intake.limits().unwrap()[0];
         limit.pass(1_000_500, &clock, || false).await;

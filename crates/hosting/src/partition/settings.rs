@@ -46,7 +46,8 @@ impl TopicSettings {
         hold: Option<Arc<RetentionHold>>,
     ) -> Arc<Self> {
         let name = image.name();
-        let (broker, kind) = (live.get(), TopicKind::of(name));
+        let broker = live.get();
+        let kind = TopicKind::of(name);
         let (topic, errors) = TopicConfig::resolve_stored(overrides, &broker, kind);
         for error in errors.iter() {
             tracing::warn!(topic = %name, %error, "ignoring an invalid stored topic setting");

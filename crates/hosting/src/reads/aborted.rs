@@ -34,7 +34,8 @@ pub struct LocalAborts<'p> {
 impl LocalAborts<'_> {
     /// Returns the whole list, sorted by first offset. Waits only if the range starts in the bucket.
     pub async fn complete(self) -> Result<Vec<Aborted>, PartitionError> {
-        let (Range { start, end }, partition) = (self.offsets, self.partition);
+        let Range { start, end } = self.offsets;
+        let partition = self.partition;
         let (mut found, cleaned_end) = match aborted_in_copy(partition, start..end) {
             Some(listed) => listed,
             None => {
@@ -107,7 +108,8 @@ fn aborted_in_copy(
         .remote_fetch_max_wait()
         .as_millis();
     let copy = cleaned::usable_copy(partition, i64::try_from(read_ms).ok()?)?;
-    let (facts, local_start) = (copy.facts, partition.log.local_log_start_offset());
+    let facts = copy.facts;
+    let local_start = partition.log.local_log_start_offset();
     if offsets.start >= facts.cleaned_end.max(local_start) {
         return Some((Vec::new(), 0));
     }
@@ -132,8 +134,8 @@ async fn aborted_in_bucket(
     let offset = partition.log.local_log_start_offset();
     let listed = chain.read(|remote| async move {
         let view = remote.view();
-        let (log_start_offset, end_offset) =
-            (view.log_start_offset(), view.end_offset().unwrap_or(0));
+        let log_start_offset = view.log_start_offset();
+        let end_offset = view.end_offset().unwrap_or(0);
         // The cached manifest is stale if it ends before the local log starts. The segments in
         // between may hold an abort marker, so the list could be incomplete.
         if end_offset < offset {

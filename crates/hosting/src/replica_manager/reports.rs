@@ -90,7 +90,8 @@ impl ReplicaManager {
     /// Returns the number of local partitions whose electable replicas are all offline, and the
     /// brokers of those replicas.
     pub(crate) fn leaderless_partitions(&self) -> (usize, BTreeSet<BrokerId>) {
-        let (mut partitions, mut awaited) = (0, BTreeSet::new());
+        let mut partitions = 0;
+        let mut awaited = BTreeSet::new();
         for topic in self.index.load().by_name.values() {
             for image in topic
                 .followed
@@ -142,7 +143,8 @@ impl ReplicaManager {
         let flag = &self.neighbours.isr.has_damage;
         flag.swap(false, Ordering::AcqRel);
         let topics = self.index.load();
-        let (mut failed, mut has_damage) = (Vec::new(), false);
+        let mut failed = Vec::new();
+        let mut has_damage = false;
         for topic in topics.by_name.values() {
             let has_others = |index: &i32| {
                 let image = topic.image.partition(*index);

@@ -122,7 +122,8 @@ impl ReplicaManager {
     ) -> Result<Option<Arc<Partition>>, LogError> {
         let _changing = self.changing.lock();
         let mut index = Index::clone(&self.index.load());
-        let (id, number) = (&old.id, old.id.partition);
+        let id = &old.id;
+        let number = old.id.partition;
         let topic = index.by_name.get(&id.topic);
         let is_here = |topic: &&Arc<HostedTopic>| {
             let here = topic.followed.get(&number);
@@ -135,13 +136,15 @@ impl ReplicaManager {
         let Some(image) = topic.image.partition(number) else {
             return Ok(None);
         };
-        let (from, to) = (old.log.log_end_offset(), start.next_offset);
+        let from = old.log.log_end_offset();
+        let to = start.next_offset;
         let succession = old.log.expect_successor(start.log_start_offset, to);
         if !Follower::of(old).delete_for_restart(position, start)? {
             return Ok(None);
         }
         tracing::info!(partition = %id, from, to, "recreating the follower's log at a new offset");
-        let (settings, topic_id) = (self.settings_of(topic), old.log.topic_id());
+        let settings = self.settings_of(topic);
+        let topic_id = old.log.topic_id();
         let config = settings.log(&settings.topic, id);
         let dir = self.log_dirs.dir_for(id, topic_id);
         let log = dir.and_then(|dir| dir.create_log_at(id.clone(), topic_id, config, start));
@@ -186,7 +189,8 @@ impl ReplicaManager {
             ..
         } = queued;
         let (topic, image) = self.still_queued(&id, topic_id, queued.image.leader_epoch)?;
-        let (settings, shared) = (self.settings_of(&topic), (&self.neighbours, &self.clock));
+        let settings = self.settings_of(&topic);
+        let shared = (&self.neighbours, &self.clock);
         let partition = Partition::new(log, id.clone(), &image, settings, chain, shared);
         self.neighbours.doubts.remove(partition.identity());
         {
@@ -214,7 +218,8 @@ impl ReplicaManager {
         image: &PartitionImage,
         settings: &TopicSettings,
     ) -> bool {
-        let (doubts, key) = (&self.neighbours.doubts, (topic_id, id.partition));
+        let doubts = &self.neighbours.doubts;
+        let key = (topic_id, id.partition);
         let is_doubtful = doubts.is_unsettled(key) || self.is_unproven(key, local, image);
         is_doubtful && self.may_be_in_bucket(local, settings)
             || self.must_rewind(key, image)
@@ -231,7 +236,8 @@ impl ReplicaManager {
         image: &PartitionImage,
         settings: &TopicSettings,
     ) -> bool {
-        let (doubts, key) = (&self.neighbours.doubts, partition.identity());
+        let doubts = &self.neighbours.doubts;
+        let key = partition.identity();
         let has_no_proof = image.unclean_epoch().is_some() && doubts.is_unsettled(key);
         let is_doubtful = !is_led && (has_no_proof || doubts.distrusts_isr(key))
             || self.is_unproven(key, Some(&partition.log), image);

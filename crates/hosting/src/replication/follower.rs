@@ -122,7 +122,8 @@ impl<'p> Follower<'p> {
 
     /// Returns `true` if this follower should continue at the end of the tiered records instead of copying them (S-33).
     pub fn should_skip_tiered(self) -> bool {
-        let (log, tiered_end) = (&self.partition.log, self.partition.replica().tiered_end());
+        let log = &self.partition.log;
+        let tiered_end = self.partition.replica().tiered_end();
         let local = log.local_log_start_offset()..log.log_end_offset();
         tiered_end.is_some_and(|end| should_skip_tiered(local, end))
             && self.partition.settings().topic.remote_storage_enable
@@ -130,10 +131,8 @@ impl<'p> Follower<'p> {
 
     /// Returns `true` if this replica is in the ISR, and has its current leader's committed records.
     pub(crate) fn has_caught_up(self) -> bool {
-        let (end, mut replica) = (
-            self.partition.log.log_end_offset(),
-            self.partition.replica(),
-        );
+        let end = self.partition.log.log_end_offset();
+        let mut replica = self.partition.replica();
         let leader = replica
             .followed_leader()
             .filter(|_| replica.epoch_for_consumers().is_some());
@@ -151,7 +150,8 @@ impl<'p> Follower<'p> {
     /// Returns the position to fetch from. Returns `None` if there is no leader to follow or the
     /// log is not ready.
     pub fn position(self) -> Option<FollowerPosition> {
-        let (_role, log) = (self.partition.keep_role(), &self.partition.log);
+        let _role = self.partition.keep_role();
+        let log = &self.partition.log;
         let offset = log.written_end_offset();
         // Some appended records may not be written yet, for example because the disk is full.
         if log.is_offline() || offset != log.log_end_offset() {
@@ -162,7 +162,8 @@ impl<'p> Follower<'p> {
         let needs_copy = replica.damage.needs_copy(replica.members());
         let following = replica.following_of((leader, leader_epoch))?;
         following.has_fetched |= !needs_copy;
-        let (committed, has_matched) = (following.committed, following.has_matched);
+        let committed = following.committed;
+        let has_matched = following.has_matched;
         let may_diverge = !has_matched && !replica.members().is_electable();
         let log_start = self.first_servable_offset(&replica);
         drop(replica);
@@ -275,7 +276,8 @@ impl<'p> Follower<'p> {
         position: &FollowerPosition,
         offsets: &LeaderOffsets,
     ) -> Option<Followed> {
-        let (partition, log) = (self.partition, &self.partition.log);
+        let partition = self.partition;
+        let log = &self.partition.log;
         if set_aside::is_skipped(partition, offsets.log_start) {
             return Some(Followed::MustPrepare);
         }

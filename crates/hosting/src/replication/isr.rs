@@ -67,7 +67,8 @@ async fn report_ends(host: &Host, waits: &mut u32, has_reported: &mut bool) {
 
 /// Logs a warning while partitions have no leader. The warning tells the operator what to do.
 async fn log_absent_leaders(host: &Host) {
-    let (lines, mut has_waited) = (Throttle::new(NO_LEADER_WARNING_INTERVAL_MS), false);
+    let lines = Throttle::new(NO_LEADER_WARNING_INTERVAL_MS);
+    let mut has_waited = false;
     loop {
         host.clock.sleep(LEADER_CHECK_INTERVAL).await;
         let (partitions, awaited) = host.replicas.leaderless_partitions();
@@ -148,7 +149,8 @@ fn check_stuck_follower(partition: &Partition) {
 
 async fn work(host: &Host) {
     let neighbours = host.replicas.neighbours();
-    let (mut next_report, mut waits) = (host.clock.after(CHECK_INTERVAL), 0);
+    let mut next_report = host.clock.after(CHECK_INTERVAL);
+    let mut waits = 0;
     let mut has_reported = false;
     loop {
         let changed = neighbours.isr.may_change.notified();
@@ -166,7 +168,8 @@ async fn work(host: &Host) {
             continue;
         }
         let mut partitions = Vec::new();
-        let (mut proposals, mut lagging) = (Vec::new(), BTreeSet::new());
+        let mut proposals = Vec::new();
+        let mut lagging = BTreeSet::new();
         for partition in host.replicas.led_and_replicated() {
             check_stuck_follower(&partition);
             if let Some(proposal) = Leader::of(&partition).propose_isr() {

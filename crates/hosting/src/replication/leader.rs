@@ -78,7 +78,8 @@ impl<'p> Leader<'p> {
 
     /// Keeps compaction from removing what a fetching follower has not copied yet (H-7).
     fn keep_tombstones(self, isr: &LeaderState) {
-        let (partition, max_lag_ms) = (self.partition, self.partition.neighbours.max_lag_ms());
+        let partition = self.partition;
+        let max_lag_ms = self.partition.neighbours.max_lag_ms();
         let lowest = isr.lowest_position(partition.clock.monotonic_ms().saturating_sub(max_lag_ms));
         partition
             .log
@@ -193,7 +194,8 @@ impl<'p> Leader<'p> {
 
     /// Returns the ISR change to request from the controller, if any.
     pub(crate) fn propose_isr(self) -> Option<AlterPartition> {
-        let (partition, log) = (self.partition, &self.partition.log);
+        let partition = self.partition;
+        let log = &self.partition.log;
         let mut replica = partition.replica();
         if !replica.members().is_replicated() {
             return None;
@@ -202,7 +204,8 @@ impl<'p> Leader<'p> {
         // lags too long. No fetch marks that moment, so check here.
         let has_committed = partition.raise_high_watermark(&replica);
         let term = replica.term_mut()?;
-        let (log_end, committed) = (log.log_end_offset(), log.high_watermark());
+        let log_end = log.log_end_offset();
+        let committed = log.high_watermark();
         let proposal = partition.with_context(|it| term.isr.propose(log_end, committed, it));
         let leader_epoch = term.epoch();
         self.keep_tombstones(&term.isr);

@@ -22,7 +22,8 @@ pub(super) fn committed_end(partition: &Partition) -> Offset {
 
 /// The metadata forgets an unclean election once the ISR changes, but not the rewind.
 fn has_missed_rewind(partition: &Partition) -> bool {
-    let ((id, index), log) = (partition.identity(), &partition.log);
+    let (id, index) = partition.identity();
+    let log = &partition.log;
     let epoch = log.leader_epochs().latest_before(log.log_end_offset());
     let past = partition.neighbours.past.lock();
     past.as_ref()
@@ -57,7 +58,8 @@ pub(super) fn before_truncation(
     to: Offset,
     leader: BrokerId,
 ) -> Result<(), LogError> {
-    let (log, committed) = (&partition.log, committed_end(partition));
+    let log = &partition.log;
+    let committed = committed_end(partition);
     let from = if is_only_copy(partition) { 0 } else { to };
     let from = from.max(log.local_log_start_offset());
     if from < committed {

@@ -47,7 +47,8 @@ pub(crate) async fn take_over(
     image: &PartitionImage,
     now_ms: i64,
 ) -> Result<(), RestoreError> {
-    let (chain, ours) = (remote.open().await?, image.leader_epoch);
+    let chain = remote.open().await?;
+    let ours = image.leader_epoch;
     let bucket = chain.view().manifest().leader_epoch;
     if !image.had_other_replicas() {
         // No other broker has led this partition, so there is no leader to fence.
@@ -140,7 +141,9 @@ fn discard_local_log(
     start: &RemoteStart,
     accepts_loss: bool,
 ) -> Result<(), RestoreError> {
-    let (partition, local, tiered) = (log.partition(), log.log_end_offset(), start.next_offset);
+    let partition = log.partition();
+    let local = log.log_end_offset();
+    let tiered = start.next_offset;
     let is_in_bucket = |epoch| {
         let there = start.leader_epochs.end_offset_for(epoch, tiered);
         there.epoch == epoch && there.end_offset >= local
@@ -264,10 +267,8 @@ mod tests {
 
         /// Creates a local log that starts at offset 1000, with tiered records from offset 40.
         fn make(&self, dirs: &LogDirs) -> Arc<Log> {
-            let (dir, id) = (
-                dirs.dir_for(&self.id, self.topic_id).unwrap(),
-                self.id.clone(),
-            );
+            let dir = dirs.dir_for(&self.id, self.topic_id).unwrap();
+            let id = self.id.clone();
             dir.create_log_at(id, self.topic_id, self.config.clone(), &start(40, 1000))
                 .unwrap()
         }

@@ -67,7 +67,8 @@ pub(super) async fn on_disk<T: Send + 'static>(
     queued: &Queued,
     work: impl FnOnce(&Host, &Queued) -> Result<T, RestoreError> + Send + 'static,
 ) -> Result<T, RestoreError> {
-    let (own, queued) = (host.clone(), queued.clone());
+    let own = host.clone();
+    let queued = queued.clone();
     let job = move || own.replicas.while_queued(&queued, || work(&own, &queued));
     host.io.run(job).await?.ok_or(RestoreError::Superseded)?
 }
@@ -85,7 +86,8 @@ pub(super) async fn doubt(host: &Host, queued: &Queued) -> Result<(), RestoreErr
 impl CutLoad<'_> {
     /// Returns the log with the cut's records.
     pub(super) async fn run(&self, log: Arc<Log>) -> Result<Arc<Log>, RestoreError> {
-        let (end, exported) = (end_of(&log), self.exported);
+        let end = end_of(&log);
+        let exported = self.exported;
         let tiered_end = self.tiered.as_ref().map_or(0, |it| it.next_offset);
         if !is_ahead(exported, Some(&log), tiered_end) {
             // The chain may not know of the latest DeleteRecords.
@@ -96,7 +98,8 @@ impl CutLoad<'_> {
             }
             return Ok(log);
         }
-        let (bucket, ours) = (exported.last_epoch, self.queued.image.leader_epoch);
+        let bucket = exported.last_epoch;
+        let ours = self.queued.image.leader_epoch;
         if bucket >= ours && !exported.pieces.is_empty() {
             return Err(RestoreError::OlderMetadata { bucket, ours });
         }
@@ -111,7 +114,8 @@ impl CutLoad<'_> {
             }
             false => self.extend_or_replace(&log, end).await,
         };
-        let (id, topic_id) = (&self.queued.id, self.queued.topic_id);
+        let id = &self.queued.id;
+        let topic_id = self.queued.topic_id;
         let log = match loaded {
             Err(RestoreError::Loss(why)) if self.accepts_loss => {
                 tracing::error!(partition = %id, why, "continuing without records of the recovery catalogue, as --accept-loss allows");
@@ -123,7 +127,8 @@ impl CutLoad<'_> {
             loaded => loaded?,
         };
         self.finish(&log).await?;
-        let (from, to) = (end.offset, log.log_end_offset());
+        let from = end.offset;
+        let to = log.log_end_offset();
         tracing::info!(partition = %id, from, to, in_cut = exported.end_offset, start = log.log_start_offset(), "continuing the log from the recovery catalogue");
         Ok(log)
     }
@@ -159,7 +164,8 @@ impl CutLoad<'_> {
         let (start, tiered_end) = range.unwrap_or_default();
         let layout = self.layout(start, tiered_end);
         self.check_chain(&layout)?;
-        let (end, mut is_contained) = (end_of(log), false);
+        let end = end_of(log);
+        let mut is_contained = false;
         for piece in &layout.pieces {
             let headers = self
                 .catalogue
@@ -214,7 +220,8 @@ impl CutLoad<'_> {
             .clone()
             .filter(|it| it.start > layout.log_start_offset)
         {
-            let (chain, epoch) = (&self.queued.chain, self.queued.image.leader_epoch);
+            let chain = &self.queued.chain;
+            let epoch = self.queued.image.leader_epoch;
             let remote = chain.open().await?;
             chain.set_write_epoch(Some(epoch));
             let recorded = remote
@@ -258,10 +265,11 @@ impl CutLoad<'_> {
             leader_epochs,
             producer_snapshot,
         };
-        let (copied_end, accepts_loss) =
-            ((!must_keep).then_some(layout.end_offset), self.accepts_loss);
+        let copied_end = (!must_keep).then_some(layout.end_offset);
+        let accepts_loss = self.accepts_loss;
         on_disk(self.host, self.queued, move |host, it| {
-            let (dir, config) = (host.log_dirs.dir_for(&it.id, it.topic_id)?, old.config());
+            let dir = host.log_dirs.dir_for(&it.id, it.topic_id)?;
+            let config = old.config();
             if let Some(folder) = remove_log(&host.log_dirs, &old, copied_end, accepts_loss)? {
                 tracing::error!(
                     partition = %it.id, folder = %folder.display(),
@@ -284,7 +292,8 @@ impl CutLoad<'_> {
     ) -> Result<bool, RestoreError> {
         let mut unflushed = 0;
         for piece in pieces {
-            let (mut batches, mut is_whole) = (Vec::<Batch>::new(), true);
+            let mut batches = Vec::<Batch>::new();
+            let mut is_whole = true;
             for batch in self.catalogue.get_piece(piece).await? {
                 let Some(is_wanted) = select(&batch.header()) else {
                     is_whole = false;
@@ -316,7 +325,8 @@ impl CutLoad<'_> {
 
     /// Makes the records durable and committed, and deletes those that were deleted at the cut.
     async fn finish(&self, log: &Arc<Log>) -> Result<(), RestoreError> {
-        let (log, start) = (Arc::clone(log), self.exported.log_start_offset);
+        let log = Arc::clone(log);
+        let start = self.exported.log_start_offset;
         let is_compacted = self.exported.content == Content::Compacted;
         let flushed = Arc::clone(&log);
         self.host.io.run(move || flushed.flush_appended()).await??;

@@ -53,8 +53,10 @@ async fn search_chain(
         && end > start
         && budget > 0
     {
-        let (remote, from) = (chain.open().await?, start.max(end - WINDOW));
-        let (mut at, mut markers) = (from, Vec::new());
+        let remote = chain.open().await?;
+        let from = start.max(end - WINDOW);
+        let mut at = from;
+        let mut markers = Vec::new();
         while at < end {
             let read = remote.read_range(at..end, READ_BYTES, true).await?;
             budget = budget.saturating_sub(read.size_in_bytes);
@@ -84,7 +86,8 @@ async fn search_chain(
 
 /// Blocks.
 fn search_log(log: &Log, unfinished_ms: i64) -> Vec<Search> {
-    let (mut all, mut budget) = (Vec::new(), SEARCH_BYTES);
+    let mut all = Vec::new();
+    let mut budget = SEARCH_BYTES;
     for (producer_id, entry) in log.producers() {
         let first_offset = entry.current_txn_first_offset;
         if first_offset < 0 || producer_id >= Log::IMPORTED_PRODUCER {
@@ -112,7 +115,8 @@ fn find_markers(
     open: &mut OpenTransaction,
     budget: &mut usize,
 ) -> Result<Option<Offset>, LogError> {
-    let (first_offset, mut is_first) = (open.first_offset, false);
+    let first_offset = open.first_offset;
+    let mut is_first = false;
     let _ = headers(log, first_offset..first_offset + WINDOW, |it| {
         if it.base_offset == first_offset {
             (open.written_ms, is_first) = (it.max_timestamp, it.base_sequence == 0);
@@ -147,10 +151,8 @@ fn headers(
     offsets: Range<Offset>,
     mut each: impl FnMut(&BatchHeader),
 ) -> Result<(), LogError> {
-    let (mut at, end) = (
-        offsets.start.max(log.local_log_start_offset()),
-        log.log_end_offset(),
-    );
+    let mut at = offsets.start.max(log.local_log_start_offset());
+    let end = log.log_end_offset();
     while at < offsets.end.min(end) {
         let read = log.read(at, READ_BYTES, end, true)?;
         for batch in read.batches()? {

@@ -26,10 +26,8 @@ pub(super) async fn restore(
     queued: Queued,
     newest: Option<&NewestCut>,
 ) -> Result<Compared, RestoreError> {
-    let (doubts, key) = (
-        &host.replicas.neighbours().doubts,
-        (queued.topic_id, queued.id.partition),
-    );
+    let doubts = &host.replicas.neighbours().doubts;
+    let key = (queued.topic_id, queued.id.partition);
     let local = host.log_dirs.log(&queued.id, queued.topic_id);
     let allows_unclean = queued.settings.topic.unclean_leader_election_enable;
     if local.is_none() && doubts.may_be_unmounted(key) && !allows_unclean {
@@ -83,11 +81,9 @@ pub(super) async fn start(
 
 /// Returns what the cut knows of the records that the log lacks.
 fn report(host: &Host, queued: &Queued, cut: &Cut, log: &Log) -> RewindReport {
-    let (image, id, index) = (
-        host.controller.image(),
-        queued.topic_id,
-        queued.id.partition,
-    );
+    let image = host.controller.image();
+    let id = queued.topic_id;
+    let index = queued.id.partition;
     let Some(exported) = cut.log(id, index) else {
         return RewindReport::default();
     };
@@ -114,14 +110,10 @@ async fn compare(
     local: Option<Arc<Log>>,
     newest: &NewestCut,
 ) -> Result<(Arc<Log>, RewindReport), RestoreError> {
-    let (doubts, key) = (
-        &host.replicas.neighbours().doubts,
-        (queued.topic_id, queued.id.partition),
-    );
-    let (accepts_loss, is_lost) = (
-        doubts.accepts_loss(),
-        local.as_ref().is_none_or(|it| it.log_end_offset() == 0),
-    );
+    let doubts = &host.replicas.neighbours().doubts;
+    let key = (queued.topic_id, queued.id.partition);
+    let accepts_loss = doubts.accepts_loss();
+    let is_lost = local.as_ref().is_none_or(|it| it.log_end_offset() == 0);
     let is_unproven = host
         .replicas
         .is_unproven(key, local.as_deref(), &queued.image);
@@ -162,7 +154,8 @@ async fn compare(
     let mut log = open(host, queued, tiered.clone()).await?;
     if let Some(exported) = exported {
         // The semaphore is never closed.
-        let (_permit, catalogue) = (newest.loads.acquire().await, &newest.catalogue);
+        let _permit = newest.loads.acquire().await;
+        let catalogue = &newest.catalogue;
         let load = CutLoad {
             host,
             queued,
@@ -251,16 +244,17 @@ async fn open(
     start: Option<RemoteStart>,
 ) -> Result<Arc<Log>, RestoreError> {
     on_disk(host, queued, move |host, it| {
-        let (dirs, topic) = (&host.log_dirs, &it.settings.topic);
+        let dirs = &host.log_dirs;
+        let topic = &it.settings.topic;
         // If the topic drops records, the tiered ones are part of the log even if a gap follows.
         if topic.strandline_tier_outage_policy == OutagePolicy::Drop
-            && let (Some(log), Some(start)) = (dirs.log(&it.id, it.topic_id), &start)
+            && let Some(log) = dirs.log(&it.id, it.topic_id) && let Some(start) = &start
             && !log.is_log_start_known()
         {
             log.restore_log_start_offset(start.log_start_offset)?;
         }
         // An undeleted topic is expected to have no log.
-        if let (None, Some(start)) = (dirs.log(&it.id, it.topic_id), &start)
+        if dirs.log(&it.id, it.topic_id).is_none() && let Some(start) = &start
             && host.replicas.neighbours().doubts.is_unsettled((it.topic_id, it.id.partition))
         {
             tracing::warn!(partition = %it.id, tiered = start.next_offset, "the local copy is gone: continuing at the end of the bucket");

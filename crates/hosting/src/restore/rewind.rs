@@ -85,7 +85,8 @@ pub(super) async fn rewind(
             "the controller has not recorded its rewind: {error}"
         ));
     }
-    let (mut questions, mut outages) = (Vec::new(), Vec::new());
+    let mut questions = Vec::new();
+    let mut outages = Vec::new();
     for it in all {
         match question(host, it).await {
             Ok((question, outage)) => {
@@ -96,7 +97,8 @@ pub(super) async fn rewind(
         }
     }
     let answers = coordinators.settle(questions.clone()).await;
-    let (mut results, mut reports) = (Vec::new(), Vec::new());
+    let mut results = Vec::new();
+    let mut reports = Vec::new();
     for (((it, question), answer), outage) in all.iter().zip(questions).zip(answers).zip(outages) {
         let report = match require_store(host, it, outage).await {
             Ok(()) => end_transactions(host, it, &question.open, answer).await,
@@ -116,7 +118,8 @@ async fn question(
     host: &Host,
     it: &Compared,
 ) -> Result<(Question, Option<TieringError>), RestoreError> {
-    let (log, point_ms) = (Arc::clone(&it.log), it.report.recovery_point_ms);
+    let log = Arc::clone(&it.log);
+    let point_ms = it.report.recovery_point_ms;
     let read = move || {
         // Without a cut, the last record tells best when the log fell out of sync.
         let newest = (point_ms == 0)
@@ -157,7 +160,8 @@ async fn end_transactions(
     open: &[OpenTransaction],
     answer: Answer,
 ) -> Result<RewindReport, RestoreError> {
-    let (queued, image) = (&it.queued, host.controller.image());
+    let queued = &it.queued;
+    let image = host.controller.image();
     let stamp = image
         .past()
         .last_rewind(queued.topic_id, queued.id.partition)
@@ -165,7 +169,8 @@ async fn end_transactions(
     let may_guess = host.replicas.neighbours().doubts.accepts_loss()
         || queued.settings.topic.unclean_leader_election_enable
             && host.clock.now_ms() - stamp > UNCLEAN_WAIT_MS;
-    let (mut ends, mut unknown) = (Vec::new(), Vec::new());
+    let mut ends = Vec::new();
+    let mut unknown = Vec::new();
     for open in open {
         let outcome = it
             .kept_outcome(&image, open)
@@ -224,11 +229,9 @@ async fn append_markers(
 ) -> Result<(), RestoreError> {
     let log = Arc::clone(&it.log);
     on_disk(host, &it.queued, move |host, queued| {
-        let (producers, epoch, now_ms) = (
-            log.producers(),
-            queued.image.leader_epoch,
-            host.clock.now_ms(),
-        );
+        let producers = log.producers();
+        let epoch = queued.image.leader_epoch;
+        let now_ms = host.clock.now_ms();
         log.begin_leadership(epoch)?;
         for (open, committed) in ends {
             // The coordinator may repeat the marker, with its own epochs.

@@ -70,7 +70,8 @@ async fn work(host: &Host, coordinators: &dyn Coordinators) {
 
 async fn settle(host: &Host) {
     if host.replicas.neighbours().doubts.exist() {
-        let (replicas, dirs) = (Arc::clone(&host.replicas), Arc::clone(&host.log_dirs));
+        let replicas = Arc::clone(&host.replicas);
+        let dirs = Arc::clone(&host.log_dirs);
         let job = move || {
             replicas
                 .neighbours()
@@ -116,7 +117,8 @@ pub async fn restore_waiting(
     if waiting.is_empty() {
         return None;
     }
-    let (mut wait, mut missing_epochs) = (Duration::ZERO, Vec::new());
+    let mut wait = Duration::ZERO;
+    let mut missing_epochs = Vec::new();
     let newest = host.replicas.tier().map(|tier| NewestCut::new(tier));
     // The rewinds of the later partitions need the coordinators in the earlier ones.
     let rank = |id: &TopicPartition| {
@@ -182,7 +184,9 @@ async fn restore_some<'a>(
 ) -> Vec<(&'a TopicPartition, Result<(), RestoreError>)> {
     let accepts_loss = || host.replicas.neighbours().doubts.accepts_loss();
     let accepted = accepts_loss();
-    let (obstacles, mut results, mut jobs) = (&host.replicas.obstacles, Vec::new(), Vec::new());
+    let obstacles = &host.replicas.obstacles;
+    let mut results = Vec::new();
+    let mut jobs = Vec::new();
     for id in ids {
         match host
             .replicas
@@ -198,7 +202,9 @@ async fn restore_some<'a>(
                 .push(async move { ((id, epoch), partition::restore(host, queued, newest).await) }),
         }
     }
-    let (mut ready, mut keys, mut rewinding) = (Vec::new(), Vec::new(), Vec::new());
+    let mut ready = Vec::new();
+    let mut keys = Vec::new();
+    let mut rewinding = Vec::new();
     for (key, compared) in futures::future::join_all(jobs).await {
         match compared {
             Ok(it) if it.queued.must_rewind => {

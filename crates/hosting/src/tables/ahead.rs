@@ -25,7 +25,8 @@ pub(crate) async fn convert(
     range: &LogRange,
 ) -> Option<impl Send + use<>> {
     let table: Arc<Table> = partition.memory(Kind::Table)?.downcast().ok()?;
-    let (shared, clock) = (&table.shared, &table.shared.host.clock);
+    let shared = &table.shared;
+    let clock = &table.shared.host.clock;
     let is_paused = clock.monotonic_ms() < shared.slow_until_ms.load(Relaxed);
     if range.slice.len > MAX_BYTES || is_paused || partition.failure(Kind::Table).is_some() {
         return None;
@@ -34,7 +35,8 @@ pub(crate) async fn convert(
         .try_lock_owned()
         .ok()
         .filter(|it| it.is_leader())?;
-    let (source, mut batches) = (range.clone(), vec![0; range.slice.len]);
+    let source = range.clone();
+    let mut batches = vec![0; range.slice.len];
     let batches = shared
         .host
         .io

@@ -102,11 +102,10 @@ impl Gauges {
     }
 
     pub(super) fn update(&mut self, now_ms: i64) {
-        let (partition, nothing) = (&self.partition, TableState::default());
-        let (tiered_end, is_on) = (
-            partition.tiered_end(),
-            partition.config().strandline_table_format != TableFormat::None,
-        );
+        let partition = &self.partition;
+        let nothing = TableState::default();
+        let tiered_end = partition.tiered_end();
+        let is_on = partition.config().strandline_table_format != TableFormat::None;
         let (start, progress) = self
             .progress
             .as_ref()

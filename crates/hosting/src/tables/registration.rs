@@ -50,8 +50,10 @@ impl Registration {
     /// Runs until no worker provides a state.
     pub(super) async fn run(self, catalog: Arc<Catalog>) {
         let mut table = IcebergTable::new(Arc::clone(&self.topic), catalog);
-        let (wake, mut last_ticket) = (Arc::clone(&self.exchange.lock().wake), 0);
-        let (mut backoff, mut idle) = (Backoff::new(BACKOFF), 0);
+        let wake = Arc::clone(&self.exchange.lock().wake);
+        let mut last_ticket = 0;
+        let mut backoff = Backoff::new(BACKOFF);
+        let mut idle = 0;
         // The inputs of the last update, if nothing was left to do.
         let mut settled = None;
         while let Some(Inputs {
@@ -68,13 +70,12 @@ impl Registration {
             let versions: Vec<_> = states.iter().map(|(at, s)| (*at, s.version)).collect();
             let name = self.name();
             name.iter().for_each(|it| table.set_name(it));
-            let (inputs, mut wait) = (
-                Some((versions, settings, name, self.topic.round())),
-                self.interval(),
-            );
+            let inputs = Some((versions, settings, name, self.topic.round()));
+            let mut wait = self.interval();
             idle += 1;
             if inputs != settled || idle >= IDLE_INTERVALS {
-                let (is_deleted, now_ms) = (|id| self.is_deleted(id), self.host.clock.now_ms());
+                let is_deleted = |id| self.is_deleted(id);
+                let now_ms = self.host.clock.now_ms();
                 table.keep_files_of(self.kept());
                 self.provide_chains(&mut table);
                 let began = self.host.clock.instant();
@@ -121,10 +122,9 @@ impl Registration {
 
     fn provide_chains(&self, table: &mut IcebergTable) {
         let image = self.metadata.image();
-        if let (Some(tier), Some(topic)) = (
-            self.host.replicas.tier(),
-            image.topics().by_id(self.keys.topic_id),
-        ) {
+        if let Some(tier) = self.host.replicas.tier()
+            && let Some(topic) = image.topics().by_id(self.keys.topic_id)
+        {
             table.set_chains(Arc::clone(tier), topic.partitions().len());
         }
     }

@@ -51,7 +51,8 @@ impl Shared {
         self: &Arc<Self>,
         partition: &LedPartition,
     ) -> Option<(Membership, Arc<Mutex<Exchange>>)> {
-        let (key, mut topics) = (partition.identity(), self.topics.lock());
+        let key = partition.identity();
+        let mut topics = self.topics.lock();
         let topic = topics.entry(key.0).or_insert_with(|| {
             let label = TopicLabel::of(partition.id().topic.as_str());
             self.lake.metrics.add_topic(&label);
@@ -103,7 +104,8 @@ impl Shared {
 
 impl Drop for Membership {
     fn drop(&mut self) {
-        let (Self(shared, (topic_id, index)), mut topics) = (&*self, self.0.topics.lock());
+        let Self(shared, (topic_id, index)) = &*self;
+        let mut topics = self.0.topics.lock();
         let Some(mut topic) = topics.remove(topic_id) else {
             return;
         };

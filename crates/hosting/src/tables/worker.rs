@@ -85,7 +85,8 @@ impl Worker {
         self.take_request();
         if self.partition.log().log_end_offset() == 0 {
             self.table.note_nothing_tiered(is_converting);
-            let (index, mut exchange) = (self.partition.identity().1, self.exchange.lock());
+            let index = self.partition.identity().1;
+            let mut exchange = self.exchange.lock();
             exchange.repairs.finish_files(index, self.request_id, false);
             return false;
         }
@@ -126,11 +127,10 @@ impl Worker {
         offsets: Range<Offset>,
         batches: Bytes,
     ) -> Result<(), LakeError> {
-        let (topic, host) = (self.topic(remote), &self.shared.host);
-        let (situation, log) = (
-            self.inputs(remote, &topic).0,
-            LoggedTransactions(&self.partition, &host.io),
-        );
+        let topic = self.topic(remote);
+        let host = &self.shared.host;
+        let situation = self.inputs(remote, &topic).0;
+        let log = LoggedTransactions(&self.partition, &host.io);
         self.idle = None;
         self.table
             .convert_ahead(
@@ -145,8 +145,10 @@ impl Worker {
     }
 
     pub(super) async fn step(&mut self) -> Result<Next, LakeError> {
-        let (shared, partition) = (Arc::clone(&self.shared), self.partition.clone());
-        let (host, clock) = (&shared.host, &shared.host.clock);
+        let shared = Arc::clone(&self.shared);
+        let partition = self.partition.clone();
+        let host = &shared.host;
+        let clock = &shared.host.clock;
         if !self.is_due() {
             return Ok(Next::Wait);
         }
@@ -173,10 +175,8 @@ impl Worker {
                 .missing(situation.log_start_offset..state.history_end)
                 .is_empty();
         self.measure(&remote, &state, &situation).await;
-        let (progress, is_over) = (
-            progress?,
-            !state.has_files() && !situation.settings.is_converting,
-        );
+        let progress = progress?;
+        let is_over = !state.has_files() && !situation.settings.is_converting;
         self.follow_repairs(&remote, &state, progress);
         shared.pace_history(progress.history_bytes);
         self.idle = progress.is_idle.then_some(((situation, numbers), began_ms));
@@ -231,11 +231,10 @@ impl Worker {
 
     /// Reports the progress of a request, and makes the Iceberg table follow any repair at once.
     fn follow_repairs(&mut self, remote: &RemotePartition, state: &TableState, progress: Progress) {
-        let (index, mut exchange) = (remote.id().partition, self.exchange.lock());
-        let (is_registered, open_files) = (
-            exchange.states.contains_key(&index),
-            self.table.open_files(),
-        );
+        let index = remote.id().partition;
+        let mut exchange = self.exchange.lock();
+        let is_registered = exchange.states.contains_key(&index);
+        let open_files = self.table.open_files();
         self.has_repaired |= progress.repaired_files > 0;
         if let Some(job) = exchange.repairs.open(index) {
             let status = &mut job.status;
@@ -284,7 +283,8 @@ impl Worker {
         state: Option<Arc<TableState>>,
     ) {
         self.iceberg = self.iceberg_settings();
-        let (shared, index) = (&self.shared, remote.id().partition);
+        let shared = &self.shared;
+        let index = remote.id().partition;
         let mut exchange = self.exchange.lock();
         let (Some(settings), Some(catalog)) = (self.iceberg, shared.catalog.clone()) else {
             exchange.registered.remove(&index);
@@ -324,12 +324,14 @@ impl Worker {
         if self.iceberg_settings().is_none() {
             return u64::MAX;
         }
-        let (exchange, (_, index)) = (self.exchange.lock(), self.partition.identity());
+        let exchange = self.exchange.lock();
+        let (_, index) = self.partition.identity();
         exchange.released_versions.get(&index).map_or(0, |at| *at)
     }
 
     fn is_still_idle(&mut self, remote: &RemotePartition, topic: &TopicTable) -> bool {
-        let (host, clock) = (&self.shared.host, &self.shared.host.clock);
+        let host = &self.shared.host;
+        let clock = &self.shared.host.clock;
         let interval_ms = host.config.sweep_interval_ms();
         let now = snapshot::now(clock);
         self.sweeps.start(now.wall_ms);
@@ -351,7 +353,8 @@ impl Worker {
 
     /// Returns the situation, and the numbers of the manifest and of the round of checks.
     fn inputs(&self, remote: &RemotePartition, topic: &TopicTable) -> (Situation, [u64; 2]) {
-        let (partition, view) = (&self.partition, remote.view());
+        let partition = &self.partition;
+        let view = remote.view();
         let offsets = partition.log().offsets();
         let tiered_end = view.end_offset().unwrap_or(0);
         let tiered = view.log_start_offset()..tiered_end;

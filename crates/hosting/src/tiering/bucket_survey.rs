@@ -26,13 +26,15 @@ pub fn start(host: &Host, metadata: &Metadata, shutdown: &Shutdown) {
     let Some(tier) = host.replicas.tier().cloned() else {
         return;
     };
-    let (of, metadata) = (host.clone(), metadata.clone());
+    let of = host.clone();
+    let metadata = metadata.clone();
     let work = async move { run(&of, &metadata, &tier).await };
     host.tasks.spawn_until("survey the bucket", shutdown, work);
 }
 
 async fn run(host: &Host, metadata: &Metadata, tier: &RemoteTier) {
-    let (mut surveys, clock) = (Periodic::default(), &host.clock);
+    let mut surveys = Periodic::default();
+    let clock = &host.clock;
     loop {
         clock.sleep(CHECK_INTERVAL).await;
         let interval_ms = host.config.survey_interval_ms();
@@ -60,7 +62,8 @@ async fn run(host: &Host, metadata: &Metadata, tier: &RemoteTier) {
 
 /// Lets each leader compare its chains with the listing. A leader that misses it gets the next one.
 async fn share_listing(host: &Host, image: &Image, mut listed: BTreeMap<Key, Vec<u32>>) {
-    let (neighbours, mut by_leader) = (host.replicas.neighbours(), BTreeMap::<_, Vec<_>>::new());
+    let neighbours = host.replicas.neighbours();
+    let mut by_leader = BTreeMap::<_, Vec<_>>::new();
     for topic in image.topics().iter() {
         for (index, leader) in (0..)
             .zip(topic.partitions())
@@ -105,7 +108,8 @@ async fn survey(host: &Host, metadata: &Metadata, tier: &RemoteTier) -> Result<(
     if host.config.get().strandline.tier_scrub_interval_ms > 0 {
         share_listing(host, &image, found.fingerprints).await;
     }
-    let (mut unknown, mut result) = (Vec::new(), Ok(()));
+    let mut unknown = Vec::new();
+    let mut result = Ok(());
     for stored in found.partitions {
         if image.undo().topic(stored.topic_id).is_some() {
             continue;

@@ -48,7 +48,9 @@ impl Work for Compaction {
 
     async fn scan(&mut self) -> Scan {
         let led = self.host.replicas.led_matching(round::applies_to);
-        let (checked, mut due, mut status) = (led.len(), Vec::new(), CleanerStatus::default());
+        let checked = led.len();
+        let mut due = Vec::new();
+        let mut status = CleanerStatus::default();
         let mut held = 0;
         for partition in led {
             let Some(Round {
@@ -67,7 +69,8 @@ impl Work for Compaction {
                 status.uncleanable_partitions += 1;
                 status.uncleanable_bytes += plan.dirty_bytes;
             }
-            let (rank, is_heavy) = (-plan.urgency(), false);
+            let rank = -plan.urgency();
+            let is_heavy = false;
             due.push((partition, Need { rank, is_heavy }));
         }
         *self.status.lock() = status;
@@ -89,7 +92,8 @@ impl Compaction {
         else {
             return Outcome::SKIPPED;
         };
-        let (partition, began_ms) = (&round.partition.id, self.host.clock.monotonic_ms());
+        let partition = &round.partition.id;
+        let began_ms = self.host.clock.monotonic_ms();
         let report = match round.run_in_background(&self.host).await {
             Ok(report) => report,
             Err(TieringError::Invariant(violation)) => {

@@ -42,13 +42,15 @@ pub(crate) struct Copying {
 
 impl Copying {
     pub(crate) fn new(host: &Host) -> Self {
-        let (host, folders) = (host.clone(), None);
+        let host = host.clone();
+        let folders = None;
         Self { host, folders }
     }
 
     /// Removes the copies of partitions that are gone, or may not use them again. Returns the budget.
     async fn tidy(&mut self, partitions: &[Arc<Partition>]) -> Option<u64> {
-        let (host, copies) = (self.host.clone(), &self.host.replicas.neighbours().copies);
+        let host = self.host.clone();
+        let copies = &self.host.replicas.neighbours().copies;
         if self.folders.is_none() {
             self.folders = Some(self.host.io.run(move || load(&host)).await.ok()?);
         }
@@ -95,7 +97,8 @@ impl Copying {
 
     /// Returns the newest version of each chain that this broker or the leader knows.
     async fn versions(&self, partitions: &[Arc<Partition>]) -> HashMap<Key, ChainFacts> {
-        let (mut known, mut asked) = (HashMap::new(), HashMap::<BrokerId, Vec<Key>>::new());
+        let mut known = HashMap::new();
+        let mut asked = HashMap::<BrokerId, Vec<Key>>::new();
         for partition in partitions {
             let leader = partition.replica().followed_leader();
             match leader {
@@ -193,7 +196,8 @@ impl Work for Copying {
             let renewed = renew(&host, &partition, *wanted).await;
             // The scan that has removed a deleted partition's copy may have run before these writes.
             if !host.replicas.is_assigned(partition.identity()) {
-                let (copies, folder) = (&partition.neighbours.copies, folder_of(&partition));
+                let copies = &partition.neighbours.copies;
+                let folder = folder_of(&partition);
                 copies
                     .any(partition.identity())
                     .inspect(|it| copies.discard(partition.identity(), it));
@@ -234,11 +238,10 @@ fn of_chain(partition: &Partition) -> Option<ChainFacts> {
 
 /// Records what the newest version says about the copy, and returns that.
 fn observe(partition: &Partition, newest: Option<ChainFacts>, now_ms: i64) -> Option<Held> {
-    let (copies, key) = (&partition.neighbours.copies, partition.identity());
-    let (monotonic_ms, slack_ms) = (
-        partition.clock.monotonic_ms(),
-        cleaned::slack_ms(&partition.config()),
-    );
+    let copies = &partition.neighbours.copies;
+    let key = partition.identity();
+    let monotonic_ms = partition.clock.monotonic_ms();
+    let slack_ms = cleaned::slack_ms(&partition.config());
     if let Some(newest) = newest {
         copies.delays_round(key, newest, slack_ms, monotonic_ms);
     }
@@ -263,17 +266,17 @@ async fn renew(
     partition: &Partition,
     (facts, at_ms, with_objects): Wanted,
 ) -> Result<(), TieringError> {
-    let (copies, key, folder) = (
-        &partition.neighbours.copies,
-        partition.identity(),
-        folder_of(partition),
-    );
+    let copies = &partition.neighbours.copies;
+    let key = partition.identity();
+    let folder = folder_of(partition);
     let save = async |copy: Arc<ChainCopy>, at_ms| {
         let saved = host.io.run(move || copy.save(at_ms).map(|()| copy)).await;
         Ok::<_, TieringError>(saved.map_err(|_| TieringError::Cancelled)??)
     };
     let keep = |copy: Arc<ChainCopy>| {
-        let (doubted_ms, led_since, is_outdated) = (None, None, false);
+        let doubted_ms = None;
+        let led_since = None;
+        let is_outdated = false;
         copies.set(
             key,
             Held {
@@ -326,10 +329,8 @@ fn folder_of(partition: &Partition) -> PathBuf {
 fn load(host: &Host) -> HashMap<PathBuf, Option<Key>> {
     let key_of = |path: &Path| {
         let (id, index) = path.file_name()?.to_str()?.split_once('.')?;
-        let (key, (copy, confirmed_ms)) = (
-            (id.parse().ok()?, index.parse().ok()?),
-            ChainCopy::load(path)?,
-        );
+        let key = (id.parse().ok()?, index.parse().ok()?);
+        let (copy, confirmed_ms) = ChainCopy::load(path)?;
         let held = Held {
             copy: Arc::new(copy),
             confirmed_ms,

@@ -44,7 +44,8 @@ pub fn delete_remote(host: &Host, partitions: Vec<Stopped>) {
 
 /// Returns the partition if its deletion failed.
 async fn delete_one(host: &Host, stopped: Stopped) -> Option<Stopped> {
-    let (remote, epoch) = (&stopped.chain, stopped.leader_epoch);
+    let remote = &stopped.chain;
+    let epoch = stopped.leader_epoch;
     let error = remote.delete_all(epoch, &host.clock).await.err()?;
     if matches!(error, TieringError::Fenced { .. }) {
         // A later leader deletes the partition.

@@ -170,7 +170,8 @@ impl Watermark {
     ) -> Vec<Arc<Partition>> {
         let is_urgent = dir.is_full() || !dir.has_room_for(0, percent.midpoint(100));
         let grace_ms = if is_urgent { URGENT_GRACE_MS } else { GRACE_MS };
-        let (mut backlogs, now_ms) = (self.droppable.lock(), self.host.clock.monotonic_ms());
+        let mut backlogs = self.droppable.lock();
+        let now_ms = self.host.clock.monotonic_ms();
         let slow = partitions.iter().filter(|p| {
             let backlog = (p.identity(), outage::backlog_bytes(p));
             outage::has_drop_policy(p) && backlogs.is_lasting(earlier, backlog, now_ms, grace_ms)
@@ -206,7 +207,8 @@ impl Watermark {
         if dirs.is_empty() && gauge.get() == 0 {
             return;
         }
-        let (mut partitions, within_budget) = (0, self.relief.within_budget.lock().clone());
+        let mut partitions = 0;
+        let within_budget = self.relief.within_budget.lock().clone();
         for p in self.host.replicas.led_and_followed() {
             let mut only_grows = || match store {
                 Store::Down => !outage::can_drop_enough(&p),

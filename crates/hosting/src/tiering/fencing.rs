@@ -15,7 +15,8 @@ use crate::partition::Partition;
 /// - Another cluster writes to the same location. The broker stops uploading, so that the records
 ///   of the two clusters are not mixed.
 pub async fn on_fenced(host: &Host, partition: &Arc<Partition>, by_epoch: LeaderEpoch) {
-    let (id, epoch) = (&partition.id, partition.leader_epoch());
+    let id = &partition.id;
+    let epoch = partition.leader_epoch();
     let has_written = partition.chain().get().is_some_and(|r| r.has_written());
     // First rule out that the topic was deleted, or that another broker of this cluster has become leader.
     let is_newest = host.owns_bucket().await && host.controller.has_newest_metadata().await;

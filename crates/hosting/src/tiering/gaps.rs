@@ -18,10 +18,8 @@ pub(crate) async fn find(
     remote: &RemotePartition,
     epoch: LeaderEpoch,
 ) -> Result<Option<Range<Offset>>, TieringError> {
-    let (mut log, now_ms) = (
-        snapshot::log_state(&partition.log),
-        partition.clock.now_ms(),
-    );
+    let mut log = snapshot::log_state(&partition.log);
+    let now_ms = partition.clock.now_ms();
     if plan::missing_offsets(&log, &snapshot::chain_state(remote, now_ms)).is_none() {
         return Ok(None);
     }
@@ -35,7 +33,9 @@ pub(crate) async fn find(
     let dropped_end = partition.replica().dropped_end;
     let is_expected = plan::is_gap_expected(&gap, outage::has_drop_policy(partition), dropped_end);
     if !is_expected && remote.has_history_below(gap.end).await? {
-        let (key, from, to) = (remote.manifests_key(), gap.start, gap.end);
+        let key = remote.manifests_key();
+        let from = gap.start;
+        let to = gap.end;
         partition.with_progress(epoch, |progress| progress.unaccounted_end = to);
         return Err(TieringError::Unaccounted { key, from, to });
     }
@@ -69,7 +69,8 @@ pub(super) async fn record_dropped(
 /// Returns `true` if no in-sync replica can upload records of the gap. Otherwise gives the
 /// leadership to the replica that has most of them.
 async fn is_final(partition: &Partition, gap: Range<Offset>, epoch: LeaderEpoch) -> bool {
-    let (others, (topic_id, index)) = (partition.others_in_sync(), partition.identity());
+    let others = partition.others_in_sync();
+    let (topic_id, index) = partition.identity();
     let Some(siblings) = partition.neighbours.health.siblings.get() else {
         return others.is_empty();
     };

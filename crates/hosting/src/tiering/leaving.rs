@@ -39,7 +39,8 @@ pub fn all(host: &Host) -> Vec<Leaving> {
 
 /// Returns a replica's start across both tiers and on its disk, once it knows of the end of tiering.
 pub fn starts(partition: &Partition) -> Option<(Offset, Offset)> {
-    let (log, is_damaged) = (&partition.log, partition.replica().damage.exists());
+    let log = &partition.log;
+    let is_damaged = partition.replica().damage.exists();
     let local = log.local_log_start_offset();
     // A replica that is about to delete its log has nothing to offer.
     let local = if is_damaged && partition.term_epoch().is_none() {
@@ -54,7 +55,8 @@ pub fn starts(partition: &Partition) -> Option<(Offset, Offset)> {
 
 impl Leaving {
     fn of(partition: Arc<Partition>) -> Option<Self> {
-        let (epoch, chain) = (partition.term_epoch()?, partition.chain());
+        let epoch = partition.term_epoch()?;
+        let chain = partition.chain();
         let has_segments = chain
             .get()
             .is_some_and(|it| it.view().end_offset().is_some());
@@ -69,8 +71,10 @@ impl Leaving {
 
     /// Takes the next step. `others` has the result of [`starts`] on each other replica. Blocks.
     pub fn step(&self, others: &[(BrokerId, Option<(Offset, Offset)>)]) -> Result<(), LogError> {
-        let (partition, log) = (&self.partition, &self.partition.log);
-        let (members, settings) = (partition.members(), partition.settings());
+        let partition = &self.partition;
+        let log = &self.partition.log;
+        let members = partition.members();
+        let settings = partition.settings();
         if !settings.ends_tiering || !partition.has_led_since(self.epoch) {
             return Ok(());
         }

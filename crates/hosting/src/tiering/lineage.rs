@@ -12,7 +12,8 @@ pub(crate) fn check(
     remote: &RemotePartition,
     epoch: LeaderEpoch,
 ) -> Result<(), TieringError> {
-    let (log, view) = (&partition.log, remote.view());
+    let log = &partition.log;
+    let view = remote.view();
     let is_same_log = match view.end_offset() {
         Some(end) => has_tiered_records(log, &epochs_of(&view), end),
         None => !reuses_expired_offsets(log, view.manifest()),

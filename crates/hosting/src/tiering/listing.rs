@@ -32,7 +32,8 @@ impl Work for Listing {
 
 /// The end of a listing makes the next turn due, which also handles its failure.
 async fn list(partition: &Partition) -> Outcome {
-    let (epoch, chain) = (partition.leader_epoch(), partition.chain());
+    let epoch = partition.leader_epoch();
+    let chain = partition.chain();
     let term = async {
         while partition.with_progress(epoch, |it| it.sweep_stage) == Some(SweepStage::Listing) {
             partition.clock.sleep(TERM_CHECK).await;

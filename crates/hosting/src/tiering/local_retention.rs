@@ -48,7 +48,8 @@ fn retain(
     let offsets = start..outcome.log_start_offset;
     if outcome.deleted_segments > 0 && !offsets.is_empty() {
         partition.configure(None);
-        let (id, reason) = (&partition.id, "retention");
+        let id = &partition.id;
+        let reason = "retention";
         if partition.term_epoch().is_some()
             && data_log::admit(Event::RecordsRemoved, &id.topic, reason)
         {
@@ -97,7 +98,8 @@ pub(super) fn delete_below(partition: &Partition, end: Offset) -> u64 {
 
 fn note_deleted(partition: &Partition, outcome: RetentionOutcome) {
     if outcome.deleted_segments > 0 {
-        let (segments, bytes) = (outcome.deleted_segments, outcome.deleted_bytes);
+        let segments = outcome.deleted_segments;
+        let bytes = outcome.deleted_bytes;
         tracing::debug!(partition = %partition.id, segments, bytes, "local segments deleted");
         partition.watchers.wake();
     }

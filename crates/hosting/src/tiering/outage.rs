@@ -29,10 +29,8 @@ pub fn is_stuck(partition: &Partition) -> bool {
 
 /// Returns `true` if an open transaction or a repair keeps whole segments on the disk.
 pub(super) fn is_held(partition: &Partition) -> bool {
-    let (log, pinned) = (
-        &partition.log,
-        local_retention::unpinned(partition, Offset::MAX),
-    );
+    let log = &partition.log;
+    let pinned = local_retention::unpinned(partition, Offset::MAX);
     let offsets = log.offsets();
     let committed = sealed_below(partition, offsets.high_watermark).into_iter();
     committed
@@ -43,8 +41,10 @@ pub(super) fn is_held(partition: &Partition) -> bool {
 
 /// Returns the size of the sealed segments that the leader could upload now.
 pub fn backlog_bytes(partition: &Partition) -> u64 {
-    let (log, from) = (&partition.log, tiered_end(partition));
-    let (settings, untiered) = (snapshot::settings(partition), snapshot::untiered(log, from));
+    let log = &partition.log;
+    let from = tiered_end(partition);
+    let settings = snapshot::settings(partition);
+    let untiered = snapshot::untiered(log, from);
     if !plan::is_segment_due(
         &settings,
         &untiered,
@@ -123,7 +123,8 @@ fn sealed_below(partition: &Partition, end: Offset) -> Vec<SegmentStatus> {
 fn droppable_end(partition: &Partition) -> Option<Offset> {
     // Read this offset first, so that the segments have the markers of all earlier records.
     let last_stable = partition.log.offsets().last_stable;
-    let (tiered_end, segments) = (tiered_end(partition), partition.log.segment_statuses());
+    let tiered_end = tiered_end(partition);
+    let segments = partition.log.segment_statuses();
     let aborts_end = segments
         .iter()
         .rfind(|it| it.has_aborts)
@@ -138,7 +139,8 @@ fn droppable_end(partition: &Partition) -> Option<Offset> {
 
 /// Returns `true` if another in-sync replica may be able to upload the records.
 pub(super) fn has_other_uploader(partition: &Partition) -> bool {
-    let (health, others) = (&partition.neighbours.health, partition.others_in_sync());
+    let health = &partition.neighbours.health;
+    let others = partition.others_in_sync();
     let store = partition.neighbours.pressures().store;
     others
         .into_iter()

@@ -56,7 +56,8 @@ struct Round {
 pub(super) async fn watch(host: &Host, findings: &Findings) {
     let mut leaders = Leaders::new(host);
     loop {
-        let (of, blocked) = (host.clone(), leaders.blocked());
+        let of = host.clone();
+        let blocked = leaders.blocked();
         // The pool logs a panic.
         let round = host
             .io
@@ -144,7 +145,8 @@ impl Round {
         let rolls: Option<HashSet<_>> = disk.rolls(&spaces).map(HashSet::from_iter);
         self.is_pressed |= rolls.is_some();
         for (at, it) in logs.iter().enumerate() {
-            let (partition, log) = (&it.partition, &it.partition.log);
+            let partition = &it.partition;
+            let log = &it.partition.log;
             let must_roll = rolls.as_ref().is_some_and(|rolls| rolls.contains(&at));
             if must_roll {
                 // This fails only if the log is closed.

@@ -28,7 +28,8 @@ pub fn is_due(partition: &Partition) -> bool {
 
 /// Returns the state of the current term, if there is one and the broker has a cold tier.
 pub(super) fn current(partition: &Partition, now: Now) -> Option<State> {
-    let (epoch, chain) = (partition.term_epoch()?, partition.chain());
+    let epoch = partition.term_epoch()?;
+    let chain = partition.chain();
     chain
         .exists()
         .then(|| take(partition, &chain, epoch, now))?
@@ -41,7 +42,8 @@ pub(super) fn take(
     epoch: LeaderEpoch,
     now: Now,
 ) -> Option<State> {
-    let (log, remote) = (&partition.log, chain.get());
+    let log = &partition.log;
+    let remote = chain.get();
     let mut state = State {
         settings: settings(partition),
         log: log_state(log),
@@ -52,7 +54,9 @@ pub(super) fn take(
         ..State::default()
     };
     let from = state.next_to_upload();
-    if let (Some(remote), Some(chain)) = (&remote, &mut state.chain) {
+    if let Some(remote) = &remote
+        && let Some(chain) = &mut state.chain
+    {
         state.untiered = untiered(log, from);
         if state.settings.retention_bytes >= 0 {
             (chain.bytes, chain.lacking_bytes) =
@@ -60,13 +64,11 @@ pub(super) fn take(
         }
     }
     partition.with_progress(epoch, |progress| state.observe(progress, now.wall_ms))?;
-    if let (Some(remote), Some(chain)) =
-        (remote, state.chain.as_mut().filter(|it| it.has_due_deletes))
+    if let Some(remote) = remote
+        && let Some(chain) = state.chain.as_mut().filter(|it| it.has_due_deletes)
     {
-        let (view, since) = (
-            remote.view(),
-            state.progress.deleted_by_ms + 1..=now.wall_ms,
-        );
+        let view = remote.view();
+        let since = state.progress.deleted_by_ms + 1..=now.wall_ms;
         let mut pending = view.manifest().pending_deletes.iter();
         chain.has_deleted_due = !pending.any(|it| since.contains(&it.due_ms));
     }
@@ -80,7 +82,8 @@ pub(super) fn needs_cuts(partition: &Partition) -> bool {
 }
 
 pub(super) fn settings(partition: &Partition) -> Settings {
-    let (topic, broker) = (partition.config(), partition.neighbours.config.get());
+    let topic = partition.config();
+    let broker = partition.neighbours.config.get();
     let (topic_id, index) = partition.identity();
     let retention = partition.settings().bucket_retention();
     let has_class = topic.strandline_tier_storage_class != "none";

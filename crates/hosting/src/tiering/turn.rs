@@ -88,7 +88,8 @@ impl<'a> TierTurn<'a> {
     }
 
     fn next_step(&mut self) -> Result<Option<Step>, TieringError> {
-        let (epoch, now) = (self.epoch, snapshot::now(&self.partition.clock));
+        let epoch = self.epoch;
+        let now = snapshot::now(&self.partition.clock);
         let state = snapshot::take(self.partition, &self.chain, epoch, now);
         let mut state = state.ok_or(TieringError::LeadershipOver { epoch })?;
         // Look for transactions after reading the offsets, so that none below them is missed.
@@ -101,7 +102,9 @@ impl<'a> TierTurn<'a> {
     }
 
     async fn execute(&mut self, step: Step) -> Done {
-        let (partition, epoch, io) = (self.partition, self.epoch, self.io);
+        let partition = self.partition;
+        let epoch = self.epoch;
+        let io = self.io;
         if step == Step::Purge {
             // Hide the tiered records first, even if the store is down.
             let log = Arc::clone(&partition.log);
@@ -217,11 +220,13 @@ impl<'a> TierTurn<'a> {
             local_unuploaded_bytes: limits.untiered_bytes,
             without_grace: limits.without_grace,
         };
-        let (reason, expiry_ms) = (self.why_start_moved(), confirmed_ms.unwrap_or(now_ms));
+        let reason = self.why_start_moved();
+        let expiry_ms = confirmed_ms.unwrap_or(now_ms);
         let expired = remote
             .expire_for(reason, request, self.epoch, expiry_ms)
             .await?;
-        let (segments, log_start_offset) = (expired.segments, expired.log_start_offset);
+        let segments = expired.segments;
+        let log_start_offset = expired.log_start_offset;
         let interval_ms = snapshot::settings(self.partition).retention_check_interval_ms;
         self.record(|it| it.expired(expired.has_more && segments > 0, interval_ms, now_ms));
         if log_start_offset <= self.partition.log.stored_start_offset() {
@@ -243,7 +248,8 @@ impl<'a> TierTurn<'a> {
     }
 
     fn why_start_moved(&self) -> Removal {
-        let (settings, log) = (self.partition.settings(), &self.partition.log);
+        let settings = self.partition.settings();
+        let log = &self.partition.log;
         let is_hold_over =
             settings.hidden(self.partition.id.partition) == Some((log.stored_start_offset(), true));
         if settings.topic.remote_log_delete_on_disable && !log.depends_on_bucket() {
@@ -257,10 +263,8 @@ impl<'a> TierTurn<'a> {
 
     /// A failure of retention only schedules a retry, unless the next upload depends on it.
     fn after_expiry(&mut self, remote: &RemotePartition, result: Done) -> Done {
-        let (log, now_ms) = (
-            snapshot::log_state(&self.partition.log),
-            self.partition.clock.now_ms(),
-        );
+        let log = snapshot::log_state(&self.partition.log);
+        let now_ms = self.partition.clock.now_ms();
         if result.is_ok() || plan::must_expire_first(&log, &snapshot::chain_state(remote, now_ms)) {
             return result;
         }
@@ -302,10 +306,8 @@ impl<'a> TierTurn<'a> {
 
     async fn change_class(&mut self, remote: &RemotePartition, now_ms: i64) -> Done {
         let config = self.partition.config();
-        let (class, after_ms) = (
-            &config.strandline_tier_storage_class,
-            config.strandline_tier_storage_class_after_ms,
-        );
+        let class = &config.strandline_tier_storage_class;
+        let after_ms = config.strandline_tier_storage_class_after_ms;
         // The setting may have changed since the decision.
         if class == "none" {
             return Ok(());

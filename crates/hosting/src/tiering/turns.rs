@@ -51,7 +51,8 @@ impl Work for Turns {
     const FAILURE: &'static str = "tiering failed, will try again";
 
     fn room(&mut self) -> Room {
-        let (host, mut uploads) = (&self.host, self.uploads.lock());
+        let host = &self.host;
+        let mut uploads = self.uploads.lock();
         let neighbours = host.replicas.neighbours();
         uploads.observe(neighbours.client_load.totals(), host.clock.monotonic_ms());
         let written = host.replicas.tier().map_or(0, |tier| tier.written_bytes());
@@ -86,8 +87,10 @@ impl Work for Turns {
     }
 
     fn start(&mut self, job: Job) -> BoxFuture<'static, Outcome> {
-        let (host, uploads) = (self.host.clone(), Arc::clone(&self.uploads));
-        let (partition, key) = (Arc::clone(&job.partition), job.partition.identity());
+        let host = self.host.clone();
+        let uploads = Arc::clone(&self.uploads);
+        let partition = Arc::clone(&job.partition);
+        let key = job.partition.identity();
         if job.is_heavy {
             uploads.lock().started(key);
         }
@@ -98,16 +101,15 @@ impl Work for Turns {
         } else {
             Widths::get().upload_connections
         };
-        let (is_demanded, pressures) = (
-            demand::open_end(&partition).is_some(),
-            partition.neighbours.pressures(),
-        );
+        let is_demanded = demand::open_end(&partition).is_some();
+        let pressures = partition.neighbours.pressures();
         let ranges = uploads
             .lock()
             .ranges((most, job.running), is_demanded, &pressures);
         Box::pin(async move {
             let (outcome, bytes) = take_turn(&host, &partition, ranges).await;
-            let (load, mut uploads) = (partition.neighbours.client_load.totals(), uploads.lock());
+            let load = partition.neighbours.client_load.totals();
+            let mut uploads = uploads.lock();
             uploads.observe(load, host.clock.monotonic_ms());
             uploads.ended(key, bytes);
             outcome
@@ -138,12 +140,11 @@ fn large_upload(partition: &Partition) -> Option<(u64, i64)> {
 
 /// Uploads up to `ranges` ranges, and returns their mean size.
 async fn take_turn(host: &Host, partition: &Arc<Partition>, ranges: usize) -> (Outcome, u64) {
-    let (epoch, chain) = (partition.leader_epoch(), partition.chain());
+    let epoch = partition.leader_epoch();
+    let chain = partition.chain();
     let uploaded = || chain.get().map_or(0, |remote| remote.uploaded_bytes());
-    let (before, mut turn) = (
-        uploaded(),
-        TierTurn::new(partition, epoch, chain.clone(), &host.io),
-    );
+    let before = uploaded();
+    let mut turn = TierTurn::new(partition, epoch, chain.clone(), &host.io);
     (turn.turn.is_over_rate, turn.ranges) = (ranges == 0, ranges);
     let tiered = turn.run().await;
     let bytes = uploaded().saturating_sub(before) / turn.ranges.max(1) as u64;

@@ -46,7 +46,8 @@ impl Uploader<'_> {
     }
 
     async fn run_once(&self, plan: Upload) -> Result<usize, TieringError> {
-        let (end, expiry) = (self.remote.view().end_offset(), self.expiry(&plan));
+        let end = self.remote.view().end_offset();
+        let expiry = self.expiry(&plan);
         if let Some(least_end) = entry::whole_end(self.partition, end.unwrap_or(0)) {
             return if plan.limit < least_end {
                 Ok(0)
@@ -111,7 +112,9 @@ impl Uploader<'_> {
         staged: &mut Vec<Staged>,
     ) -> Result<(), TieringError> {
         let log = &self.partition.log;
-        let (cleanings, mut from, limit) = (log.cleanings(), offsets.start, offsets.end);
+        let cleanings = log.cleanings();
+        let mut from = offsets.start;
+        let limit = offsets.end;
         while from < limit
             && let Some(range) = self.range(from, limit).await?
         {
@@ -151,7 +154,9 @@ impl Uploader<'_> {
         let config = self.partition.config();
         // With a copy lag, the later segments may not be due yet.
         let are_due = config.remote_copy_lag_ms == 0 || config.remote_copy_lag_bytes == 0;
-        let (mut from, mut bytes, mut ranges) = (first.next_offset, first.slice.len, vec![first]);
+        let mut from = first.next_offset;
+        let mut bytes = first.slice.len;
+        let mut ranges = vec![first];
         // An error shows again when its range is the first.
         while are_due
             && ranges.len() < self.max_ranges
@@ -169,7 +174,8 @@ impl Uploader<'_> {
     }
 
     fn expiry(&self, plan: &Upload) -> Option<ExpireWithUpload> {
-        let (partition, now) = (self.partition, snapshot::now(&self.partition.clock));
+        let partition = self.partition;
+        let now = snapshot::now(&self.partition.clock);
         Some(ExpireWithUpload {
             retention_ms: plan.retention_ms?,
             confirmed_ms: partition.neighbours.second_clock.confirmed_ms(now)?,
@@ -199,18 +205,17 @@ impl Uploader<'_> {
             .upload_and_expire(&sources, limit, expiry, self.epoch, self.now_ms)
             .await?
             .entry;
-        let (base_offset, bytes) = (last.base_offset, last.log_bytes);
+        let base_offset = last.base_offset;
+        let bytes = last.log_bytes;
         tracing::debug!(partition = %self.partition.id, base_offset, bytes, "range tiered");
         Ok(())
     }
 
     /// Returns `false` if aborted records before the flaw would count as committed without its markers.
     async fn may_skip(&self, flaw: &Flaw) -> bool {
-        let (log, flaw, from) = (
-            Arc::clone(&self.partition.log),
-            flaw.clone(),
-            flaw.damage.from,
-        );
+        let log = Arc::clone(&self.partition.log);
+        let flaw = flaw.clone();
+        let from = flaw.damage.from;
         let aborts = on_disk(self.io, move || log.aborts_in(&flaw)).await;
         aborts.is_ok_and(|all| all.iter().all(|it| it.first_offset >= from))
     }
@@ -218,7 +223,8 @@ impl Uploader<'_> {
     /// Repairs the log, and tries again. If every copy of a batch is bad, uploads the records before
     /// it and marks its offsets as a gap, so that later batches can still be tiered (H-14).
     async fn after_damage(&self, plan: Upload, error: TieringError) -> Result<usize, TieringError> {
-        let (partition, log) = (self.partition, &self.partition.log);
+        let partition = self.partition;
+        let log = &self.partition.log;
         let end = self.remote.view().end_offset();
         let is_whole = entry::whole_end(partition, end.unwrap_or(0)).is_some();
         let base = if is_whole {

@@ -104,11 +104,14 @@ struct Scheduler<W> {
 
 impl<W: Work> Scheduler<W> {
     async fn run(mut self) {
-        let (host, interval) = (self.host.clone(), self.work.interval());
-        let (clock, demands) = (&host.clock, &host.replicas.neighbours().demands);
+        let host = self.host.clone();
+        let interval = self.work.interval();
+        let clock = &host.clock;
+        let demands = &host.replicas.neighbours().demands;
         let mut next_scan = clock.after(interval.unwrap_or_default());
         loop {
-            let (room, recoveries) = (self.start_jobs(), self.lane.recoveries());
+            let room = self.start_jobs();
+            let recoveries = self.lane.recoveries();
             tokio::select! {
                 keys = demands.next(W::KIND) => keys.into_iter().for_each(|key| self.look_at(key)),
                 () = clock.sleep_until(next_scan), if interval.is_some() => {
@@ -130,7 +133,8 @@ impl<W: Work> Scheduler<W> {
         let Scan { due, checked } = {
             let mut scan = std::pin::pin!(self.work.scan());
             let timed = std::future::poll_fn(|context| {
-                let (began, poll) = (thread_cpu_time(), scan.as_mut().poll(context));
+                let began = thread_cpu_time();
+                let poll = scan.as_mut().poll(context);
                 took += thread_cpu_time().saturating_sub(began);
                 poll
             });
@@ -152,14 +156,16 @@ impl<W: Work> Scheduler<W> {
     }
 
     fn offer(&mut self, partition: &Partition, need: Need) {
-        let (key, now_ms) = (partition.identity(), self.host.clock.monotonic_ms());
+        let key = partition.identity();
+        let now_ms = self.host.clock.monotonic_ms();
         partition.with_jobs(W::KIND, |jobs| self.lane.offer(key, jobs, need, now_ms));
     }
 
     /// Starts as many jobs as have room, and returns the last room.
     fn start_jobs(&mut self) -> Room {
         loop {
-            let (room, now_ms) = (self.work.room(), self.host.clock.monotonic_ms());
+            let room = self.work.room();
+            let now_ms = self.host.clock.monotonic_ms();
             let Some(next @ (key, is_heavy)) = self.lane.pop(room) else {
                 return room;
             };
@@ -187,24 +193,25 @@ impl<W: Work> Scheduler<W> {
     }
 
     fn end(&mut self, partition: &Partition, outcome: &Outcome) {
-        let (key, kind, now_ms) = (
-            partition.identity(),
-            W::KIND,
-            self.host.clock.monotonic_ms(),
-        );
-        let (random, mut replica) = (strandline_env::random(), partition.replica());
+        let key = partition.identity();
+        let kind = W::KIND;
+        let now_ms = self.host.clock.monotonic_ms();
+        let random = strandline_env::random();
+        let mut replica = partition.replica();
         let has_more = self
             .lane
             .end(key, replica.jobs(kind), outcome, (now_ms, random));
         let failure = replica.jobs(kind).and_then(|it| it.failure(kind));
         drop(replica);
-        let (partition, work) = (&partition.id, kind.name());
+        let partition = &partition.id;
+        let work = kind.name();
         match (outcome, failure) {
             (Outcome::Violated(why), _) => log_violation(partition, work, why),
             (Outcome::Failed { why, .. }, Some(it))
                 if kind.must_warn(it.attempts) && !why.is_empty() =>
             {
-                let (attempts, wait_ms) = (it.attempts, it.retry_ms - now_ms);
+                let attempts = it.attempts;
+                let wait_ms = it.retry_ms - now_ms;
                 tracing::warn!(%partition, work, error = %why, attempts, wait_ms, "{}", W::FAILURE);
             }
             (Outcome::Failed { why, .. }, _) => {

@@ -189,7 +189,8 @@ mod tests {
         ]
         .concat();
         let all = continuing(0, parse(bytes.into()).unwrap(), far + 3).unwrap();
-        let (id, heads) = (7 | 1 << 62, all.iter().map(Batch::header));
+        let id = 7 | 1 << 62;
+        let heads = all.iter().map(Batch::header);
         assert_eq!(
             Vec::from_iter(heads.map(|it| (it.base_offset, it.producer_id))),
             [

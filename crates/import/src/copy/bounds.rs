@@ -118,10 +118,8 @@ async fn ask_tombstones(node: &Node, source: &Source, known: &[(&Routed, Range<O
 }
 
 async fn ask_ages(node: &Node, source: &Source, copies: &[&Routed]) {
-    let (now_ms, mut by_time) = (
-        node.host.clock.now_ms(),
-        BTreeMap::<_, BTreeMap<_, _>>::new(),
-    );
+    let now_ms = node.host.clock.now_ms();
+    let mut by_time = BTreeMap::<_, BTreeMap<_, _>>::new();
     for it in copies.iter().copied() {
         if let Some(time) = it.0.limits(node).expired_before(now_ms) {
             by_time
@@ -136,7 +134,8 @@ async fn ask_ages(node: &Node, source: &Source, copies: &[&Routed]) {
         let starts = topics::offsets(source, &places, EARLIEST).await;
         for ((copy, _), (first, start)) in copies.into_values().zip(firsts.into_iter().zip(starts))
         {
-            let (next, mut state) = (copy.next(), copy.state.lock());
+            let next = copy.next();
+            let mut state = copy.state.lock();
             match (first, start) {
                 (Ok(first), Ok(start)) => {
                     let bounds = start..state.source_end;
@@ -157,7 +156,8 @@ async fn skip_expired(node: &Node, overtaken: &[&(&Routed, Range<Offset>)]) {
         .map(|it| (it.0, &it.1))
         .filter(|_| node.has_import_level())
     {
-        let (limits, now_ms) = (copy.limits(node), node.host.clock.now_ms());
+        let limits = copy.limits(node);
+        let now_ms = node.host.clock.now_ms();
         if let Err(why) = copy.load_sample(node).await {
             copy.state.lock().fail(why.into());
         } else if copy.state.lock().expiry.explains(limits, bounds, now_ms) {

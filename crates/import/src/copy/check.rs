@@ -59,16 +59,15 @@ async fn compare(
         .ok_or("it has no leader at the source")?;
     // This client has its own list of the brokers.
     source.metadata(Some(&[]), false).await?;
-    let (routed, reading) = ((Arc::clone(copy), route), |error| explain(error, "READ"));
+    let routed = (Arc::clone(copy), route);
+    let reading = |error| explain(error, "READ");
     let alone = Alone {
         client: &source.router,
         place: place_of(&routed),
         is_committed: true,
     };
-    let (start, end) = (
-        alone.offset_for(EARLIEST).await,
-        alone.offset_for(LATEST).await,
-    );
+    let start = alone.offset_for(EARLIEST).await;
+    let end = alone.offset_for(LATEST).await;
     let (start, end) = start
         .map_err(reading)?
         .zip(end.map_err(reading)?)

@@ -81,10 +81,8 @@ impl Copier {
     /// Copies until the future is dropped. Call [`Copier::clear`] afterwards. The lag counts at least from
     /// `incomplete_since_ms`.
     pub(crate) async fn run(&self, import: &ImportRecord, incomplete_since_ms: &AtomicI64) {
-        let (clock, brokers) = (
-            &self.node.host.clock,
-            self.node.metadata.image().cluster().alive_ids().len(),
-        );
+        let clock = &self.node.host.clock;
+        let brokers = self.node.metadata.image().cluster().alive_ids().len();
         self.pace.lock().set_limit(
             import.bytes_per_second.div_ceil(brokers.max(1) as u64),
             clock.monotonic(),
@@ -149,7 +147,8 @@ impl Copier {
         let mut samples = 0..SAMPLES;
         copies.retain(|it| it.is_compacted(&self.node) || samples.next().is_some());
         copies.retain(|it| {
-            let (next, mut state) = (it.next(), it.state.lock());
+            let next = it.next();
+            let mut state = it.state.lock();
             let has_grown = state.compared_end < next;
             state.check.ask(has_grown).is_some()
         });
@@ -171,7 +170,9 @@ impl Copier {
     }
 
     async fn find_missed(&self, source: &Source) {
-        let (node, pace, turn) = (&self.node, &self.pace, tokio::sync::Mutex::new(()));
+        let node = &self.node;
+        let pace = &self.pace;
+        let turn = tokio::sync::Mutex::new(());
         let search = Search {
             node,
             source,
@@ -208,7 +209,8 @@ impl Copier {
 
     pub(crate) fn progress(&self, share: Option<u64>) -> Progress {
         let each = self.led().into_iter().map(|(partition, import)| {
-            let (key, log) = (partition.identity(), &partition.log);
+            let key = partition.identity();
+            let log = &partition.log;
             let copy = self
                 .copies
                 .lock()
@@ -248,11 +250,9 @@ impl Copier {
             };
             (key, progress)
         });
-        let (partitions, now, mut pace) = (
-            each.collect(),
-            self.node.host.clock.monotonic(),
-            self.pace.lock(),
-        );
+        let partitions = each.collect();
+        let now = self.node.host.clock.monotonic();
+        let mut pace = self.pace.lock();
         let progress = Progress {
             bytes_per_second: pace.rate(now),
             is_limited: pace.is_limited(now),
@@ -265,7 +265,8 @@ impl Copier {
     }
 
     fn led(&self) -> Vec<(Arc<Partition>, Arc<TopicImport>)> {
-        let (image, mut all) = (self.node.metadata.image(), Vec::new());
+        let image = self.node.metadata.image();
+        let mut all = Vec::new();
         for (topic, import) in image
             .topics()
             .iter()
@@ -285,8 +286,11 @@ impl Copier {
     }
 
     fn follow_leadership(&self, incomplete_since_ms: i64) {
-        let (mut copies, mut stopped, mut lag) = (self.copies.lock(), 0, 0_i64);
-        let (mut old, now_ms) = (std::mem::take(&mut *copies), self.node.host.clock.now_ms());
+        let mut copies = self.copies.lock();
+        let mut stopped = 0;
+        let mut lag = 0_i64;
+        let mut old = std::mem::take(&mut *copies);
+        let now_ms = self.node.host.clock.now_ms();
         let mut caught_up_ms = now_ms.min(incomplete_since_ms);
         for (partition, import) in self.led().into_iter().filter(|it| !it.1.is_cancelled) {
             let key = partition.identity();
@@ -352,7 +356,8 @@ impl Copier {
 
     async fn find_routes(&self, source: &Source) {
         let clock = &self.node.host.clock;
-        let (mut pause, mut checked) = (TICK, clock.instant());
+        let mut pause = TICK;
+        let mut checked = clock.instant();
         loop {
             clock.sleep(pause).await;
             let mut copies = Vec::from_iter(self.copies.lock().values().map(|it| {
@@ -379,7 +384,8 @@ impl Copier {
             names.dedup();
             let found = source.metadata(Some(&names), false).await.map(topics::of);
             for (copy, is_lost) in copies {
-                let (route, mut state) = (self.route(&copy, &found), copy.state.lock());
+                let route = self.route(&copy, &found);
+                let mut state = copy.state.lock();
                 match (route, state.route) {
                     (Ok(route), _) if is_lost => state.route = Some(route),
                     (Err(fault), _) if is_lost => state.fail(fault),
@@ -415,7 +421,8 @@ impl Copier {
 
     /// Each broker has a line for its slow partitions, and one for the others.
     async fn fetch(&self, sources: [&Source; 2]) {
-        let (mut running, mut busy) = (FuturesUnordered::new(), BTreeSet::new());
+        let mut running = FuturesUnordered::new();
+        let mut busy = BTreeSet::new();
         let mut lines = BTreeMap::<_, Line>::new();
         loop {
             let mut idle = BTreeMap::<_, Vec<_>>::new();

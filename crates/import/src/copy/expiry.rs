@@ -106,13 +106,11 @@ mod tests {
     // I-11
     #[test]
     fn only_known_old_records_may_be_skipped() {
-        let (limits, mut expiry) = (
-            Limits {
-                ms: Some(1000),
-                ..Limits::default()
-            },
-            Expiry::default(),
-        );
+        let limits = Limits {
+            ms: Some(1000),
+            ..Limits::default()
+        };
+        let mut expiry = Expiry::default();
         assert_eq!(limits.expired_before(5000), Some(4100));
         expiry.note_answer(50, 50..90);
         assert!(!expiry.explains(limits, &(50..90), 5000));

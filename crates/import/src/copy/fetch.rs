@@ -116,10 +116,12 @@ impl Fetch<'_> {
     }
 
     async fn ready(&self) -> Vec<Wanted<'_>> {
-        let (clock, mut wanted) = (&self.node.host.clock, Vec::new());
+        let clock = &self.node.host.clock;
+        let mut wanted = Vec::new();
         let deadline = clock.after(IDLE_WAIT);
         for routed @ (copy, _) in &self.copies {
-            let (partition, must_commit) = (&copy.partition, copy.state.lock().must_commit);
+            let partition = &copy.partition;
+            let must_commit = copy.state.lock().must_commit;
             if partition.log.high_watermark() < must_commit {
                 let _ = clock
                     .timeout_at(
@@ -186,7 +188,8 @@ impl Fetch<'_> {
                 .iter()
                 .map(|(it, id, _)| (*id, it.0.partition.id.topic.as_str())),
         );
-        let (mut bytes, mut answers) = (0, HashMap::new());
+        let mut bytes = 0;
+        let mut answers = HashMap::new();
         for topic in &response.responses {
             let name = names
                 .get(&TopicId(topic.topic_id))
@@ -206,7 +209,8 @@ impl Fetch<'_> {
         let has_room = response.throttle_time_ms == 0 && bytes < self.fetch_bytes() as u64 / 2 + 1;
         let mut takes = Vec::new();
         for ((copy, _), _, offset) in wanted {
-            let (id, mut state) = (&copy.partition.id, copy.state.lock());
+            let id = &copy.partition.id;
+            let mut state = copy.state.lock();
             // A session leaves out a partition that has not changed.
             let unchanged = || PartitionData::default().with_high_watermark(state.source_end);
             let data = answers
@@ -241,10 +245,8 @@ impl Fetch<'_> {
             .await
             .map_err(reading)?;
         self.charge(data.records.as_ref().map_or(0, |it| it.len() as u64));
-        let (offsets, newest_ms) = (
-            *offset..data.high_watermark,
-            copy.state.lock().expiry.newest_ms,
-        );
+        let offsets = *offset..data.high_watermark;
+        let newest_ms = copy.state.lock().expiry.newest_ms;
         if has_records(&data) || offsets.is_empty() {
             return copy.take(self.node, data, false).await;
         }

@@ -35,7 +35,8 @@ pub(super) struct Search<'a> {
 impl Search<'_> {
     /// Returns the copy's route and the end of its doubted records, if its next step is due.
     pub(super) fn due(&self, copy: &Arc<PartitionCopy>) -> Option<(Routed, Offset)> {
-        let (reached, state) = (copy.partition.log.high_watermark(), copy.state.lock());
+        let reached = copy.partition.log.high_watermark();
+        let state = copy.state.lock();
         let end = state
             .doubt
             .due(reached, self.node.host.clock.monotonic_ms())?;
@@ -45,7 +46,8 @@ impl Search<'_> {
 
     /// Reads the source's ends, or compares a copy that has reached them.
     pub(super) async fn step(&self, routed: Routed, end: Offset) {
-        let (copy, clock) = (&routed.0, &self.node.host.clock);
+        let copy = &routed.0;
+        let clock = &self.node.host.clock;
         let goal = copy.state.lock().doubt.goal;
         let mut found = match goal {
             Some((stable_end, _)) => Box::pin(self.find(&routed, end, stable_end)).await,
@@ -92,10 +94,8 @@ impl Search<'_> {
         end: Offset,
         stable_end: Offset,
     ) -> Result<Option<Offset>, Fault> {
-        let (log, start) = (
-            &routed.0.partition.log,
-            self.offset(routed, EARLIEST, false).await?,
-        );
+        let log = &routed.0.partition.log;
+        let start = self.offset(routed, EARLIEST, false).await?;
         let open = log.imported_transactions().into_iter();
         let mut firsts = open.map(|it| it.1.current_txn_first_offset);
         if let Some(first) = firsts.find(|it| (start..stable_end).contains(it)) {
@@ -126,7 +126,9 @@ impl Search<'_> {
         offsets: Range<Offset>,
         stable_end: Offset,
     ) -> Result<Comparison> {
-        let (node, partition, alone) = (self.node, &routed.0.partition, self.alone(routed, true));
+        let node = self.node;
+        let partition = &routed.0.partition;
+        let alone = self.alone(routed, true);
         let mut wait_ms = FIRST_WAIT_MS;
         let mut comparison = Comparison::new(offsets, true).with_max_keys(MAX_KEYS);
         comparison.extend(Side::Copy, partition.log.offsets().last_stable);
@@ -158,7 +160,8 @@ impl Search<'_> {
 
     /// All comparisons together get half of the rate, because a fetch starts only while there is no debt.
     async fn pay(&self, bytes: u64) {
-        let (_turn, clock) = (self.turn.lock().await, &self.node.host.clock);
+        let _turn = self.turn.lock().await;
+        let clock = &self.node.host.clock;
         let began = clock.monotonic();
         self.pace.lock().charge(bytes, began);
         loop {

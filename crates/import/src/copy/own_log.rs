@@ -72,7 +72,8 @@ pub(super) async fn read_committed(
         IsolationLevel::ReadCommitted,
     )
     .await?;
-    let (mut rest, mut end) = (bytes.clone(), offset);
+    let mut rest = bytes.clone();
+    let mut end = offset;
     while let Some(batch) = take_fetched(&mut rest, 0).map_err(|it| it.to_string())? {
         end = batch.header().next_offset();
     }

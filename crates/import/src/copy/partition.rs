@@ -172,9 +172,8 @@ impl PartitionCopy {
 
     pub(super) fn limits(&self, node: &Node) -> Limits {
         let config = self.partition.config();
-        let (own, limit) = (config.retention(), |it: i64| {
-            (it >= 0 && config.cleanup_policy.delete).then_some(it)
-        });
+        let own = config.retention();
+        let limit = |it: i64| (it >= 0 && config.cleanup_policy.delete).then_some(it);
         let source_bytes = self
             .import(node)
             .and_then(|it| it.settings.get("retention.bytes")?.parse().ok());
@@ -187,7 +186,8 @@ impl PartitionCopy {
 
     /// Takes the copy's last batch as a sample for the expiry, unless this term has copied records.
     pub(super) async fn load_sample(&self, node: &Node) -> Result<(), String> {
-        let (log, end) = (&self.partition.log, self.partition.log.log_end_offset());
+        let log = &self.partition.log;
+        let end = self.partition.log.log_end_offset();
         if self.state.lock().expiry.has_sample() || end <= self.start().max(log.log_start_offset())
         {
             return Ok(());
@@ -195,7 +195,8 @@ impl PartitionCopy {
         let read = own_log::last_batch(node, &self.partition, end);
         let batch = within(node, "the read of the copy's last batch", read).await??;
         let batch = batch.ok_or("the copy's last batch is unreadable")?;
-        let (header, mut state) = (batch.header(), self.state.lock());
+        let header = batch.header();
+        let mut state = self.state.lock();
         let offsets = i64::from(header.last_offset_delta) + 1;
         state
             .expiry
@@ -244,7 +245,8 @@ impl PartitionCopy {
         is_steady: bool,
         now_ms: i64,
     ) -> Result<(), Fault> {
-        let (next, mut state) = (self.next(), self.state.lock());
+        let next = self.next();
+        let mut state = self.state.lock();
         state.short_since_ms = (source.end < next).then(|| state.short_since_ms.unwrap_or(now_ms));
         if state
             .short_since_ms
@@ -286,22 +288,22 @@ impl PartitionCopy {
         let Some(import) = self.import(node) else {
             return Ok(());
         };
-        let (source_end, now_ms) = (data.high_watermark, node.host.clock.now_ms());
+        let source_end = data.high_watermark;
+        let now_ms = node.host.clock.now_ms();
         let mut fetched =
             batches::parse(data.records.unwrap_or_default(), ProducerIds::of(&import))?;
-        let (end, next, start) = (
-            self.partition.log.log_end_offset(),
-            self.next(),
-            self.start(),
-        );
-        let (is_silent, stage) = (fetched.is_empty() && !is_gap, {
+        let end = self.partition.log.log_end_offset();
+        let next = self.next();
+        let start = self.start();
+        let is_silent = fetched.is_empty() && !is_gap;
+        let stage = {
             let mut state = self.state.lock();
             (state.source_end, state.fault) = (source_end, None);
             if !fetched.is_empty() || is_gap {
                 state.stall.end();
             }
             state.stage
-        });
+        };
         if stage == Stage::LastBatch && is_silent {
             return Ok(());
         }
@@ -325,7 +327,8 @@ impl PartitionCopy {
             Box::pin(self.check_tombstones(node, &import, now_ms)).await?;
         }
         self.append(node, all, end).await?;
-        let (reached, mut state) = (self.next(), self.state.lock());
+        let reached = self.next();
+        let mut state = self.state.lock();
         state.advance(reached, now_ms);
         state
             .expiry
@@ -404,7 +407,8 @@ impl PartitionCopy {
 
     /// Removes the offsets below the source's start, once all replicas have passed it.
     pub(super) async fn trim(&self, node: &Node) -> Result<(), Fault> {
-        let (partition, start) = (Arc::clone(&self.partition), self.start());
+        let partition = Arc::clone(&self.partition);
+        let start = self.start();
         if partition.log.stored_start_offset() < start && partition.log.high_watermark() >= start {
             let job = node
                 .host
@@ -433,7 +437,8 @@ impl PartitionCopy {
         else {
             return Ok(());
         };
-        let (written_ms, theirs) = (ours.header().max_timestamp, theirs.cloned());
+        let written_ms = ours.header().max_timestamp;
+        let theirs = theirs.cloned();
         let is_cold = self.next() <= self.partition.log.local_log_start_offset();
         tokio::task::spawn_blocking(move || {
             if is_cold
@@ -456,10 +461,8 @@ impl PartitionCopy {
     }
 
     async fn append(&self, node: &Node, all: Vec<Batch>, end: Offset) -> Result<(), String> {
-        let (appender, bytes) = (
-            Appender::of(&self.partition),
-            all.iter().map(Batch::size_in_bytes).sum(),
-        );
+        let appender = Appender::of(&self.partition);
+        let bytes = all.iter().map(Batch::size_in_bytes).sum();
         if bytes == 0 {
             return Ok(());
         }

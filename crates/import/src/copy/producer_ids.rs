@@ -47,12 +47,10 @@ mod tests {
     // I-2
     #[test]
     fn producers_stay_apart_through_63_imports() {
-        let (ids, mut all) = (
-            ProducerIds {
-                counts_imports: true,
-            },
-            BTreeSet::new(),
-        );
+        let ids = ProducerIds {
+            counts_imports: true,
+        };
+        let mut all = BTreeSet::new();
         for imports in 1..64 {
             all.insert(7);
             assert!(all.iter().all(|it| ids.theirs(ids.own(*it)) == *it));

@@ -83,7 +83,8 @@ pub(super) fn check_same(
 
 /// Returns `true` if compaction or recompression in the bucket can have made `ours` from `theirs`.
 pub(super) fn is_rewritten(ours: &Batch, theirs: &Batch) -> bool {
-    let (own, other) = (ours.header(), theirs.header());
+    let own = ours.header();
+    let other = theirs.header();
     own.base_offset <= other.base_offset
         && own.last_offset() == other.last_offset()
         && [-1, other.producer_id].contains(&own.producer_id)
@@ -92,7 +93,8 @@ pub(super) fn is_rewritten(ours: &Batch, theirs: &Batch) -> bool {
 
 /// Returns `true` if `theirs` has the end of `ours`, with other bounds or another codec (K-6).
 fn is_recompressed(ours: &Batch, theirs: &Batch, is_compacted: bool) -> bool {
-    let (own, other) = (ours.header(), theirs.header());
+    let own = ours.header();
+    let other = theirs.header();
     let ids = [own.producer_id, other.producer_id];
     if !(other.base_offset..=other.last_offset()).contains(&own.last_offset())
         || ids[0] != ids[1] && !ids.contains(&-1)

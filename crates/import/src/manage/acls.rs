@@ -55,7 +55,8 @@ async fn list(source: &Source) -> Result<BTreeSet<Acl>> {
 
 /// Returns notes about the ACLs here that will keep these topics from having the source's.
 pub(super) fn forecast(image: &Image, theirs: &[Acl], names: &[String]) -> Vec<String> {
-    let (ours, known) = (local(image), image.copied_acls());
+    let ours = local(image);
+    let known = image.copied_acls();
     let is_copied = |acl| known.is_some_and(|it| it.copied.contains(acl));
     let fences = ours
         .iter()
@@ -135,7 +136,8 @@ fn changes(
     new: &[String],
     others: &[String],
 ) -> AclChanges {
-    let (names, mut changes) = ([running, new].concat(), AclChanges::default());
+    let names = [running, new].concat();
+    let mut changes = AclChanges::default();
     for acl in theirs
         .iter()
         .filter(|it| known.is_none_or(|known| !known.has(it)) && belongs(it, &names))
@@ -220,7 +222,8 @@ fn spare_denials(image: &Image, theirs: &BTreeSet<Acl>, revoked: &mut Vec<Acl>) 
 async fn change(node: &Node, mut rest: AclChanges) -> Result<()> {
     loop {
         let take = |all: &mut Vec<Acl>| all.split_off(all.len().saturating_sub(ACLS_PER_REQUEST));
-        let (granted, ignored) = (take(&mut rest.granted), std::mem::take(&mut rest.ignored));
+        let granted = take(&mut rest.granted);
+        let ignored = std::mem::take(&mut rest.ignored);
         let revoked = if rest.granted.is_empty() {
             take(&mut rest.revoked)
         } else {
@@ -289,7 +292,8 @@ pub(super) async fn differences(
     {
         return Ok(Vec::new());
     }
-    let (theirs, image) = (list(source).await?, node.metadata.image());
+    let theirs = list(source).await?;
+    let image = node.metadata.image();
     let ours = local(&image);
     let copied = image.copied_acls();
     let missing = theirs

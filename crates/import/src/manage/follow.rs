@@ -26,7 +26,8 @@ pub(super) async fn run(
     import: &ImportRecord,
     survey: &Survey,
 ) -> Vec<String> {
-    let (image, mut problems) = (node.metadata.image(), Vec::new());
+    let image = node.metadata.image();
+    let mut problems = Vec::new();
     for (name, (theirs, settings)) in &survey.topics {
         if let Some(ours) = image.topics().by_name(name)
             && let Err(error) = update(node, ours, theirs, settings).await
@@ -119,13 +120,17 @@ async fn create(
     (survey, names): (&Survey, &[String]),
     problems: &mut Vec<String>,
 ) {
-    let (mut requests, mut room) = (Vec::<Vec<_>>::new(), 0);
+    let mut requests = Vec::<Vec<_>>::new();
+    let mut room = 0;
     for (name, starts) in survey.offsets(source, names, EARLIEST).await {
         let starts = starts
             .into_iter()
             .collect::<Result<Vec<_>>>()
             .inspect_err(|why| problems.push(format!("topic {name}: {why}")));
-        let (Ok(starts), Some((theirs, settings))) = (starts, survey.topics.get(&name)) else {
+        let Ok(starts) = starts else {
+            continue;
+        };
+        let Some((theirs, settings)) = survey.topics.get(&name) else {
             continue;
         };
         let records = starts.len() + settings.len();

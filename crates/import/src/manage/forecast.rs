@@ -34,7 +34,8 @@ pub(super) async fn add(
     clock: &Clock,
     report: &mut Report,
 ) {
-    let (began, until) = (clock.instant(), clock.after(TIME_LIMIT));
+    let began = clock.instant();
+    let until = clock.after(TIME_LIMIT);
     let names = Vec::from_iter(report.topics.iter().map(|it| it.topic.clone()));
     let reads = Vec::from_iter(
         names
@@ -42,7 +43,8 @@ pub(super) async fn add(
             .map(|name| read_topic(source, survey, name, bounds, (clock, until))),
     );
     let samples: Vec<_> = stream::iter(reads).buffered(PARALLEL).collect().await;
-    let (seconds, mut read_bytes) = (clock.since(began).as_secs_f64(), 0);
+    let seconds = clock.since(began).as_secs_f64();
+    let mut read_bytes = 0;
     for (it, sample) in report.topics.iter_mut().zip(samples) {
         match sample {
             Ok(Ok((bytes, offsets))) => {

@@ -38,7 +38,8 @@ pub(super) async fn commit(
     {
         return vec![format!("cannot copy the groups' offsets: {why}")];
     }
-    let (image, mut problems) = (node.metadata.image(), Vec::new());
+    let image = node.metadata.image();
+    let mut problems = Vec::new();
     for (name, offsets) in groups.iter_mut().flat_map(|it| &mut it.1) {
         let topic = image.topics().by_name(name);
         offsets.retain_mut(|it| {

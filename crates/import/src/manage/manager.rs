@@ -35,12 +35,14 @@ impl Manager {
     /// Runs rounds until the future is dropped. `incomplete_since_ms` gets the time since which each round has
     /// had a problem, or `i64::MAX`. No partition lags for a topic, a group or an ACL that is missing here.
     pub(crate) async fn run(&self, incomplete_since_ms: &AtomicI64) {
-        let (clock, mut pause, warnings) =
-            (&self.node.host.clock, INTERVAL, Throttle::new(WARNING_MS));
+        let clock = &self.node.host.clock;
+        let mut pause = INTERVAL;
+        let warnings = Throttle::new(WARNING_MS);
         let mut healthy_ms = clock.monotonic_ms();
         loop {
             clock.sleep(pause).await;
-            let (began, mut trouble) = (clock.instant(), None);
+            let began = clock.instant();
+            let mut trouble = None;
             let mut since_ms = i64::MAX;
             if self.node.metadata.image().cluster().exporter() == Some(self.node.id)
                 && let Ok(mut report) = self.execute(Command::Status).await
@@ -71,7 +73,8 @@ impl Manager {
     }
 
     pub(crate) async fn execute(&self, command: Command) -> Result<Report, Refusal> {
-        let (node, memory) = (&self.node, &mut *self.memory.lock().await);
+        let node = &self.node;
+        let memory = &mut *self.memory.lock().await;
         if !node.host.controller.has_newest_image().await {
             return Err(Refusal::Unavailable(
                 "the controller does not respond".to_owned(),

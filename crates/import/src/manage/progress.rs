@@ -23,10 +23,8 @@ impl Tracker {
     /// Every broker that responds has applied the current metadata.
     pub(super) async fn collect(&mut self, node: &Node) -> Partitions {
         let image = node.metadata.image();
-        let (ids, limit) = (
-            image.cluster().alive_ids(),
-            image.import().map_or(0, |it| it.bytes_per_second),
-        );
+        let ids = image.cluster().alive_ids();
+        let limit = image.import().map_or(0, |it| it.bytes_per_second);
         self.rates = ids
             .iter()
             .map(|id| (*id, self.rates.get(id).copied().unwrap_or((0, true))))

@@ -18,7 +18,8 @@ use crate::source::connections::Result;
 pub(super) async fn promote(node: &Node, memory: &mut Memory, request: &Promote) -> Result<Report> {
     let scope = Selection::new(request.topics.as_deref(), "")?;
     let mut round = Round::run(node, memory, &scope, !request.is_forced).await;
-    let (image, is_last) = (node.metadata.image(), request.topics.is_none());
+    let image = node.metadata.image();
+    let is_last = request.topics.is_none();
     if round.report.topics.is_empty() {
         return Err("no matching topic is being imported".to_owned());
     }
@@ -87,11 +88,9 @@ pub(super) async fn cancel(
     memory: &mut Memory,
     pattern: Option<&str>,
 ) -> Result<Report> {
-    let (scope, image, mut round) = (
-        Selection::new(pattern, "")?,
-        node.metadata.image(),
-        Round::default(),
-    );
+    let scope = Selection::new(pattern, "")?;
+    let image = node.metadata.image();
+    let mut round = Round::default();
     round.compare(node, &scope);
     if round.report.topics.is_empty() && (pattern.is_some() || image.import().is_none()) {
         return Err("no matching topic is being imported".to_owned());
@@ -231,9 +230,10 @@ fn open_transactions(image: &Image, round: &Round, topics: &[TopicId]) -> Vec<Ab
 
 /// Reads the source's ends again, and returns a problem for each topic whose end is not the round's.
 async fn moved(memory: &Memory, round: &Round, what: &str) -> Vec<String> {
-    let (Some(source), names) = (&memory.source, round.survey.names()) else {
+    let Some(source) = &memory.source else {
         return vec!["the source is unknown".to_owned()];
     };
+    let names = round.survey.names();
     let ends = round.survey.offsets(source, &names, LATEST).await;
     let each = names
         .iter()

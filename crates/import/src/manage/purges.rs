@@ -41,7 +41,8 @@ pub(super) async fn follow(
         .iter()
         .filter(|(name, it)| is_purged(name, &it.1));
     let names = Vec::from_iter(purged.map(|it| it.0.clone()));
-    let (image, mut has_moved) = (node.metadata.image(), false);
+    let image = node.metadata.image();
+    let mut has_moved = false;
     for (name, starts) in survey.offsets(source, &names, EARLIEST).await {
         let Some(topic) = image.topics().by_name(&name) else {
             continue;

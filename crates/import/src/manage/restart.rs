@@ -27,10 +27,8 @@ pub(super) async fn run(
         .to_string());
     }
     let scope = Selection::new(Some(&regex::escape(name)), "")?;
-    let (round, image) = (
-        Round::run(node, memory, &scope, false).await,
-        node.metadata.image(),
-    );
+    let round = Round::run(node, memory, &scope, false).await;
+    let image = node.metadata.image();
     let found = image
         .topics()
         .by_name(name)
@@ -48,7 +46,8 @@ pub(super) async fn run(
         .survey
         .offsets(source, slice::from_ref(name), EARLIEST)
         .await;
-    let (starts, mut gaps) = (starts.remove(name).unwrap_or_default(), BTreeMap::new());
+    let starts = starts.remove(name).unwrap_or_default();
+    let mut gaps = BTreeMap::new();
     for index in partitions {
         let title = format!("partition {name}-{index}");
         copy.stops

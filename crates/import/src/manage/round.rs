@@ -50,7 +50,8 @@ impl Round {
         scope: &Selection,
         is_final: bool,
     ) -> Self {
-        let (mut round, mut offsets) = (Self::default(), Vec::new());
+        let mut round = Self::default();
+        let mut offsets = Vec::new();
         if let Some(import) = node.metadata.image().import() {
             round.report.source = Some(import.servers.clone());
             match Box::pin(round.read_source(node, memory, import, scope, is_final)).await {
@@ -120,7 +121,8 @@ impl Round {
         import: &ImportRecord,
         is_final: bool,
     ) -> Vec<GroupOffsets> {
-        let (mut all, problems) = (Vec::new(), &mut self.report.problems);
+        let mut all = Vec::new();
+        let problems = &mut self.report.problems;
         if !import.copies_groups {
             return all;
         }
@@ -152,15 +154,18 @@ impl Round {
     }
 
     pub(super) fn compare(&mut self, node: &Node, scope: &Selection) {
-        let (image, mut topics, mut troubles, mut notes) =
-            (node.metadata.image(), Vec::new(), Vec::new(), Vec::new());
+        let image = node.metadata.image();
+        let mut topics = Vec::new();
+        let mut troubles = Vec::new();
+        let mut notes = Vec::new();
         for (topic, copy) in image
             .topics()
             .iter()
             .filter_map(|it| Some((it, it.import()?)))
             .filter(|it| scope.has(it.0.name()))
         {
-            let (name, count) = (topic.name().to_string(), topic.partitions().len());
+            let name = topic.name().to_string();
+            let count = topic.partitions().len();
             let (mut state, mut remaining) = if copy.is_cancelled {
                 (State::Cancelled, None)
             } else {
@@ -211,7 +216,8 @@ impl Round {
             format!("topic {name}: {key} is {own} here, and {value} at the source")
         }));
         if !copy.skipped.is_empty() {
-            let (offsets, partitions) = (copy.skipped.values().sum::<i64>(), copy.skipped.len());
+            let offsets = copy.skipped.values().sum::<i64>();
+            let partitions = copy.skipped.len();
             notes.push(format!("topic {name}: the source deleted {offsets} offsets in {partitions} of its partitions before they were copied, so the copy starts after them"));
         }
         if let count @ 1.. = copy.doubted.len() {
@@ -234,11 +240,10 @@ impl Round {
         copy: &TopicImport,
         index: i32,
     ) -> (State, Option<Offset>, Option<String>) {
-        let (name, start) = (topic.name().as_str(), copy.start(index));
-        let (ours, end) = (
-            self.partitions.get(&(topic.id(), index)),
-            self.ends.get(name).and_then(|it| it.get(index as usize)),
-        );
+        let name = topic.name().as_str();
+        let start = copy.start(index);
+        let ours = self.partitions.get(&(topic.id(), index));
+        let end = self.ends.get(name).and_then(|it| it.get(index as usize));
         let left = ours.zip(end).and_then(|(ours, end)| {
             Some(
                 end.as_ref()

@@ -76,7 +76,8 @@ fn translate(name: &str, value: &mut String) -> bool {
         }
         return name != "min.cleanable.dirty.ratio" || !value.starts_with('-');
     };
-    let (long, int) = (i128::from(i64::MAX), i128::from(i32::MAX));
+    let long = i128::from(i64::MAX);
+    let int = i128::from(i32::MAX);
     let own = match name {
         "retention.ms" | "retention.bytes" if !(0..=long).contains(&number) => -1,
         "delete.retention.ms" | "max.compaction.lag.ms" if number < 0 => long,

@@ -44,7 +44,8 @@ impl Plan {
     }
 
     pub(super) async fn start(self, node: &Node, memory: &mut Memory) -> Result<Report> {
-        let (planned, image) = (self.round.report, node.metadata.image());
+        let planned = self.round.report;
+        let image = node.metadata.image();
         if !planned.problems.is_empty() {
             return Ok(planned);
         }
@@ -133,7 +134,8 @@ impl Plan {
         round.read_groups(&source, &self.import, false).await;
         self.list_topics(node, &source, is_forecast).await;
         if request.copies_acls {
-            let (names, report) = (self.round.survey.names(), &mut self.round.report);
+            let names = self.round.survey.names();
+            let report = &mut self.round.report;
             let theirs = acls::read(&source, None).await?.unwrap_or_default();
             self.acls = manage::denials::first(&image, &theirs, &names);
             report.acls = self.acls.iter().map(acls::describe).collect();
@@ -156,11 +158,10 @@ impl Plan {
 
     async fn list_topics(&mut self, node: &Node, source: &Source, is_forecast: bool) {
         let Round { survey, report, .. } = &mut self.round;
-        let (new, image) = (survey.new_names(node), node.metadata.image());
-        let (starts, ends) = (
-            survey.offsets(source, &new, EARLIEST).await,
-            survey.offsets(source, &new, LATEST).await,
-        );
+        let new = survey.new_names(node);
+        let image = node.metadata.image();
+        let starts = survey.offsets(source, &new, EARLIEST).await;
+        let ends = survey.offsets(source, &new, LATEST).await;
         for (name, (topic, settings)) in &survey.topics {
             let failure = ends
                 .get(name)
@@ -194,7 +195,8 @@ impl Plan {
         }
         report.remaining = round::total(&report.topics);
         if is_forecast {
-            let (rate, clock) = (self.import.bytes_per_second, &node.host.clock);
+            let rate = self.import.bytes_per_second;
+            let clock = &node.host.clock;
             Box::pin(forecast::add(
                 source,
                 survey,

@@ -33,16 +33,18 @@ impl Survey {
         scope: &Selection,
         checks_rights: bool,
     ) -> Result<Self> {
-        let (selection, image) = (Selection::of(import)?, node.metadata.image());
-        let (mut all, mut survey) = (
-            topics::of(source.metadata(None, false).await?),
-            Self::default(),
-        );
-        survey.coordinators = all
+        let selection = Selection::of(import)?;
+        let image = node.metadata.image();
+        let mut all = topics::of(source.metadata(None, false).await?);
+        let coordinators = all
             .remove(CONSUMER_OFFSETS_TOPIC)
             .and_then(|it| it.ok())
             .map(|it| it.leaders)
             .unwrap_or_default();
+        let mut survey = Self {
+            coordinators,
+            ..Self::default()
+        };
         let is_running = |name: &str| {
             image
                 .topics()
@@ -100,7 +102,8 @@ impl Survey {
         names: &[String],
         timestamp: i64,
     ) -> Offsets {
-        let (mut places, mut found) = (Vec::new(), Offsets::new());
+        let mut places = Vec::new();
+        let mut found = Offsets::new();
         for (name, (topic, _)) in names.iter().filter_map(|it| self.topics.get_key_value(it)) {
             places.extend(
                 (0..)
@@ -128,10 +131,8 @@ pub(super) fn sum(offsets: &Offsets, topic: &str) -> Option<Offset> {
 }
 
 fn check_name(node: &Node, import: &ImportRecord, name: &str) -> Result<()> {
-    let (image, name) = (
-        node.metadata.image(),
-        TopicName::new(name).map_err(|it| it.to_string())?,
-    );
+    let image = node.metadata.image();
+    let name = TopicName::new(name).map_err(|it| it.to_string())?;
     let foreign = image.topics().by_name(&name).filter(|it| {
         it.import()
             .is_none_or(|it| it.cluster_id != import.cluster_id)

@@ -37,7 +37,8 @@ pub(super) struct Watch {
 impl Starts<'_> {
     /// Adds a problem for each such topic, or a note if its settings explain the difference.
     pub(super) async fn check(&self, report: &mut Report) {
-        let (image, names) = (self.node.metadata.image(), self.survey.names());
+        let image = self.node.metadata.image();
+        let names = self.survey.names();
         // The source's start goes back when it undoes a lowered retention.
         for (name, theirs) in self.survey.offsets(self.source, &names, EARLIEST).await {
             if let Some(topic) = image.topics().by_name(&name)
@@ -64,7 +65,8 @@ impl Starts<'_> {
             return Ok(None);
         }
         // The segments differ, so each side may keep other expired records.
-        let (name, now_ms) = (topic.name().to_string(), self.node.host.clock.now_ms());
+        let name = topic.name().to_string();
+        let now_ms = self.node.host.clock.now_ms();
         let since_ms = retention_ms(copy).map_or(0, |it| (now_ms - it).max(0));
         let firsts = self
             .survey
@@ -94,8 +96,10 @@ impl Starts<'_> {
 impl Watch {
     /// Adds the problems. A topic is due at once when the source changes its retention.
     pub(super) async fn check(&mut self, starts: &Starts<'_>, report: &mut Report) {
-        let (image, clock) = (starts.node.metadata.image(), &starts.node.host.clock);
-        let (mut old, mut all) = (std::mem::take(&mut self.known), Vec::new());
+        let image = starts.node.metadata.image();
+        let clock = &starts.node.host.clock;
+        let mut old = std::mem::take(&mut self.known);
+        let mut all = Vec::new();
         for row in report.topics.iter().filter(|it| it.state <= State::Copying) {
             if let Some(topic) = image.topics().by_name(&row.topic)
                 && let Some(copy) = topic.import()

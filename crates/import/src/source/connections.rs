@@ -21,7 +21,8 @@ pub(crate) struct Source {
 impl Source {
     /// Does not connect yet. An empty cluster id accepts any cluster.
     pub(crate) async fn new(import: &ImportRecord, node: &Node) -> Result<Self> {
-        let (config, clock) = (node.host.config.get(), &node.host.clock);
+        let config = node.host.config.get();
+        let clock = &node.host.clock;
         let access = import.access.clone().ok_or("the rebuild did not restore the source's credentials: run 'strandline import start' with --source-config")?;
         let security = tokio::task::spawn_blocking(move || PortableClient::unpack(&access.0)).await;
         let security = security.map_err(|it| it.to_string())??;

@@ -35,7 +35,8 @@ pub(crate) async fn read(
     topics: &BTreeSet<String>,
     is_final: bool,
 ) -> SourceGroups {
-    let (brokers, mut all) = (source.router.brokers(), SourceGroups::default());
+    let brokers = source.router.brokers();
+    let mut all = SourceGroups::default();
     let each = brokers
         .into_iter()
         .map(|it| of_broker(&source.router, To::Broker(it), topics, is_final));
@@ -71,7 +72,8 @@ async fn of_broker(
         .map(|it| it.group_id.to_string())
         .collect();
     let version = router.version::<OffsetFetchRequest>(to).await?;
-    let (must_be_stable, mut copied) = (is_final && version >= 7, Vec::new());
+    let must_be_stable = is_final && version >= 7;
+    let mut copied = Vec::new();
     for some in listed.groups.chunks(PIPELINED_REQUESTS) {
         let each = some
             .iter()
@@ -98,7 +100,8 @@ async fn of_group(
     topics: &BTreeSet<String>,
     (is_final, must_be_stable): (bool, bool),
 ) -> Result<SourceGroup, Error> {
-    let (name, is_wanted) = (group.group_id.as_str(), |it: &str| topics.contains(it));
+    let name = group.group_id.as_str();
+    let is_wanted = |it: &str| topics.contains(it);
     let found = group_offsets::committed(router, to, name, is_wanted, must_be_stable).await?;
     let has_members = match &*group.group_state {
         "Empty" | "Dead" => false,

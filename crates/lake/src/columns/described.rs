@@ -182,7 +182,8 @@ impl<'a> Described<'a> {
 
     fn add_carried(&mut self, text: &'a str) -> Option<Rc<Carried<'a>>> {
         let schema = ConnectSchema::compile(text)?;
-        let (mut kind, mut wrapper) = (schema.data_type(), None);
+        let mut kind = schema.data_type();
+        let mut wrapper = None;
         if let Some(declared) = self.declared.iter().find(|it| it.name == "payload") {
             kind = DataType::Struct(vec![DataField::new(&declared.name, kind)]);
             wrapper = Some(Arc::new(vec![FieldName {
@@ -282,14 +283,16 @@ fn after_fields(kind: &DataType) -> Option<String> {
 
 /// The same for an event without a schema. Only Debezium, which names its connector, is known to write each null.
 fn after_fields_in(event: &str) -> Option<String> {
-    let (mut source, mut after) = (None, None);
+    let mut source = None;
+    let mut after = None;
     for_each_field(event, |name, text| match &*name {
         "source" => source = Some(text),
         "after" => after = Some(text),
         _ => {}
     })
     .ok()?;
-    let (mut has_connector, mut names) = (false, Vec::new());
+    let mut has_connector = false;
+    let mut names = Vec::new();
     for_each_field(source?, |name, _| has_connector |= name == "connector").ok()?;
     for_each_field(after.filter(|_| has_connector)?, |name, _| names.push(name)).ok()?;
     serde_json::to_string(&names).ok()

@@ -45,7 +45,8 @@ pub(crate) struct FileWriter(SerializedFileWriter<Vec<u8>>);
 
 impl FileWriter {
     pub(crate) fn new(layout: &Layout) -> Result<Self, ParquetError> {
-        let (schema, properties) = (&layout.descriptor, Arc::clone(&layout.properties));
+        let schema = &layout.descriptor;
+        let properties = Arc::clone(&layout.properties);
         SerializedFileWriter::new(Vec::new(), schema.root_schema_ptr(), properties).map(Self)
     }
 

@@ -49,7 +49,8 @@ pub(crate) fn merge(
         return Err(ParquetError::General("nothing to merge".into()));
     };
     let layout = Layout::of(schema)?;
-    let (mut writer, mut rows) = (FileWriter::new(&layout)?, Rows::new(&layout.descriptor));
+    let mut writer = FileWriter::new(&layout)?;
+    let mut rows = Rows::new(&layout.descriptor);
     for content in contents {
         let reader = SerializedFileReader::new(content)?;
         let origins = origins(

@@ -96,7 +96,8 @@ impl<'a> RowWriter<'a> {
     }
 
     pub(crate) fn write(&mut self, rows: &mut Rows, partition: i32, row: &'a Row) {
-        let (record, before) = (&row.record, rows.bytes);
+        let record = &row.record;
+        let before = rows.bytes;
         let has_value = self.decoding.value != ValueFormat::Bytes && record.value.is_some();
         let is_value_misfit = has_value && self.part(rows, record, Part::Value);
         // Without any cell, the row would look like a tombstone.

@@ -34,7 +34,8 @@ pub(crate) struct Row {
 impl Row {
     /// Returns the timestamp in ms, limited to the years 1 to 9999, which all readers support.
     pub(crate) fn timestamp(&self) -> i64 {
-        let (min, max) = (-62_135_596_800_000, 253_402_300_799_999);
+        let min = -62_135_596_800_000;
+        let max = 253_402_300_799_999;
         self.record.timestamp.clamp(min, max)
     }
 
@@ -184,7 +185,8 @@ impl Rows {
 
     /// Adds the fixed columns, and begins the next row.
     pub(super) fn end_row(&mut self, partition: i32, row: &Row, keeps_value: bool) {
-        let (top, record) = (Level::default(), &row.record);
+        let top = Level::default();
+        let record = &row.record;
         for (leaf, number) in [
             partition.into(),
             record.offset,
@@ -248,9 +250,10 @@ impl Rows {
         &mut self,
         mut keeps: impl FnMut(Offset, i64) -> bool,
     ) -> Result<(), ParquetError> {
-        let (Values::Long(offsets), Values::Long(times_us)) =
-            (&self.leaves[1].values, &self.leaves[2].values)
-        else {
+        let Values::Long(offsets) = &self.leaves[1].values else {
+            return Err(type_mismatch());
+        };
+        let Values::Long(times_us) = &self.leaves[2].values else {
             return Err(type_mismatch());
         };
         let kept = Vec::from_iter(
@@ -347,8 +350,10 @@ impl Leaf {
     }
 
     fn retain(&mut self, kept_rows: &[bool]) {
-        let (mut rows, mut is_kept) = (kept_rows.iter(), false);
-        let (mut levels, mut values) = (Vec::new(), Vec::new());
+        let mut rows = kept_rows.iter();
+        let mut is_kept = false;
+        let mut levels = Vec::new();
+        let mut values = Vec::new();
         for (at, definition) in self.definitions.iter().enumerate() {
             if self.repetitions.get(at).is_none_or(|it| *it == 0) {
                 is_kept = rows.next() == Some(&true);

@@ -149,8 +149,10 @@ impl<'a> Shredder<'a> {
         text: &str,
         at: Level,
     ) -> serde_json::Result<()> {
-        let (mut slots, mut unknown) = (vec![None; parts.nodes.len()], Vec::new());
-        let (mut next, mut repeated) = (0, None);
+        let mut slots = vec![None; parts.nodes.len()];
+        let mut unknown = Vec::new();
+        let mut next = 0;
+        let mut repeated = None;
         for_each_field(text, |name, text| match parts.slot(&name, next) {
             Some(slot) => {
                 next = slot + 1;
@@ -204,7 +206,8 @@ impl<'a> Shredder<'a> {
     }
 
     fn write(&mut self, node: &Node<'_>, value: &Datum<'_>, at: Level) {
-        let (column, inside) = (node.column, at.inside());
+        let column = node.column;
+        let inside = at.inside();
         let written = match (column.kind, value) {
             _ if value.is_null() => return self.rows.push_nulls(&node.leaves, at),
             (Kind::Scalar(Scalar::String), Datum::Json(text))

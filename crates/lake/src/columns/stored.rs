@@ -36,7 +36,8 @@ pub(crate) fn last_keyed(content: Bytes) -> Result<Option<KeyedRow>, ParquetErro
     let is_complete = |row: &Row| row.len() == fixed.len() || has_cells(row, fixed.len());
     let mut best = None;
     for at in (0..file.num_row_groups()).rev() {
-        let (group, mut last) = (file.get_row_group(at)?, None);
+        let group = file.get_row_group(at)?;
+        let mut last = None;
         for row in RowIter::from_row_group(Some(columns.clone()), &*group)? {
             let row = row?;
             if row.get_bytes(2).is_ok() && Some(is_complete(&row)) >= last.as_ref().map(is_complete)
@@ -56,10 +57,8 @@ pub(crate) fn last_keyed(content: Bytes) -> Result<Option<KeyedRow>, ParquetErro
 
 /// Returns how many rows of `old` are in `new` with all their values, and how many rows `old` has.
 pub(crate) fn repeats(old: Bytes, new: Bytes) -> Result<(u64, u64), ParquetError> {
-    let (old, new) = (
-        SerializedFileReader::new(old)?,
-        SerializedFileReader::new(new)?,
-    );
+    let old = SerializedFileReader::new(old)?;
+    let new = SerializedFileReader::new(new)?;
     let rows = old.metadata().file_metadata().num_rows().unsigned_abs();
     let (kept, _) = compare(old.get_row_iter(None)?, new.get_row_iter(None)?)?;
     Ok((kept, rows))
@@ -103,9 +102,13 @@ fn compare(mut old: RowIter<'_>, mut new: RowIter<'_>) -> Result<(u64, bool), Pa
         Some((_, Field::Long(offset))) => Ok(*offset),
         _ => Err(ParquetError::General("a row has no offset".to_owned())),
     };
-    let (mut before, mut after) = (old.next().transpose()?, new.next().transpose()?);
-    let (mut count, mut kept) = (0_usize, 0);
-    while let (Some(old_row), Some(new_row)) = (&before, &after) {
+    let mut before = old.next().transpose()?;
+    let mut after = new.next().transpose()?;
+    let mut count = 0_usize;
+    let mut kept = 0;
+    while let Some(old_row) = &before
+        && let Some(new_row) = &after
+    {
         let order = offset(old_row)?.cmp(&offset(new_row)?);
         if order.is_eq() && !keeps_row(old_row, new_row) {
             return Ok((kept, true));
@@ -165,7 +168,8 @@ fn projection(
     roles: &[Role],
 ) -> Result<Type, ParquetError> {
     let metadata = file.metadata().file_metadata();
-    let (root, mut columns) = (metadata.schema(), schema_of(metadata)?.columns);
+    let root = metadata.schema();
+    let mut columns = schema_of(metadata)?.columns;
     columns.retain(|it| roles.contains(&it.role));
     let is_wanted = |it: &&Arc<Type>| {
         fixed.contains(&it.name()) || columns.iter().any(|column| column.name == it.name())
@@ -189,7 +193,8 @@ fn has_cells(row: &Row, start: usize) -> bool {
 
 fn keyed_row(row: &Row) -> Result<KeyedRow, ParquetError> {
     let bytes = |row: &Row, at| Some(Bytes::copy_from_slice(row.get_bytes(at).ok()?.data()));
-    let (pairs, mut headers) = (row.get_list(3)?, Vec::new());
+    let pairs = row.get_list(3)?;
+    let mut headers = Vec::new();
     for at in 0..pairs.len() {
         let pair = pairs.get_group(at)?;
         headers.push((pair.get_string(0)?.clone().into(), bytes(pair, 1)));

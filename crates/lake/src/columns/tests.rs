@@ -147,14 +147,10 @@ fn value_keeps_its_bytes_unless_its_column_holds_it_exactly() {
     for case in cases.trim().lines() {
         let [kind, text, cell, is_exact] =
             Vec::from_iter(case.split_whitespace()).try_into().unwrap();
-        let (mut table, text) = (
-            MemoryTable::of_json(&format!("f {kind}")),
-            format!(r#"{{"f":{text}}}"#),
-        );
-        let (row, is_kept) = (
-            read(&table.convert(&[&text])).remove(0),
-            is_exact == "false",
-        );
+        let mut table = MemoryTable::of_json(&format!("f {kind}"));
+        let text = format!(r#"{{"f":{text}}}"#);
+        let row = read(&table.convert(&[&text])).remove(0);
+        let is_kept = is_exact == "false";
         assert_eq!(row["f"], cell.parse::<Value>().unwrap(), "{case}");
         assert_eq!(
             [

@@ -77,7 +77,8 @@ impl Node<'_> {
 
 impl<'s> Parts<'s> {
     pub(super) fn new(id: i32, columns: &'s [Column], mut leaf: usize) -> Self {
-        let (mut nodes, mut slots) = (Vec::<Node<'s>>::new(), HashMap::new());
+        let mut nodes = Vec::<Node<'s>>::new();
+        let mut slots = HashMap::new();
         for (at, column) in columns.iter().enumerate() {
             let slot = if column.role.is_field() && column.field != REST {
                 *slots.entry(&*column.field).or_insert(at)
@@ -87,10 +88,8 @@ impl<'s> Parts<'s> {
             if let Some(first) = nodes.get_mut(slot) {
                 first.has_siblings = true;
             }
-            let (leaves, parts) = (
-                leaf..leaf + column.leaves(),
-                Self::new(column.id, &column.parts, leaf),
-            );
+            let leaves = leaf..leaf + column.leaves();
+            let parts = Self::new(column.id, &column.parts, leaf);
             leaf = leaves.end;
             nodes.push(Node {
                 column,

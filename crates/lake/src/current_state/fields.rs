@@ -190,14 +190,16 @@ impl<'s> Changes<'s> {
             .find(|it| is_decimal && it.kind == TEXT && it.is_declared)
             .unwrap_or(&columns[typed]);
         let path = |it: &Column| self.path(&[self.after, it], dialect);
-        let (mut values, mut present) = (vec![path(main)], Vec::new());
+        let mut values = vec![path(main)];
+        let mut present = Vec::new();
         for other in columns.iter().rev().filter(|it| it.id != main.id) {
             present.push(format!("{} IS NOT NULL", path(other)));
-            if let (Kind::Scalar(from), Kind::Scalar(to)) = (other.kind, main.kind)
+            if let Kind::Scalar(from) = other.kind
+                && let Kind::Scalar(to) = main.kind
                 && is_convertible(from, to)
             {
-                let (old, [source, target]) =
-                    (path(other), [from, to].map(|it| dialect.type_name(it)));
+                let old = path(other);
+                let [source, target] = [from, to].map(|it| dialect.type_name(it));
                 let new = format!("try_cast({old} AS {target})");
                 // Only a schema shows that the database has rounded its values too.
                 values.push(if newest.is_some() || to == Scalar::String {
@@ -215,13 +217,13 @@ impl<'s> Changes<'s> {
         let mut mismatch = (!present.is_empty())
             .then(|| format!("{value} IS NULL AND ({})", present.join(" OR ")));
         // If rows have both, the number is the stored form of a time, and no earlier type of the text.
-        if let (Some(condition), Some(number)) = (
-            &mut mismatch,
-            columns.iter().find(|it| {
+        if let Some(condition) = &mut mismatch
+            && let Some(number) = columns.iter().find(|it| {
                 it.kind == Kind::Scalar(Scalar::Long) && main.kind == TEXT && !is_decimal
-            }),
-        ) {
-            let (text, number) = (path(main), path(number));
+            })
+        {
+            let text = path(main);
+            let number = path(number);
             *condition += &format!(
                 " OR {text} IS NULL AND {number} IS NOT NULL AND (SELECT count(*) FROM keyed WHERE {text} LIKE '%:%' AND {number} IS NOT NULL) > 0"
             );

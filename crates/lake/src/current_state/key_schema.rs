@@ -28,10 +28,8 @@ pub(super) struct KeySchema {
 impl KeySchema {
     /// Returns `None` if the `newest` key neither names nor carries its schema.
     pub(super) fn of(newest: &Record, dialect: Dialect) -> Option<Self> {
-        let ([key, headers], bytes) = (
-            ["key", "headers"].map(|it| dialect.name(it)),
-            newest.key.as_deref()?,
-        );
+        let [key, headers] = ["key", "headers"].map(|it| dialect.name(it));
+        let bytes = newest.key.as_deref()?;
         let prefix = |pattern: &str| format!("regexp_extract(hex({key}), '{pattern}', 0)");
         let header = HEADERS.into_iter().find_map(|name| {
             Some((

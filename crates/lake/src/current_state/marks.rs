@@ -62,7 +62,8 @@ impl Marks {
             );
             dropped.push(format!("({offset} < {o} OR {timestamp} < {t})"));
         }
-        let (op, names) = (changes.op(dialect), names.unwrap_or("''"));
+        let op = changes.op(dialect);
+        let names = names.unwrap_or("''");
         Self {
             join: format!(" LEFT JOIN (
   SELECT s AS {s}, p AS {p}, {columns}

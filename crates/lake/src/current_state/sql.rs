@@ -90,8 +90,9 @@ impl Query {
             Some(changes) => self.of_changes(schema, changes, newest, key_schema),
             None => self.of_records(schema),
         };
-        let (selected, identity, (set_up, origin)) =
-            (selected.join(",\n  "), self.identity(schema), self.origin());
+        let selected = selected.join(",\n  ");
+        let identity = self.identity(schema);
+        let (set_up, origin) = self.origin();
         let bytes = self.dialect.name("#bytes");
         let joined = match row_key.zip(changes) {
             Some((row_key, it)) => {
@@ -189,7 +190,8 @@ WHERE CASE{guards}
         key_schema: Option<&KeySchema>,
     ) -> Parts {
         let [key, source, micros, former] = self.names(["key", "#source", "#micros", "#former"]);
-        let (dialect, mut parts) = (self.dialect, Parts::default());
+        let dialect = self.dialect;
+        let mut parts = Parts::default();
         let op = changes.op(dialect);
         let mut misfits = vec![format!("{op} IS NULL"), changes.lacks_row(dialect)];
         misfits.extend(
@@ -293,7 +295,8 @@ WHERE CASE{guards}
             return value.clone();
         };
         // Only an update continues a row, so any other change ends the search.
-        let (first, never) = (self.dialect.either("arg_min_null", "min_by"), i64::MAX);
+        let first = self.dialect.either("arg_min_null", "min_by");
+        let never = i64::MAX;
         let aggregate = format!(
             "{first}(CASE WHEN NOT ({is_omitted} OR {former}) THEN {value} END, CASE WHEN {is_omitted} AND {op} = 'u' THEN {never} ELSE {rank} END) AS {earlier}"
         );
@@ -306,11 +309,12 @@ WHERE CASE{guards}
     fn identity(&self, schema: &Schema) -> String {
         let key = self.dialect.name("key");
         let bytes = format!("regexp_replace(hex({key}), '{CARRIED}', '#')");
-        let (data, error) = (
-            Vec::from_iter(self.of_role(schema, Role::Key)),
-            self.of_role(schema, Role::KeyError).next(),
-        );
-        let (Some(first), Some(error)) = (data.first(), error) else {
+        let data = Vec::from_iter(self.of_role(schema, Role::Key));
+        let error = self.of_role(schema, Role::KeyError).next();
+        let Some(first) = data.first() else {
+            return bytes;
+        };
+        let Some(error) = error else {
             return bytes;
         };
         // Spark's JSON has only milliseconds by default.

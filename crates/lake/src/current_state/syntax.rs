@@ -26,7 +26,8 @@ impl Dialect {
     }
 
     pub(super) fn failure(self, text: &str) -> String {
-        let (partition, offset) = (self.name("partition"), self.name("offset"));
+        let partition = self.name("partition");
+        let offset = self.name("offset");
         format!(
             "{}(concat('partition ', {partition}, ', offset ', {offset}, {}))",
             self.either("error", "raise_error"),

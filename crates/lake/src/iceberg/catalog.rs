@@ -27,7 +27,8 @@ struct Loaded {
 impl Catalog {
     /// Creates a client without sending a request.
     pub fn new(options: CatalogOptions, clock: Clock) -> Self {
-        let (namespace, bucket_url) = (options.namespace.clone(), options.bucket_url.clone());
+        let namespace = options.namespace.clone();
+        let bucket_url = options.bucket_url.clone();
         Self::over(RestClient::new(options, clock), namespace, bucket_url)
     }
 

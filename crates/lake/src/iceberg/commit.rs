@@ -88,11 +88,9 @@ impl Commit<'_> {
             .buffered(PARALLEL_MANIFESTS)
             .try_collect()
             .await?;
-        let (columns, none, mut work) = (
-            leaves(table.current_schema()).len(),
-            Entries::new(),
-            Vec::new(),
-        );
+        let columns = leaves(table.current_schema()).len();
+        let none = Entries::new();
+        let mut work = Vec::new();
         for (at, change) in changes.iter().enumerate() {
             for (&partition, &version) in &change.group.versions {
                 if let Some(state) = states.get(&partition).filter(|it| it.version >= version) {
@@ -221,11 +219,9 @@ impl Commit<'_> {
             objects.push(list);
             updates.extend(more);
         }
-        let (versions, is_repair, is_new) = (
-            snapshot.groups.versions(),
-            snapshot.is_repair,
-            !objects.is_empty(),
-        );
+        let versions = snapshot.groups.versions();
+        let is_repair = snapshot.is_repair;
+        let is_new = !objects.is_empty();
         let puts = Vec::from_iter(objects.into_iter().map(|it| self.objects.put(it)));
         stream::iter(puts)
             .buffer_unordered(PARALLEL_MANIFESTS)

@@ -86,8 +86,9 @@ impl Groups {
 
     /// Returns the groups for the next commit. `due` has the number of files of each partition that needs one.
     pub(super) fn next_commit(&self, due: &BTreeMap<i32, usize>, may_share: bool) -> Vec<Group> {
-        let (mut groups, mut files, mut manifests) =
-            (self.of(&due.keys().copied().collect()), 0, 0);
+        let mut groups = self.of(&due.keys().copied().collect());
+        let mut files = 0;
+        let mut manifests = 0;
         groups.retain(|group| {
             let has_room = files < MAX_COMMIT_FILES && manifests < MAX_COMMIT_MANIFESTS;
             let listed: i64 = group.listed.iter().flat_map(|it| it.files).sum();

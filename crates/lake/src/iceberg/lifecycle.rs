@@ -91,7 +91,8 @@ impl Lifecycle {
         }
         self.drop_former().await?;
         // The schema is read last, so it has all columns of the states and of the table.
-        let (mut schema, round) = (self.topic.recent_schema().await?, self.topic.round());
+        let mut schema = self.topic.recent_schema().await?;
+        let round = self.topic.round();
         if self.round != round
             || !found
                 .as_ref()
@@ -153,10 +154,8 @@ impl Lifecycle {
 
     /// Removes the table from the catalogue, after the topic's deletion.
     pub(super) async fn unregister(&self) -> Result<(), LakeError> {
-        let (table, topic_id) = (
-            self.catalog.load(&self.name).await?,
-            self.locations.keys.topic_id,
-        );
+        let table = self.catalog.load(&self.name).await?;
+        let topic_id = self.locations.keys.topic_id;
         if table.and_then(|table| self.topic_of(&table)) == Some(topic_id) {
             self.drop_table(topic_id).await?;
         }
@@ -165,10 +164,8 @@ impl Lifecycle {
 
     /// A table with the former name would get no more rows, and then lose its files.
     async fn drop_former(&mut self) -> Result<(), LakeError> {
-        let (bucket, key) = (
-            &self.topic.lake.bucket,
-            format!("{}/iceberg/name", self.topic.keys.prefix()),
-        );
+        let bucket = &self.topic.lake.bucket;
+        let key = format!("{}/iceberg/name", self.topic.keys.prefix());
         if self.used_name.is_none() {
             self.used_name = Some(match bucket.get(&key).await {
                 Err(error) if error.is_not_found() => iceberg_name(&self.topic.keys, ""),
@@ -227,10 +224,8 @@ impl Lifecycle {
 
     /// Returns `None` also if the catalogue has lost the table's metadata, and the table must be replaced.
     async fn load(&mut self) -> Result<Option<TableMetadata>, LakeError> {
-        let (loaded, files) = (
-            self.catalog.load(&self.name).await,
-            format!("{}/metadata", self.locations.keys.prefix()),
-        );
+        let loaded = self.catalog.load(&self.name).await;
+        let files = format!("{}/metadata", self.locations.keys.prefix());
         let Err(LakeError::Rejected {
             status: 400 | 500,
             message,
@@ -291,7 +286,8 @@ impl Lifecycle {
     }
 
     async fn create(&self, format_version: u8) -> Result<TableMetadata, LakeError> {
-        let (keys, location) = (&self.locations.keys, self.locations.table_url());
+        let keys = &self.locations.keys;
+        let location = self.locations.table_url();
         let mut request = json!({
             "name": self.name,
             "stage-create": false,

@@ -138,7 +138,10 @@ pub(super) fn encode_manifest(
                 timestamp_day: Some(it.day),
             })
         };
-        let (url, lower, upper, row) = (&it.url, Some(lower), Some(upper), it.first_row_id);
+        let url = &it.url;
+        let lower = Some(lower);
+        let upper = Some(upper);
+        let row = it.first_row_id;
         let file = match has_format_2 {
             false => Either::First((0, url, "PARQUET", day, it.rows, it.bytes, lower, upper, row)),
             true => Either::Second((
@@ -270,7 +273,9 @@ pub(super) fn encode_list(
     has_format_2: bool,
 ) -> AvroResult<Vec<u8>> {
     let records = list.iter().map(|it| {
-        let (url, [a, b, c], [d, e, f]) = (&it.url, it.files.map(|it| it as i32), it.rows);
+        let url = &it.url;
+        let [a, b, c] = it.files.map(|it| it as i32);
+        let [d, e, f] = it.rows;
         let Listed {
             bytes,
             spec_id: spec,

@@ -163,10 +163,8 @@ impl TableMetadata {
             updates.push(json!({"action": "upgrade-format-version", "format-version": version}));
         }
         let ids = self.schemas.iter().filter_map(|s| s["schema-id"].as_i64());
-        let (last_id, schema) = (
-            schema.last_id(),
-            to_iceberg(schema, ids.max().unwrap_or(0) + 1),
-        );
+        let last_id = schema.last_id();
+        let schema = to_iceberg(schema, ids.max().unwrap_or(0) + 1);
         updates.extend(self.setting(COLUMNS, &checksum(&schema)));
         if folded(&schema) != folded(self.current_schema()) {
             updates.extend([

@@ -54,7 +54,8 @@ impl Objects {
         table: &TableMetadata,
         group: Group,
     ) -> Result<Change<'s>, LakeError> {
-        let (mut entries, mut is_damaged) = (HashMap::<i32, Entries>::new(), false);
+        let mut entries = HashMap::<i32, Entries>::new();
+        let mut is_damaged = false;
         for listed in &group.listed {
             let found = self
                 .get(table, &listed.url, |file| decode_manifest(file, listed))
@@ -92,10 +93,8 @@ impl Objects {
         share: &mut Share<'_>,
     ) -> Result<(), LakeError> {
         let limit = MAX_STATISTICS / columns.clamp(1, statistics::MAX_COLUMNS);
-        let (mut files, mut wanted) = (
-            Vec::from_iter(share.state.files.iter().filter(|it| !it.is_lost)),
-            Vec::new(),
-        );
+        let mut files = Vec::from_iter(share.state.files.iter().filter(|it| !it.is_lost));
+        let mut wanted = Vec::new();
         files.sort_by_key(|it| Reverse(it.last_offset));
         // The oldest file shows whether an earlier release has written any.
         let oldest = files.iter().min_by_key(|it| it.version).map(|it| it.id);
@@ -154,9 +153,11 @@ impl Objects {
         is_checking: bool,
         must_verify: bool,
     ) -> Result<(), LakeError> {
-        let (bucket, keys) = (&self.bucket, &self.locations.keys);
+        let bucket = &self.bucket;
+        let keys = &self.locations.keys;
         let copy = async |file: &TableFile| {
-            let (from, to) = (keys.data(index, file), keys.snapshot_copy(index, file));
+            let from = keys.data(index, file);
+            let to = keys.snapshot_copy(index, file);
             let is_listed = entries.contains_key(&self.locations.url(&to));
             let is_intact = match (is_checking, must_verify) {
                 (_, true) => file.read(bucket, &to, |_| ()).await.is_ok(),
@@ -193,7 +194,8 @@ impl Objects {
         must_delete: bool,
     ) -> Result<Option<HashMap<i32, u64>>, LakeError> {
         let oldest = table.oldest_snapshots();
-        let (mut needed, mut released) = (HashSet::new(), None::<HashMap<i32, u64>>);
+        let mut needed = HashSet::new();
+        let mut released = None::<HashMap<i32, u64>>;
         for snapshot in &oldest {
             let Some(manifests) = self.manifests(table, snapshot).await? else {
                 return Ok(None);
@@ -216,7 +218,8 @@ impl Objects {
             sequence_of(key).is_some_and(|sequence| sequence <= limit)
                 && !needed.contains(&self.locations.url(key))
         };
-        let (bucket, prefix) = (&self.bucket, self.locations.avro_prefix(table));
+        let bucket = &self.bucket;
+        let prefix = self.locations.avro_prefix(table);
         let keys = bucket.list(&prefix, None).await?.into_iter().map(|o| o.key);
         let garbage: Vec<_> = keys.filter(is_garbage).collect();
         bucket.delete_many(&garbage).await?;

@@ -98,12 +98,11 @@ impl<'a> NewSnapshot<'a> {
     pub(super) fn apply(&mut self, changes: &[Change<'_>]) -> AvroResult<Vec<Object>> {
         let mut members = Vec::from_iter(changes.iter().flat_map(|it| self.dissolve(it)));
         members.sort_by_key(|it| (it.is_carried, it.partition));
-        let (mut members, mut objects) = (members.into_iter().peekable(), Vec::new());
+        let mut members = members.into_iter().peekable();
+        let mut objects = Vec::new();
         while let Some(first) = members.next() {
-            let (mut versions, mut entries) = (
-                Versions::from([(first.partition, first.version)]),
-                first.entries,
-            );
+            let mut versions = Versions::from([(first.partition, first.version)]);
+            let mut entries = first.entries;
             while self.settings.has_format_3
                 && let Some(next) = members.next_if(|it| {
                     it.is_carried == first.is_carried
@@ -124,7 +123,8 @@ impl<'a> NewSnapshot<'a> {
 
     /// Removes a group and returns its partitions, unless the table would not change.
     fn dissolve(&mut self, change: &Change<'_>) -> Vec<Member> {
-        let (group, mut members) = (&change.group, Vec::new());
+        let group = &change.group;
+        let mut members = Vec::new();
         let mut is_stale = change.is_damaged
             || self.settings.has_format_2 && group.listed.iter().any(|it| it.partitions.is_none());
         for (&partition, &version) in &group.versions {
@@ -225,7 +225,8 @@ impl<'a> NewSnapshot<'a> {
         spec_id: i32,
         entries: &[Entry],
     ) -> AvroResult<(Listed, Object)> {
-        let (table, is_daily) = (self.table, spec_id == self.table.default_spec_id);
+        let table = self.table;
+        let is_daily = spec_id == self.table.default_spec_id;
         let days = || entries.iter().map(|it| it.day);
         let [first, last] =
             [days().min(), days().max()].map(|day| Some(Binary(day?.to_le_bytes().to_vec())));
@@ -272,7 +273,8 @@ impl<'a> NewSnapshot<'a> {
 
     /// Returns the manifest list and the updates for the catalogue, or `None` if nothing changed.
     pub(super) fn finish(&self, now_ms: i64) -> AvroResult<Option<(Object, [Value; 2])>> {
-        let (table, id) = (self.table, self.id);
+        let table = self.table;
+        let id = self.id;
         let mut list: Vec<_> = self.groups.listed().cloned().collect();
         if !self.is_repair && list.iter().all(|listed| listed.snapshot_id != id) {
             return Ok(None);
@@ -323,7 +325,8 @@ impl<'a> NewSnapshot<'a> {
     fn summary(&self, list: &[Listed]) -> Value {
         let new = list.iter().filter(|listed| listed.snapshot_id == self.id);
         let sum = |count: fn(&Listed) -> i64| new.clone().map(count).sum::<i64>();
-        let (added, deleted) = (sum(|m| m.rows[0]), sum(|m| m.rows[2]));
+        let added = sum(|m| m.rows[0]);
+        let deleted = sum(|m| m.rows[2]);
         let operation = match (added, deleted) {
             _ if self.is_repair => "overwrite",
             (_, 0) => "append",

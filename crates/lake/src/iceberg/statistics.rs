@@ -28,7 +28,8 @@ impl Statistics {
     /// Returns the bounds of the partition, the offset and the timestamp, which need no read.
     pub(super) fn of_state(partition: i32, file: &TableFile) -> Self {
         let bounds = |offset: i64, timestamp_ms: i64| {
-            let (index, micros) = (partition.to_le_bytes(), timestamp_ms.saturating_mul(1000));
+            let index = partition.to_le_bytes();
+            let micros = timestamp_ms.saturating_mul(1000);
             (1..)
                 .zip(
                     [&index[..], &offset.to_le_bytes(), &micros.to_le_bytes()]
@@ -107,10 +108,8 @@ fn nulls(chunk: &ColumnChunkMetaData) -> Option<i64> {
 }
 
 fn bounds(chunk: &ColumnChunkMetaData) -> Option<[Bound; 2]> {
-    let (stored, is_decimal) = (
-        chunk.statistics()?,
-        chunk.column_descr().converted_type() == ConvertedType::DECIMAL,
-    );
+    let stored = chunk.statistics()?;
+    let is_decimal = chunk.column_descr().converted_type() == ConvertedType::DECIMAL;
     let bound = |bytes: &[u8]| {
         let rank = match stored {
             Stored::Int32(_) => i32::from_le_bytes(bytes.try_into().ok()?).into(),

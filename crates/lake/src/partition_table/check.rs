@@ -108,7 +108,8 @@ impl Findings {
         } else {
             turn.topic.inventory().await?
         };
-        let (requested, has_conflicts) = (self.requested.take(), turn.topic.has_conflicts());
+        let requested = self.requested.take();
+        let has_conflicts = turn.topic.has_conflicts();
         let options = requested.unwrap_or_default();
         if requested.is_some() {
             // An earlier rewrite may still be in progress.
@@ -143,7 +144,8 @@ impl Findings {
             .files
             .iter()
             .filter_map(|it| Some((it, *self.suspects.get(&it.id)?)));
-        let (chosen, mut bytes) = (Vec::from_iter(suspects.take(MAX_FILES)), 0);
+        let chosen = Vec::from_iter(suspects.take(MAX_FILES));
+        let mut bytes = 0;
         for (file, depth) in chosen {
             if depth == Depth::Content {
                 turn.reserve().await;
@@ -169,7 +171,8 @@ pub(super) async fn examine(
     file: &TableFile,
     depth: Depth,
 ) -> Result<Option<Fault>, LakeError> {
-    let (bucket, key) = (&*turn.topic.lake.bucket, turn.key(file));
+    let bucket = &*turn.topic.lake.bucket;
+    let key = turn.key(file);
     match bucket.head(&key).await {
         Err(error) if error.is_not_found() => return Ok(Some(Fault::Missing)),
         Ok(found) if found.size != file.bytes => return Ok(Some(Fault::Damaged)),

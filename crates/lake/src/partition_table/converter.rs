@@ -34,7 +34,8 @@ pub(super) struct Converted {
 impl Converted {
     /// Updates the metrics after the commit. Returns the size of the batches.
     pub(super) fn count(&self, turn: &Turn<'_>) -> u64 {
-        let (metrics, covered) = (&turn.topic.lake.metrics, &self.covered);
+        let metrics = &turn.topic.lake.metrics;
+        let covered = &self.covered;
         for (counters, count) in [
             (&metrics.rows, self.rows),
             (&metrics.misfits, covered.misfits),
@@ -96,8 +97,9 @@ impl Converter {
         local: Option<(Committed, u64)>,
         log: &impl Transactions,
     ) -> Result<(Vec<Encoded>, Covered), LakeError> {
-        let (topic, offsets, has_format_2) =
-            (turn.topic, task.offsets.clone(), task.decoding.has_format_2);
+        let topic = turn.topic;
+        let offsets = task.offsets.clone();
+        let has_format_2 = task.decoding.has_format_2;
         // A rewrite must not replace decoded rows with undecoded ones.
         let may_give_up = local.is_none() && !matches!(task.placement, Placement::Again { .. });
         let mut has_given_up = false;
@@ -146,7 +148,8 @@ impl Converter {
 
     /// Returns `true` if the records from `start` have used half of the log's retention, and the table would keep them longer.
     async fn may_expire(&mut self, turn: &Turn<'_>, start: Offset) -> Result<bool, LakeError> {
-        let (situation, retention) = (turn.situation, turn.situation.settings.log_retention);
+        let situation = turn.situation;
+        let retention = turn.situation.settings.log_retention;
         let keep_ms = if retention.ms < 0 {
             i64::MAX
         } else {

@@ -78,9 +78,10 @@ impl LateAborts {
         findings: &mut Findings,
         log: &impl Transactions,
     ) -> Result<Option<u64>, LakeError> {
-        let (Some(end), start) = (self.limit(&turn.state), turn.situation.log_start_offset) else {
+        let Some(end) = self.limit(&turn.state) else {
             return Ok(None);
         };
+        let start = turn.situation.log_start_offset;
         let Some(search) = self.search.as_mut().filter(|it| it.unread.end == end) else {
             return self.begin(turn, end, log).await;
         };
@@ -198,7 +199,8 @@ impl Filtered {
         aborted: Vec<Range<Offset>>,
     ) -> Result<Option<Self>, LakeError> {
         turn.reserve().await;
-        let (old, content) = (file.clone(), turn.remote.read_table_file(file).await?);
+        let old = file.clone();
+        let content = turn.remote.read_table_file(file).await?;
         let keeps = move |offset| count(&aborted, offset..offset + 1) == 0;
         let retain = move || filter::retain(&old, content, keeps);
         let kept = turn.topic.lake.compute(retain).await??;

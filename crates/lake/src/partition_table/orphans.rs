@@ -58,7 +58,8 @@ pub(super) async fn examine_one(
     };
     // After a failure, the next round finds it again.
     let orphan = orphans.swap_remove(at);
-    let (mut next, key) = (turn.state.successor(), turn.key(&orphan));
+    let mut next = turn.state.successor();
+    let key = turn.key(&orphan);
     let restored = match turn.situation.is_store_full {
         true => None,
         false => restore_parts(turn, &orphan, &mut next).await?,
@@ -126,7 +127,8 @@ async fn restore_parts(
         return Ok(None);
     };
     turn.reserve().await;
-    let (lake, rows) = (&turn.topic.lake, file.rows);
+    let lake = &turn.topic.lake;
+    let rows = file.rows;
     let content = match lake.bucket.get(&turn.key(orphan)).await {
         Err(error) if error.is_not_found() => return Ok(None),
         content => content?,
@@ -152,10 +154,8 @@ async fn repeated_rows(turn: &Turn<'_>, orphan: &TableFile) -> Result<Option<u64
             && it.first_offset <= orphan.last_offset
             && orphan.first_offset <= it.last_offset
     };
-    let (others, lake) = (
-        Vec::from_iter(turn.state.files.iter().filter(overlaps)),
-        &turn.topic.lake,
-    );
+    let others = Vec::from_iter(turn.state.files.iter().filter(overlaps));
+    let lake = &turn.topic.lake;
     if others.is_empty() {
         return Ok(None);
     }
@@ -164,9 +164,11 @@ async fn repeated_rows(turn: &Turn<'_>, orphan: &TableFile) -> Result<Option<u64
         Err(error) if error.is_not_found() => return Ok(None),
         content => content?,
     };
-    let (mut repeated, mut rows) = (0, 0);
+    let mut repeated = 0;
+    let mut rows = 0;
     for file in others {
-        let (ours, theirs) = (content.clone(), turn.remote.read_table_file(file).await?);
+        let ours = content.clone();
+        let theirs = turn.remote.read_table_file(file).await?;
         // The other file has passed its checksum, so the orphan is damaged.
         let Ok((found, all)) = lake.compute(move || repeats(ours, theirs)).await? else {
             return Ok(None);

@@ -35,7 +35,8 @@ pub(super) fn choose(turn: &Turn<'_>, findings: &Findings) -> Option<(Fault, Vec
         Vec::from_iter(ready.filter_map(|it| Some((*findings.faults.get(&it.id)?, it))));
     // The oldest records leave the log first.
     faulty.sort_by_key(|it| (it.0 as u8, it.1.first_offset));
-    let (&(fault, first), mut bytes) = (faulty.first()?, 0);
+    let &(fault, first) = faulty.first()?;
+    let mut bytes = 0;
     let mut files = Vec::new();
     for (_, file) in faulty.iter().filter(|it| it.0 == fault).take(MAX_FILES) {
         let is_apart = file.first_offset > first.last_offset.max(turn.repeatable_start());
@@ -85,7 +86,8 @@ impl<'a> Repair<'a> {
         converter: &mut Converter,
         log: &impl Transactions,
     ) -> Result<Repaired, LakeError> {
-        let (turn, mut from_log) = (self.turn, Vec::new());
+        let turn = self.turn;
+        let mut from_log = Vec::new();
         for file in files {
             turn.reserve().await;
             if self.repair_in_place(fault, file, log).await?.is_none() {
@@ -132,11 +134,9 @@ impl<'a> Repair<'a> {
 
     fn report(&self, fault: Fault, files: &[TableFile]) {
         let turn = self.turn;
-        let (topic, partition, first_offset) = (
-            &turn.remote.id().topic,
-            turn.partition(),
-            files.first().map(|it| it.first_offset),
-        );
+        let topic = &turn.remote.id().topic;
+        let partition = turn.partition();
+        let first_offset = files.first().map(|it| it.first_offset);
         turn.topic
             .lake
             .metrics
@@ -224,10 +224,8 @@ impl<'a> Repair<'a> {
         mut new: Vec<TableFile>,
         log: &impl Transactions,
     ) -> Result<(), LakeError> {
-        let (turn, mut rows) = (
-            self.turn,
-            old.rows.saturating_sub(new.iter().map(|it| it.rows).sum()),
-        );
+        let turn = self.turn;
+        let mut rows = old.rows.saturating_sub(new.iter().map(|it| it.rows).sum());
         if rows > 0 && self.are_aborted(fault, old, rows, log).await? {
             // Publishing deletes the file, even if nothing replaces it.
             (rows, self.next.is_publishing) = (0, true);
@@ -251,7 +249,8 @@ impl<'a> Repair<'a> {
         let is_lost =
             rows > 0 && fault != Fault::Abandoned && !turn.situation.is_expired(&lost, turn.now_ms);
         if is_lost && fault == Fault::Damaged {
-            let (bucket, key) = (&turn.topic.lake.bucket, turn.key(old));
+            let bucket = &turn.topic.lake.bucket;
+            let key = turn.key(old);
             bucket
                 .copy_within(
                     &key,
@@ -372,7 +371,8 @@ async fn convert(
             .filter(|it| it.last_offset >= turn.repeatable_start())
             .cloned(),
     );
-    let (mut staged, mut changed) = (Vec::new(), HashSet::new());
+    let mut staged = Vec::new();
+    let mut changed = HashSet::new();
     while !open.is_empty() {
         // A conversion would join two files of one day.
         let mut days = HashSet::new();

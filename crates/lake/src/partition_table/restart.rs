@@ -9,7 +9,8 @@ pub(super) async fn resume(turn: &Turn<'_>) -> Result<(), LakeError> {
     let missed = turn
         .situation
         .missed_changes(&turn.state, turn.cleaned_end, turn.now_ms);
-    let (mut next, offsets) = (turn.state.successor(), missed.as_ref().map(|it| it.rows));
+    let mut next = turn.state.successor();
+    let offsets = missed.as_ref().map(|it| it.rows);
     add_lost(&mut next, missed);
     commit(turn, next).await?;
     if let Some(offsets) = offsets {
@@ -24,7 +25,8 @@ pub(super) async fn resume(turn: &Turn<'_>) -> Result<(), LakeError> {
 }
 
 pub(super) async fn skip(turn: &Turn<'_>) -> Result<(), LakeError> {
-    let (situation, state) = (turn.situation, &turn.state);
+    let situation = turn.situation;
+    let state = &turn.state;
     let mut next = state.successor();
     add_lost(&mut next, situation.missed_changes(state, 0, turn.now_ms));
     next.mark_done(0..situation.log_start_offset);

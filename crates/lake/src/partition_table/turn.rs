@@ -124,7 +124,8 @@ impl<'a> Turn<'a> {
         parts: &[TableFile],
         contents: Vec<Bytes>,
     ) -> Result<Encoded, LakeError> {
-        let (topic, settings) = (self.topic, &self.situation.settings);
+        let topic = self.topic;
+        let settings = &self.situation.settings;
         self.reserve().await;
         let requests = async |schema: std::sync::Arc<_>| {
             let contents = contents.clone();
@@ -140,7 +141,8 @@ impl<'a> Turn<'a> {
                 .extend(&requests, settings.decoding.has_format_2)
                 .await?;
         }
-        let (parts, file_bytes) = (parts.to_vec(), settings.file_bytes);
+        let parts = parts.to_vec();
+        let file_bytes = settings.file_bytes;
         Ok(topic
             .lake
             .compute(move || merge::merge(&schema, &parts, contents, file_bytes))
@@ -175,7 +177,9 @@ impl<'a> Turn<'a> {
         &self,
         offsets: &Range<Offset>,
     ) -> Result<Offset, LakeError> {
-        let (view, mut start, mut bytes) = (self.remote.view(), offsets.end, 0);
+        let view = self.remote.view();
+        let mut start = offsets.end;
+        let mut bytes = 0;
         while start > offsets.start
             && let Some(segment) = view.segment_for_offset(start - 1).await?
         {

@@ -174,7 +174,8 @@ fn tiny_files_of_late_rows_are_merged_once_no_snapshot_uses_them_directly() {
         (file.is_small, file.is_reopened, file.version) = (true, true, 5);
     }
     assert_eq!(step(&state, 4), None);
-    let (parts, is_last) = (1..9, true);
+    let parts = 1..9;
+    let is_last = true;
     assert_eq!(step(&state, 5), Some(Step::Merge { parts, is_last }));
 }
 

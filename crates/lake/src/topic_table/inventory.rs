@@ -141,10 +141,8 @@ impl Newest {
                 .into_iter()
                 .map(|(_, key, size)| footer::schema(bucket, key, *size)),
         );
-        let (mut reads, mut schemas) = (
-            stream::iter(reads).buffered(PARALLEL_READS),
-            Vec::<Schema>::new(),
-        );
+        let mut reads = stream::iter(reads).buffered(PARALLEL_READS);
+        let mut schemas = Vec::<Schema>::new();
         while let Some(found) = reads.try_next().await? {
             let found = found.filter(|found| schemas.iter().all(|it| !it.extends(found)));
             schemas.extend(found);

@@ -55,7 +55,8 @@ mod tests {
 
     #[test]
     fn rounds_are_frequent_after_a_loss_and_return_to_the_interval() {
-        let (mut rounds, mut seconds) = (Rounds::default(), Vec::new());
+        let mut rounds = Rounds::default();
+        let mut seconds = Vec::new();
         for second in 0..100 {
             let before = rounds.number;
             if second == 25 {

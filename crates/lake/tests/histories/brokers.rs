@@ -27,14 +27,12 @@ fn settings(has_format_3: bool) -> IcebergSettings {
 fn advance(states: &mut States, partition: i32) {
     let state = states.entry(partition).or_default();
     let mut next = state.successor();
-    let (id, day) = (
-        next.version,
-        if next.version.is_multiple_of(4) {
-            TableFile::MIXED_DAYS
-        } else {
-            0
-        },
-    );
+    let id = next.version;
+    let day = if next.version.is_multiple_of(4) {
+        TableFile::MIXED_DAYS
+    } else {
+        0
+    };
     next.retire(|it| it.id + 3 == id);
     next.add(vec![TableFile {
         id,
@@ -65,7 +63,9 @@ async fn broker_with_many_partitions_commits_between_the_commits_of_a_busy_one()
         let (world, leader) = start_with(None).await;
         world.catalog.table.lock().is_tampered = true;
         let [mut large, mut small] = [(); 2].map(|()| world.iceberg_table(&world.table()));
-        let (mut many, mut one, settings) = (States::new(), States::new(), settings(has_format_3));
+        let mut many = States::new();
+        let mut one = States::new();
+        let settings = settings(has_format_3);
         (1..=300).for_each(|it| advance(&mut many, it));
         small.update(&one, settings, |_| false, 0).await.unwrap();
         let busy = async {
@@ -92,7 +92,8 @@ async fn shared_manifests_keep_all_files_through_leader_changes_and_losses() {
     let (world, leader) = start_with(None).await;
     world.catalog.table.lock().is_tampered = true;
     let mut brokers = [(); 3].map(|()| (world.iceberg_table(&world.table()), States::new()));
-    let (mut all, mut rng) = (States::new(), StdRng::seed_from_u64(0));
+    let mut all = States::new();
+    let mut rng = StdRng::seed_from_u64(0);
     for round in 0..30 {
         // A former leader keeps its stale state.
         for _ in 0..8 {

@@ -64,7 +64,8 @@ impl ChaoticCatalog {
     }
 
     pub(crate) fn client(&self) -> Arc<Catalog> {
-        let (namespace, bucket_url) = ("kafka".to_owned(), BUCKET_URL.to_owned());
+        let namespace = "kafka".to_owned();
+        let bucket_url = BUCKET_URL.to_owned();
         Arc::new(Catalog::over(self.clone(), namespace, bucket_url))
     }
 
@@ -149,7 +150,8 @@ impl CatalogServer for ChaoticCatalog {
         path: &'a [&'a str],
         body: Option<&'a Value>,
     ) -> BoxFuture<'a, Result<Vec<u8>, LakeError>> {
-        let (catalog, has_name) = (self.clone(), path.len() == 3);
+        let catalog = self.clone();
+        let has_name = path.len() == 3;
         let body = body.cloned().unwrap_or_default();
         let serve = async move { Ok(catalog.serve(&method, has_name, &body)) };
         Box::pin(async move {
@@ -263,7 +265,8 @@ impl Table {
             content.map(|content| (key, content))
         };
         let (_, list) = read(snapshot["manifest-list"].as_str().unwrap())?;
-        let (mut files, mut rows) = (Vec::new(), HashSet::new());
+        let mut files = Vec::new();
+        let mut rows = HashSet::new();
         let mut excused = self.aborted.clone();
         for manifest in manifests_in(&list).unwrap() {
             for url in files_in(&read(&manifest)?.1).unwrap() {

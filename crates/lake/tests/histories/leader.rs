@@ -115,8 +115,10 @@ impl World {
         table: &mut IcebergTable,
         exchange: &Mutex<Exchange>,
     ) -> Result<bool, LakeError> {
-        let (Some(settings), Some(state)) = (self.iceberg, exchange.lock().published.clone())
-        else {
+        let Some(settings) = self.iceberg else {
+            return Ok(true);
+        };
+        let Some(state) = exchange.lock().published.clone() else {
             return Ok(true);
         };
         let states = [(PARTITION, state)].into();
@@ -194,7 +196,8 @@ impl Leader {
                 break remote;
             }
         };
-        let (shared, chain) = (Arc::clone(world), Arc::clone(&remote));
+        let shared = Arc::clone(world);
+        let chain = Arc::clone(&remote);
         let table = Arc::new(tokio::sync::Mutex::new(world.table()));
         let own = Arc::clone(&table);
         let worker = tokio::spawn(async move { work(&shared, &own, &chain, epoch).await });
@@ -226,13 +229,12 @@ impl Leader {
             let Some(segment) = self.world.log.lock().segment(from) else {
                 return;
             };
-            let (limit, now_ms) = (segment.next, self.world.now_ms());
+            let limit = segment.next;
+            let now_ms = self.world.now_ms();
             let mut table = self.table.try_lock();
             if let Ok(Table { topic, partition }) = table.as_deref_mut() {
-                let (situation, batches) = (
-                    self.world.situation(&self.remote, self.epoch, 0),
-                    (from..limit, segment.bytes.clone()),
-                );
+                let situation = self.world.situation(&self.remote, self.epoch, 0);
+                let batches = (from..limit, segment.bytes.clone());
                 let ahead = partition.convert_ahead(
                     topic,
                     &self.remote,
@@ -289,8 +291,10 @@ impl Leader {
 
     pub(crate) async fn finish_with(&self, repair: Option<RepairOptions>) {
         self.crash();
-        let (world, mut table) = (&self.world, self.world.table());
-        let (mut iceberg, exchange) = (world.iceberg_table(&table), Mutex::default());
+        let world = &self.world;
+        let mut table = self.world.table();
+        let mut iceberg = world.iceberg_table(&table);
+        let exchange = Mutex::default();
         if let Some(options) = repair {
             table.partition.request_repair(options);
             iceberg.request_repair(false);
@@ -304,10 +308,8 @@ impl Leader {
     }
 
     pub(crate) async fn delete_topic(&self) {
-        let (now_ms, iceberg) = (
-            self.world.now_ms(),
-            self.world.iceberg_table(&self.world.table()),
-        );
+        let now_ms = self.world.now_ms();
+        let iceberg = self.world.iceberg_table(&self.world.table());
         iceberg.unregister().await.unwrap();
         self.remote.delete_all(self.epoch, now_ms).await.unwrap();
     }

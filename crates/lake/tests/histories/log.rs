@@ -57,15 +57,18 @@ impl Log {
             builder = builder.with_producer(producer, 0, 0).transactional();
         }
         for _ in 0..rng.random_range(1..6) {
-            let (offset, is_json) = (self.end, rng.random_bool(0.9));
+            let offset = self.end;
+            let is_json = rng.random_bool(0.9);
             let record = Record {
                 timestamp: (offset / 100 + i64::from(rng.random_bool(0.1))) * DAY_MS + offset,
                 field: is_json.then(|| format!("f{}", rng.random_range(0..=offset / 50))),
                 headers: rng.random_range(0..3),
             };
             let headers = &[(&b"h"[..], Some(&b"a"[..])), (b"h", None)][..record.headers];
-            let (key, value) = (offset.to_string(), record.value(offset));
-            let (key, value) = (Some(key.as_bytes()), Some(value.as_bytes()));
+            let key = offset.to_string();
+            let value = record.value(offset);
+            let key = Some(key.as_bytes());
+            let value = Some(value.as_bytes());
             let appended = builder.append(record.timestamp, key, value, headers);
             appended.unwrap();
             self.records.insert(offset, record);

@@ -25,7 +25,8 @@ async fn converted_with(has_tiny_segments: bool) -> Arc<World> {
     .await;
     world.settings.lock().decoding.value = ValueFormat::Json;
     {
-        let (mut log, mut rng) = (world.log.lock(), StdRng::seed_from_u64(1));
+        let mut log = world.log.lock();
+        let mut rng = StdRng::seed_from_u64(1);
         log.has_tiny_segments = has_tiny_segments;
         log.append_batch(0, &mut rng);
         log.end_transaction(0, true);
@@ -53,9 +54,11 @@ async fn rebuild(world: &Arc<World>) -> Leader {
 async fn aborted_rows_leave_although_leaders_crash_and_uploads_continue() {
     for steps in 0..12 {
         let world = converted().await;
-        let (leader, mut rng) = (rebuild(&world).await, StdRng::seed_from_u64(2));
+        let leader = rebuild(&world).await;
+        let mut rng = StdRng::seed_from_u64(2);
         for _ in 0..steps {
-            let (mut table, exchange) = (leader.table.lock().await, Mutex::default());
+            let mut table = leader.table.lock().await;
+            let exchange = Mutex::default();
             let step = world.step(&mut table, &leader.remote, 1, &exchange);
             step.await.unwrap();
         }
@@ -153,7 +156,8 @@ async fn lost_list_of_segments_does_not_stop_the_table() {
         .append_batch(-1, &mut StdRng::seed_from_u64(2));
     leader.upload().await;
     leader.finish().await;
-    let (rows, committed) = (world.store.rows(), world.log.lock().committed(true));
+    let rows = world.store.rows();
+    let committed = world.log.lock().committed(true);
     assert_eq!(rows.last_key_value(), committed.last_key_value());
     // Only the rows of the segments that the manifest itself lists are removed.
     assert!((committed.len() + 1..before).contains(&rows.len()));

@@ -84,7 +84,8 @@ fn random_world(seed: u64, rng: &mut StdRng) -> std::sync::Arc<World> {
 async fn history(seed: u64) -> usize {
     let mut rng = StdRng::seed_from_u64(seed);
     let world = random_world(seed, &mut rng);
-    let (store, is_tampered) = (&world.store, seed % 5 >= 3);
+    let store = &world.store;
+    let is_tampered = seed % 5 >= 3;
     world.catalog.table.lock().is_tampered = is_tampered;
     let mut leaders = vec![Leader::start(&world, 0).await];
     for _ in 0..ROUNDS {
@@ -153,7 +154,8 @@ async fn rebuild(world: &std::sync::Arc<World>, leaders: &[Leader]) -> Leader {
 
 async fn check(world: &World, last: &Leader) -> usize {
     let store = &world.store;
-    let (rows, start) = (store.rows(), last.remote.view().log_start_offset());
+    let rows = store.rows();
+    let start = last.remote.view().log_start_offset();
     let expected = world
         .log
         .lock()

@@ -17,7 +17,8 @@ async fn start() -> (Arc<World>, Leader) {
 }
 
 pub(crate) async fn start_with(iceberg: Option<IcebergSettings>) -> (Arc<World>, Leader) {
-    let (store, mut rng) = (ChaoticStore::new(0), StdRng::seed_from_u64(0));
+    let store = ChaoticStore::new(0);
+    let mut rng = StdRng::seed_from_u64(0);
     store.heal();
     let settings = TableSettings {
         is_converting: true,
@@ -110,7 +111,8 @@ pub(crate) async fn convert(world: &World, leader: &Leader, table: &mut Table, r
 #[tokio::test(start_paused = true)]
 async fn no_merge_spans_history_that_is_not_converted_yet() {
     let (world, leader) = start().await;
-    let (mut table, mut rng) = (world.table(), StdRng::seed_from_u64(0));
+    let mut table = world.table();
+    let mut rng = StdRng::seed_from_u64(0);
     convert(&world, &leader, &mut table, &mut rng).await;
     *world.history_bytes.lock() = 0;
     for round in 1..12 {
@@ -137,7 +139,8 @@ async fn two_brokers_never_commit_on_the_same_snapshot() {
         snapshot_retention_ms: i64::MAX,
     };
     let (world, leader) = start_with(Some(settings)).await;
-    let (mut table, mut rng) = (world.table(), StdRng::seed_from_u64(0));
+    let mut table = world.table();
+    let mut rng = StdRng::seed_from_u64(0);
     let [mut old, mut new] = [(); 2].map(|()| world.iceberg_table(&world.table()));
     let mut conflicts = 0;
     for _ in 0..10 {

@@ -96,10 +96,8 @@ async fn rewrite_keeps_the_files_that_have_outlived_a_record() {
 async fn rows_that_cannot_return_are_counted_and_a_restored_file_is_taken_back() {
     let (world, leader) = filled().await;
     leader.delete_below(150).await;
-    let (oldest, gone) = (
-        files(&leader).remove(0),
-        world.store.rows().range(..150).count() as u64,
-    );
+    let oldest = files(&leader).remove(0);
+    let gone = world.store.rows().range(..150).count() as u64;
     let key = leader.remote.table_keys().data(PARTITION, &oldest);
     let backup = world.store.peek(&key).unwrap();
     world
@@ -171,8 +169,10 @@ async fn table_that_starts_over_has_each_record_of_the_log_once() {
 #[tokio::test(start_paused = true)]
 async fn an_orphan_goes_only_if_the_table_has_all_its_rows() {
     let (world, leader) = filled().await;
-    let (all, keys) = (files(&leader), leader.remote.table_keys());
-    let (first, last) = (&all[0], &all[all.len() - 1]);
+    let all = files(&leader);
+    let keys = leader.remote.table_keys();
+    let first = &all[0];
+    let last = &all[all.len() - 1];
     let orphan = |id, content_of| {
         let key = keys.data(PARTITION, &TableFile { id, ..last.clone() });
         world
@@ -180,7 +180,8 @@ async fn an_orphan_goes_only_if_the_table_has_all_its_rows() {
             .tamper(&key, world.store.peek(&keys.data(PARTITION, content_of)));
         key
     };
-    let (repeated, different) = (orphan(1, last), orphan(2, first));
+    let repeated = orphan(1, last);
+    let different = orphan(2, first);
     leader.finish().await;
     assert!(world.store.peek(&repeated).is_none());
     assert!(world.store.peek(&different).is_some());
@@ -191,13 +192,15 @@ async fn an_orphan_goes_only_if_the_table_has_all_its_rows() {
 async fn an_unlisted_merge_waits_for_room_in_the_store_and_then_returns_its_rows() {
     let (world, leader) = start_with(None).await;
     world.settings.lock().retention_ms = Some(-1);
-    let (mut table, mut rng) = (world.table(), StdRng::seed_from_u64(1));
+    let mut table = world.table();
+    let mut rng = StdRng::seed_from_u64(1);
     for _ in 0..4 {
         convert(&world, &leader, &mut table, &mut rng).await;
     }
     let end = leader.remote.view().end_offset().unwrap();
     leader.delete_below(end).await;
-    let (rows, parts) = (world.store.rows(), files(&leader));
+    let rows = world.store.rows();
+    let parts = files(&leader);
     let prefix = leader.remote.manifests_key();
     let manifests = || world.bucket.list(&prefix, None);
     let earlier = manifests().await.unwrap().pop().unwrap().key;

@@ -94,7 +94,8 @@ impl ChaoticStore {
 
     /// Replaces or deletes an object, as another program would.
     pub(crate) fn tamper(&self, key: &str, content: Option<Bytes>) {
-        let (path, objects) = (Path::parse(key).unwrap(), &self.0.objects);
+        let path = Path::parse(key).unwrap();
+        let objects = &self.0.objects;
         self.0.visible.lock().remove(&path);
         match content {
             Some(content) => drop(objects.put(&path, content.into()).now_or_never()),

@@ -66,7 +66,8 @@ impl Refill {
 
     /// Takes the copy's next batch into account. Fails if it cannot be decoded.
     pub fn scan(&mut self, batch: Batch) -> Result<(), BatchError> {
-        let (header, offsets) = (batch.header(), self.flaw.offsets());
+        let header = batch.header();
+        let offsets = self.flaw.offsets();
         self.scanned_end = header.next_offset();
         if header.last_offset() < offsets.start {
             return Ok(());
@@ -115,7 +116,8 @@ impl Refill {
 
     /// Keeps what compaction would have left of the copy's next batch.
     pub fn take(&mut self, batch: Batch) -> Result<(), BatchError> {
-        let (header, offsets) = (batch.header(), self.flaw.offsets());
+        let header = batch.header();
+        let offsets = self.flaw.offsets();
         let last = header.last_offset();
         if !offsets.contains(&last) {
             return Ok(());

@@ -358,7 +358,8 @@ impl<'r> Round<'r> {
                 pass.has_oversized = true;
                 return Ok((Compacted::Unchanged, aborted));
             };
-            let (map, latest) = (pass.map, pass.map.latest());
+            let map = pass.map;
+            let latest = pass.map.latest();
             let compacted = open.compact(
                 |record| is_control || keeps_record(decision, record, |key| map.get(key), latest),
                 horizon,

@@ -46,7 +46,8 @@ pub fn splice(log: &Log, refills: &[Refill]) -> Result<Vec<Flaw>, LogError> {
         return Ok(Vec::new());
     };
     let end = refills.iter().map(|it| it.flaw.damage.to).max();
-    let (folder, mut repaired) = (log.use_folder()?, Vec::new());
+    let folder = log.use_folder()?;
+    let mut repaired = Vec::new();
     log.check_space()?;
     for segment in log.sealed_below(end.unwrap_or(0))? {
         let offsets = segment.id.base_offset..segment.next_offset;
@@ -87,7 +88,8 @@ fn rewrite(
     segment: &SealedView,
     refills: &[&Refill],
 ) -> Result<CleanedSegment, LogError> {
-    let (base, interval) = (segment.id.base_offset, log.config().index_interval_bytes);
+    let base = segment.id.base_offset;
+    let interval = log.config().index_interval_bytes;
     let mut output = CleanedSegment::create(&log.folder(), base, interval, BUFFER_BYTES)?;
     let mut source = SegmentSource::open(log, segment, BUFFER_BYTES)?;
     let mut aborted = log.aborted_transactions(base, segment.next_offset)?;

@@ -125,7 +125,8 @@ mod tests {
     // L-44
     #[test]
     fn data_is_aborted_from_its_first_offset_to_its_marker() {
-        let (one, two) = (aborted(1, 10, 20), aborted(1, 30, 40));
+        let one = aborted(1, 10, 20);
+        let two = aborted(1, 30, 40);
         let mut txns = CleanedTransactions::new(vec![two, one]);
         assert!(!txns.on_data(&data(1, 9)));
         assert!(txns.on_data(&data(1, 10)));

@@ -117,10 +117,8 @@ impl DirShared {
     /// Writes the log starts, unless the checkpoint already has that of `log`.
     pub(crate) fn write_log_start_checkpoint(&self, log: &Log) -> Result<(), LogError> {
         self.with_logs(|logs, written| {
-            let (own, last) = (
-                (log.number(), (LOG_START.of_log)(log)),
-                written.get(LOG_START.name),
-            );
+            let own = (log.number(), (LOG_START.of_log)(log));
+            let last = written.get(LOG_START.name);
             if last.is_some_and(|it| it.of_logs.contains(&own)) {
                 return Ok(());
             }

@@ -271,7 +271,9 @@ impl Recovery<'_> {
         let (file, metadata) = open(self.folder, self.base)?;
         let mut segment = empty_segment(self.folder, self.base, self.config);
         let mut producers = replay::producers_before(self.folder, self.before, self.base)?;
-        let (mut aborted, mut next_offset, mut follows_gap) = (Vec::new(), self.base, false);
+        let mut aborted = Vec::new();
+        let mut next_offset = self.base;
+        let mut follows_gap = false;
         let modified_ms = segment.modified_ms;
         let mut walk = BatchWalk::new(&file, 0, metadata.len(), RECOVER_WINDOW);
         let stop = loop {
@@ -346,7 +348,8 @@ fn next_valid(
     recovery: &Recovery<'_>,
     next_offset: Offset,
 ) -> Result<Option<FileBatch>, WalkError> {
-    let (base, next_base) = (recovery.base, recovery.next_base);
+    let base = recovery.base;
+    let next_base = recovery.next_base;
     let Some(batch) = walk.next()? else {
         return Ok(None);
     };

@@ -39,7 +39,8 @@ impl Log {
     ) -> Result<Vec<AbortIndex>, LogError> {
         let state = self.state.lock();
         self.check_open(&state)?;
-        let (log_end, files) = (self.log_end_offset(), self.files_now(&state));
+        let log_end = self.log_end_offset();
+        let files = self.files_now(&state);
         let segments = state.segments.with_ends(log_end);
         let segments = segments.filter(|(it, end)| {
             *end > offsets.start
@@ -253,7 +254,8 @@ impl Log {
         if !self.is_current(index)? {
             return Ok(());
         }
-        let (kind, base) = (SegmentFile::TransactionIndex, index.id.base_offset);
+        let kind = SegmentFile::TransactionIndex;
+        let base = index.id.base_offset;
         let file = match self.open_segment_file(index.id, kind) {
             Err(e) if e.is_not_found() && !self.state.lock().cleaning.is_swapping => {
                 self.open_file(base, kind, true)?

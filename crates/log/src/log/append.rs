@@ -185,7 +185,8 @@ impl Log {
             true => Some(header.next_offset()),
             false => state.transactions_end.or(Some(base_offset)),
         };
-        let (active, config) = (state.segments.active(), &state.config);
+        let active = state.segments.active();
+        let config = &state.config;
         if should_roll(active, header, config, now_ms).is_some()
             || outgrows_disk(active, config, dir.reserve.disk_bytes())
         {

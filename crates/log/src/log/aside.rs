@@ -28,7 +28,8 @@ impl Log {
             wanted.map(|(it, end)| it.base_offset..end).collect()
         };
         let marked = |mark| self.dir().path.join(marked_name(&self.partition, mark));
-        let (draft, target) = (marked("delete"), marked("stray"));
+        let draft = marked("delete");
+        let target = marked("stray");
         let saved = (|| {
             sys::create_dir(&draft).map_err(|e| LogError::io("create", &*draft, e))?;
             partition_metadata::write(&draft, self.topic_id)?;

@@ -20,7 +20,8 @@ impl Log {
     /// Checks the file ranges of a read from `start`, which also loads them into the page cache.
     /// Shortens the read to the batches before the first damage, and returns that. Blocks.
     pub fn verify(&self, start: Offset, read: &mut LogRead) -> Result<Option<Damage>, LogError> {
-        let (mut epochs, mut size) = (None, 0);
+        let mut epochs = None;
+        let mut size = 0;
         for at in 0..read.parts.len() {
             let (earlier, later) = read.parts.split_at_mut(at + 1);
             let Some(FetchPart::File(slice)) = earlier.last_mut() else {
@@ -44,7 +45,8 @@ impl Log {
             let found = stretch.first_damage();
             if let Some(damage) = found.map_err(|e| LogError::io("read", &*self.folder(), e))? {
                 slice.len = (damage.bytes.start - slice.position) as usize;
-                let (size, parts) = (size + slice.len, at + usize::from(slice.len > 0));
+                let size = size + slice.len;
+                let parts = at + usize::from(slice.len > 0);
                 read.parts.truncate(parts);
                 (read.size_in_bytes, read.end_offset) = (size, damage.from.max(start));
                 return Ok(Some(damage));
@@ -101,7 +103,8 @@ impl Log {
     }
 
     pub(super) fn flaws_in(&self, id: SegmentId, extent: Extent) -> Result<Vec<Flaw>, LogError> {
-        let (generation, epochs) = (self.file_generation(), self.leader_epochs());
+        let generation = self.file_generation();
+        let epochs = self.leader_epochs();
         let file = self.open_segment_file(id, SegmentFile::Log)?;
         let path = SegmentFile::Log.path(&self.folder(), extent.base);
         let stretch = Stretch {
@@ -163,8 +166,10 @@ impl Log {
         })?;
         let own = runs.iter().rfind(|it| it.1 <= doubted).or(runs.first());
         let is_trusted = own.is_some_and(|it| is_confirmed || it.2 > 1);
-        let (Some(first), true) = (runs.first(), is_trusted && runs.is_sorted_by_key(|it| it.0))
-        else {
+        let Some(first) = runs.first() else {
+            return Ok(false);
+        };
+        if !is_trusted || !runs.is_sorted_by_key(|run| run.0) {
             return Ok(false);
         };
         let end = extents.last().map_or(0, |it| it.end);

@@ -29,7 +29,8 @@ impl Log {
             .attributes
             .is_control()
             .then(|| EndTransactionMarker::of_batch(&batch));
-        let (marker, mut state) = (marker.transpose()?.flatten(), self.state.lock());
+        let marker = marker.transpose()?.flatten();
+        let mut state = self.state.lock();
         let dir = self.dir();
         self.check_open_in(&dir, &state)?;
         if epoch < state.min_leader_epoch

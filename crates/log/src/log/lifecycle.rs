@@ -274,7 +274,8 @@ impl Log {
 
     /// Flushes the files of a closed log.
     pub(crate) fn flush_closed(&self) -> Result<(), LogError> {
-        let (from, end) = (self.recovery_point(), self.log_end_offset());
+        let from = self.recovery_point();
+        let end = self.log_end_offset();
         let segments: Vec<(SegmentId, Offset)> = {
             let state = self.state.lock();
             let ends = state.segments.with_ends(end);

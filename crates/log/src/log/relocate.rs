@@ -153,7 +153,8 @@ impl Log {
         source: &DirShared,
         target: &Arc<DirShared>,
     ) -> Result<(), LogError> {
-        let (mut old, mut new) = (source.logs.write(), target.logs.write());
+        let mut old = source.logs.write();
+        let mut new = target.logs.write();
         let mut state = self.state.lock();
         // A failed directory drops the pending batches, so its logs must stay offline.
         source.check_running()?;

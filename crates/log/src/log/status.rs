@@ -128,7 +128,8 @@ impl Log {
     /// Returns the offset below which retention or DeleteRecords has removed the records. It is below
     /// the log start offset only if this broker does not serve the tiered records.
     pub fn retained_start_offset(&self) -> Offset {
-        let (stored, served) = (self.stored_start_offset(), self.log_start_offset());
+        let stored = self.stored_start_offset();
+        let served = self.log_start_offset();
         match stored < served {
             true => stored.max(self.config().hidden_below).min(served),
             false => served,

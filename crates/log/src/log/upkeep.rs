@@ -344,7 +344,8 @@ impl Log {
     fn mark_deleted(&self, segments: &[Segment]) -> Result<(), LogError> {
         let (is_remote, delay_ms, first_kept) = {
             let state = self.state.lock();
-            let (config, first_kept) = (&state.config, state.segments.first_base());
+            let config = &state.config;
+            let first_kept = state.segments.first_base();
             (config.remote, config.file_delete_delay_ms, first_kept)
         };
         if is_remote {

@@ -89,7 +89,8 @@ impl LogDir {
 
 /// Returns the offsets after the last batch of an intact file.
 fn missing_end(stretch: &Stretch<'_>) -> Option<Damage> {
-    let (size, to) = (stretch.bytes.end, stretch.offsets.end);
+    let size = stretch.bytes.end;
+    let to = stretch.offsets.end;
     let mut walk = crate::scan::BatchWalk::new(stretch.file, 0, size, 64 << 10);
     let last = std::iter::from_fn(|| walk.next().ok()?).last();
     let from = last.map_or(stretch.offsets.start, |it| it.header.next_offset());

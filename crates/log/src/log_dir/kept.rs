@@ -77,13 +77,13 @@ impl Log {
     pub fn keep(&self, was_intact: bool) -> Result<KeptLog, LogError> {
         self.wait_until_written()?;
         // On a full disk, the records that remain in the queue were never acknowledged.
-        let (index, end) = (self.partition().partition, self.written_end_offset());
-        let (log_start, recovery_point, flag) = (
-            self.is_log_start_known()
-                .then(|| self.stored_start_offset()),
-            self.recovery_point(),
-            u8::from(was_intact),
-        );
+        let index = self.partition().partition;
+        let end = self.written_end_offset();
+        let log_start = self
+            .is_log_start_known()
+            .then(|| self.stored_start_offset());
+        let recovery_point = self.recovery_point();
+        let flag = u8::from(was_intact);
         let start = log_start.map(|it| it.to_string()).unwrap_or_default();
         let (folder, _) = self.stop_and_rename(&format!(
             "{index}.{start}.{recovery_point}.{end}.{flag}{KEPT}"
@@ -158,10 +158,8 @@ impl LogDir {
         if target.try_exists().unwrap_or(false) {
             return Ok(());
         }
-        let (bases, draft) = (
-            loader::segment_bases(&kept.folder)?,
-            target.with_extension("part"),
-        );
+        let bases = loader::segment_bases(&kept.folder)?;
+        let draft = target.with_extension("part");
         let flushed = bases.partition_point(|it| *it <= kept.recovery_point);
         let saved = (|| {
             fs::create_dir_all(&draft).map_err(|e| LogError::io("create", &*draft, e))?;

@@ -86,7 +86,8 @@ impl LogMove {
 
     /// Copies the rest and switches the log to the target. Blocks, and delays the log's writes.
     pub fn finish(mut self) -> Result<(), LogError> {
-        let (log, target) = (Arc::clone(&self.log), Arc::clone(&self.target));
+        let log = Arc::clone(&self.log);
+        let target = Arc::clone(&self.target);
         let copy = self.copy.clone();
         log.relocate(&target.shared, &copy, || {
             self.copy_files(None)?;
@@ -98,7 +99,8 @@ impl LogMove {
     fn copy_files(&mut self, max_bytes: Option<u64>) -> Result<MoveProgress, LogError> {
         self.target.shared.check_running()?;
         self.target.shared.check_space()?;
-        let (is_final, generation) = (max_bytes.is_none(), self.log.file_generation());
+        let is_final = max_bytes.is_none();
+        let generation = self.log.file_generation();
         let Some(files) = self.files(is_final)? else {
             // A swap takes a moment. It outlasts the pause only if it has failed.
             return match is_final {
@@ -120,8 +122,11 @@ impl LogMove {
             if from == Some(file.bytes) {
                 continue;
             }
-            let (from, end) = (from.unwrap_or(0), file.bytes);
-            if let (Some(max_bytes), Some(_)) = (max_bytes, file.batches_from) {
+            let from = from.unwrap_or(0);
+            let end = file.bytes;
+            if let Some(max_bytes) = max_bytes
+                && file.batches_from.is_some()
+            {
                 file.bytes = end.min(from + max_bytes.saturating_sub(step_bytes));
             }
             match copy_range(
@@ -155,7 +160,8 @@ impl LogMove {
         }
         let segments = state.segments.iter();
         let segments = segments.map(|it| (it.base_offset, (it.id(), it.written_size)));
-        let (segments, writer_base): (HashMap<_, _>, _) = (segments.collect(), state.writer_base);
+        let segments: HashMap<_, _> = segments.collect();
+        let writer_base = state.writer_base;
         drop(state);
         let mut files = Vec::new();
         for name in loader::names(&self.log.folder())? {
@@ -222,10 +228,8 @@ impl Part {
 /// Copies a range and the modification time, and flushes the copy. A source that is too short
 /// counts as not found.
 fn copy_range(from: &Path, to: &Path, range: std::ops::Range<u64>) -> Result<(), LogError> {
-    let (read, write) = (
-        |e| LogError::io("read", from, e),
-        |e| LogError::io("write", to, e),
-    );
+    let read = |e| LogError::io("read", from, e);
+    let write = |e| LogError::io("write", to, e);
     let source = sys::open(from, false).map_err(read)?;
     let copy = sys::open(to, true).map_err(write)?;
     let mut buffer = vec![0; BUFFER_BYTES.min(range.end - range.start) as usize];

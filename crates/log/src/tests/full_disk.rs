@@ -339,7 +339,8 @@ fn recovery_waits_for_space() {
     append(&log).unwrap();
     written(&log, 1);
     drop((log, dir));
-    let (dir, full) = (open(folder.path()), parking_lot::Mutex::new(None));
+    let dir = open(folder.path());
+    let full = parking_lot::Mutex::new(None);
     // The disk is full during the first attempt only.
     let loaded = dir.load_logs(&|partition, _| {
         let mut full = full.lock();

@@ -137,7 +137,8 @@ impl Workload {
         journal::begin(root.path());
         let dir = open(root.path());
         let logs = NAMES.map(|name| {
-            let (id, config) = (TopicId::random(), config(name));
+            let id = TopicId::random();
+            let config = config(name);
             dir.create_log(partition(name), id, config).unwrap()
         });
         let mut workload = Self {
@@ -222,7 +223,8 @@ impl Workload {
         let Some(at) = all.iter().position(|t| t.marker.is_none()) else {
             return;
         };
-        let (pid, committed) = (all[at].pid, self.rng.below(2) == 0);
+        let pid = all[at].pid;
+        let committed = self.rng.below(2) == 0;
         let offset = self.append(which, marker_batch(pid, 0, !committed, 0));
         self.done[which].transactions[at].marker = Some((offset, committed));
     }
@@ -279,7 +281,8 @@ impl Workload {
         if log.config().delete {
             self.written(&log);
             log.flush().unwrap();
-            let (start, stable) = (log.log_start_offset(), log.last_stable_offset());
+            let start = log.log_start_offset();
+            let stable = log.last_stable_offset();
             let room = usize::try_from(stable - start).unwrap();
             let somewhere = start + self.rng.below(room + 1) as Offset;
             let bases: Vec<Offset> = {

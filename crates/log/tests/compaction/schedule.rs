@@ -91,7 +91,8 @@ fn a_small_map_needs_more_rounds_and_loses_nothing() {
     let fixture = Fixture::new(compacted(), 0);
     for round in 0..3 {
         for key in 0..20 {
-            let (key, value) = (format!("k{key}"), round.to_string());
+            let key = format!("k{key}");
+            let value = round.to_string();
             fixture.put(keyed(&[(&key, Some(&value)), (&key, Some(&value))]));
         }
     }

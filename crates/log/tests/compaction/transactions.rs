@@ -180,7 +180,8 @@ fn producer_without_sequences_keeps_only_its_last_transaction() {
 // L-42
 #[test]
 fn a_copy_of_a_compacted_log_has_its_epochs_and_no_open_transaction() {
-    let (leader, follower) = (Fixture::new(compacted(), 0), Fixture::new(compacted(), 0));
+    let leader = Fixture::new(compacted(), 0);
+    let follower = Fixture::new(compacted(), 0);
     let put = |batch, epoch| {
         leader.log().append_as_leader(batch, epoch, 0).unwrap();
         leader.written();

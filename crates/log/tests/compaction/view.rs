@@ -9,7 +9,8 @@ use strandline_types::Offset;
 /// Reads all batches from `start` to at least the current written end, in small steps.
 pub(crate) fn batches(log: &Log, start: Offset) -> Vec<Batch> {
     let mut end = log.written_end_offset();
-    let (mut at, mut all) = (start, Vec::new());
+    let mut at = start;
+    let mut all = Vec::new();
     while at < end {
         let read = log.read(at, 700, end, true).unwrap();
         let some = read.batches().unwrap();
@@ -56,7 +57,8 @@ pub(crate) fn committed(log: &Log, start: Offset) -> Vec<Record> {
     let end = log.last_stable_offset();
     let mut ahead = log.aborted_transactions(start, end).unwrap();
     ahead.reverse();
-    let (mut aborted, mut found) = (BTreeSet::new(), Vec::new());
+    let mut aborted = BTreeSet::new();
+    let mut found = Vec::new();
     for batch in batches(log, start) {
         let header = batch.header();
         if header.base_offset >= end {

@@ -72,7 +72,8 @@ async fn calls_share_a_connection_and_get_their_own_responses() {
     let serve = async {
         let mut socket = accept(&listener).await;
         // Both requests arrive before the first response is sent.
-        let (one, two) = (read_frame(&mut socket).await, read_frame(&mut socket).await);
+        let one = read_frame(&mut socket).await;
+        let two = read_frame(&mut socket).await;
         socket.write_all(&response(one)).await.unwrap();
         socket.write_all(&response(two)).await.unwrap();
         socket
@@ -151,7 +152,8 @@ async fn only_the_intended_broker_gets_a_request() {
     use strandline_wire::ErrorCode;
     use strandline_wire::messages::{ApiVersionsRequest, ApiVersionsResponse};
 
-    let ((listener, client), cluster_id) = (peer().await, "c".repeat(200));
+    let (listener, client) = peer().await;
+    let cluster_id = "c".repeat(200);
     let client = client.for_node(&cluster_id, 7);
     let greet = async |code: ErrorCode| {
         let mut socket = accept(&listener).await;

@@ -62,7 +62,8 @@ async fn connect(service: Echo) -> (impl AsyncRead + AsyncWrite + Unpin, Arc<Net
         format!("ssl.truststore.location={stores}/ca.pem"),
     ];
     let config = LiveConfig::new(broker_config(flags).unwrap());
-    let (registry, clock) = (MetricsRegistry::new(), Clock::system());
+    let registry = MetricsRegistry::new();
+    let clock = Clock::system();
     let tls = Arc::new(TlsContexts::new(&registry, clock.clone()));
     let io = Pool::start(&PoolOptions {
         name: "io",

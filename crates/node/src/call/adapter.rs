@@ -119,7 +119,8 @@ impl Incoming {
             Ok(fields) => return R::respond(fields, None),
             Err(refusal) => refusal,
         };
-        let ((_, tag, shape), why) = (self.form, refusal.to_string());
+        let (_, tag, shape) = self.form;
+        let why = refusal.to_string();
         let fields = match (shape, &refusal) {
             (_, Refusal::Denied(_)) if tag != Command::TAG => Fields::new(),
             (Shape::Bare, _) if R::KEY == AlterPartitionReassignmentsRequest::KEY => {
@@ -237,7 +238,8 @@ impl Payload for UserRequest {
     }
 
     fn read(fields: &Fields, tag: i32, _: &[&str]) -> Option<Self> {
-        let (caller, frame) = (fields.get(&CALLER_TAG)?, fields.get(&tag)?.clone());
+        let caller = fields.get(&CALLER_TAG)?;
+        let frame = fields.get(&tag)?.clone();
         let (peer, user) = str::from_utf8(caller).ok()?.split_once(' ')?;
         Some(Self(Principal::user(user), peer.parse().ok()?, frame))
     }

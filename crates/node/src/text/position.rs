@@ -99,7 +99,8 @@ impl Position {
         };
         // A time has colons of its own, so the longest start wins.
         let found = text.rmatch_indices(':').find_map(|(at, _)| {
-            let (from, end) = (side(&text[..at], Self::Start)?, &text[at + 1..]);
+            let from = side(&text[..at], Self::Start)?;
+            let end = &text[at + 1..];
             let base_ms = from
                 .time_ms()
                 .filter(|_| !text.starts_with('-'))
@@ -198,7 +199,8 @@ mod tests {
     #[test]
     fn a_range_is_split_outside_its_times() {
         use Position::{End, Offset, Start, Time};
-        let (first, second) = (Time(NEW_YEAR_MS), Time(NEW_YEAR_MS + 1000));
+        let first = Time(NEW_YEAR_MS);
+        let second = Time(NEW_YEAR_MS + 1000);
         for (text, range) in [
             ("3:5", (Offset(3), Offset(5))),
             (":end", (Start, End)),

@@ -109,7 +109,8 @@ impl FromStr for Template {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let (mut parts, mut rest) = (Vec::new(), text.as_bytes());
+        let mut parts = Vec::new();
+        let mut rest = text.as_bytes();
         while let [first, after @ ..] = rest {
             let found = match first {
                 b'%' => field(after),

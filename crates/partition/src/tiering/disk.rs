@@ -122,10 +122,8 @@ impl Disk {
     /// Returns the positions of the logs whose producers must wait, because their held segments
     /// would otherwise take the budget of all others.
     pub fn holds(&self, logs: &[LogSpace]) -> Vec<usize> {
-        let (budget, held) = (
-            self.shares(logs).1,
-            logs.iter().map(|it| it.held).sum::<u64>(),
-        );
+        let budget = self.shares(logs).1;
+        let held = logs.iter().map(|it| it.held).sum::<u64>();
         if budget > self.headroom() || held < self.headroom() / 2 {
             return Vec::new();
         }
@@ -234,8 +232,10 @@ mod tests {
 
     /// Offers 1 GB/s for 20 minutes, with a decision every 100 ms. Returns the lowest and the mean rate.
     fn flood(total: u64, count: usize, store_per_s: u64) -> (u64, u64) {
-        let (mut logs, mut queue) = (vec![LogSpace::default(); count], VecDeque::new());
-        let (mut sent, mut rates) = (0, Vec::new());
+        let mut logs = vec![LogSpace::default(); count];
+        let mut queue = VecDeque::new();
+        let mut sent = 0;
+        let mut rates = Vec::new();
         for _ in 0..12_000 {
             let disk = disk(total, total / 10, &logs);
             let throttle = disk.throttle(&logs).unwrap();

@@ -183,7 +183,8 @@ fn expire(state: &State, chain: &ChainState, now: Now) -> Option<Step> {
 
 /// Decides from the cached manifest, so that an idle partition causes no requests to the store.
 fn is_expiry_due(state: &State, chain: &ChainState, now: Now) -> bool {
-    let (settings, progress) = (&state.settings, &state.progress);
+    let settings = &state.settings;
+    let progress = &state.progress;
     let wait_ms = progress.next_expiry_ms.saturating_sub(now.wall_ms);
     // A wait that is too long means that the clock was set back.
     let is_time =
@@ -236,7 +237,8 @@ pub fn must_expire_first(log: &LogState, chain: &ChainState) -> bool {
 
 /// A segment frees its disks only after its upload, so a growing one should not wait for `segment.bytes`.
 fn roll(state: &State, _: &ChainState, now: Now) -> Option<Step> {
-    let (settings, active) = (&state.settings, &state.untiered);
+    let settings = &state.settings;
+    let active = &state.untiered;
     let age_ms = u64::try_from(now.wall_ms.saturating_sub(active.first_append_ms?)).ok()?;
     let is_due = settings.is_cheap
         && !settings.remote_log_copy_disable
@@ -247,7 +249,8 @@ fn roll(state: &State, _: &ChainState, now: Now) -> Option<Step> {
 
 /// Uploads the next range below the high watermark and the last stable offset (S-1).
 fn upload(state: &State, chain: &ChainState, now: Now) -> Option<Step> {
-    let (settings, log) = (&state.settings, &state.log);
+    let settings = &state.settings;
+    let log = &state.log;
     let is_late = has_waited_too_long(state, now);
     let is_due = is_late
         || state.is_demanded()
@@ -255,10 +258,8 @@ fn upload(state: &State, chain: &ChainState, now: Now) -> Option<Step> {
     if settings.remote_log_copy_disable || !is_due {
         return None;
     }
-    let (from, stable_end) = (
-        state.next_to_upload(),
-        log.high_watermark.min(log.last_stable),
-    );
+    let from = state.next_to_upload();
+    let stable_end = log.high_watermark.min(log.last_stable);
     let cut = limits_of_cut(state, chain, now);
     // The chain may still end below the log start, if retention has waited for the same cut.
     let awaits_expiry = must_expire_first(log, chain) && cut.start != Offset::MAX;
@@ -349,7 +350,8 @@ fn merge(state: &State, _: &ChainState, _: Now) -> Option<Step> {
 }
 
 fn sweep(state: &State, _: &ChainState, now: Now) -> Option<Step> {
-    let (settings, sweeps) = (&state.settings, &state.progress.sweeps);
+    let settings = &state.settings;
+    let sweeps = &state.progress.sweeps;
     let is_due = sweeps.is_due(settings.sweep_interval_ms, settings.phase_ms, now);
     match state.progress.sweep_stage {
         SweepStage::Idle => is_due.then_some(Step::ListObjects),
@@ -360,7 +362,8 @@ fn sweep(state: &State, _: &ChainState, now: Now) -> Option<Step> {
 
 /// Copying objects takes long, so it waits until the partition has no backlog.
 fn change_class(state: &State, _: &ChainState, now: Now) -> Option<Step> {
-    let (settings, changes) = (&state.settings, &state.progress.class_changes);
+    let settings = &state.settings;
+    let changes = &state.progress.class_changes;
     // Each run commits a manifest, so it should move several objects.
     let interval_ms = (settings.storage_class_after_ms? / 4).clamp(1000, DAY_MS);
     let is_due = changes.is_due(interval_ms, settings.phase_ms, now);

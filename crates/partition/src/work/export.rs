@@ -102,13 +102,11 @@ mod tests {
             (true, 0, 100),
             (true, 1, 999),
         ] {
-            let (mut wait, pressures) = (
-                CutWait::new(100, 0),
-                Pressures {
-                    is_near_watermark,
-                    ..Pressures::default()
-                },
-            );
+            let mut wait = CutWait::new(100, 0);
+            let pressures = Pressures {
+                is_near_watermark,
+                ..Pressures::default()
+            };
             let waited = (0..1000)
                 .take_while(|ms| wait.allows_upload(*ms as u64 * bytes_per_ms, &pressures, *ms));
             assert_eq!(waited.last(), Some(end_ms));

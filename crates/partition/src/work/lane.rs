@@ -186,7 +186,8 @@ impl Lane {
         (now_ms, random): (i64, u32),
     ) -> bool {
         let must_repeat = self.running.remove(&key).is_some_and(|it| it.must_repeat);
-        let (kind, recoveries) = (self.kind, &mut self.recoveries);
+        let kind = self.kind;
+        let recoveries = &mut self.recoveries;
         let Some(jobs) = jobs.filter(|it| it.get(kind).is_some_and(|it| it.is_running)) else {
             return must_repeat;
         };

@@ -221,7 +221,8 @@ mod tests {
     /// Simulates an endless backlog for 1,000 s after ten calm seconds. Clients wait 1 ms for an
     /// acknowledgement, or `busy_wait_us` during an upload. Returns the uploads per 100 s.
     fn uploads(append_rate: u64, earlier_rate: u64, busy_wait_us: u64) -> u64 {
-        let (mut uploads, mut load) = (Uploads::default(), LoadTotals::default());
+        let mut uploads = Uploads::default();
+        let mut load = LoadTotals::default();
         let mut started = 0;
         // The lag shrinks during the catch-up, but the first rate still counts.
         for bytes in [earlier_rate * 600, 1] {
@@ -303,7 +304,8 @@ mod tests {
 
     #[test]
     fn a_disk_above_its_watermark_ends_the_wait_of_large_uploads() {
-        let (mut uploads, mut pressures) = (Uploads::default(), Pressures::default());
+        let mut uploads = Uploads::default();
+        let mut pressures = Pressures::default();
         uploads.append_rate = 1;
         uploads.started((TopicId::ZERO, 0));
         assert_eq!(uploads.room(4, &pressures).heavy_jobs, 0);
@@ -319,7 +321,8 @@ mod tests {
 
     #[test]
     fn few_partitions_share_the_connections_that_the_backlog_needs() {
-        let (mut uploads, mut pressures) = (Uploads::default(), Pressures::default());
+        let mut uploads = Uploads::default();
+        let mut pressures = Pressures::default();
         assert_eq!(uploads.ranges((8, 1), true, &pressures), 0);
         pressures.may_upload = true;
         assert_eq!(

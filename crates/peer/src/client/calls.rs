@@ -82,7 +82,8 @@ impl Calls {
     /// Waits for an in-flight permit and sends the request. Returns `None` if the connection ends
     /// first.
     pub(super) async fn send(&self, request: Bytes) -> Result<Option<Response>, PeerError> {
-        let (bytes, limit) = (request.len(), self.agreement.max_message_bytes);
+        let bytes = request.len();
+        let limit = self.agreement.max_message_bytes;
         if bytes > limit {
             return Err(PeerError::TooLarge { bytes, limit });
         }

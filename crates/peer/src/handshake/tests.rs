@@ -162,7 +162,8 @@ async fn without_a_secret_public_addresses_are_refused() {
         (Some("a"), None),
     ] {
         let (mut client, mut server) = tokio::io::duplex(64);
-        let [own, other] = [options(2, secret), options(1, secret)];
+        let own = options(2, secret);
+        let other = options(1, secret);
         let accept = accept(&mut server, &other, false, admit);
         let (initiated, _) = tokio::join!(initiate(&mut client, &own), accept);
         assert_eq!(initiated.err().map(|e| e.to_string()).as_deref(), expected);
@@ -172,7 +173,8 @@ async fn without_a_secret_public_addresses_are_refused() {
 #[tokio::test]
 async fn client_receives_the_rejection_reason() {
     let (mut client, mut server) = tokio::io::duplex(64);
-    let [own, other] = [options(2, Some("a")), options(1, Some("a"))];
+    let own = options(2, Some("a"));
+    let other = options(1, Some("a"));
     let admit = |peer: &NodeIdentity| Err::<(), _>(format!("{} is not welcome", peer.node_id));
     let accept = accept(&mut server, &other, true, admit);
     let (initiated, accepted) = tokio::join!(initiate(&mut client, &own), accept);

@@ -57,7 +57,8 @@ impl Session {
         let permit = Arc::clone(&self.in_flight).try_acquire_owned();
         let permit = permit.map_err(|_| ProtocolError::TooManyRequests(max))?;
 
-        let (service, ended) = (Arc::clone(&self.service), self.ended.clone());
+        let service = Arc::clone(&self.service);
+        let ended = self.ended.clone();
         let peer = self.agreement.peer.clone();
         // Spawn outside `tasks`, because a panic in `tasks` ends the process.
         let call = strandline_env::spawn("execute a peer request", async move {
@@ -65,7 +66,8 @@ impl Session {
             let call = async { service.call(peer, request.body).await };
             ended.run_until(call).await
         });
-        let (outbox, limit) = (Arc::clone(&self.outbox), self.agreement.max_message_bytes);
+        let outbox = Arc::clone(&self.outbox);
+        let limit = self.agreement.max_message_bytes;
         self.tasks.spawn("respond to a peer", async move {
             let (kind, body) = match call.join().await {
                 Some(Ok(Some(response))) => limit_size(response, limit),

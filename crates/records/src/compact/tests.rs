@@ -73,7 +73,8 @@ proptest! {
                 prop_assert!(expected.len() < specs.len() || is_set);
                 prop_assert!(new.verify_crc().is_ok());
                 prop_assert_eq!(&read_all(&new), &expected);
-                let (old, new) = (batch.header(), new.header());
+                let old = batch.header();
+                let new = new.header();
                 prop_assert_eq!(new.delete_horizon_ms(), horizon.filter(|_| is_set).map(|h| h.at_ms));
                 prop_assert_eq!((new.base_offset, new.last_offset()), (old.base_offset, old.last_offset()));
                 prop_assert_eq!((new.base_sequence, new.last_sequence()), (40, old.last_sequence()));
@@ -149,7 +150,8 @@ fn emptied_batch_keeps_producer_and_last_sequence() {
         );
         let empty = Batch::from_bytes(full.emptied().to_bytes()).unwrap();
         assert!(empty.verify_crc().is_ok());
-        let (old, new) = (full.header(), empty.header());
+        let old = full.header();
+        let new = empty.header();
         assert_eq!((new.record_count, empty.size_in_bytes()), (0, 61));
         assert_eq!(
             (new.last_offset(), new.last_sequence()),

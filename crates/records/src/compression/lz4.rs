@@ -35,7 +35,8 @@ pub(crate) fn with_right_checksum(frame: &[u8]) -> Vec<u8> {
     let has_size = frame
         .get(MAGIC.len())
         .is_some_and(|it| it & FLAG_CONTENT_SIZE != 0);
-    let (end, mut frame) = (MAGIC.len() + 2 + 8 * usize::from(has_size), frame.to_vec());
+    let end = MAGIC.len() + 2 + 8 * usize::from(has_size);
+    let mut frame = frame.to_vec();
     let hash = XxHash32::oneshot(SEED, frame.get(MAGIC.len()..end).unwrap_or_default());
     if let Some(checksum) = frame.get_mut(end) {
         *checksum = (hash >> 8) as u8;

@@ -96,7 +96,8 @@ fn decompression_bomb_is_stopped_at_the_limit() {
     for _ in 0..64 {
         gzip.write_all(&zeros).unwrap();
     }
-    let (gzip, zstd) = (gzip.finish().unwrap(), zstd.finish().unwrap());
+    let gzip = gzip.finish().unwrap();
+    let zstd = zstd.finish().unwrap();
     // zstd compresses its 512 MiB to about 16 KiB, and gzip its 64 MiB to about 64 KiB.
     assert!(zstd.len() < 24 * 1024, "{}", zstd.len());
     for (codec, bomb) in [(Compression::Gzip, gzip), (Compression::Zstd, zstd)] {

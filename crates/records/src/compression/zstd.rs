@@ -142,8 +142,10 @@ mod tests {
 
     #[test]
     fn reused_context_keeps_no_state_from_the_previous_batch() {
-        let (one, two) = (vec![1; 100_000], vec![2; 100_000]);
-        let (first, second) = (frame(&one, 21), frame(&two, 21));
+        let one = vec![1; 100_000];
+        let two = vec![2; 100_000];
+        let first = frame(&one, 21);
+        let second = frame(&two, 21);
         for cut in [1, 5, first.len() / 2, first.len() - 1] {
             read(&first[..cut]).unwrap_err();
             assert!(cached_size().is_some(), "this test needs a reused context");

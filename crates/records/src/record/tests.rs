@@ -43,7 +43,8 @@ fn headers_keep_their_bytes_and_order() {
 fn payloads_are_slices_of_a_plain_batch() {
     let batch = batch_with(&header(Compression::None, 1), &dense(1));
     let record = records(&batch, 0).unwrap().next().unwrap().unwrap();
-    let (body, value) = (batch.body().as_ptr_range(), record.value.unwrap());
+    let body = batch.body().as_ptr_range();
+    let value = record.value.unwrap();
     assert!(body.contains(&value.as_ptr()));
 }
 

@@ -86,7 +86,8 @@ pub(super) fn check_size(size: usize, options: &ValidateOptions) -> Result<(), R
 
 /// Checks that the record count is positive and matches the last offset delta (P-24).
 fn check_counts(header: &BatchHeader) -> Result<(), RejectedBatch> {
-    let (count, last) = (header.record_count, header.last_offset_delta);
+    let count = header.record_count;
+    let last = header.last_offset_delta;
     if count > 0 && i64::from(last) + 1 == i64::from(count) {
         return Ok(());
     }

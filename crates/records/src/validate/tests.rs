@@ -691,7 +691,8 @@ proptest! {
             Ok(stored) => {
                 prop_assert!(!may_refuse);
                 prop_assert!(stored.verify_crc().is_ok());
-                let (sent, stored_records) = (read(&sent), read(&stored));
+                let sent = read(&sent);
+                let stored_records = read(&stored);
                 prop_assert_eq!(sent.len(), stored_records.len());
                 let append = options.timestamp_type == TimestampType::LogAppendTime;
                 for (sent, stored) in sent.into_iter().zip(stored_records) {

@@ -276,7 +276,8 @@ proptest! {
             let at = usize::from(at) % bytes.len();
             bytes[at] ^= bits;
         }
-        let (mut quick, mut slow) = (SliceSource(&bytes), SliceSource(&bytes));
+        let mut quick = SliceSource(&bytes);
+        let mut slow = SliceSource(&bytes);
         let mut taken = 0;
         for index in 0..raw.len() as i32 {
             let Some(head) = quick_record(&header, &mut quick, index) else { break };

@@ -306,7 +306,8 @@ fn a_restore_neither_deletes_nor_lacks_records_that_only_one_side_has() {
     assert_eq!(check_discard(5..21, 20), Err(Violation::Discarded(20..21)));
     let cut = exported(Content::Untiered);
     let check = |epoch, offset| {
-        let (epoch, is_empty) = (Some(epoch), false);
+        let epoch = Some(epoch);
+        let is_empty = false;
         check_restored(
             LogEnd {
                 offset,

@@ -39,10 +39,8 @@ impl Packs {
         if self.1.last().unwrap().bytes >= OBJECT_BYTES {
             self.begin();
         }
-        let (object, bytes) = (
-            self.1.last_mut().unwrap(),
-            ((offsets.end - offsets.start) * RECORD_BYTES) as u64,
-        );
+        let object = self.1.last_mut().unwrap();
+        let bytes = ((offsets.end - offsets.start) * RECORD_BYTES) as u64;
         object.bytes += bytes;
         Piece {
             object: object.id,
@@ -58,10 +56,8 @@ impl Packs {
 fn advance(cut: &mut Cut, records: i64, cuts_per_upload: u64) -> usize {
     let joins = Joins::after(cut);
     (cut.number, cut.taken_ms) = (cut.number + 1, cut.taken_ms + INTERVAL_MS);
-    let (mut packs, is_tiered) = (
-        Packs(cut.number, Vec::new()),
-        cut.number.is_multiple_of(cuts_per_upload),
-    );
+    let mut packs = Packs(cut.number, Vec::new());
+    let is_tiered = cut.number.is_multiple_of(cuts_per_upload);
     let planned = (0..).zip(cut.logs_mut()).map(|(index, log)| {
         let join = joins.of((TOPIC, index), log);
         (
@@ -80,10 +76,8 @@ fn advance(cut: &mut Cut, records: i64, cuts_per_upload: u64) -> usize {
             } else {
                 old.tiered_end
             };
-            let (from, end_offset) = (
-                joined_from.unwrap_or(old.end_offset),
-                old.end_offset + records,
-            );
+            let from = joined_from.unwrap_or(old.end_offset);
+            let end_offset = old.end_offset + records;
             let pieces = vec![packs.add(from.max(tiered_end)..end_offset)];
             let log = ExportedLog {
                 content: Content::Untiered,
@@ -134,16 +128,16 @@ fn simulate((partitions, records): (i64, i64), cuts_per_upload: u64, cuts: usize
         topics: [(TOPIC, topic)].into(),
         ..Cut::default()
     };
-    let (mut largest, mut objects, mut stored) = (0, 0, 0);
+    let mut largest = 0;
+    let mut objects = 0;
+    let mut stored = 0;
     for _ in 0..cuts {
         objects += advance(&mut cut, records, cuts_per_upload);
         stored += cut.objects.values().map(|it| it.bytes).sum::<u64>();
         largest = largest.max(cut.encode().len());
     }
-    let (objects, gib) = (
-        objects as f64 / cuts as f64,
-        (stored >> 30) as f64 / cuts as f64,
-    );
+    let objects = objects as f64 / cuts as f64;
+    let gib = (stored >> 30) as f64 / cuts as f64;
     println!(
         "{partitions} partitions, tiered every {cuts_per_upload} cuts: at most {largest} bytes; mean {objects:.1} new objects, {gib:.1} GiB stored"
     );

@@ -24,10 +24,8 @@ const BEAT: Heartbeat = Heartbeat {
 #[tokio::test]
 async fn a_kept_cut_keeps_its_objects_until_it_is_removed() {
     let catalogue = catalogue();
-    let (kept, better) = (
-        KeptCuts(&catalogue),
-        advance(&catalogue, &Cut::default()).await,
-    );
+    let kept = KeptCuts(&catalogue);
+    let better = advance(&catalogue, &Cut::default()).await;
     kept.add(&better).await.unwrap();
     let mut cut = Cut {
         number: better.number,

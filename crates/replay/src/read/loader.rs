@@ -117,7 +117,8 @@ impl Loader {
     async fn read_outlines(&mut self, wanted: &[Piece]) -> Result<(), ReadError> {
         let keys: HashSet<_> = wanted.iter().map(key).collect();
         self.outlines.retain(|key, _| keys.contains(key));
-        let (mut new, pieces) = (wanted.to_vec(), &self.pieces);
+        let mut new = wanted.to_vec();
+        let pieces = &self.pieces;
         new.retain(|it| !self.outlines.contains_key(&key(it)));
         let reads = stream::iter(new)
             .map(|piece| async move { pieces.outline(&piece).await.map(|it| (key(&piece), it)) });

@@ -28,7 +28,8 @@ pub(super) async fn list_offset(
     isolation: IsolationLevel,
 ) -> Result<OffsetLookup, ReadError> {
     let visible = view.visible(isolation);
-    let (start, tail_start) = (visible.log_start_offset, view.extent.tail_start);
+    let start = visible.log_start_offset;
+    let tail_start = view.extent.tail_start;
     let at = |offset| OffsetLookup {
         offset,
         timestamp: -1,

@@ -40,11 +40,13 @@ pub(super) struct Outline {
 
 impl Outline {
     pub(super) fn of(piece: &Piece, batches: &[Batch]) -> Result<Self, ReadError> {
-        let (mut outline, mut open) = (Self::default(), HashMap::new());
+        let mut outline = Self::default();
+        let mut open = HashMap::new();
         for batch in batches {
             let header = batch.header();
             outline.add(piece, &header);
-            let (producer_id, last_offset) = (header.producer_id, header.last_offset());
+            let producer_id = header.producer_id;
+            let last_offset = header.last_offset();
             if header.attributes.is_control() {
                 let marker = EndTransactionMarker::of_batch(batch)
                     .map_err(|_| ReadError::Transactions(last_offset))?;
@@ -80,7 +82,8 @@ impl Outline {
         if self.epochs.last().is_none_or(|it| it.0 != epoch) {
             self.epochs.push((epoch, header.base_offset));
         }
-        let (bytes, next_offset) = (header.size_in_bytes() as u64, header.next_offset());
+        let bytes = header.size_in_bytes() as u64;
+        let next_offset = header.next_offset();
         let (position, base_offset) = match self.slices.last_mut() {
             Some(last) if last.piece.bytes < SLICE_BYTES => {
                 last.piece.bytes += bytes;

@@ -140,10 +140,8 @@ impl ReplayedPartition {
         error: &ReadError,
     ) -> Result<(), PartitionError> {
         if error.may_be_outdated() {
-            let (mut loader, own) = (
-                Arc::clone(&self.loader).lock_owned().await,
-                Arc::clone(self),
-            );
+            let mut loader = Arc::clone(&self.loader).lock_owned().await;
+            let own = Arc::clone(self);
             let new = self.detached(async move {
                 own.poll().await;
                 own.load(&mut loader, true).await
@@ -157,7 +155,8 @@ impl ReplayedPartition {
     }
 
     fn next_step(&self, offset: Offset) -> Step {
-        let (snapshot, clock) = (self.follower.snapshot(), &self.follower.clock);
+        let snapshot = self.follower.snapshot();
+        let clock = &self.follower.clock;
         let Some(exported) = snapshot.partition(self.topic_id, self.id.partition) else {
             return Step::Use(Err(PartitionError::Unknown));
         };
@@ -218,7 +217,8 @@ impl ReplayedPartition {
                 continue;
             }
             let view = result.map(Arc::new).map_err(|error| self.report(&error));
-            let (mut loaded, at) = (self.loaded.lock(), self.follower.clock.instant());
+            let mut loaded = self.loaded.lock();
+            let at = self.follower.clock.instant();
             let refreshed = loaded
                 .as_ref()
                 .filter(|_| !must_refresh)

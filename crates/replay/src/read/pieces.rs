@@ -61,7 +61,8 @@ impl Pieces {
     pub(super) async fn outline(&self, piece: &Piece) -> Result<Outline, ReadError> {
         let _memory = self.reserve(piece).await;
         let batches = self.catalogue.get_piece(piece).await.map_err(Arc::new)?;
-        let (outline, mut rest) = (Outline::of(piece, &batches)?, &batches[..]);
+        let outline = Outline::of(piece, &batches)?;
+        let mut rest = &batches[..];
         for slice in &outline.slices {
             let count =
                 rest.partition_point(|it| it.header().base_offset < slice.piece.next_offset);

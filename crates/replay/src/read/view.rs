@@ -98,7 +98,8 @@ impl View {
     /// Validates a consumer's request. The plan is never `Local`.
     pub fn plan_read(&self, request: &ReadRequest) -> Result<(Visible, ReadPlan), PartitionError> {
         self.check_epoch(request.current_leader_epoch)?;
-        let (visible, offset) = (self.visible(request.isolation), request.offset);
+        let visible = self.visible(request.isolation);
+        let offset = request.offset;
         if offset < visible.log_start_offset {
             return Err(PartitionError::OffsetOutOfRange);
         }
@@ -137,7 +138,8 @@ impl View {
                 batches,
             })
         };
-        let (mut offset, tiered_end) = (offsets.start, self.extent.tail_start.min(offsets.end));
+        let mut offset = offsets.start;
+        let tiered_end = self.extent.tail_start.min(offsets.end);
         while let Some(chain) = self.chain.as_ref().filter(|_| offset < tiered_end) {
             let manifest = chain.view().manifest().number;
             let Some(read) = chain
@@ -170,7 +172,8 @@ impl View {
         max_bytes: usize,
         min_one: bool,
     ) -> Result<RemoteRead, ReadError> {
-        let (mut downloads, mut later_bytes) = (Vec::new(), 0);
+        let mut downloads = Vec::new();
+        let mut later_bytes = 0;
         for slice in self.tail.slices_from(offsets.start).iter().take(MAX_SLICES) {
             if later_bytes > max_bytes as u64 || slice.piece.base_offset >= offsets.end {
                 break;

@@ -28,7 +28,8 @@ pub(crate) async fn choose_cluster(
     if !has(&found) {
         found = all_clusters(bucket).await?;
     }
-    let (url, list) = (bucket.url(), found.join(", "));
+    let url = bucket.url();
+    let list = found.join(", ");
     Err(ReplayError::Refused(match (known, id, found.as_slice()) {
         (.., []) => format!("{url} holds no cluster: check the URL"),
         (Some(known), ..) if id != Some(known) || !has(&found) => format!(

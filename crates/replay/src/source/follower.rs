@@ -140,7 +140,8 @@ Err(error) => return Err(error),
 
     async fn poll_catalogue(self: &Arc<Self>, due: &mut Due) -> Result<(), ReplayError> {
         let beat = self.catalogue.heartbeat().await?.and_then(|it| it.0);
-        let (known, now) = (self.status().cut, self.clock.instant());
+        let known = self.status().cut;
+        let now = self.clock.instant();
         self.status.lock().contact = now;
         if now >= due.listing || beat.is_some_and(|it| it.cut > known) {
             match self.catalogue.newest_from(known).await? {
@@ -159,11 +160,13 @@ Err(error) => return Err(error),
     }
 
     async fn load(self: &Arc<Self>, number: u64) -> Result<(), ReplayError> {
-        let (cut, old) = (self.catalogue.read(number).await?, self.snapshot());
+        let cut = self.catalogue.read(number).await?;
+        let old = self.snapshot();
         if cut.metadata == old.cut.metadata {
             return self.publish(cut, old.metadata.clone()).await;
         }
-        let (object, own) = (self.catalogue.get(&cut.metadata).await?, Arc::clone(self));
+        let object = self.catalogue.get(&cut.metadata).await?;
+        let own = Arc::clone(self);
         let metadata = blocking(move || own.decode(&object)).await?;
         self.publish(cut, metadata).await
     }
@@ -200,7 +203,8 @@ Err(error) => return Err(error),
         cut: Cut,
         metadata: Option<Image>,
     ) -> Result<(), ReplayError> {
-        let (own, old) = (Arc::clone(self), self.snapshot());
+        let own = Arc::clone(self);
+        let old = self.snapshot();
         let next = blocking(move || {
             let next = old.next(cut, metadata, own.rules.as_deref(), own.node_id);
             if old.cut.number == 0 {
@@ -215,7 +219,8 @@ Err(error) => return Err(error),
             Ok(next)
         })
         .await?;
-        let (number, taken_ms) = (next.cut.number, next.cut.taken_ms);
+        let number = next.cut.number;
+        let taken_ms = next.cut.taken_ms;
         self.snapshots.send_replace(Arc::new(next));
         let mut status = self.status.lock();
         (status.cut, status.confirmed_ms) = (number, taken_ms);

@@ -79,7 +79,8 @@ impl Snapshot {
     }
 
     fn describe(&self, rules: Option<&[Acl]>, node: BrokerId) -> Vec<Record> {
-        let (topics, mut records) = (self.topics(), Vec::new());
+        let topics = self.topics();
+        let mut records = Vec::new();
         let nodes = BrokerList::from(vec![node]);
         for (topic_id, topic) in topics.values().copied() {
             let name = topic.name.clone();

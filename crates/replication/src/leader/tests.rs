@@ -128,7 +128,8 @@ fn a_follower_that_left_counts_again_when_it_fetches() {
 fn a_follower_that_always_lags_by_a_few_fetches_stays_in_sync() {
     let mut leader = leader(&[1, 2], &[]);
     for now_ms in (0..5000).step_by(10) {
-        let (offset, log_end) = (100 + now_ms, 200 + now_ms);
+        let offset = 100 + now_ms;
+        let log_end = 200 + now_ms;
         assert!(leader.fetched(&fetch(2, offset, log_end, now_ms)));
         assert_eq!(leader.propose(log_end, offset, &at(now_ms, 2)), None);
     }

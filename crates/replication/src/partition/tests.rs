@@ -187,7 +187,8 @@ fn a_move_back_keeps_the_copies_that_a_cancellation_would_keep() {
 //
 #[test]
 fn an_offline_leader_resigns_until_its_repair_or_an_unclean_election() {
-    let (before, all) = (state(&[1], &[]), |_| true);
+    let before = state(&[1], &[]);
+    let all = |_| true;
     assert_eq!(before.resigned(BrokerId(1), true, alive(&[1])), None);
     assert!(
         before

@@ -123,7 +123,8 @@ impl Nodes {
     }
 
     fn field(&mut self, field: &RecordField) -> Result<usize, Undecodable> {
-        let (first_new, outer) = (self.all.len(), self.add(&field.schema)?);
+        let first_new = self.all.len();
+        let outer = self.add(&field.schema)?;
         let mut at = outer;
         while let Node::Optional(inner) | Node::List(inner) | Node::Map(inner) = self.all[at] {
             at = inner;
@@ -177,7 +178,8 @@ impl Nodes {
                 |name| name.name().to_owned(),
             )
         };
-        let (mut branches, mut uses) = (Vec::new(), HashMap::<_, usize>::new());
+        let mut branches = Vec::new();
+        let mut uses = HashMap::<_, usize>::new();
         variants
             .iter()
             .for_each(|it| *uses.entry(short(it)).or_default() += 1);

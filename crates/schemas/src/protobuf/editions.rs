@@ -8,7 +8,9 @@ use prost_reflect::{DynamicMessage, ReflectMessage, Value};
 
 /// Returns `None` if the text names another syntax. A registry prints an edition without any.
 pub(super) fn as_proto2(text: &str) -> Option<String> {
-    let (all, mut scopes, mut out) = (tokens(text), Vec::new(), String::new());
+    let all = tokens(text);
+    let mut scopes = Vec::new();
+    let mut out = String::new();
     let mut rest = &all[..];
     while let Some(mut statement) = rest
         .split_off(..statement_length(rest))

@@ -63,7 +63,8 @@ struct Walk<'a> {
 
 impl Walk<'_> {
     fn message(&mut self, message: &DynamicMessage, depth: usize) -> Converted {
-        let (descriptor, depth) = (message.descriptor(), deeper(depth)?);
+        let descriptor = message.descriptor();
+        let depth = deeper(depth)?;
         self.has_unknown_fields |=
             message.unknown_fields().next().is_some() || message.extensions().next().is_some();
         let (shape, notes) = self
@@ -157,7 +158,8 @@ impl Walk<'_> {
         let kind = entry
             .as_message()
             .map_or(Kind::Bytes, |it| it.map_entry_value_field().kind());
-        let (mut sorted, mut converted) = (Vec::from_iter(entries), Vec::new());
+        let mut sorted = Vec::from_iter(entries);
+        let mut converted = Vec::new();
         sorted.sort_by_key(|it| it.0);
         for (key, value) in sorted {
             let key = match key {

@@ -159,7 +159,8 @@ impl Api {
 
 async fn send(request: RequestBuilder) -> Result<Vec<u8>, Failure> {
     let mut response = request.send().await.map_err(|it| outage(causes(it)))?;
-    let (status, mut body) = (response.status(), Vec::new());
+    let status = response.status();
+    let mut body = Vec::new();
     while body.len() <= MAX_SOURCE_BYTES
         && let Some(chunk) = response.chunk().await.map_err(|it| outage(causes(it)))?
     {

@@ -50,7 +50,9 @@ pub(super) async fn source(http: &Http, subject: &str, id: SchemaId) -> Result<S
             )));
         }
     };
-    let (mut seen, mut bytes, mut references) = (HashSet::new(), root.schema.len(), Vec::new());
+    let mut seen = HashSet::new();
+    let mut bytes = root.schema.len();
+    let mut references = Vec::new();
     let mut open = vec![(String::new(), root)];
     while let Some((_, parent)) = open.last_mut() {
         let Some(next) = parent.references.as_mut().and_then(VecDeque::pop_front) else {
@@ -114,7 +116,8 @@ pub(super) async fn version(http: &Http, subject: &str, number: &str) -> Result<
 
 /// Each context counts its own ids, and the registry finds the context by the subject.
 async fn by_id(http: &Http, subject: &str, id: SchemaId) -> Result<Stored, Failure> {
-    let (text, query) = (id.to_string(), [("subject", subject)]);
+    let text = id.to_string();
+    let query = [("subject", subject)];
     let (kind, places) = if matches!(id, SchemaId::Guid(_)) {
         ("guids", "ids")
     } else {

@@ -19,14 +19,13 @@ async fn serve_with(
     mut respond: impl FnMut(&str) -> (u16, Value) + Send + 'static,
 ) -> (String, Arc<Mutex<Vec<String>>>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let (url, heads) = (
-        format!("http://{}/api/", listener.local_addr().unwrap()),
-        Arc::new(Mutex::new(Vec::new())),
-    );
+    let url = format!("http://{}/api/", listener.local_addr().unwrap());
+    let heads = Arc::new(Mutex::new(Vec::new()));
     let seen = Arc::clone(&heads);
     tokio::spawn(async move {
         loop {
-            let (mut socket, mut head) = (listener.accept().await.unwrap().0, String::new());
+            let mut socket = listener.accept().await.unwrap().0;
+            let mut head = String::new();
             while !head.ends_with("\r\n\r\n") {
                 head.push(socket.read_u8().await.unwrap().into());
             }
@@ -122,7 +121,8 @@ async fn subject_selects_the_context_of_a_schema_and_of_its_references() {
         "/api/schemas/ids/7?subject=denied" => return (403, Value::Null),
 _ => return missing(),
     })).await;
-    let (registry, bytes) = (client(&url), Some(vec![0, 0, 0, 0, 7, 0].into()));
+    let registry = client(&url);
+    let bytes = Some(vec![0, 0, 0, 0, 7, 0].into());
     let record = Record {
         offset: 0,
         timestamp: 0,

@@ -77,7 +77,8 @@ mod tests {
 
     /// Checks the units per second of each reader, given its size of a read and its pause in ms.
     fn check(readers: &[(Reader, f64, i64)], expected: &[f64]) {
-        let (mut shares, mut got) = (FairShares::default(), vec![0.0; readers.len()]);
+        let mut shares = FairShares::default();
+        let mut got = vec![0.0; readers.len()];
         for now_ms in (0..200_000).step_by(10) {
             for ((reader, units, pause_ms), got) in readers.iter().zip(&mut got) {
                 if now_ms % pause_ms == 0 && shares.charge(*reader, 0.0, RATE, now_ms) == 0 {

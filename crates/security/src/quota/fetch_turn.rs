@@ -77,12 +77,15 @@ mod tests {
 
     /// Runs consumers that always have data, and returns the bytes of each. Consumer 0 is the slowest.
     fn simulate(consumers: usize, batch_bytes: usize, end_ms: i64) -> Vec<usize> {
-        let (mut allowance, mut total) = (Allowance::default(), 0);
-        let (mut turns, mut read) = (vec![FetchTurn::default(); consumers], vec![0; consumers]);
+        let mut allowance = Allowance::default();
+        let mut total = 0;
+        let mut turns = vec![FetchTurn::default(); consumers];
+        let mut read = vec![0; consumers];
         // The time, the consumer, and the size of its fetch in progress.
         let mut events: BinaryHeap<_> = (0..consumers).map(|n| Reverse((0, n, 0))).collect();
         while let Some(Reverse((now_ms, n, bytes))) = events.pop().filter(|e| e.0.0 < end_ms) {
-            let (turn, mut next_bytes) = (&mut turns[n], 0);
+            let turn = &mut turns[n];
+            let mut next_bytes = 0;
             let throttle_ms = match bytes {
                 0 => turn.throttle_ms(&mut allowance, RATE, now_ms),
                 _ => turn.finish(bytes, &mut allowance, RATE, now_ms),

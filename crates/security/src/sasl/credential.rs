@@ -158,9 +158,8 @@ impl NamedLogin {
         })?;
         let mut all = BTreeMap::new();
         for (name, options) in entries {
-            let (place, get) = (format!("{LOGINS}, entry {}", all.len() + 1), |name| {
-                options.get(name).map_or("", String::as_str)
-            });
+            let place = format!("{LOGINS}, entry {}", all.len() + 1);
+            let get = |name| options.get(name).map_or("", String::as_str);
             let sources = Addresses::parse(get("sources"));
             let login = Self {
                 sources: sources.ok_or_else(|| format!("{place} needs sources=\"HOST:PORT,…\""))?,

@@ -67,7 +67,8 @@ impl Jaas {
 
 fn parse(text: &str) -> Option<BTreeMap<String, String>> {
     let mut rest = text.trim().strip_suffix(';')?;
-    let (_module, flag) = (word(&mut rest)?, word(&mut rest)?.to_ascii_lowercase());
+    let _module = word(&mut rest)?;
+    let flag = word(&mut rest)?.to_ascii_lowercase();
     ["required", "requisite", "sufficient", "optional"]
         .contains(&flag.as_str())
         .then_some(())?;
@@ -104,7 +105,8 @@ fn word(rest: &mut &str) -> Option<String> {
         (word, *rest) = text.split_at(end.unwrap_or(text.len()));
         return (!word.is_empty()).then(|| word.to_owned());
     };
-    let (mut chars, mut word) = (text[1..].chars(), String::new());
+    let mut chars = text[1..].chars();
+    let mut word = String::new();
     loop {
         match chars.next()? {
             '\\' => word.push(chars.next()?),

@@ -42,7 +42,8 @@ impl Key {
         }
         let (curve, material) = match serde_json::from_value(key.clone()).ok()? {
             AlgorithmParameters::RSA(rsa) => {
-                let (n, e) = (number(&rsa.n)?, number(&rsa.e)?);
+                let n = number(&rsa.n)?;
+                let e = number(&rsa.e)?;
                 (None, DecodingKey::from_rsa_raw_components(&n, &e))
             }
             AlgorithmParameters::EllipticCurve(ec) => {

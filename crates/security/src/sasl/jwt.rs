@@ -116,7 +116,8 @@ impl TokenValidator {
             .split_once('.')
             .filter(|(header, _)| header.len() <= MAX_HEADER_BYTES)?;
         let header = json(header).filter(|header| header["crit"].is_null())?;
-        let (algorithm, id) = (header["alg"].as_str()?, header["kid"].as_str());
+        let algorithm = header["alg"].as_str()?;
+        let id = header["kid"].as_str();
         let keys = self.keys.load();
         let mut named = keys
             .iter()

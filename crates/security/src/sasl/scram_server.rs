@@ -89,7 +89,8 @@ impl ScramServer {
         if !is_fresh || binding != self.binding || proof.len() != self.mechanism.hash_bytes() {
             return Err(Malformed);
         }
-        let (mechanism, keys) = (self.mechanism, &self.credential);
+        let mechanism = self.mechanism;
+        let keys = &self.credential;
         let all = format!("{},{signed}", self.messages);
         let client_key = xor(&proof, &sign(mechanism, &keys.stored_key, &all));
         verify_slices_are_equal(&hash(mechanism, &client_key), &keys.stored_key)

@@ -79,8 +79,8 @@ fn a_session_expires_and_only_its_own_user_can_renew_it() {
 fn scram_needs_the_password_and_a_complete_fresh_proof() {
     let login = NodeLogin::load(&config(), "A").unwrap();
     let run = |password, change: &dyn Fn(Vec<u8>) -> Vec<u8>, nonce| {
-        let (mut server, (mut client, first)) =
-            (session("SCRAM-SHA-256", password), login.start([7; 24]));
+        let mut server = session("SCRAM-SHA-256", password);
+        let (mut client, first) = login.start([7; 24]);
         let Ok(Step::Challenge(challenge)) = server.authenticate(&first, NOW, [nonce; 16]) else {
             panic!("no challenge");
         };

@@ -58,7 +58,9 @@ fn attribute(attribute: &AttributeTypeAndValue<'_>) -> String {
     let keyword = keyword.map(|(_, keyword)| *keyword);
     let value = attribute.attr_value();
     let tag = u8::try_from(value.tag().0).unwrap_or(u8::MAX);
-    if let (Some(keyword), Some(text)) = (keyword, text(tag, value.data)) {
+    if let Some(keyword) = keyword
+        && let Some(text) = text(tag, value.data)
+    {
         return format!("{keyword}={}", escape(&text));
     }
     let encoded = der::encode(tag, value.data);

@@ -181,7 +181,10 @@ impl TlsContext {
             ));
         }
         let changed = self.read_changed(ssl, &renewal.stores)?;
-        let (Some((stores, configs)), Some(demands)) = (changed, demands) else {
+        let Some((stores, configs)) = changed else {
+            return Ok(());
+        };
+        let Some(demands) = demands else {
             return Ok(());
         };
         configs.client.ok_or(NO_TRUST_STORE)?;

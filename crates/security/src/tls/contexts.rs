@@ -51,7 +51,8 @@ impl TlsContexts {
         if let Some(context) = self.get(listener) {
             return Ok(context);
         }
-        let (metrics, clock) = (self.metrics.clone(), self.clock.clone());
+        let metrics = self.metrics.clone();
+        let clock = self.clock.clone();
         let context = TlsContext::load(listener, config.ssl(listener), metrics, clock)?;
         if config.connects_through(listener) {
             context.client_config()?;

@@ -68,7 +68,9 @@ fn check_with(
             }
             Configs::build(&ssl, stores)
         };
-        let (old, others, new) = (build(old)?, build(others)?, build(new)?);
+        let old = build(old)?;
+        let others = build(others)?;
+        let new = build(new)?;
         let host = if checks_host { demands.host } else { "any" };
         let Some(before) = handshake(&old, &old, host) else {
             continue;

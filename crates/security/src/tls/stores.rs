@@ -77,10 +77,8 @@ impl Store {
     }
 
     fn keys(ssl: &SslSettings) -> Result<Option<Self>, TlsError> {
-        let (key, chain) = (
-            given(&ssl.keystore_key),
-            given(&ssl.keystore_certificate_chain),
-        );
+        let key = given(&ssl.keystore_key);
+        let chain = given(&ssl.keystore_certificate_chain);
         match (path(&ssl.keystore_location), key, chain) {
             (None, None, None) => Ok(None),
             (Some(path), None, None) => Self::file("ssl.keystore.location", path).map(Some),

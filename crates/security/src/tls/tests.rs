@@ -75,10 +75,8 @@ fn handshake(
 
 /// Connects `client` to a broker with these settings. Returns the reason label on failure.
 fn connect(client: &str, settings: &[&str]) -> Result<(String, String), &'static str> {
-    let (server, client) = (
-        open("broker.pem", settings).unwrap(),
-        open(client, &[]).unwrap(),
-    );
+    let server = open("broker.pem", settings).unwrap();
+    let client = open(client, &[]).unwrap();
     handshake(&server, &client, "localhost").map_err(|error| error.reason().unwrap())
 }
 
@@ -223,10 +221,8 @@ fn disabling_the_host_name_check_still_checks_the_chain() {
 #[test]
 fn only_a_usable_renewal_replaces_the_certificate() {
     let file = tempfile::NamedTempFile::new().unwrap();
-    let (registry, (clock, time)) = (
-        MetricsRegistry::new(),
-        Clock::manual(Clock::system().now_ms()),
-    );
+    let registry = MetricsRegistry::new();
+    let (clock, time) = Clock::manual(Clock::system().now_ms());
     let contexts = TlsContexts::new(&registry, clock);
     let renew = |contents: &str| {
         std::fs::write(&file, contents).unwrap();

@@ -27,7 +27,8 @@ impl ServerCertVerifier for AnyHostName {
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
         let parsed = ParsedCertificate::try_from(certificate)?;
-        let (roots, all) = (&self.roots, self.algorithms.all);
+        let roots = &self.roots;
+        let all = self.algorithms.all;
         verify_server_cert_signed_by_trust_anchor(&parsed, roots, intermediates, now, all)?;
         Ok(ServerCertVerified::assertion())
     }

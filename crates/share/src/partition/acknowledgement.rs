@@ -52,7 +52,8 @@ impl Acknowledgements {
         is_renewal: bool,
     ) -> Result<Self, AcknowledgeError> {
         let malformed = |why| Err(AcknowledgeError::Malformed(why));
-        let (mut ranges, mut end) = (Vec::new(), 0);
+        let mut ranges = Vec::new();
+        let mut end = 0;
         for (first, last, types) in batches {
             if first < end || last < first || last == Offset::MAX {
                 return malformed("the offsets must ascend from 0, without overlaps");

@@ -102,7 +102,8 @@ impl<'a> Choice<'a> {
         is_exact: bool,
         limits: &Limits,
     ) -> bool {
-        let (demand, delivery_count) = (&mut *self.demand, record.delivery_count());
+        let demand = &mut *self.demand;
+        let delivery_count = record.delivery_count();
         let company = record.max_company(limits);
         let suspects = company.map(|_| delivery_count);
         if demand.has_records && suspects != self.suspects {

@@ -76,10 +76,8 @@ impl InFlight {
     /// A record that crashes its consumer must not take its neighbours to the delivery limit. So
     /// later deliveries halve in size, and the last one has a single record.
     pub(super) fn max_company(&self, limits: &Limits) -> Option<i64> {
-        let (count, max) = (
-            i32::from(self.delivery_count()),
-            i32::from(limits.max_deliveries),
-        );
+        let count = i32::from(self.delivery_count());
+        let max = i32::from(limits.max_deliveries);
         let halvings = count - ((max + 1) / 2).max(2);
         let halved = || (self.cohort >> halvings.min(62)).max(1);
         (halvings > 0).then(|| if count >= max { 1 } else { halved() })

@@ -164,10 +164,8 @@ impl StateShard {
         match self.decide(&key, request, now) {
             Ok((summary, Some(record))) => {
                 self.appends += 1;
-                let (token, batch) = (
-                    AppendToken(self.appends),
-                    AppendBatch::Records(vec![record]),
-                );
+                let token = AppendToken(self.appends);
+                let batch = AppendBatch::Records(vec![record]);
                 effects.appends.push(Append { token, batch });
                 let lease = self.entry(&key).map(|it| it.snapshot.lease);
                 self.waiting.insert(

@@ -37,7 +37,8 @@ impl Snapshot {
     }
 
     pub(super) fn encode(&self, now_ms: i64) -> Result<Bytes, RecordError> {
-        let (mut out, summary) = (Writer::default(), self.summary());
+        let mut out = Writer::default();
+        let summary = self.summary();
         out.i16(0);
         out.set_flexible(true);
         out.i32(0); // the snapshot epoch, which only Kafka's update records need
@@ -88,7 +89,8 @@ impl Snapshot {
             other => return Err(RecordError::ValueVersion(other)),
         }
         value.i32("snapshot epoch")?;
-        let (state_epoch, leader_epoch) = (value.i32("state epoch")?, value.i32("leader epoch")?);
+        let state_epoch = value.i32("state epoch")?;
+        let leader_epoch = value.i32("leader epoch")?;
         let mut progress = Progress::at(value.i64("start offset")?);
         let lease = Lease {
             created_ms: value.i64("create timestamp")?,
@@ -107,7 +109,8 @@ impl Snapshot {
             progress.marks.push((range, mark));
             value.tags()?;
         }
-        let (mut ticket, mut log_epoch) = (0, -1);
+        let mut ticket = 0;
+        let mut log_epoch = -1;
         value.each_tag(|tag, field| {
             if tag == SAVE_TAG {
                 ticket = u64::from_be_bytes(field.array("ticket")?);

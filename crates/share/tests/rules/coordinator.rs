@@ -71,7 +71,8 @@ fn save(lease: Lease) -> StateRequest {
 #[test]
 fn a_load_fences_earlier_leaders_but_not_its_own_retry() {
     let mut it = Coordinator::at_offset(3);
-    let (old, new) = (it.load(1, 7), it.load(2, 8));
+    let old = it.load(1, 7);
+    let new = it.load(2, 8);
     assert_eq!(it.load(2, 8), new);
     it.restart();
     assert_eq!(it.call(save(old)), Err(Fenced));

@@ -171,7 +171,8 @@ fn a_cancelled_acquisition_is_no_delivery() {
 
 #[test]
 fn only_the_record_that_crashes_its_consumer_is_given_up() {
-    let (mut queue, mut sizes) = (Queue::new(batches(4, 4)), vec![]);
+    let mut queue = Queue::new(batches(4, 4));
+    let mut sizes = vec![];
     while let [(offsets, _)] = &queue.take("a", 99)[..] {
         if offsets.contains(&5) {
             sizes.push(offsets.end - offsets.start);

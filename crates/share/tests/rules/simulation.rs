@@ -113,17 +113,17 @@ impl World {
     }
 
     fn acknowledge(&mut self, epoch: usize) {
-        let (
-            Leader {
-                machine: Some(machine),
-                waiting,
-                ..
-            },
-            false,
-        ) = (&mut self.leaders[epoch], self.work.is_empty())
+        let Leader {
+            machine: Some(machine),
+            waiting,
+            ..
+        } = &mut self.leaders[epoch]
         else {
             return;
         };
+        if !self.work.is_empty() {
+            return;
+        }
         let (member, all) = self.work.swap_remove(self.random.below(self.work.len()));
         let part = all.start..all.end.min(all.start + 1 + self.random.below(12) as i64);
         let what = *[Verdict::Release, Verdict::Reject, Verdict::Renew]

@@ -15,7 +15,8 @@ use crate::state::TransactionState;
 impl TransactionShard {
     /// Aborts the undecided transactions that these rewinds concern. `own` is the shard's partition.
     pub fn follow(&mut self, rewinds: Arc<Rewinds>, own: &TopicPartition, now: Now) -> Effects {
-        let (now_ms, mut effects) = (self.begin(now), Effects::default());
+        let now_ms = self.begin(now);
+        let mut effects = Effects::default();
         if rewinds.last_stamp > self.rewinds.last_stamp {
             (self.rewinds, self.own) = (rewinds, Some(own.clone()));
             self.abort_rewound(now_ms, &mut effects);

@@ -24,7 +24,8 @@ enum Step {
 }
 
 fn step() -> impl Strategy<Value = Step> {
-    let (id, partitions) = (0..IDS, prop::collection::vec(0..20, 1..9));
+    let id = 0..IDS;
+    let partitions = prop::collection::vec(0..20, 1..9);
     prop_oneof![
         3 => id.clone().prop_map(Step::Init),
         6 => (id.clone(), partitions).prop_map(|(id, partitions)| Step::Add(id, partitions)),

@@ -26,7 +26,6 @@ use super::schema::Struct;
 use crate::api::Api;
 
 /// Returns the schema of an API's request.
-#[expect(clippy::too_many_lines, reason = "one line per API")]
 pub(super) fn request(api: Api) -> &'static Struct {
     match api {
         Api::Produce => &records::PRODUCE,

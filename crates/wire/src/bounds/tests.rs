@@ -54,7 +54,8 @@ impl Writer {
         self.varint(tags.len() as u32 + 1, Some(LengthKind::TagCount));
         for tag in tags {
             self.varint(tag.number, None);
-            let (version, is_flexible) = (self.version, self.is_flexible);
+            let version = self.version;
+            let is_flexible = self.is_flexible;
             let mut inner = Self {
                 version,
                 is_flexible,

@@ -198,7 +198,8 @@ impl<'a> Walker<'a> {
 
     fn charge(&mut self, bytes: usize) -> Result<(), BodyFault> {
         self.memory = self.memory.saturating_add(bytes);
-        let (needed, limit) = (self.memory, self.limits.decoded);
+        let needed = self.memory;
+        let limit = self.limits.decoded;
         if needed > limit {
             return Err(BodyFault::Memory { needed, limit });
         }
@@ -207,7 +208,8 @@ impl<'a> Walker<'a> {
 
     fn charge_response(&mut self, bytes: usize) -> Result<(), BodyFault> {
         self.response = self.response.saturating_add(bytes);
-        let (needed, limit) = (self.response, self.limits.response);
+        let needed = self.response;
+        let limit = self.limits.response;
         if needed > limit {
             return Err(BodyFault::ResponseMemory { needed, limit });
         }

@@ -124,7 +124,8 @@ struct Paths {
 impl Paths {
     fn of(code: &str) -> Self {
         let mut paths = Self::default();
-        let (mut exported, mut body) = (Vec::new(), String::new());
+        let mut exported = Vec::new();
+        let mut body = String::new();
         let mut lines = code
             .lines()
             .map(|it| it.split("//").next().unwrap_or("").trim());
@@ -173,7 +174,8 @@ fn expand(prefix: &str, tree: &str, found: &mut Vec<String>) {
     };
     let prefix = format!("{prefix}{}", head.trim());
     let inner = inner.rsplit_once('}').map_or(inner, |(inner, _)| inner);
-    let (mut depth, mut from) = (0, 0);
+    let mut depth = 0;
+    let mut from = 0;
     for (at, c) in inner.char_indices() {
         match c {
             '{' => depth += 1,
@@ -240,7 +242,8 @@ mod tests {
 
     #[test]
     fn follows_re_exports_to_the_defining_file() {
-        let (a, b) = (("a", "use crate::B;"), ("b", "use crate::a::A;"));
+        let a = ("a", "use crate::B;");
+        let b = ("b", "use crate::a::A;");
         assert_eq!(findings(&[a, b]), ["is in an import cycle: a → b"]);
         let child = ("a/c", "use super::A;");
         assert!(findings(&[("a", "pub use c::{\n    C,\n};"), child]).is_empty());

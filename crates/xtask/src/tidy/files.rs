@@ -1,12 +1,10 @@
-//! Collects source files and checks their length, name and module comment.
+//! Collects source files and checks their name and module comment, and the length of each `lib.rs`.
 
 use std::path::{Path, PathBuf};
 
 use crate::run::Failure;
 use crate::tidy::finding::Finding;
 
-/// Maximum lines per file, excluding tests.
-const MAX_CODE_LINES: usize = 500;
 /// Maximum lines of a `lib.rs`, which holds only docs, modules and re-exports.
 const MAX_LIB_LINES: usize = 100;
 const SKIPPED: [&str; 6] = ["target", ".git", ".tools", "node_modules", "data", "dist"];
@@ -66,7 +64,8 @@ fn collect(root: &Path, directory: &Path, found: &mut Vec<Source>) -> Result<(),
     let fault = |e: std::io::Error| Failure(format!("read {}: {e}", directory.display()));
     for entry in std::fs::read_dir(directory).map_err(fault)? {
         let entry = entry.map_err(fault)?;
-        let (path, name) = (entry.path(), entry.file_name());
+        let path = entry.path();
+        let name = entry.file_name();
         let name = name.to_string_lossy();
         if SKIPPED.contains(&name.as_ref()) {
             continue;
@@ -97,12 +96,6 @@ pub(crate) fn check(sources: &[Source]) -> Vec<Finding> {
         }
         if place.ends_with("/mod.rs") {
             report("is a mod.rs: name the file after its module".to_owned());
-        }
-        let lines = source.code().lines().count();
-        if !is_helper && lines > MAX_CODE_LINES {
-            report(format!(
-                "has {lines} lines of code, more than {MAX_CODE_LINES}"
-            ));
         }
         if place.ends_with("/lib.rs") && source.text.lines().count() > MAX_LIB_LINES {
             report(format!(

@@ -18,7 +18,8 @@ pub(super) struct Layout {
 
 impl Layout {
     pub(super) fn of(responses: Vec<Bytes>, mut new_id: impl FnMut() -> Uuid) -> Self {
-        let (mut layout, mut used) = (Self::default(), PARCEL_BYTES);
+        let mut layout = Self::default();
+        let mut used = PARCEL_BYTES;
         if responses.iter().map(Bytes::len).sum::<usize>() < MIN_ROUND_BYTES {
             return layout;
         }

@@ -62,7 +62,8 @@ impl Store {
     /// Returns the client for parcels.
     pub(super) async fn connect(&self) -> Result<Arc<Bucket>, TransferError> {
         let open = async || {
-            let (shared, options) = (Arc::clone(&self.shared), self.options.clone());
+            let shared = Arc::clone(&self.shared);
+            let options = self.options.clone();
             let opened = tokio::task::spawn_blocking(move || shared.another_client(options)).await;
             opened
                 .map_err(|it| it.to_string())?
@@ -73,14 +74,16 @@ impl Store {
     }
 
     pub(super) async fn put(&self, parcel: Uuid, body: Vec<Bytes>) -> Result<(), TransferError> {
-        let (bucket, key) = (self.connect().await?, self.key(self.node_id, parcel));
+        let bucket = self.connect().await?;
+        let key = self.key(self.node_id, parcel);
         let now = bucket.clock().instant();
         self.written.lock().push_back((now, parcel));
         self.run(async move { bucket.put(&key, body).await }).await
     }
 
     pub(super) async fn get(&self, writer: BrokerId, piece: Piece) -> Result<Bytes, TransferError> {
-        let (bucket, start) = (self.connect().await?, u64::from(piece.start));
+        let bucket = self.connect().await?;
+        let start = u64::from(piece.start);
         let range = start..start + u64::from(piece.len);
         let key = self.key(writer, piece.parcel);
         let read = self.run(async move { bucket.get_range(&key, range).await });
@@ -103,7 +106,8 @@ impl Store {
     /// Deletes this broker's old parcels. After a failure they are left to the sweep.
     pub(super) async fn delete_own(&self) -> Result<(), BucketError> {
         let keys = {
-            let (mut written, clock) = (self.written.lock(), self.shared.clock());
+            let mut written = self.written.lock();
+            let clock = self.shared.clock();
             let count = written.partition_point(|it| clock.since(it.0) >= KEPT);
             Vec::from_iter(
                 written

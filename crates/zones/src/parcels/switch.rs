@@ -70,7 +70,8 @@ impl Switch {
 
     /// Ends each pause once the store passes a test. Runs until cancelled.
     pub(super) async fn resume_after_tests(&self, store: &Store, clock: &Clock) {
-        let (mut pauses, mut changes) = (Pauses::default(), self.is_paused.subscribe());
+        let mut pauses = Pauses::default();
+        let mut changes = self.is_paused.subscribe();
         while changes.wait_for(|it| *it).await.is_ok() {
             clock.sleep(pauses.next(clock.instant())).await;
             match test(store, clock).await {
@@ -92,7 +93,8 @@ async fn test(store: &Store, clock: &Clock) -> Result<(), TransferError> {
         start: 0,
         len: MIN_ROUND_BYTES as u32,
     };
-    let (began, body) = (clock.instant(), Bytes::from(vec![0; MIN_ROUND_BYTES]));
+    let began = clock.instant();
+    let body = Bytes::from(vec![0; MIN_ROUND_BYTES]);
     store.put(piece.parcel, vec![body.clone()]).await?;
     let uploaded = clock.instant();
     if store.get(store.node_id(), piece).await? != body {

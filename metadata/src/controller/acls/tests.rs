@@ -17,7 +17,8 @@ fn any() -> AclFilter {
 //
 #[test]
 fn only_valid_and_new_acls_become_records() {
-    let (old, new) = (acl("a User:a * +Read"), acl("b User:a ::/0 +Read"));
+    let old = acl("a User:a * +Read");
+    let new = acl("b User:a ::/0 +Read");
     let mut misnamed_cluster = new.clone();
     misnamed_cluster.pattern.kind = ResourceType::Cluster;
     let invalid = [

@@ -63,7 +63,8 @@ fn a_new_order_elects_its_first_replica() {
 
 #[test]
 fn outdated_moves_change_nothing() {
-    let (before, nothing) = (image(), Ok((Vec::new(), vec![false])));
+    let before = image();
+    let nothing = Ok((Vec::new(), vec![false]));
     let late = request(&before, &[0, 3]);
     let moving = apply(
         &before,

@@ -150,8 +150,10 @@ fn only_a_copy_can_replace_the_cluster_bucket() {
         id: Uuid::from_u128(id),
         url: url.to_owned(),
     };
-    let (first, moved) = (bucket(1, "file:///data/bucket"), bucket(1, "file:///b"));
-    let (copy, originals) = (bucket(2, "s3://b/p"), [Uuid::from_u128(1)]);
+    let first = bucket(1, "file:///data/bucket");
+    let moved = bucket(1, "file:///b");
+    let copy = bucket(2, "s3://b/p");
+    let originals = [Uuid::from_u128(1)];
     let mut image = brokers(2);
     for (given, originals) in [(&first, &[][..]), (&moved, &[]), (&copy, &originals)] {
         let (records, ()) = use_bucket(&image, BrokerId(0), given, originals).unwrap();

@@ -88,7 +88,8 @@ fn the_settings_of_share_groups_need_their_feature() {
         name: SHARE_VERSION.to_owned(),
         level: 2,
     });
-    let (old, new) = (brokers(0), apply(&brokers(0), &[raise]));
+    let old = brokers(0);
+    let new = apply(&brokers(0), &[raise]);
     for (kind, name, value, is_old) in [
         (Group, "share.auto.offset.reset", Some("latest"), false),
         (Group, "share.auto.offset.reset", None, true),

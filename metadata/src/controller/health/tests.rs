@@ -87,7 +87,8 @@ fn expanded(image: &Image) -> Image {
                 commits: true,
             };
             let id = it.leader.unwrap();
-            let (epoch, partitions) = (epoch(&image, id.0), vec![proposal]);
+            let epoch = epoch(&image, id.0);
+            let partitions = vec![proposal];
             after(
                 &image,
                 AlterPartitions {
@@ -120,7 +121,8 @@ fn no_election_chooses_a_broker_without_the_bucket_over_a_healthy_one() {
     assert_eq!(records, []);
 
     let fence = |image: &Image, id| {
-        let (id, epoch) = (BrokerId(id), epoch(image, id));
+        let epoch = epoch(image, id);
+        let id = BrokerId(id);
         after(image, FenceBroker { id, epoch })
     };
     for id in [1, 2] {

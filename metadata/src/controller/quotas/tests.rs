@@ -126,10 +126,8 @@ fn an_invalid_entry_changes_nothing_and_fails_alone() {
 
 #[test]
 fn validation_writes_nothing_and_an_old_metadata_version_rejects_quotas() {
-    let (image, mut request) = (
-        brokers(1),
-        request(vec![entry("user", &[(BYTES, Some(1.0))])]),
-    );
+    let image = brokers(1);
+    let mut request = request(vec![entry("user", &[(BYTES, Some(1.0))])]);
     let too_low = RequestError::MetadataVersionTooLow { required: 1 };
     assert_eq!(
         features::gate(&image, alter(&image, &request)),

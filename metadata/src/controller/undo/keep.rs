@@ -33,7 +33,9 @@ pub(crate) fn keep<T>(
     decision: Decision<T>,
 ) -> Decision<T> {
     let (mut records, reply) = decision?;
-    let (mut removed, mut altered, mut has_new_defaults) = (Vec::new(), BTreeSet::new(), false);
+    let mut removed = Vec::new();
+    let mut altered = BTreeSet::new();
+    let mut has_new_defaults = false;
     for record in &records {
         match record {
             Record::RemoveTopic(it) => removed.extend(image.topics().by_id(it.topic_id)),
@@ -151,10 +153,8 @@ fn lowered(
     topic: &Arc<TopicImage>,
     (window, validator): (UndoWindow, &dyn ConfigValidator),
 ) -> Option<Record> {
-    let (old, new) = (
-        before.configs().topic(topic.name()),
-        after.configs().topic(topic.name()),
-    );
+    let old = before.configs().topic(topic.name());
+    let new = after.configs().topic(topic.name());
     let previous = retention::of_topic(old, old_default);
     let starts_compaction = can_rewind(before)
         && !retention::has_policy(old, "compact")

@@ -94,8 +94,10 @@ impl SaferSettings {
         (newer, taken_ms): (&Image, i64),
         node: (BrokerId, Retention),
     ) -> Option<Self> {
-        let (old, new) = (configs_of(older, topic_id)?, configs_of(newer, topic_id)?);
-        let (old, new) = (Some(&old), Some(&new));
+        let old = configs_of(older, topic_id)?;
+        let new = configs_of(newer, topic_id)?;
+        let old = Some(&old);
+        let new = Some(&new);
         let [old_hold, new_hold] = [older, newer].map(|image| {
             let hold = image.undo().hold(topic_id).map(|it| it.record);
             hold.filter(|it| !it.window.is_purging)

@@ -54,7 +54,8 @@ fn default(broker: i32, ms: i64) -> Record {
 }
 
 fn topic(name: &str, topic_id: TopicId) -> [Record; 2] {
-    let (name, one) = (TopicName::new(name).unwrap(), || vec![BrokerId(1)].into());
+    let name = TopicName::new(name).unwrap();
+    let one = || vec![BrokerId(1)].into();
     let partition = PartitionRecord::new(topic_id, 0, one(), one());
     [
         Record::Topic(TopicRecord { name, topic_id }),
@@ -262,7 +263,8 @@ fn older_metadata_keeps_what_newer_metadata_has_kept() {
         image.configs().topic("t")?["retention.ms"].parse().ok()
     };
     let first = cluster(3);
-    let (raised, lowered) = (with(&first, "5000"), with(&first, "10"));
+    let raised = with(&first, "5000");
+    let lowered = with(&first, "10");
     assert_eq!(merged(&first, &raised), Some(5000));
     assert_eq!(merged(&first, &delete(&raised)), Some(5000));
     assert_eq!(merged(&first, &with(&raised, "10")), Some(5000));

@@ -31,7 +31,8 @@ struct Builder;
 impl StoreBuilder<TypeConfig, LogStore, StateMachine, TempDir> for Builder {
     async fn build(&self) -> Result<(TempDir, LogStore, StateMachine), StorageError<TypeConfig>> {
         let dir = tempfile::tempdir().unwrap();
-        let (log, snapshots) = (dir.path().join("log"), dir.path().join("snapshots"));
+        let log = dir.path().join("log");
+        let snapshots = dir.path().join("snapshots");
         fs::create_dir(&log).unwrap();
         fs::create_dir(&snapshots).unwrap();
         let store = LogStore::open(&log, SMALL, None).unwrap();
@@ -172,7 +173,6 @@ impl History {
             .push((state.file, state.position, self.model.clone()));
     }
 
-    #[expect(clippy::too_many_lines, reason = "a flat list of cases")]
     async fn step(&mut self, op: Op) {
         match op {
             Op::Append { sizes, new_term } => {
@@ -341,7 +341,9 @@ async fn crash_at_each_write(ops: Vec<Op>) {
             .iter()
             .filter(|frame| (frame.0, frame.1) > written_before)
         {
-            let (file, end, is_new_file) = (after.0, after.1, after.0 > before.0);
+            let file = after.0;
+            let end = after.1;
+            let is_new_file = after.0 > before.0;
             let start = if is_new_file { 0 } else { before.1 };
             for len in [start, start.midpoint(end), end - 1] {
                 let found = after_crash(&disk, file, len).await;

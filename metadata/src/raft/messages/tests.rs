@@ -182,7 +182,8 @@ fn a_membership_with_an_empty_set_of_voters_is_refused() {
 
 #[test]
 fn the_leader_gets_the_followers_result_of_an_append() {
-    let (prev, last) = (Some(log_id(4)), Some(log_id(6)));
+    let prev = Some(log_id(4));
+    let last = Some(log_id(6));
     let conflict = AppendError::Conflict {
         log_id: log_id(4),
         hint: None,

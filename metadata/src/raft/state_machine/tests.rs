@@ -70,7 +70,8 @@ async fn inconsistent_entry_is_skipped_entirely() {
 
 #[tokio::test]
 async fn a_snapshot_is_built_installed_and_found_again() {
-    let (ours, theirs) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let ours = tempfile::tempdir().unwrap();
+    let theirs = tempfile::tempdir().unwrap();
     let mut first = machine(ours.path());
     apply(&mut first, 3, vec![register(1, false), config("1")])
         .await

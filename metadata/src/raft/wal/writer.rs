@@ -413,7 +413,8 @@ mod tests {
 
     #[test]
     fn only_disk_full_errors_are_retried() {
-        let (shared, tries) = (shared(), AtomicUsize::new(0));
+        let shared = shared();
+        let tries = AtomicUsize::new(0);
         let step = || match tries.fetch_add(1, Ordering::Relaxed) {
             0 => Err(rustix::io::Errno::NOSPC.into()),
             1 => Err(rustix::io::Errno::DQUOT.into()),

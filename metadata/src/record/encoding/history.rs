@@ -145,7 +145,8 @@ fn encode_retention(retention: Retention, out: &mut Writer) {
 }
 
 fn decode_retention(from: &mut Reader<'_>) -> Decoded<Retention> {
-    let (ms, bytes) = (from.varint()?, from.varint()?);
+    let ms = from.varint()?;
+    let bytes = from.varint()?;
     Ok(Retention { ms, bytes })
 }
 

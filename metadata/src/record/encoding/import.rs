@@ -149,9 +149,8 @@ mod tests {
             b"\x0a\x01\x0e\x01\x01t\x01x\x01\x06\x01r\x01",
         ]
         .concat();
-        let (pairs, id) = (BTreeMap::from([("t".into(), "x".into())]), |byte| {
-            TopicId(uuid::Uuid::from_bytes([byte; 16]))
-        });
+        let pairs = BTreeMap::from([("t".into(), "x".into())]);
+        let id = |byte| TopicId(uuid::Uuid::from_bytes([byte; 16]));
         let import = ImportRecord {
             servers: "k:1".into(),
             cluster_id: "c".into(),

@@ -108,7 +108,9 @@ fn bytes_of_version_0_stay_as_they_are() {
 
 /// The records 1005 to 1009 as level 2 stores them. Do not update these bytes either.
 fn level_2_sample() -> Vec<u8> {
-    let (kept, held, copied) = ([1; 16], [2; 16], [3; 16]);
+    let kept = [1; 16];
+    let held = [2; 16];
+    let copied = [3; 16];
     let records: [&[&[u8]]; 6] = [
         &[&[0xed, 0x07, 0, 4], &[2, 0xd0, 0x0f, 1]],
         &[
@@ -185,7 +187,8 @@ fn the_level_2_sample_opens() {
 
 #[test]
 fn the_level_3_sample_opens() {
-    let (id, window) = ([1; 16], [2, 4, 0]);
+    let id = [1; 16];
+    let window = [2, 4, 0];
     let records: [&[&[u8]]; 7] = [
         &[&[0xf5, 0x07, 0, 6], &[2, 1, 1, b'k', 1, b'v']],
         &[
@@ -212,10 +215,8 @@ fn the_level_3_sample_opens() {
     let records = decode_records(&sample).unwrap();
     assert_eq!(encode_records(&records), sample);
     assert!(records.iter().all(|it| it.required_level() == 3));
-    let (image, id) = (
-        brokers(2).after(&records[..6]).unwrap(),
-        TopicId(uuid::Uuid::from_bytes(id)),
-    );
+    let image = brokers(2).after(&records[..6]).unwrap();
+    let id = TopicId(uuid::Uuid::from_bytes(id));
     assert!(image.broker_defaults()["k"].contains("v"));
     assert_eq!(image.undo().topic(id).unwrap().holders, [[BrokerId(1)]]);
     assert!(image.undo().hold(id).unwrap().record.delays_compaction);

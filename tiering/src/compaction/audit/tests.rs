@@ -83,7 +83,8 @@ fn a_batch_loses_exactly_the_records_that_the_evidence_names() {
 #[test]
 fn a_marker_goes_only_after_its_records_and_its_horizon() {
     for (overwritten, expired, may_go) in [(2, 1, true), (1, 1, false), (2, 0, false)] {
-        let (mut audit, none) = (Audit::default(), Evidence::default());
+        let mut audit = Audit::default();
+        let none = Evidence::default();
         let records = batch(0, 2, TRANSACTIONAL);
         assert!(keeps(
             &mut audit,
@@ -109,7 +110,8 @@ fn a_marker_goes_only_after_its_records_and_its_horizon() {
 // K-2
 #[test]
 fn batches_keep_their_order_and_their_identity() {
-    let (old, none) = (batch(10, 5, 0), Evidence::default());
+    let old = batch(10, 5, 0);
+    let none = Evidence::default();
     for new in [
         BatchHeader {
             base_offset: 11,

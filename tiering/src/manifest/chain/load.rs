@@ -139,7 +139,8 @@ impl Chain {
         else {
             return Ok(false);
         };
-        let (mut next, at_ms) = (Manifest::clone(ours), ours.created_ms);
+        let mut next = Manifest::clone(ours);
+        let at_ms = ours.created_ms;
         let late = listed.filter(|it| it.number > ours.number);
         let is_folded = ours.sealed.iter().any(|it| it.unwritten.is_some());
         if is_folded {

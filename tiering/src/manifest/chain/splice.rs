@@ -49,7 +49,8 @@ pub(super) fn was_passed(restored: &Manifest, later: &Manifest) -> bool {
 ///
 /// Unless `later` is known to have been the head, only its own segments count. The deletion of its other objects may be in progress.
 pub(super) fn choose(restored: &Side<'_>, later: &Side<'_>, was_head: bool) -> Option<Manifest> {
-    let (old, new) = (restored.manifest, later.manifest);
+    let old = restored.manifest;
+    let new = later.manifest;
     let start = old.log_start_offset.max(new.log_start_offset);
     let end = old.end_offset().unwrap_or(start);
     let from = match (was_head, later.lacks_until(restored, start..end)) {

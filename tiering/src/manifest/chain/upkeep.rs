@@ -19,7 +19,8 @@ impl Chain {
     /// Returns how many of the manifest's inline segments belong in a list. The newest stay, because
     /// merges and the check of a repeated commit need them.
     fn surplus(&self, manifest: &Manifest) -> usize {
-        let (count, most) = (manifest.inline.len(), self.options.inline_segments.max(1));
+        let count = manifest.inline.len();
+        let most = self.options.inline_segments.max(1);
         if count > most {
             count - (most * 3 / 8).max(1)
         } else {

@@ -19,7 +19,8 @@ pub(super) async fn run(
     round: &mut Round<'_>,
     segments: &[SegmentEntry],
 ) -> Result<(Scope, Findings), TieringError> {
-    let (mut scope, mut shares) = (read_scope(round, segments).await?, 1);
+    let mut scope = read_scope(round, segments).await?;
+    let mut shares = 1;
     loop {
         match scan_in_shares(round, segments, &scope, shares).await {
             Err(TieringError::Scratch(error))
@@ -42,7 +43,8 @@ async fn read_scope(
     segments: &[SegmentEntry],
 ) -> Result<Scope, TieringError> {
     let end = segments.last().map_or(0, SegmentEntry::next_offset);
-    let (mut aborts, mut decided_end) = (Aborts::default(), end);
+    let mut aborts = Aborts::default();
+    let mut decided_end = end;
     let needed = || {
         segments
             .iter()
@@ -79,18 +81,14 @@ async fn scan_in_shares(
         index: 0,
         count,
     };
-    let (dir, eighth) = (
-        round.terms.options.scratch_dir.clone(),
-        round.terms.options.memory_bytes / 8,
-    );
+    let dir = round.terms.options.scratch_dir.clone();
+    let eighth = round.terms.options.memory_bytes / 8;
     let mut dead = blocking(move || DeadRecords::new(&dir, eighth)).await?;
     // All passes must give a record the same number, so retention may not change this choice.
     let has_object: Vec<_> = segments.iter().map(|it| round.has_object(it)).collect();
     loop {
-        let (dir, limit) = (
-            round.terms.options.scratch_dir.clone(),
-            round.terms.options.scratch_bytes,
-        );
+        let dir = round.terms.options.scratch_dir.clone();
+        let limit = round.terms.options.scratch_bytes;
         let newest = blocking(move || NewestRecords::new(&dir, 7 * eighth, limit)).await?;
         let mut scan = Scan::new(scope.clone(), share.clone(), newest, dead);
         round.expect(

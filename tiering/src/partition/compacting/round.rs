@@ -101,10 +101,8 @@ impl<'a> Round<'a> {
         &mut self,
         from: &mut Download<'_>,
     ) -> Result<Option<Vec<Batch>>, TieringError> {
-        let (clock, bytes) = (
-            self.terms.partition.bucket().clock(),
-            self.report.read_bytes + self.report.written_bytes,
-        );
+        let clock = self.terms.partition.bucket().clock();
+        let bytes = self.report.read_bytes + self.report.written_bytes;
         loop {
             self.terms.check_wanted()?;
             let ahead = bytes as f64 / self.terms.options.max_bytes_per_second.max(1.0)

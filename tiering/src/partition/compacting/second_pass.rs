@@ -30,7 +30,8 @@ pub(super) async fn run(
     scope: Scope,
     findings: Findings,
 ) -> Result<Option<i64>, TieringError> {
-    let ((outputs, received), terms) = (mpsc::channel(0), round.terms);
+    let (outputs, received) = mpsc::channel(0);
+    let terms = round.terms;
     let pass = Pass {
         round: &mut *round,
         scope,
@@ -124,7 +125,8 @@ impl Pass<'_, '_> {
     }
 
     fn may_join(&self, next: &SegmentEntry, has_dead: bool) -> bool {
-        let (group, options) = (&self.group, self.round.terms.options);
+        let group = &self.group;
+        let options = self.round.terms.options;
         let bytes = group.piece.size_in_bytes();
         let has_room = bytes + next.log_bytes <= options.object_bytes as u64
             || has_dead && self.is_small(bytes);
@@ -152,11 +154,13 @@ impl Pass<'_, '_> {
         self.group.old.push(entry.clone());
         let mut download = self.round.open(entry).await?;
         while let Some(batches) = self.round.read(&mut download).await? {
-            let (horizons, scope) = (self.horizons(), self.scope.clone());
+            let horizons = self.horizons();
+            let scope = self.scope.clone();
             let results: Vec<_>;
             (results, filter) = blocking(move || {
                 let results = batches.into_iter().map(|it| {
-                    let (first, result) = (filter.number, filter.apply(&it, horizons)?);
+                    let first = filter.number;
+                    let result = filter.apply(&it, horizons)?;
                     let overwritten = filter.dead.count(first..filter.number)?;
                     Ok((result, Evidence::of(&it, overwritten, &scope, horizons), it))
                 });
@@ -172,7 +176,8 @@ impl Pass<'_, '_> {
     }
 
     fn horizons(&self) -> Horizons {
-        let (round, now_ms) = (&self.round, self.round.terms.now_ms());
+        let round = &self.round;
+        let now_ms = self.round.terms.now_ms();
         let retention_ms = round.terms.options.delete_retention_ms;
         Horizons {
             trusted_end: round.view.manifest().cleaning().decided_end,

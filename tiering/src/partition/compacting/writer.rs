@@ -40,10 +40,12 @@ pub(super) async fn run(
     terms: Terms<'_>,
     outputs: Receiver<Output>,
 ) -> Result<CompactionReport, TieringError> {
-    let (partition, _uncommitted) = (terms.partition, Uncommitted(terms.partition));
+    let partition = terms.partition;
+    let _uncommitted = Uncommitted(terms.partition);
     let uploads = outputs.map(|it| upload(terms, it));
     let mut uploads = pin!(uploads.buffered(terms.options.parallel_uploads.max(1)));
-    let (mut report, mut staged) = (CompactionReport::default(), Vec::new());
+    let mut report = CompactionReport::default();
+    let mut staged = Vec::new();
     while let Some((next, old)) = uploads.try_next().await? {
         report.written_bytes += next.0.entry.object_bytes;
         staged.push(next);
@@ -65,7 +67,8 @@ async fn upload(
     terms: Terms<'_>,
     output: Output,
 ) -> Result<(Staged, Vec<SegmentEntry>), TieringError> {
-    let (partition, piece) = (terms.partition, Arc::new(output.piece));
+    let partition = terms.partition;
+    let piece = Arc::new(output.piece);
     {
         let mut replacing = partition.replacing.lock();
         if replacing.is_empty() {

@@ -69,7 +69,8 @@ impl SharedChunks {
         if let Some(slot) = slots.get(&key).and_then(Weak::upgrade) {
             return (ChunkHandle::Shared(slot), None);
         }
-        let (result, table) = (SetOnce::new(), self.clone());
+        let result = SetOnce::new();
+        let table = self.clone();
         let slot = Arc::new(Slot { key, result, table });
         slots.insert(key, Arc::downgrade(&slot));
         (ChunkHandle::Shared(Arc::clone(&slot)), Some(Promise(slot)))

@@ -115,7 +115,8 @@ impl Parked {
     pub(super) fn sweep(&mut self, memory: &ReadMemory, now: Duration) {
         self.idle.clear();
         self.streams.retain(|key, entry| {
-            let (stream, age) = (&mut entry.stream, now.saturating_sub(entry.since));
+            let stream = &mut entry.stream;
+            let age = now.saturating_sub(entry.since);
             if age >= RETRY_TIME {
                 stream.held.keep_borrowed(memory);
             }

@@ -146,7 +146,9 @@ impl World {
 
     /// The old leader runs a round, and the new one starts its own in the meantime.
     async fn change_leader(&mut self) {
-        let (epoch, now_ms, options) = (self.log.epoch, self.now_ms, self.options());
+        let epoch = self.log.epoch;
+        let now_ms = self.now_ms;
+        let options = self.options();
         let deposed = self.elect().await;
         let stale = deposed.compact(Offset::MAX, &options, &|| true, epoch, now_ms);
         let current = async {
@@ -198,8 +200,10 @@ impl World {
     }
 
     async fn check(&self) -> Vec<Record> {
-        let (view, expected) = (self.leader.view(), self.expected());
-        let (mut at, mut found) = (view.log_start_offset(), Vec::new());
+        let view = self.leader.view();
+        let expected = self.expected();
+        let mut at = view.log_start_offset();
+        let mut found = Vec::new();
         while at < self.log.stable_end() {
             let (records, next) = self.log.fetch(&self.leader, at, 4000).await;
             found.extend(records);
@@ -233,7 +237,8 @@ impl World {
         }
         self.delete_objects(0).await;
         self.elect().await;
-        let (found, view) = (self.check().await, self.leader.view());
+        let found = self.check().await;
+        let view = self.leader.view();
         let (markers, data): (Vec<_>, Vec<_>) = tiered(&self.leader)
             .await
             .into_iter()
@@ -263,7 +268,8 @@ impl World {
 // K-1, K-2, K-5, K-6
 #[test]
 fn random_histories_keep_the_newest_value_of_each_key() {
-    let (mut failed_rounds, mut lists) = (0, 0);
+    let mut failed_rounds = 0;
+    let mut lists = 0;
     let seeds = for_each_seed(12, |seed| {
         let runtime = tokio::runtime::Builder::new_current_thread()
             .enable_all()

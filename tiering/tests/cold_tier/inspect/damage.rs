@@ -119,7 +119,8 @@ async fn unreferenced_objects_are_classified_by_name_and_age() {
     let (bucket, dir) = stores().pop().unwrap();
     fill(&bucket, 0).await;
     let orphan = keys(0).absolute(&format!("{:020}-{:010}-{}", 20, 1, Uuid::nil()));
-    let (foreign, killed) = (keys(0).absolute("notes.txt"), format!("{orphan}#1"));
+    let foreign = keys(0).absolute("notes.txt");
+    let killed = format!("{orphan}#1");
     for key in [&*orphan, &foreign, "photos/cat", "probe/1"] {
         put(&bucket, key, b"x").await;
     }

@@ -82,7 +82,8 @@ impl Operation {
     ];
 
     pub(super) async fn run(self, leader: &Leader, now_ms: i64) -> Result<(), TieringError> {
-        let (view, epoch) = (leader.view(), leader.leadership.epoch().unwrap());
+        let view = leader.view();
+        let epoch = leader.leadership.epoch().unwrap();
         let start = view.log_start_offset();
         match self {
             Self::Upload => {

@@ -41,7 +41,8 @@ impl Checker {
     pub(super) async fn check_bucket(&mut self) {
         self.observer.refresh().await.unwrap();
         let view = self.observer.view();
-        let (before, after) = (self.newest(), view.manifest());
+        let before = self.newest();
+        let after = view.manifest();
         if after != before {
             assert_eq!(
                 after.number,
@@ -101,7 +102,8 @@ impl Checker {
             self.observer.expire(0, expire_below(0)).await.unwrap();
         }
         self.check_bucket().await;
-        let (newest, mut stored) = (self.newest(), self.stored().await);
+        let newest = self.newest();
+        let mut stored = self.stored().await;
         let end = newest.end_offset().unwrap_or(newest.log_start_offset);
         stored.retain(|name| {
             let is_redundant = |name: SegmentName| {

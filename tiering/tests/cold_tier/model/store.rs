@@ -90,10 +90,8 @@ impl GatedStore {
         path: &Path,
         request: impl FnOnce(Arc<InMemory>, Path) -> F,
     ) -> BoxFuture<'static, Result<T>> {
-        let (store, description) = (
-            self.clone(),
-            format!("{method} {}", path.filename().unwrap_or("")),
-        );
+        let store = self.clone();
+        let description = format!("{method} {}", path.filename().unwrap_or(""));
         let effect = request(Arc::clone(&self.objects), path.clone());
         Box::pin(async move {
             let actor = ACTOR.try_with(|actor| *actor).unwrap_or(NETWORK);

@@ -94,7 +94,8 @@ pub(super) async fn run(
     name: &str,
 ) -> u64 {
     let mut trace = Trace(vec![format!("{name}: {scripts:?}")]);
-    let (store, opened) = (GatedStore::default(), Opened::default());
+    let store = GatedStore::default();
+    let opened = Opened::default();
     let direct = open_tier(Arc::clone(&store.objects) as _);
     let mut checker = Checker::new(
         lead(&direct, id(0), i32::MAX).await,
@@ -105,7 +106,8 @@ pub(super) async fn run(
         Operation::Upload.run(&first, 0).await.unwrap();
         checker.check_bucket().await;
     }
-    let (mut brokers, mut tasks) = (HashMap::new(), tokio::task::JoinSet::new());
+    let mut brokers = HashMap::new();
+    let mut tasks = tokio::task::JoinSet::new();
     for (actor, script) in scripts.iter().enumerate() {
         if script.operations.contains(&Operation::Clear) {
             checker.clearing_epochs.push(script.epoch);
@@ -118,7 +120,8 @@ pub(super) async fn run(
             act(tier.clone(), script.clone(), Arc::clone(&opened)),
         ));
     }
-    let (mut current, mut has_written) = (0, false);
+    let mut current = 0;
+    let mut has_written = false;
     loop {
         // Tokio advances its paused clock only when all tasks are waiting.
         tokio::time::sleep(Duration::from_millis(1)).await;

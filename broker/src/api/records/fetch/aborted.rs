@@ -36,7 +36,8 @@ async fn list_aborted_of(
     let Ok(partition) = &wanted.partition else {
         return 0;
     };
-    let (from, to) = (wanted.fetch.fetch_offset, read.end_offset);
+    let from = wanted.fetch.fetch_offset;
+    let to = read.end_offset;
     let io = &context.broker.io;
     let listed = match reads::aborted_locally(partition, io, from, to).await {
         Ok(local) => {

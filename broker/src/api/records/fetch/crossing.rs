@@ -35,10 +35,8 @@ impl<'a> Route<'a> {
         follower: BrokerId,
         body_bytes: usize,
     ) -> Self {
-        let (broker, offer) = (
-            &context.broker,
-            request.unknown_tagged_fields.get(&ENVELOPE_TAG),
-        );
+        let broker = &context.broker;
+        let offer = request.unknown_tagged_fields.get(&ENVELOPE_TAG);
         let offer = offer.map(|it| Offer::decode(it)).unwrap_or_default();
         let compresses = |_: &u32| {
             broker
@@ -90,7 +88,8 @@ impl<'a> Route<'a> {
             other => other,
         };
         if let Outcome::Response(parts, _) = &sent {
-            let (zones, bytes) = (&self.context.broker.zones, size_of_all(parts));
+            let zones = &self.context.broker.zones;
+            let bytes = size_of_all(parts);
             if self.stream_position.is_none()
                 && self.parcels.is_none()
                 && zones.is_distant(self.follower)
@@ -108,7 +107,8 @@ impl<'a> Route<'a> {
         parts: &[Part],
         turn: Option<(ParcelTurn, bool)>,
     ) -> Result<Option<Envelope>, TransferError> {
-        let (broker, bytes) = (&self.context.broker, size_of_all(parts));
+        let broker = &self.context.broker;
+        let bytes = size_of_all(parts);
         let round = turn
             .zip(self.parcels)
             .and_then(|((turn, is_full), parcels)| {

@@ -31,14 +31,16 @@ pub(super) async fn serve(
     mut limits: Limits,
     (follower, route): (Sender, Route<'_>),
 ) -> Outcome {
-    let (clock, throttles) = (&context.broker.clock, context.broker.replicas.throttles());
+    let clock = &context.broker.clock;
+    let throttles = context.broker.replicas.throttles();
     let mut deadline = clock.after(limits.max_wait);
     let session_watch = fetch.watch();
     let watch = session_watch.clone().unwrap_or_default();
     let mut wanted = resolve(context, &fetch, &limits, None);
     record_positions(&follower, &mut wanted, &limits);
     let has_nothing = wanted.is_empty() && session_watch.is_none();
-    let (mut unrecorded, mut turn) = (BTreeSet::new(), None);
+    let mut unrecorded = BTreeSet::new();
+    let mut turn = None;
     loop {
         let (tokens, reported) = fetch.tokens_and_reported();
         unrecorded.extend(subscribe(&follower, &mut wanted, &watch, &tokens));
@@ -112,7 +114,8 @@ fn record_positions(follower: &Sender, wanted: &mut [RequestedPartition], limits
         let (Plan::Local(..) | Plan::NoRecords(Reason::AtEnd(_))) = plan(w, limits) else {
             continue;
         };
-        let (offset, log_start) = (w.fetch.fetch_offset, w.fetch.log_start_offset);
+        let offset = w.fetch.fetch_offset;
+        let log_start = w.fetch.log_start_offset;
         let noted = w.partition.as_ref().ok().map(|partition| {
             Leader::of(partition).fetched_by(
                 follower.broker_id,

@@ -108,7 +108,8 @@ fn try_read_partition(
     limits: &Limits,
     budget: &mut Budget,
 ) -> Result<(State, PartitionRead), PartitionError> {
-    let (offset, may_hold) = (request.fetch.fetch_offset, limits.may_hold_batches);
+    let offset = request.fetch.fetch_offset;
+    let may_hold = limits.may_hold_batches;
     Ok(match plan(request, limits) {
         Plan::Local(partition, visible) => {
             let Allowance { max_bytes, min_one } = budget.allowance(request.fetch.max_bytes);

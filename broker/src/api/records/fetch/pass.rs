@@ -103,7 +103,8 @@ fn queue_retries(entries: &mut [Entry<'_>], round: Round, max_bytes: usize) -> O
     if round == Round::Empty {
         return None;
     }
-    let (mut used_bytes, mut earlier_bytes) = (0, None);
+    let mut used_bytes = 0;
+    let mut earlier_bytes = None;
     for entry in entries {
         entry.state = match entry.state {
             State::NeedsBudget(offset) => State::Retry(offset),
@@ -176,7 +177,8 @@ impl<'a> Pass<'a> {
 
     /// Adds the topics and the redirections to the results, and computes the totals.
     pub(super) fn new(mut entries: Vec<Entry<'a>>) -> Self {
-        let (mut bytes, mut must_respond) = (0, false);
+        let mut bytes = 0;
+        let mut must_respond = false;
         for Entry {
             request, result, ..
         } in &mut entries

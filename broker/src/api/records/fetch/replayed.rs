@@ -79,10 +79,12 @@ async fn read<'a>(
             .map(|it| plan(context, it, limits, deadline())),
     )
     .await;
-    let (until, cutoff) = (deadline(), &Cutoff::default());
+    let until = deadline();
+    let cutoff = &Cutoff::default();
     // If no read returns records, their budget goes to the next partitions.
     while !cutoff.is_triggered() && planned.iter().any(|it| it.1.is_some()) {
-        let (mut budget, mut reads) = (Budget::new(limits.max_bytes), Vec::new());
+        let mut budget = Budget::new(limits.max_bytes);
+        let mut reads = Vec::new();
         for (entry, unread) in planned.iter_mut().filter(|it| it.1.is_some()) {
             if let Some(allowance) = budget.reserve(entry.request.fetch.max_bytes)
                 && let Some((partition, view)) = unread.take()
@@ -113,7 +115,8 @@ async fn plan<'a>(
     limits: &Limits,
     until: Instant,
 ) -> (Entry<'a>, Unread) {
-    let (fetch, key) = (&wanted.fetch, &wanted.fetch.key);
+    let fetch = &wanted.fetch;
+    let key = &wanted.fetch.key;
     let is_unknown_here = matches!(
         wanted.partition,
         Err(ErrorCode::UnknownTopicId | ErrorCode::UnknownTopicOrPartition)
@@ -208,16 +211,15 @@ impl Job<'_> {
     }
 
     async fn read(&self, view: &View, entry: &mut Entry<'_>) -> Result<(), ReadError> {
-        let (Allowance { max_bytes, min_one }, isolation) = (self.allowance, self.limits.isolation);
+        let Allowance { max_bytes, min_one } = self.allowance;
+        let isolation = self.limits.isolation;
         let offsets = entry.request.fetch.fetch_offset..view.visible(isolation).upper;
         let prepared = view.read(offsets, max_bytes, min_one, self.cutoff).await?;
         let Some(prepared) = prepared.filter(|it| it.size_in_bytes() > 0) else {
             return Ok(());
         };
-        let (bytes, memory) = (
-            prepared.size_in_bytes(),
-            &self.context.broker.network.memory,
-        );
+        let bytes = prepared.size_in_bytes();
+        let memory = &self.context.broker.network.memory;
         let Some(memory) = self
             .cutoff
             .wait(memory.for_response(bytes, self.until))

@@ -24,7 +24,8 @@ pub(super) fn build(
     limits: &Limits,
     pass: Pass<'_>,
 ) -> Outcome {
-    let (isolation, is_follower) = (limits.isolation, limits.is_follower);
+    let isolation = limits.isolation;
+    let is_follower = limits.is_follower;
     let included = fetch.finish(&pass.outcomes());
     let mut head = FetchResponseHead {
         session_id: fetch.session_id(),
@@ -39,7 +40,8 @@ pub(super) fn build(
         if !is_included {
             continue;
         }
-        let (requested, read) = (&entry.request.fetch, entry.result);
+        let requested = &entry.request.fetch;
+        let read = entry.result;
         if is_follower {
             context
                 .broker

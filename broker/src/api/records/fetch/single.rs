@@ -87,7 +87,8 @@ impl SingleRead {
             code => return Err(code),
         }
         let has_files = read.parts.iter().any(|part| matches!(part, Part::File(_)));
-        let (offset, isolation) = (self.wanted[0].fetch.fetch_offset, self.limits.isolation);
+        let offset = self.wanted[0].fetch.fetch_offset;
+        let isolation = self.limits.isolation;
         let divide = move || Run::new(offset, isolation, (read.parts, is_remote), &read.aborted);
         let run = match has_files {
             true => context

@@ -54,7 +54,8 @@ pub(super) async fn gather(
             queue.verify();
         }
     }
-    let (mut deadline, mut watch) = (clock.after(max_wait), None::<Arc<Watch>>);
+    let mut deadline = clock.after(max_wait);
+    let mut watch = None::<Arc<Watch>>;
     loop {
         queues = gather.round(queues).await;
         // The other errors last, and a client would repeat its fetch without a pause.
@@ -154,8 +155,10 @@ impl Gather<'_> {
 
     /// Takes records from a queue's buffer, and refills it.
     async fn drain(&mut self, queue: &Arc<Queue>) -> Result<(), ErrorCode> {
-        let (context, isolation) = (self.member.context, self.member.settings.isolation_level);
-        let (clock, mut turn) = (&context.broker.clock, None);
+        let context = self.member.context;
+        let isolation = self.member.settings.isolation_level;
+        let clock = &context.broker.clock;
+        let mut turn = None;
         // A long stretch of aborted records must not hold the response.
         let until = clock.after(STEP_TIMEOUT);
         while let Some(offset) = self.next_offset(queue) {

@@ -73,16 +73,15 @@ impl Haul {
         broker: &Broker,
         until: Instant,
     ) {
-        let (mut demand, floor) = (self.demand, self.floor(queue));
+        let mut demand = self.demand;
+        let floor = self.floor(queue);
         let acquired = queue.with(|machine| {
             machine.next_offset().filter(|next| *next >= floor)?;
             machine.acquire(&run.extents, &mut demand)
         });
         if let Some(acquisition) = acquired.flatten() {
-            let (parts, bytes) = (
-                run.batches(&acquisition.extents),
-                run.size(&acquisition.extents),
-            );
+            let parts = run.batches(&acquisition.extents);
+            let bytes = run.size(&acquisition.extents);
             let end = acquisition
                 .extents
                 .last()
@@ -95,7 +94,8 @@ impl Haul {
                 memory: None,
             };
             if run.needs_trimming(&reserved.acquisition) {
-                let (run, acquisition) = (Arc::clone(run), reserved.acquisition.clone());
+                let run = Arc::clone(run);
+                let acquisition = reserved.acquisition.clone();
                 if let Ok(parts) = broker
                     .cpu
                     .run(move || run.trimmed_batches(&acquisition))
@@ -105,8 +105,9 @@ impl Haul {
                     (reserved.bytes, reserved.parts) = (memory_of(&parts), parts);
                 }
             }
-            let (network, bytes, held) =
-                (&broker.network, reserved.bytes, memory_of(&reserved.parts));
+            let network = &broker.network;
+            let bytes = reserved.bytes;
+            let held = memory_of(&reserved.parts);
             if held > 0 && self.bytes + held > FREE_BYTES {
                 reserved.memory = network.memory.try_for_response(held);
                 // A fetch that waited with a part of the memory could block others like it.

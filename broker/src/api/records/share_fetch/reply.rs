@@ -57,7 +57,8 @@ impl Reply {
         saved: Vec<Reserved>,
         throttle_time_ms: i32,
     ) -> Outcome {
-        let (context, mut memory) = (member.context, Vec::new());
+        let context = member.context;
+        let mut memory = Vec::new();
         for mut reserved in saved {
             memory.extend(reserved.memory.take());
             self.deliver(member, reserved);
@@ -65,7 +66,9 @@ impl Reply {
         let mut response = ShareFetchResponse::default()
             .with_throttle_time_ms(throttle_time_ms)
             .with_acquisition_lock_timeout_ms(member.settings.record_lock_duration_ms);
-        let (mut hints, mut sizes, mut records) = (LeaderHints::default(), Vec::new(), Vec::new());
+        let mut hints = LeaderHints::default();
+        let mut sizes = Vec::new();
+        let mut records = Vec::new();
         for ((topic_id, index), entry) in self.0 {
             let mut data = entry.data.with_partition_index(index);
             if let Some(code) = entry.code {
@@ -110,7 +113,8 @@ impl Reply {
             bytes,
             ..
         } = &mut reserved;
-        let (broker, id) = (&member.context.broker, &member.id.member_id);
+        let broker = &member.context.broker;
+        let id = &member.id.member_id;
         if queue.saved().is_err()
             || queue
                 .with(|it| it.deliver(acquisition, id, broker.clock.monotonic_ms()))

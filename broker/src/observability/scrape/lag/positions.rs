@@ -87,7 +87,8 @@ impl Position {
 
 /// Returns the groups without their lag. It leaves out deleted topics.
 pub(super) async fn collect(broker: &Broker) -> Vec<Group> {
-    let (summaries, image) = (broker.groups.summaries(), broker.image());
+    let summaries = broker.groups.summaries();
+    let image = broker.image();
     let mut states = share_states(broker, &summaries).await.into_iter();
     let group = |group: GroupSummary| {
         let committed = group

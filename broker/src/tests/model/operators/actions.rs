@@ -157,7 +157,8 @@ impl Operator {
             .flat_map(|it| keys.iter().map(|key| (*it, *key)))
         {
             self.serial += 1;
-            let (now_ms, value) = (self.world.now_ms(), self.serial.to_string());
+            let now_ms = self.world.now_ms();
+            let value = self.serial.to_string();
             let mut builder = BatchBuilder::new(Compression::None, TimestampType::CreateTime, 0);
             builder
                 .append(now_ms, Some(&[key]), Some(value.as_bytes()), &[])
@@ -183,9 +184,11 @@ impl Operator {
     async fn upkeep(&mut self) {
         self.world.advance(10);
         self.apply_rules();
-        let (world, now_ms) = (&self.world, self.world.now_ms());
+        let world = &self.world;
+        let now_ms = self.world.now_ms();
         for topic in USED {
-            let (partition, io) = (world.partition(topic), &world.broker().io);
+            let partition = world.partition(topic);
+            let io = &world.broker().io;
             partition.log.roll(now_ms).unwrap();
             world.wait_until_sealed(topic);
             if Rules::of(world, topic).ends_tiering
@@ -348,11 +351,10 @@ impl Operator {
     }
 
     async fn read(&self, topic: usize, mut at: Offset) -> Vec<ModelRecord> {
-        let (mut records, deadline) = (Vec::new(), Deadline::begin());
-        let (offsets, config) = (
-            self.world.partition(topic).log.offsets(),
-            self.world.partition(topic).config(),
-        );
+        let mut records = Vec::new();
+        let deadline = Deadline::begin();
+        let offsets = self.world.partition(topic).log.offsets();
+        let config = self.world.partition(topic).config();
         // K-3: even a local record of a tiered topic can need the manifest first.
         let may_wait_below = if config.remote_storage_enable {
             offsets.high_watermark

@@ -30,7 +30,8 @@ fn acl(number: usize) -> Record {
 pub(crate) fn produce() -> Outcome<()> {
     let records: Vec<_> = (0..10_000).map(acl).collect();
     let image = Image::empty("").after(&records)?;
-    let (authorizer, acls) = (Authorizer::new("User:admin", false), image.acls());
+    let authorizer = Authorizer::new("User:admin", false);
+    let acls = image.acls();
     let requester = Requester {
         principal: &Principal::user("55"),
         address: Ipv4Addr::LOCALHOST.into(),

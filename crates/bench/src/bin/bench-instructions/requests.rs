@@ -74,7 +74,8 @@ fn decode<T: Encodable>(
 ) -> Outcome<()> {
     let mut body = BytesMut::new();
     request.encode(&mut body, version)?;
-    let (body, header) = (body.freeze(), head(key, version)?);
+    let body = body.freeze();
+    let header = head(key, version)?;
     calls(
         |_| Ok(body.clone()),
         |body| decoder(&header, body),

@@ -177,9 +177,11 @@ fn count_led_by(image: &Image, leader: Option<BrokerId>) -> usize {
 
 /// Joins the cluster, prints one line, and waits for its end.
 async fn run_victim(layout: &Layout) -> Outcome<()> {
-    let (before, began) = (resident_bytes()?, Instant::now());
+    let before = resident_bytes()?;
+    let began = Instant::now();
     let node = layout.open(VICTIM).await?;
-    let (seconds, image) = (began.elapsed().as_secs_f64(), node.metadata.image());
+    let seconds = began.elapsed().as_secs_f64();
+    let image = node.metadata.image();
     let each = resident_bytes()?.saturating_sub(before) / image.topics().partition_count().max(1);
     let listener = TcpListener::bind("127.0.0.1:0")?;
     node.take_over(VICTIM, listener.local_addr()?).await?;

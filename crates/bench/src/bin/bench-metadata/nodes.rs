@@ -39,7 +39,8 @@ impl Layout {
             Some(voter) => Some(TcpListener::bind(&voter.address).await?),
             None => None,
         };
-        let (shutdown, tasks) = (Shutdown::new(), Tasks::new());
+        let shutdown = Shutdown::new();
+        let tasks = Tasks::new();
         let mut options = MetadataOptions::new(self.dir(id), id, Arc::new(AnyConfig));
         options.snapshot_entries = SNAPSHOT_ENTRIES;
         let cluster = ClusterOptions {

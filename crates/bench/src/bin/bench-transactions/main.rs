@@ -31,7 +31,8 @@ fn main() -> Outcome<()> {
         .collect::<Outcome<Vec<_>>>()?;
     let mut values = Values::new(options.size as usize);
     let cpu_before = cpu_seconds()?;
-    let (mut begun, mut started) = (0, None);
+    let mut begun = 0;
+    let mut started = None;
     let limit = Instant::now() + Duration::from_secs(options.limit_seconds);
     // All producers get their ids first, then start together.
     loop {

@@ -92,10 +92,8 @@ pub(crate) fn apply(options: &ApplyOptions) -> Result<Output, AdminError> {
                 ))
             })?;
         }
-        let (is_dry_run, total) = (
-            options.dry_run || options.check,
-            count(plan.steps.len() as u64, "change"),
-        );
+        let is_dry_run = options.dry_run || options.check;
+        let total = count(plan.steps.len() as u64, "change");
         let lacks_flag =
             !options.allow_removal && plan.steps.iter().any(|it| !it.removals.is_empty());
         let (done, problem) = if lacks_flag {

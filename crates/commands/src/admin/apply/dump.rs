@@ -65,7 +65,8 @@ pub(crate) fn dump(options: &DumpClusterOptions) -> Result<Output, AdminError> {
     };
     with_router(&options.connect, async |router| {
         let live = live::read(router, &scope, only).await?;
-        let (document, mut text) = (document(&live, only), String::new());
+        let document = document(&live, only);
+        let mut text = String::new();
         for it in omissions(router, &live, only).await {
             note(&it);
             text += &format!("# {}\n", printable::text(it.as_bytes()));

@@ -43,7 +43,8 @@ pub(super) async fn validate(router: &Router, steps: &[Step<'_>]) -> Result<Vec<
 
 /// Stops at the first failure, and returns it with the number of finished steps.
 pub(super) async fn run(router: &Router, steps: &[Step<'_>]) -> (usize, Option<Error>) {
-    let (mut done, mut settings) = (0, Vec::new());
+    let mut done = 0;
+    let mut settings = Vec::new();
     for batch in batches(steps) {
         let mut may_have_run = false;
         let attempt = async || match send(router, batch, None, false).await {

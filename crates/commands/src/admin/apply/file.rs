@@ -20,13 +20,15 @@ pub(super) fn parse(text: &str) -> std::result::Result<Wanted, Vec<Mistake>> {
     let sections = root
         .fields(&Section::ALL.map(Section::key))
         .map_err(|it| vec![it])?;
-    let (mut wanted, mut results) = (Wanted::default(), Vec::new());
+    let mut wanted = Wanted::default();
+    let mut results = Vec::new();
     for section in Section::ALL {
         let Some(node) = sections.get(section.key()) else {
             continue;
         };
         wanted.sections.insert(section, node.line);
-        let (all, items) = (&mut wanted, node.items().iter());
+        let all = &mut wanted;
+        let items = node.items().iter();
         match (section, node.map()) {
             // A file that was cut off here must not prune everything.
             _ if node.is_null() => results.push(Err(node.wrong("this section is empty: remove it, or write {} for no topics or groups, and [] for no ACLs or quotas"))),
@@ -210,7 +212,8 @@ fn quota(wanted: &mut Wanted, node: &Node) -> Result<()> {
             .find(|it| it.0 == key)
             .map(|it| it.1.to_owned())
     };
-    let (mut entity, mut limits) = (Entity::default(), Settings::new());
+    let mut entity = Entity::default();
+    let mut limits = Settings::new();
     for (key, it) in node.map()?.iter().filter(|it| it.0 != "default") {
         if let Some(kind) = kind_of(key) {
             entity.0.insert(kind, Some(it.text()?.to_owned()));

@@ -136,10 +136,8 @@ pub(super) fn allows(operations: i32, operation: AclOperation) -> bool {
 async fn topics(router: &Router) -> Result<BTreeMap<String, LiveTopic>> {
     // A moving partition has its old and its new replicas. Without Describe on the cluster, the list is empty.
     let request = ListPartitionReassignmentsRequest::default().with_topics(None);
-    let (moves, mut targets) = (
-        router.send(To::Controller, &request).await?.topics,
-        HashMap::new(),
-    );
+    let moves = router.send(To::Controller, &request).await?.topics;
+    let mut targets = HashMap::new();
     for topic in &moves {
         targets.extend(topic.partitions.iter().map(|it| {
             (
@@ -148,10 +146,8 @@ async fn topics(router: &Router) -> Result<BTreeMap<String, LiveTopic>> {
             )
         }));
     }
-    let (request, mut all) = (
-        metadata_request(None).with_include_topic_authorized_operations(true),
-        BTreeMap::new(),
-    );
+    let request = metadata_request(None).with_include_topic_authorized_operations(true);
+    let mut all = BTreeMap::new();
     let found = router.send(To::Controller, &request).await?.topics;
     for topic in found.iter().filter(|it| !it.is_internal) {
         let name = topic.name.as_ref().ok_or_else(incomplete)?.as_str();

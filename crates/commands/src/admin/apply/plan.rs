@@ -64,7 +64,8 @@ pub(super) enum Request<'a> {
 
 impl<'a> Plan<'a> {
     pub(super) fn new(wanted: &'a Wanted, live: &'a Live, pruned: &[Section]) -> Self {
-        let (mut plan, none) = (Self::default(), Described::new());
+        let mut plan = Self::default();
+        let none = Described::new();
         plan.check(wanted, live, pruned);
         if let Some((settings, line)) = &wanted.cluster {
             let removes = |it: &Difference| removal::of_default(live, &it.name, it.new.as_deref());
@@ -138,7 +139,9 @@ impl<'a> Plan<'a> {
                 ),
             );
         }
-        if let (None, Some(line)) = (&live.acls, wanted.acls.values().min()) {
+        if live.acls.is_none()
+            && let Some(line) = wanted.acls.values().min()
+        {
             wrong(
                 line,
                 "the cluster has no authorizer, so it takes no ACLs: set authorizer.class.name"

@@ -103,12 +103,15 @@ impl Section {
 impl Setting {
     /// The cluster returns values in its own spelling.
     pub(super) fn equals(&self, other: &str) -> bool {
-        let (a, b) = (self.value.trim(), other.trim());
+        let a = self.value.trim();
+        let b = other.trim();
         let items =
             |text: &str| BTreeSet::from_iter(text.split(',').map(|it| it.trim().to_lowercase()));
         if self.is_text {
             a == b
-        } else if let (Ok(a), Ok(b)) = (a.parse::<i64>(), b.parse::<i64>()) {
+        } else if let Ok(a) = a.parse::<i64>()
+            && let Ok(b) = b.parse::<i64>()
+        {
             a == b
         } else {
             items(a) == items(b) || a.parse::<f64>().is_ok_and(|it| Ok(it) == b.parse())

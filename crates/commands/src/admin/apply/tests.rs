@@ -59,7 +59,8 @@ fn cluster(text: &str) -> Live {
 
 /// Returns the subjects of the steps. Those that need a flag end with `!`.
 fn steps(old: &str, new: &str, pruned: &[Section]) -> Vec<String> {
-    let (wanted, live) = (file::parse(new).unwrap(), cluster(old));
+    let wanted = file::parse(new).unwrap();
+    let live = cluster(old);
     let plan = Plan::new(&wanted, &live, pruned);
     assert_eq!(plan.mistakes, []);
     plan.steps

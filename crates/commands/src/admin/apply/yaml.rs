@@ -111,7 +111,8 @@ impl<'a> Reader<'a> {
         let Some((event, span)) = self.event()? else {
             return Ok(None);
         };
-        let (line, before) = (span.start.line(), self.bytes);
+        let line = span.start.line();
+        let before = self.bytes;
         let wrong = |why: &str| Mistake(line, why.to_owned());
         self.bytes += NODE_BYTES;
         if depth > MAX_DEPTH || self.bytes > MAX_BYTES {
@@ -186,7 +187,8 @@ impl<'a> Reader<'a> {
     }
 
     fn map(&mut self, depth: usize) -> Result<Map> {
-        let (mut map, mut merged) = (Map::new(), Vec::new());
+        let mut map = Map::new();
+        let mut merged = Vec::new();
         while let Some(key) = self.next(depth)?
             && let Some(Node { value, .. }) = self.next(depth)?
         {

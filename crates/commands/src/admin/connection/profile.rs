@@ -157,10 +157,8 @@ fn list() -> Result<Listing, AdminError> {
 }
 
 fn show(name: &str) -> Result<Listing, AdminError> {
-    let (file, path) = (
-        store::load(name)?.file()?,
-        store::path(name)?.display().to_string(),
-    );
+    let file = store::load(name)?.file()?;
+    let path = store::path(name)?.display().to_string();
     let rows = Vec::from_iter(file.entries().map(|(name, value)| {
         let is_public = PUBLIC.iter().any(|it| name.ends_with(it));
         json!({"name": name, "value": if is_public { value } else { "[hidden]" }})
@@ -246,7 +244,8 @@ fn new_settings(
             "no command reads the setting {name:?}"
         )));
     }
-    let (copied, mut all) = (connect.profile.as_deref().map(store::load), Vec::new());
+    let copied = connect.profile.as_deref().map(store::load);
+    let mut all = Vec::new();
     for source in copied
         .into_iter()
         .chain(connect.command_config.as_deref().map(Source::read))

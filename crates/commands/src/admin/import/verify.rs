@@ -68,10 +68,8 @@ pub(super) async fn run(
     connect: &ConnectOptions,
 ) -> Result<Output, AdminError> {
     let source = router_to(options.from.clone(), options.source_config.as_deref())?;
-    let (theirs, own) = (
-        topics(&source, options).await?,
-        topics(ours, options).await?,
-    );
+    let theirs = topics(&source, options).await?;
+    let own = topics(ours, options).await?;
     if theirs.is_empty() {
         return Err(AdminError::usage(
             "no topic of the source matches: the pattern is a regular expression for whole names"
@@ -94,8 +92,10 @@ pub(super) async fn run(
         }
         it
     });
-    let (mut checks, mut all) = (stream::iter(checks).buffered(PARALLEL), Vec::new());
-    let (total, mut shown) = (theirs.values().sum::<i32>(), ours.clock().instant());
+    let mut checks = stream::iter(checks).buffered(PARALLEL);
+    let mut all = Vec::new();
+    let total = theirs.values().sum::<i32>();
+    let mut shown = ours.clock().instant();
     while let Some(it) = checks.next().await {
         all.push(it);
         if ours.clock().since(shown) > LINE_INTERVAL {
@@ -124,10 +124,8 @@ fn text(all: &[Verified]) -> String {
             printable::text(format!("{kind}: {}-{}: {why}", it.topic, it.partition).as_bytes())
         }));
     }
-    let (equal, bad) = (
-        all.iter().map(|it| it.found.equal).sum(),
-        all.iter().filter(|it| !it.problems.is_empty()).count(),
-    );
+    let equal = all.iter().map(|it| it.found.equal).sum();
+    let bad = all.iter().filter(|it| !it.problems.is_empty()).count();
     lines.push(format!(
         "{} in {} are equal; problems in {}",
         count(equal, "record"),
@@ -172,10 +170,8 @@ async fn is_compacted(router: &Router, topic: &str) -> Result<bool, Error> {
 
 /// `routers` has the source's and the copy's.
 async fn compare(routers @ [source, ours]: [&Router; 2], it: &mut Verified) -> Result<(), Error> {
-    let (source_end, until) = (
-        offset(source, it, LATEST).await?,
-        ours.clock().after(CATCH_UP),
-    );
+    let source_end = offset(source, it, LATEST).await?;
+    let until = ours.clock().after(CATCH_UP);
     let mut ends = [source_end, offset(ours, it, LATEST).await?];
     while ends[1] < source_end && ours.clock().instant() < until {
         ours.clock().sleep(POLL_INTERVAL).await;
@@ -219,9 +215,11 @@ async fn read(
     it: &mut Verified,
     comparison: &mut Comparison,
 ) -> Result<(), Error> {
-    let (mut waits, mut retry) = ([FIRST_WAIT_MS; 2], Retry::default());
+    let mut waits = [FIRST_WAIT_MS; 2];
+    let mut retry = Retry::default();
     while let Some((side, offsets)) = comparison.wanted() {
-        let (client, at) = (routers[side as usize], side as usize);
+        let client = routers[side as usize];
+        let at = side as usize;
         let data = async {
             let broker = client
                 .leaders(&it.topic)

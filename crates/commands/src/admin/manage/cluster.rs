@@ -51,7 +51,8 @@ pub(crate) fn cluster(options: &ClusterOptions) -> Result<Output, AdminError> {
         let short = all()
             .filter(|it| it.isr_nodes.len() < it.replica_nodes.len())
             .count();
-        let (id, voters) = (metadata.cluster_id.as_deref(), voters(router).await);
+        let id = metadata.cluster_id.as_deref();
+        let voters = voters(router).await;
         let topics = metadata.topics.iter().filter(|it| !it.is_internal).count();
         let mut down = std::collections::BTreeSet::from_iter(
             all().flat_map(|it| &it.replica_nodes).map(|it| it.0),

@@ -118,7 +118,10 @@ pub(crate) fn configs(options: &ConfigsOptions) -> Result<Output, AdminError> {
                     .iter()
                     .find(|it| it.0 == "retention.ms")
                     .and_then(|it| it.1.parse().ok());
-                if let (true, Some(topic), Some(ms @ 0..)) = (dry_run, &target.topic, retention) {
+                if *dry_run
+                    && let Some(topic) = &target.topic
+                    && let Some(ms @ 0..) = retention
+                {
                     // The user may lack DESCRIBE, which the change does not need.
                     print_error(
                         &expiring(router, topic, ms)
@@ -133,7 +136,10 @@ pub(crate) fn configs(options: &ConfigsOptions) -> Result<Output, AdminError> {
                     print_error(COMPACTION_WARNING);
                 }
                 let changed = alter(router, resource, changes, *dry_run).await;
-                if let (Ok(_), Some(topic), false) = (&changed, &target.topic, dry_run) {
+                if changed.is_ok()
+                    && let Some(topic) = &target.topic
+                    && !dry_run
+                {
                     advice::print_table_cost(router, topic, settings).await;
                 }
                 changed.inspect(|_| advice::print_for(settings))

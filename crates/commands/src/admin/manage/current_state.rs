@@ -68,7 +68,8 @@ pub(super) async fn print(
         )));
     };
     let sum = |part: fn(&StateQuery) -> u64| all.iter().map(part).fold(0, u64::saturating_add);
-    let (lost_rows, history) = (sum(|it| it.lost_rows), sum(|it| it.history_offsets));
+    let lost_rows = sum(|it| it.lost_rows);
+    let history = sum(|it| it.history_offsets);
     if lost_rows > 0 {
         print_error(&format!(
             "the table has lost {}, so the result may be wrong: see `strandline topics repair-table {topic}`",

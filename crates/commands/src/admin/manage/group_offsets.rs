@@ -126,7 +126,8 @@ pub(super) async fn import(router: &Router, options: &Import) -> Result<Listing,
         .map_err(|why| AdminError::usage(format!("{file}: {why}")))?;
     let group = options.target.read(router).await?;
     for same in lines.chunk_by_mut(|a, b| a.1.topic == b.1.topic) {
-        let (topic, mut indexes) = (same[0].1.topic.clone(), Vec::new());
+        let topic = same[0].1.topic.clone();
+        let mut indexes = Vec::new();
         for (line, it) in same.iter() {
             let found = offsets::partitions(router, &topic, &[it.partition]).await;
             indexes.extend(
@@ -134,7 +135,8 @@ pub(super) async fn import(router: &Router, options: &Import) -> Result<Listing,
             );
         }
         let lookup = Lookup::new(router, &topic, &indexes);
-        let (starts, ends) = (lookup.list(EARLIEST).await?, lookup.list(LATEST).await?);
+        let starts = lookup.list(EARLIEST).await?;
+        let ends = lookup.list(LATEST).await?;
         for (
             line,
             Entry {
@@ -142,7 +144,8 @@ pub(super) async fn import(router: &Router, options: &Import) -> Result<Listing,
             },
         ) in same
         {
-            let (start, end) = (starts[partition], ends[partition]);
+            let start = starts[partition];
+            let end = ends[partition];
             let place = format!("{file}: {line}: partition {topic}-{partition}");
             Position::Offset(*offset)
                 .check_within(start..=end)
@@ -199,8 +202,10 @@ impl Target {
         group: &Group,
         entries: &[Entry],
     ) -> Result<Listing, AdminError> {
-        let (name, is_share) = (&self.group, group.kind == GroupType::Share);
-        let (mut moves, mut rows) = (ByTopic::<Offset>::new(), Vec::new());
+        let name = &self.group;
+        let is_share = group.kind == GroupType::Share;
+        let mut moves = ByTopic::<Offset>::new();
+        let mut rows = Vec::new();
         for Entry {
             topic,
             partition,

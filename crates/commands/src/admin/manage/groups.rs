@@ -89,7 +89,8 @@ pub(crate) fn groups(options: &GroupsOptions) -> Result<Output, AdminError> {
 }
 
 async fn list(router: &Router) -> Result<Listing, Error> {
-    let (request, mut rows) = (ListGroupsRequest::default(), Vec::new());
+    let request = ListGroupsRequest::default();
+    let mut rows = Vec::new();
     for broker in router.metadata(Some(&[])).await?.brokers {
         let response = router.send(To::Broker(broker.node_id.0), &request).await?;
         check("the groups", response.error_code, None)?;
@@ -117,13 +118,15 @@ async fn describe(router: &Router, name: &str, group: &Group) -> Result<Listing,
         return Err(AdminError::Refused(format!("group {name} does not exist")));
     }
     let is_share = group.kind == GroupType::Share;
-    let (mut rows, mut total) = (Vec::new(), Some(0_i64));
+    let mut rows = Vec::new();
+    let mut total = Some(0_i64);
     for (topic, partitions) in group.partitions() {
         let indexes = Vec::from_iter(partitions.keys().copied());
         let lookup = Lookup::new(router, &topic, &indexes);
         let (starts, ends) = tokio::join!(lookup.available(EARLIEST), lookup.available(LATEST));
         for (index, readers) in partitions {
-            let (progress, end) = (group.progress_in(&topic, index), ends.get(&index).copied());
+            let progress = group.progress_in(&topic, index);
+            let end = ends.get(&index).copied();
             let offset = progress.and_then(|it| it.offset);
             let lag = match is_share {
                 true => progress.and_then(|it| it.share_lag),

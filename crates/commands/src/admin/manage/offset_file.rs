@@ -59,7 +59,9 @@ pub(super) fn parse(text: &str) -> Result<Vec<(String, Entry)>, String> {
 }
 
 fn parse_lines(text: &str) -> Result<Vec<(String, Entry)>, String> {
-    let (mut all, mut order, mut width) = (Vec::new(), [0, 1, 2], COLUMNS.len());
+    let mut all = Vec::new();
+    let mut order = [0, 1, 2];
+    let mut width = COLUMNS.len();
     for (number, line) in (1..).zip(text.split(['\n', '\r']).map(str::trim)) {
         let separator = [';', '\t', '|', ',']
             .into_iter()

@@ -117,7 +117,8 @@ impl Progress {
     }
 
     fn listing(&self, topic: &str, repaired: u64, is_detached: bool) -> Listing {
-        let (files, lost_rows) = (self.sum(|it| it.files), self.sum(|it| it.lost_rows));
+        let files = self.sum(|it| it.files);
+        let lost_rows = self.sum(|it| it.lost_rows);
         let undecodable = self.sum(|it| it.undecodable_files.unwrap_or(0));
         let errors = Vec::from_iter(self.0.iter().filter_map(|it| {
             Some(json!({"partition": it.partition, "error": it.error.as_ref()?}))

@@ -233,7 +233,8 @@ async fn describe(router: &Router, name: &str) -> Result<Listing, AdminError> {
 }
 
 async fn create(router: &Router, options: &Create) -> Result<Listing, AdminError> {
-    let (name, title) = (&options.topic, format!("topic {}", options.topic));
+    let name = &options.topic;
+    let title = format!("topic {}", options.topic);
     note_units(&options.set);
     let size = (options.partitions, options.replication_factor);
     let step = async || match topics::create(router, name, size, &options.set, options.dry_run)

@@ -48,8 +48,10 @@ pub(super) async fn trim(router: &Router, options: &Trim) -> Result<Listing, Adm
     }
     let partitions = offsets::partitions(router, topic, &options.partition).await?;
     let lookup = Lookup::new(router, topic, &partitions);
-    let (starts, mut pending) = (lookup.list(EARLIEST).await?, lookup.resolve(*to).await?);
-    let (mut rows, mut total) = (Vec::new(), 0_u64);
+    let starts = lookup.list(EARLIEST).await?;
+    let mut pending = lookup.resolve(*to).await?;
+    let mut rows = Vec::new();
+    let mut total = 0_u64;
     for ((index, new), old) in pending.iter().zip(starts.values()) {
         if matches!(to, Position::Offset(wanted) if wanted > new) {
             return Err(too_far(format!(

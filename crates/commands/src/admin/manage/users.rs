@@ -93,10 +93,8 @@ async fn list(router: &Router) -> Result<Listing, AdminError> {
 }
 
 async fn set(router: &Router, options: &Set) -> Result<Listing, AdminError> {
-    let (user, password) = (
-        &options.user,
-        read_password(options.password_file.as_deref())?,
-    );
+    let user = &options.user;
+    let password = read_password(options.password_file.as_deref())?;
     let existing = match credentials(router, user).await {
         // The change itself needs no DESCRIBE.
         Err(_) if options.mechanism.is_some() => Vec::new(),

@@ -90,10 +90,8 @@ async fn elect(
         .with_election_type(is_unclean.into())
         .with_topic_partitions(Some(topics.collect()))
         .with_timeout_ms(CHANGE_TIMEOUT_MS);
-    let (response, mut failures) = (
-        router.send(To::Controller, &request).await?,
-        BTreeMap::new(),
-    );
+    let response = router.send(To::Controller, &request).await?;
+    let mut failures = BTreeMap::new();
     check("the election", response.error_code, None)?;
     for topic in response.replica_election_results {
         for it in topic.partition_result {

@@ -128,7 +128,8 @@ async fn coordinators(router: &Router) -> Result<Vec<i32>> {
 }
 
 async fn open(router: &Router, selection: &Selection) -> Result<Open> {
-    let (mut by_leader, mut all) = (BTreeMap::<_, Vec<_>>::new(), Open::new());
+    let mut by_leader = BTreeMap::<_, Vec<_>>::new();
+    let mut all = Open::new();
     for (place, it) in selection.read(router).await? {
         if it.leader_id.0 < 0 {
             return Err(Error::NoLeader(title(&place)));

@@ -76,7 +76,8 @@ pub(super) async fn run(router: &Router, options: &Move) -> Result<Listing, Admi
     if let Some(rate) = options.throttle {
         note(&format!("--throttle is {} per second", spell_size(rate)));
     }
-    let (mut failures, mut throttle) = (Failures::new(), Throttle::default());
+    let mut failures = Failures::new();
+    let mut throttle = Throttle::default();
     if !options.dry_run {
         let result = options.execute(router, &plan, &states, &mut throttle).await;
         if options.throttle.is_some()
@@ -287,10 +288,8 @@ impl Move {
         plan: &[Target],
         states: &States,
     ) -> Result<BTreeSet<Place>, Error> {
-        let (now, logs) = (
-            self.selection.read(router).await?,
-            log_dirs::read(router, states).await?,
-        );
+        let now = self.selection.read(router).await?;
+        let logs = log_dirs::read(router, states).await?;
         let is_reached = |it: &Target| {
             let place = it.place();
             let is_in = |log: &Log, dir: (i32, &str)| {

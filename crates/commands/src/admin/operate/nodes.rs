@@ -192,7 +192,8 @@ fn find<'a>(log: &'a Quorum, node: i32, id: Option<&str>) -> Result<&'a ReplicaS
 
 /// Repeats the controller's check, because RemoveRaftVoter has no dry run.
 async fn check_majority_without(router: &Router, member: &ReplicaState) -> Result<(), AdminError> {
-    let (clock, node) = (router.clock(), member.replica_id.0);
+    let clock = router.clock();
+    let node = member.replica_id.0;
     let began = clock.instant();
     loop {
         let waited = clock.since(began);

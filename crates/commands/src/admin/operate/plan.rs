@@ -97,9 +97,12 @@ pub(super) fn check(plan: &[Target], states: &States, live: &Racks) -> Result<()
 /// Changes the number of replicas with the fewest copies. It keeps the leader and the replicas that
 /// are in sync, and then spreads over racks and brokers.
 pub(super) fn resize(states: &States, live: &Racks, factor: usize) -> Result<Vec<Target>, String> {
-    let (mut loads, mut plan) = (BTreeMap::<i32, usize>::new(), Vec::new());
+    let mut loads = BTreeMap::<i32, usize>::new();
+    let mut plan = Vec::new();
     for (place, state) in states {
-        let (old, isr, mut new) = (ids(&state.replica_nodes), ids(&state.isr_nodes), Vec::new());
+        let old = ids(&state.replica_nodes);
+        let isr = ids(&state.isr_nodes);
+        let mut new = Vec::new();
         while new.len() < factor {
             let best = old
                 .iter()

@@ -37,7 +37,8 @@ impl Throttle {
         states: &States,
         rate: i64,
     ) -> Result<()> {
-        let (mut topics, mut brokers) = (BTreeMap::<_, Vec<_>>::new(), BTreeSet::new());
+        let mut topics = BTreeMap::<_, Vec<_>>::new();
+        let mut brokers = BTreeSet::new();
         for it in plan {
             // Any replica may lead or follow during the move. Those in sync are never throttled.
             for id in ids(&states[&it.place()].replica_nodes)
@@ -131,7 +132,8 @@ async fn edit_lists(
     topic: &str,
     edit: &dyn Fn(&mut BTreeSet<String>),
 ) -> Result<()> {
-    let (topic, mut changes) = (Resource::Topic(topic), Changes::new());
+    let topic = Resource::Topic(topic);
+    let mut changes = Changes::new();
     let settings = router
         .retry(async || topic.describe(router, false).await)
         .await?;

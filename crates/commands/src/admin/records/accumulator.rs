@@ -126,8 +126,8 @@ impl Accumulator {
                 break;
             }
         }
-        let (records, uncompressed_bytes) =
-            (builder.record_count() as usize, builder.size_in_bytes());
+        let records = builder.record_count() as usize;
+        let uncompressed_bytes = builder.size_in_bytes();
         let batch = builder
             .build()
             .map_err(|error| Error::Refused(format!("cannot build a batch: {error}")))?;
@@ -147,10 +147,14 @@ impl Accumulator {
         response: &PartitionProduceResponse,
     ) -> Result<usize, Error> {
         let queue = &mut self.queues[partition as usize];
-        let (Some(batch), Some((line, _))) = (&queue.in_flight, queue.records.front()) else {
+        let Some(batch) = &queue.in_flight else {
             return Ok(0);
         };
-        let (records, code) = (batch.records, ErrorCode::from_code(response.error_code));
+        let Some((line, _)) = queue.records.front() else {
+            return Ok(0);
+        };
+        let records = batch.records;
+        let code = ErrorCode::from_code(response.error_code);
         let is_large = matches!(
             code,
             Some(ErrorCode::MessageTooLarge | ErrorCode::RecordListTooLarge)

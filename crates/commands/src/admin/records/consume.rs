@@ -103,7 +103,8 @@ pub(crate) fn consume(options: &ConsumeOptions) -> Result<Output, AdminError> {
         if let Some(count) = options.last {
             last::seek(router, &mut fetcher.cursors, count, !options.uncommitted).await?;
         }
-        let (display, progress) = (ProgressDisplay::new(), Cell::new((0, 0)));
+        let display = ProgressDisplay::new();
+        let progress = Cell::new((0, 0));
         let line = |_| {
             let (printed, left) = progress.get();
             format!(
@@ -184,20 +185,16 @@ async fn add_partitions<'a>(
     // The wanted ends come first, so that only an open transaction can make the visible ones lower.
     let wanted = resolve(&lookup, to).await?.into_values();
     lookup.is_committed = !options.uncommitted;
-    let (ends, mut omissions) = (
-        wanted.zip(lookup.list(LATEST).await?.into_values()),
-        Vec::new(),
-    );
+    let ends = wanted.zip(lookup.list(LATEST).await?.into_values());
+    let mut omissions = Vec::new();
     for ((index, next), (wanted, visible)) in resolve(&lookup, from).await?.into_iter().zip(ends) {
         if visible < wanted {
-            let (verb, last) = (
-                if options.follow {
-                    "waits"
-                } else {
-                    "is incomplete: it stops"
-                },
-                wanted - 1,
-            );
+            let verb = if options.follow {
+                "waits"
+            } else {
+                "is incomplete: it stops"
+            };
+            let last = wanted - 1;
             omissions.push(format!("partition {topic}-{index} {verb} at an open transaction, which hides offsets {visible} to {last}; --uncommitted reads them"));
         }
         fetcher.cursors.insert(

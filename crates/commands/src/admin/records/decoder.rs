@@ -77,7 +77,9 @@ impl Decoder {
         cursor: &mut Cursor,
         printer: &mut Printer,
     ) -> Result<(), Error> {
-        let (end, parts, mut known) = (cursor.next, printer.shown_parts(), Resolved::default());
+        let end = cursor.next;
+        let parts = printer.shown_parts();
+        let mut known = Resolved::default();
         self.queued_bytes = 0;
         for record in self.queue.drain(..) {
             if !printer.wants_more() {

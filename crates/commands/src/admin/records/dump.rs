@@ -27,7 +27,8 @@ pub struct DumpOptions {
 }
 
 pub(crate) fn dump_log(options: &DumpOptions) -> Result<Output, AdminError> {
-    let (mut printer, mut has_problems) = (Printer::new(options.format.clone(), u64::MAX), false);
+    let mut printer = Printer::new(options.format.clone(), u64::MAX);
+    let mut has_problems = false;
     for path in &options.files {
         let result = dump(path, &mut printer);
         if !printer.flush()? {
@@ -48,10 +49,8 @@ pub(crate) fn dump_log(options: &DumpOptions) -> Result<Output, AdminError> {
 }
 
 fn dump(path: &Path, printer: &mut Printer) -> io::Result<()> {
-    let (mut file, path) = (
-        BufReader::new(File::open(path)?),
-        std::path::absolute(path)?,
-    );
+    let mut file = BufReader::new(File::open(path)?);
+    let path = std::path::absolute(path)?;
     let (topic, index) = partition_of(&path).unwrap_or(("", -1));
     let mut has_warned = false;
     while printer.wants_more()

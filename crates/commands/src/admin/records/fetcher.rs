@@ -86,7 +86,8 @@ impl<'a> Fetcher<'a> {
 
     /// Sends one fetch to each leader of an unfinished partition.
     pub(super) async fn round(&mut self, sink: &mut Sink<'_, 'a>) -> Result<(), Error> {
-        let (mut by_leader, mut topics) = (BTreeMap::<_, Vec<_>>::new(), BTreeSet::new());
+        let mut by_leader = BTreeMap::<_, Vec<_>>::new();
+        let mut topics = BTreeSet::new();
         for (&(topic, index), cursor) in self.cursors.iter().filter(|it| it.1.remaining() > 0) {
             let leader = self
                 .router
@@ -118,14 +119,13 @@ impl<'a> Fetcher<'a> {
             let limits = (wait_ms, PARTITION_BYTES, RESPONSE_BYTES);
             fetch(self.router, leader, wanted, limits, self.is_committed)
         });
-        let (responses, mut results) = (join_all(calls).await, Vec::new());
+        let responses = join_all(calls).await;
+        let mut results = Vec::new();
         let waited_for = std::mem::take(&mut self.backlogs);
         self.has_advanced = false;
         for response in responses {
-            let (mut all, response) = (
-                Vec::new(),
-                response.map_err(|error| results.push(Err(error))),
-            );
+            let mut all = Vec::new();
+            let response = response.map_err(|error| results.push(Err(error)));
             for it in response.into_iter().flat_map(|it| it.responses) {
                 if let Some(&topic) = topics.get(it.topic.as_str()) {
                     all.extend(
@@ -159,7 +159,8 @@ impl<'a> Fetcher<'a> {
         let Some(cursor) = self.cursors.get_mut(&place) else {
             return Ok(());
         };
-        let (title, before) = (format!("partition {topic}-{index}"), cursor.next);
+        let title = format!("partition {topic}-{index}");
+        let before = cursor.next;
         let visible = if self.is_committed {
             data.last_stable_offset
         } else {
@@ -192,7 +193,9 @@ impl<'a> Fetcher<'a> {
                 }
                 ControlFlow::Continue(())
             });
-            if let (Sink::Print(printer), Some(decoder)) = (sink, &mut self.decoder) {
+            if let Sink::Print(printer) = sink
+                && let Some(decoder) = &mut self.decoder
+            {
                 decoder.print(topic, index, cursor, printer).await?;
             }
             read.map_err(|error| {

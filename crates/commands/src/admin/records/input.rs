@@ -48,8 +48,8 @@ pub(super) fn start(
     std::thread::Builder::new()
         .name("input".to_owned())
         .spawn(move || {
-            let (mut reader, mut chunk) =
-                (BufReader::with_capacity(READ_BYTES, source), Vec::new());
+            let mut reader = BufReader::with_capacity(READ_BYTES, source);
+            let mut chunk = Vec::new();
             for number in 1.. {
                 match read_line(&mut reader).transpose() {
                     None => return,

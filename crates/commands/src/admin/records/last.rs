@@ -27,10 +27,8 @@ pub(super) async fn seek<'a>(
     );
     let mut width = i64::from(count);
     while !open.is_empty() {
-        let (mut fetcher, mut seen) = (
-            Fetcher::new(router, is_committed),
-            BTreeMap::<_, VecDeque<_>>::new(),
-        );
+        let mut fetcher = Fetcher::new(router, is_committed);
+        let mut seen = BTreeMap::<_, VecDeque<_>>::new();
         for (place, &(end, _)) in &open {
             let whole = cursors[place].clone();
             fetcher.cursors.insert(
@@ -56,10 +54,8 @@ pub(super) async fn seek<'a>(
             let Some((end, missing)) = open.remove(place) else {
                 continue;
             };
-            let (newest, end) = (
-                seen.remove(place).unwrap_or_default(),
-                end.saturating_sub(width),
-            );
+            let newest = seen.remove(place).unwrap_or_default();
+            let end = end.saturating_sub(width);
             if newest.len() == missing {
                 cursor.next = newest.back().copied().unwrap_or(end);
             } else if end > cursor.next {

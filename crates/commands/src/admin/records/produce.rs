@@ -88,7 +88,8 @@ pub(crate) fn produce(options: &ProduceOptions) -> Result<Output, AdminError> {
     let is_typed = file.is_none() && io::stdin().is_terminal();
     let format = Format::new(options.connect.json, options.key_separator.as_deref());
     with_change(&options.connect, true, async |router| {
-        let (topic, acknowledged) = (&options.topic, &Cell::new(0));
+        let topic = &options.topic;
+        let acknowledged = &Cell::new(0);
         let accumulator = register(router, options).await?;
         let mut producer = Producer {
             router,
@@ -167,7 +168,8 @@ async fn expiry_ms(router: &Router, topic: &str) -> Option<i64> {
 
 impl Producer<'_> {
     async fn run(&mut self, mut receiver: Receiver<Vec<Line>>) -> Result<(), AdminError> {
-        let (router, mut chunks) = (self.router, Vec::new());
+        let router = self.router;
+        let mut chunks = Vec::new();
         while receiver.recv_many(&mut chunks, CHUNKS).await > 0 {
             let leaders = router.retry(async || router.leaders(&self.options.topic).await);
             self.accumulator.grow(leaders.await?.len());
@@ -199,7 +201,8 @@ impl Producer<'_> {
 
     /// Sends one request to each leader of a pending partition.
     async fn send_batches(&mut self) -> Result<(), Error> {
-        let (router, mut requests) = (self.router, Vec::new());
+        let router = self.router;
+        let mut requests = Vec::new();
         let pending = self.accumulator.pending();
         let lookup = Lookup::new(router, &self.options.topic, &pending);
         for (leader, indexes) in lookup.by_leader().await? {

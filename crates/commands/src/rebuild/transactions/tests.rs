@@ -43,10 +43,8 @@ fn replayed_with(
         .iter()
         .map(|(name, ms)| (partition(name), Point { ms: *ms, is_cut }));
     let mut all = Transactions::new(10_000, incomplete.collect());
-    let (key, value) = (
-        encode_key("id").unwrap(),
-        encode_value(&transaction, 1).unwrap(),
-    );
+    let key = encode_key("id").unwrap();
+    let value = encode_value(&transaction, 1).unwrap();
     assert_eq!(
         all.replay(&partition("shard"), key.clone(), Some(value)),
         Some(key)
@@ -94,7 +92,8 @@ fn a_commit_after_the_recovery_point_of_one_of_its_partitions_is_listed() {
 
 #[test]
 fn a_commit_survives_stale_partitions_if_it_is_surely_that_of_the_open_transaction() {
-    let (shared_epoch, own_epoch) = (TransactionVersion::V0, TransactionVersion::V2);
+    let shared_epoch = TransactionVersion::V0;
+    let own_epoch = TransactionVersion::V2;
     let commits = |stale: &[(&str, i64)], is_cut, version, epoch| {
         let rebuilt = Rebuilt {
             id: &partition("a"),

@@ -17,8 +17,10 @@ use crate::model::security::{AclList, AclRow, NewAcls, SearchQuery};
     responses((status = 200, description = "OK", body = AclList)),
 ))]
 pub(crate) async fn list_acls(call: Call) -> Result<Response> {
-    let (query, all) = (call.query::<SearchQuery>()?, acls::all(&call.client).await?);
-    let (has_authorizer, search) = (all.is_some(), query.search.as_deref());
+    let query = call.query::<SearchQuery>()?;
+    let all = acls::all(&call.client).await?;
+    let has_authorizer = all.is_some();
+    let search = query.search.as_deref();
     let matches = paging::matcher(search);
     let mut rows = Vec::from_iter(all.into_iter().flatten().map(row).filter(|it| {
         let is_prefix = it.pattern == PatternType::Prefixed

@@ -21,10 +21,8 @@ use crate::model::security::{
     responses((status = 200, description = "OK", body = QuotaList)),
 ))]
 pub(crate) async fn list_quotas(call: Call) -> Result<Response> {
-    let (query, mut all) = (
-        call.query::<SearchQuery>()?,
-        quotas::describe(&call.client).await?,
-    );
+    let query = call.query::<SearchQuery>()?;
+    let mut all = quotas::describe(&call.client).await?;
     let matches = paging::matcher(query.search.as_deref());
     all.retain(|entity, _| matches(&entity.to_string()));
     let (page, paging) = paging::page(all.into_iter(), query.page, query.page_size)?;
@@ -55,8 +53,9 @@ pub(crate) async fn list_quotas(call: Call) -> Result<Response> {
     responses((status = 204, description = "Done")),
 ))]
 pub(crate) async fn change_quotas(call: Call) -> Result<Response> {
-    let (change, mut entity, mut limits) =
-        (call.json::<QuotaChange>()?, Entity::default(), Vec::new());
+    let change = call.json::<QuotaChange>()?;
+    let mut entity = Entity::default();
+    let mut limits = Vec::new();
     for (key, limit) in change.limits {
         let value = match limit {
             // The cluster would remove an unknown key without an error.

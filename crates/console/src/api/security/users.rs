@@ -19,10 +19,8 @@ use crate::model::security::{
     responses((status = 200, description = "OK", body = UserList)),
 ))]
 pub(crate) async fn list_users(call: Call) -> Result<Response> {
-    let (query, mut all) = (
-        call.query::<SearchQuery>()?,
-        users::describe(&call.client).await?,
-    );
+    let query = call.query::<SearchQuery>()?;
+    let mut all = users::describe(&call.client).await?;
     let matches = paging::matcher(query.search.as_deref());
     all.retain(|name, _| matches(name));
     let (page, paging) = paging::page(all.into_iter(), query.page, query.page_size)?;
@@ -70,7 +68,8 @@ pub(crate) async fn set_password(call: Call) -> Result<Response> {
         users::to_set(&old, chosen)
     };
     for (at, &hashing) in new.iter().enumerate() {
-        let (name, password) = (name.clone(), password.clone());
+        let name = name.clone();
+        let password = password.clone();
         let request =
             tokio::task::spawn_blocking(move || users::upsertion(&name, &password, hashing));
         let result = users::alter(&call.client, &request.await.map_err(unavailable)?).await;

@@ -78,7 +78,8 @@ fn keys_match_kafka_encoding() {
         (ConsumerKey::Regex("r".into()), "\0\x10\0\x01g\0\x01r"),
     ] {
         assert_eq!(key.encode("g").unwrap(), golden);
-        let (group_id, decoded) = ("g".to_owned(), RecordKey::decode(golden.as_bytes()));
+        let group_id = "g".to_owned();
+        let decoded = RecordKey::decode(golden.as_bytes());
         assert_eq!(decoded, Ok(RecordKey::Consumer { group_id, key }));
     }
 }

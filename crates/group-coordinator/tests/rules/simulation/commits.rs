@@ -159,7 +159,8 @@ impl World {
         let mut request = member_commit(&commit.member_id, commit.epoch, index);
         request.group_instance_id.clone_from(&commit.instance_id);
         self.commits.last_offset += 1;
-        let (topic, offset) = (&mut request.topics[0], self.commits.last_offset);
+        let topic = &mut request.topics[0];
+        let offset = self.commits.last_offset;
         (topic.name, topic.id) = (self.h.cluster.topic_name(id)?.to_owned(), Some(id));
         topic.partitions[0].offset = offset;
         let refusal = self.refusal_of(commit);
@@ -182,7 +183,8 @@ impl World {
 
     /// Takes the responses that have arrived, and checks the offsets that a new owner would get.
     pub(super) fn collect_commits(&mut self) {
-        let (h, commits) = (&mut self.h, &mut self.commits);
+        let h = &mut self.h;
+        let commits = &mut self.commits;
         let done = commits.waiting.extract_if(.., |it| h.has_reply(it.0));
         for (request, partition, offset) in done.collect::<Vec<_>>() {
             match h.commit_reply(request).topics[0].partitions[0].1 {

@@ -64,11 +64,9 @@ pub(super) struct Round {
 impl Round {
     /// Returns `None` while the chain cannot be compacted. The turns of tiering report the reasons.
     pub(super) async fn plan(partition: Arc<Partition>) -> Option<Self> {
-        let (epoch, remote, config) = (
-            partition.term_epoch()?,
-            partition.chain().get()?,
-            partition.config(),
-        );
+        let epoch = partition.term_epoch()?;
+        let remote = partition.chain().get()?;
+        let config = partition.config();
         let is_delayed = partition.delays_compaction();
         if !applies_to(&config) || is_delayed && config.max_compaction_lag_ms == i64::MAX {
             return None;
@@ -77,10 +75,8 @@ impl Round {
         if is_foreign || entry::whole_end(&partition, remote.view().end_offset()?).is_some() {
             return None;
         }
-        let (facts, now_ms) = (
-            ChainFacts::of(remote.view().manifest()),
-            partition.clock.monotonic_ms(),
-        );
+        let facts = ChainFacts::of(remote.view().manifest());
+        let now_ms = partition.clock.monotonic_ms();
         if (partition.neighbours.copies).delays_round(
             partition.identity(),
             facts,
@@ -137,17 +133,21 @@ impl Round {
         &self,
         host: &Host,
     ) -> Result<CompactionReport, TieringError> {
-        let (round, host) = (self.clone(), host.clone());
+        let round = self.clone();
+        let host = host.clone();
         let work = async move { round.run(&host).await };
         let report = self.remote.background().run("compact a chain", work).await;
         report.unwrap_or(Err(TieringError::Cancelled))
     }
 
     async fn run(&self, host: &Host) -> Result<CompactionReport, TieringError> {
-        let (partition, remote, epoch) = (&self.partition, &self.remote, self.epoch);
+        let partition = &self.partition;
+        let remote = &self.remote;
+        let epoch = self.epoch;
         lineage::check(partition, remote, epoch)?;
         gaps::find(partition, remote, epoch).await?;
-        let (options, end) = (self.options(host).await?, self.plan.due_end.unwrap_or(0));
+        let options = self.options(host).await?;
+        let end = self.plan.due_end.unwrap_or(0);
         remote
             .compact(
                 end,
@@ -160,7 +160,8 @@ impl Round {
     }
 
     async fn options(&self, host: &Host) -> Result<CompactionOptions, TieringError> {
-        let (topic, broker) = (&self.config, host.config.get());
+        let topic = &self.config;
+        let broker = host.config.get();
         let threads = parallel_rounds(&broker).max(1);
         let dir = self.partition.log.log_dir();
         let disk = host

@@ -44,7 +44,9 @@ pub(super) fn measure(host: &Host, blocked: &Blocked) -> Vec<MeasuredDisk> {
         .iter()
         .filter(|it| !it.is_offline() && percent < 100)
     {
-        if let (Ok(found), Some((used, free))) = (dir.path().metadata(), dir.usage()) {
+        if let Ok(found) = dir.path().metadata()
+            && let Some((used, free)) = dir.usage()
+        {
             let measured = disks.entry(found.dev()).or_insert_with(|| MeasuredDisk {
                 disk: Disk::new(used, free, percent),
                 dirs: Vec::new(),
@@ -85,10 +87,12 @@ fn measure_log(partition: Arc<Partition>, blocked: &Blocked) -> MeasuredLog {
         Some(_) => !is_blocked && snapshot::is_uploading(&partition),
         None => !demand::is_blocked(&partition),
     };
-    let (offsets, active_base) = (partition.log.offsets(), partition.log.active_base_offset());
+    let offsets = partition.log.offsets();
+    let active_base = partition.log.active_base_offset();
     // Slower producers would only prolong an open transaction.
     let is_in_transaction = |base| offsets.last_stable < offsets.high_watermark.min(base);
-    let (mut space, mut base) = (LogSpace::default(), offsets.local_log_start);
+    let mut space = LogSpace::default();
+    let mut base = offsets.local_log_start;
     let pinned = local_retention::unpinned(&partition, Offset::MAX);
     for segment in partition.log.segment_statuses() {
         let is_tiered = segment.next_offset <= tiered_end;

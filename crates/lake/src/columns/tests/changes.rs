@@ -228,14 +228,10 @@ fn fields_that_have_coexisted_are_no_rename_in_any_order() {
         json!({"a": 5, "b": 6}),
     );
     let only = |text, row| (text, &[8, 7][..], row);
-    let (b, c) = (
-        only("int64 b = 1;", json!({"b": 7})),
-        only("int64 c = 1;", json!({"c": 7})),
-    );
-    let (a, renamed) = (
-        only("int64 a = 1;", json!({"a": 7})),
-        only("int64 b = 1;", json!({"a": 7, "b": 7})),
-    );
+    let b = only("int64 b = 1;", json!({"b": 7}));
+    let c = only("int64 c = 1;", json!({"c": 7}));
+    let a = only("int64 a = 1;", json!({"a": 7}));
+    let renamed = only("int64 b = 1;", json!({"a": 7, "b": 7}));
     for history in [
         vec![&both, &b, &c, &both],
         vec![&b, &both, &b, &a],

@@ -29,7 +29,8 @@ async fn catalog(statuses: Vec<u16>) -> (Catalog, Arc<Mutex<Vec<String>>>) {
     let seen = Arc::clone(&heads);
     strandline_env::spawn("serve a catalogue", async move {
         for status in statuses {
-            let (mut socket, mut head) = (listener.accept().await.unwrap().0, String::new());
+            let mut socket = listener.accept().await.unwrap().0;
+            let mut head = String::new();
             while !head.ends_with("\r\n\r\n") {
                 head.push(socket.read_u8().await.unwrap().into());
             }

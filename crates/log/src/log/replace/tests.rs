@@ -94,7 +94,8 @@ fn before() -> Before {
         .create_log(partition, TopicId::random(), config())
         .unwrap();
     for i in 0..SEGMENTS {
-        let (key, value) = (format!("k{i}"), format!("v{i}"));
+        let key = format!("k{i}");
+        let value = format!("v{i}");
         let shared = ("shared", value.as_str());
         log.append_as_leader(batch(&[(&key, &value), shared, shared]), 0, 0)
             .unwrap();
@@ -247,10 +248,8 @@ fn reader_never_opens_the_file_of_another_swap() {
     done.report().unwrap();
     let cleaned = log.lock_state().segments.iter().next().unwrap().id();
     let kind = SegmentFile::Log;
-    let (path, swap) = (
-        kind.path(&log.folder(), 0),
-        kind.path_with_suffix(&log.folder(), 0, SWAP),
-    );
+    let path = kind.path(&log.folder(), 0);
+    let swap = kind.path_with_suffix(&log.folder(), 0, SWAP);
     let opened = || log.open_by_name(cleaned, kind, true);
     let size = |file: fs::File| file.metadata().unwrap().len();
     let own = fs::metadata(&path).unwrap().len();

@@ -171,7 +171,6 @@ impl Disk {
     /// Simulates a power loss before op `at`. `rng` chooses which unflushed changes survive: a
     /// prefix of each directory's changes, and any subset of each file's writes and length changes.
     /// Writes may be torn.
-    #[expect(clippy::too_many_lines, reason = "a flat sequence of cases")]
     pub(crate) fn after_cut(ops: &[Op], at: usize, rng: &mut dyn FnMut(usize) -> usize) -> Self {
         let ops = &ops[..at];
         let mut disk = Self {
@@ -289,7 +288,8 @@ impl Disk {
             .cloned()
             .collect();
         for name in inside {
-            if let (Ok(rest), Some(id)) = (name.strip_prefix(from), self.names.get(&name).copied())
+            if let Ok(rest) = name.strip_prefix(from)
+                && let Some(id) = self.names.get(&name).copied()
             {
                 self.names.remove(&name);
                 self.names.insert(to.join(rest), id);

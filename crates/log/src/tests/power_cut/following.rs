@@ -41,7 +41,8 @@ impl Follower {
         // A new leader's records can have a lower epoch than the truncated ones.
         let step = self.rng.below(5).saturating_sub(2) as i32;
         let epoch = self.records().last().map_or(0, |(epoch, _)| *epoch) + step;
-        let (version, end) = (self.versions.len(), self.records().len());
+        let version = self.versions.len();
+        let end = self.records().len();
         let value = format!("{version}-{}", "x".repeat(self.rng.below(200)));
         let mut batch = batch(&[("k".to_owned(), value.clone())]);
         batch.set_offset_and_epoch(end as i64, epoch);
@@ -98,10 +99,8 @@ fn power_loss_never_mixes_truncated_and_new_records() {
         let begun = begun.unwrap();
         for _ in 0..40 {
             let at = begun + 1 + rng.below(ops.len() - begun);
-            let (flushed, version) = (
-                last_mark(&ops[..at], "flushed"),
-                last_mark(&ops[..at], "version"),
-            );
+            let flushed = last_mark(&ops[..at], "flushed");
+            let version = last_mark(&ops[..at], "version");
             let target = TempDir::new().unwrap();
             let disk = Disk::after_cut(&ops, at, &mut |end| rng.below(end));
             disk.write_to(root.path(), target.path()).unwrap();

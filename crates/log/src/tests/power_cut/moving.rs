@@ -20,7 +20,8 @@ fn fill(log: &Log, history: &mut History, count: usize) {
 /// Moves a log that grows before, during and after the move. Marks each durable end offset.
 fn moved(root: &Path, history: &mut History) {
     let [source, target] = DIRS.map(|name| open(&root.join(name)));
-    let (id, config) = (TopicId::random(), config("plain"));
+    let id = TopicId::random();
+    let config = config("plain");
     let log = source.create_log(partition("plain"), id, config).unwrap();
     fill(&log, history, 8);
     log.set_high_watermark(8);
@@ -39,7 +40,8 @@ fn moved(root: &Path, history: &mut History) {
 
 #[test]
 fn a_power_loss_during_a_move_leaves_one_log_with_all_durable_records() {
-    let (root, mut history) = (TempDir::new().unwrap(), History::new());
+    let root = TempDir::new().unwrap();
+    let mut history = History::new();
     journal::begin(root.path());
     moved(root.path(), &mut history);
     let ops = journal::end(root.path());

@@ -4,15 +4,12 @@ use super::*;
 
 /// Returns all readable records, and the subset that a `read_committed` consumer sees.
 pub(super) fn read(log: &Log) -> (History, History) {
-    let (mut at, mut found) = (
-        log.log_start_offset().max(log.local_log_start_offset()),
-        History::new(),
-    );
-    let (end, mut committed) = (log.log_end_offset(), History::new());
-    let (stable, aborted) = (
-        log.last_stable_offset(),
-        log.aborted_transactions(0, end).unwrap(),
-    );
+    let mut at = log.log_start_offset().max(log.local_log_start_offset());
+    let mut found = History::new();
+    let end = log.log_end_offset();
+    let mut committed = History::new();
+    let stable = log.last_stable_offset();
+    let aborted = log.aborted_transactions(0, end).unwrap();
     while at < log.log_end_offset() {
         let read = log.read(at, 500, Offset::MAX, true).unwrap();
         assert!(read.end_offset > at, "{} lacks {at}", log.partition());
@@ -52,7 +49,6 @@ fn table<'h>(
 
 /// Checks recovery from a power loss before op `at`. `rng` chooses which unflushed changes
 /// survive.
-#[expect(clippy::too_many_lines, reason = "a flat sequence of cases")]
 pub(super) fn check(
     root: &Path,
     ops: &[Op],
@@ -75,7 +71,8 @@ pub(super) fn check(
     for log in load(&dir) {
         let name = log.partition().topic.to_string();
         let which = NAMES.iter().position(|n| *n == name).unwrap();
-        let (end, done) = (log.log_end_offset(), &done[which]);
+        let end = log.log_end_offset();
+        let done = &done[which];
         log.set_high_watermark(end);
         let (mut found, mut committed) = read(&log);
         let start = log.log_start_offset();
@@ -99,7 +96,8 @@ pub(super) fn check(
                 Some(record),
                 "{name}, offset {offset}"
             );
-            let (epoch, expected) = (log.epoch_for_offset(*offset), done.epoch(*offset));
+            let epoch = log.epoch_for_offset(*offset);
+            let expected = done.epoch(*offset);
             assert_eq!(epoch, Some(expected), "R-9: {name}, offset {offset}");
         }
         if name == "table" {

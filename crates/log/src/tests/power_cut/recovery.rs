@@ -9,7 +9,8 @@ use crate::{LeaderEpochs, RemoteStart, sys};
 /// Writes several flushed segments, corrupts the second, and returns their base offsets.
 fn damaged(root: &Path, history: &mut History) -> Vec<Offset> {
     let dir = open(root);
-    let (id, config) = (TopicId::random(), config("plain"));
+    let id = TopicId::random();
+    let config = config("plain");
     let log = dir.create_log(partition("plain"), id, config).unwrap();
     for offset in 0..40 {
         let pair = ("k".to_owned(), format!("v{offset}-{}", "x".repeat(100)));
@@ -71,7 +72,8 @@ fn a_producer_whose_batches_were_deleted_survives_a_power_cut_during_the_stop() 
     let root = TempDir::new().unwrap();
     journal::begin(root.path());
     let dir = open(root.path());
-    let (id, config) = (TopicId::random(), config("plain"));
+    let id = TopicId::random();
+    let config = config("plain");
     let log = dir.create_log(partition("plain"), id, config).unwrap();
     let pair = ("k".to_owned(), "v".to_owned());
     for pid in PRODUCERS {
@@ -112,7 +114,8 @@ fn segments_after_lost_unflushed_records_are_deleted() {
     for (name, left) in [("plain", 0), ("plain", 1), ("table", 0), ("table", 1)] {
         let root = TempDir::new().unwrap();
         let dir = open(root.path());
-        let (id, config) = (TopicId::random(), config(name));
+        let id = TopicId::random();
+        let config = config(name);
         let log = dir.create_log(partition(name), id, config).unwrap();
         let pair = ("k".to_owned(), "v".to_owned());
         let send = |log: &Log, sequence: i32| {
@@ -164,7 +167,8 @@ fn records_lost_at_the_log_start_end_the_log() {
 fn offsets_after_losing(lost: &[Offset], start: Offset) -> (Offset, Offset) {
     let root = TempDir::new().unwrap();
     let dir = open(root.path());
-    let (id, config) = (TopicId::random(), config("plain"));
+    let id = TopicId::random();
+    let config = config("plain");
     let log = dir.create_log(partition("plain"), id, config).unwrap();
     dir.checkpoint().unwrap();
     let pair = ("k".to_owned(), "v".to_owned());
@@ -218,7 +222,8 @@ fn flushed_records_survive_a_power_loss_during_retention() {
     log.flush().unwrap();
     let ops = journal::end(root.path());
     for seed in 0..20 {
-        let (target, mut rng) = (TempDir::new().unwrap(), Rng(seed));
+        let target = TempDir::new().unwrap();
+        let mut rng = Rng(seed);
         let disk = Disk::after_cut(&ops, ops.len(), &mut |end| rng.below(end));
         disk.write_to(root.path(), target.path()).unwrap();
         let dir = open(target.path());
@@ -242,7 +247,8 @@ fn compaction_gap_survives_the_loss_of_the_checkpoints() {
 fn compaction_gap_survives_kills_without(checkpoints: &[&str]) {
     let root = TempDir::new().unwrap();
     let dir = open(root.path());
-    let (id, config) = (TopicId::random(), config("table"));
+    let id = TopicId::random();
+    let config = config("table");
     let log = dir.create_log(partition("table"), id, config).unwrap();
     dir.checkpoint().unwrap();
     for (key, size) in [("a", 800), ("b", 1), ("b", 1200), ("c", 1000)] {
@@ -302,7 +308,8 @@ fn leader_epochs_of_flushed_records_survive_a_power_loss() {
     let root = TempDir::new().unwrap();
     journal::begin(root.path());
     let dir = open(root.path());
-    let (id, config) = (TopicId::random(), config("tiered"));
+    let id = TopicId::random();
+    let config = config("tiered");
     let log = dir.create_log(partition("tiered"), id, config).unwrap();
     let append = |epoch| {
         let pair = ("k".to_owned(), "v".to_owned());
@@ -342,7 +349,8 @@ fn a_producer_whose_batches_were_deleted_survives_a_power_cut() {
         let root = TempDir::new().unwrap();
         journal::begin(root.path());
         let dir = open(root.path());
-        let (id, config) = (TopicId::random(), config("plain"));
+        let id = TopicId::random();
+        let config = config("plain");
         let log = dir.create_log(partition("plain"), id, config).unwrap();
         let pair = ("k".to_owned(), "v".to_owned());
         let batch = built(
@@ -372,7 +380,8 @@ fn a_producer_whose_batches_were_deleted_survives_a_power_cut() {
 // S-31
 #[test]
 fn a_log_that_begins_at_the_tiered_end_survives_a_power_cut() {
-    let (root, target) = (TempDir::new().unwrap(), TempDir::new().unwrap());
+    let root = TempDir::new().unwrap();
+    let target = TempDir::new().unwrap();
     journal::begin(root.path());
     let start = RemoteStart {
         next_offset: 40,

@@ -39,7 +39,8 @@ fn filled(root: &Path, epochs: &[i32]) -> (Arc<LogDir>, Arc<Log>) {
 
 /// Returns a copy of `root` that has all written records, but no other unflushed change.
 fn lose_power(root: &Path) -> TempDir {
-    let (ops, target) = (journal::end(root), TempDir::new().unwrap());
+    let ops = journal::end(root);
+    let target = TempDir::new().unwrap();
     let disk = Disk::after_cut(&ops, ops.len(), &mut |_| 0);
     disk.write_to(root, target.path()).unwrap();
     let file = sys::open(&segment(target.path()), false).unwrap();

@@ -84,7 +84,9 @@ impl Replica {
             producer_snapshot: bytes::Bytes::new(),
         };
         self.log.delete().unwrap();
-        let (name, id, config) = (partition("tiered"), self.log.topic_id(), config("tiered"));
+        let name = partition("tiered");
+        let id = self.log.topic_id();
+        let config = config("tiered");
         let log = if entries.is_empty() {
             self.dir.create_log(name, id, config)
         } else {
@@ -101,7 +103,8 @@ impl Replica {
         }
         let root = self.dir.path().to_path_buf();
         drop((self.log, self.dir));
-        let (dir, full) = (open(&root), Mutex::new(None));
+        let dir = open(&root);
+        let full = Mutex::new(None);
         let loaded = dir.load_logs(&|partition, _| {
             // The disk is full during the first attempt only.
             let mut full = full.lock();
@@ -128,10 +131,8 @@ fn check_recovered(root: &Path, expected: &Expected) {
     let Some(log) = load(&dir).pop() else {
         return assert_eq!(expected.flushed, 0, "the log is missing");
     };
-    let (allowed, end) = (
-        expected.flushed..=expected.entries.len(),
-        log.log_end_offset(),
-    );
+    let allowed = expected.flushed..=expected.entries.len();
+    let end = log.log_end_offset();
     assert!(
         allowed.contains(&(end as usize)),
         "the log ends at {end}, not in {allowed:?}"
@@ -157,7 +158,8 @@ fn check_recovered(root: &Path, expected: &Expected) {
 fn replay(events: &[DiskEvent], rng: &mut Rng) {
     let root = TempDir::new().unwrap();
     journal::begin(root.path());
-    let (mut replica, mut cuts) = (Replica::new(root.path()), Vec::new());
+    let mut replica = Replica::new(root.path());
+    let mut cuts = Vec::new();
     for event in events {
         replica = replica.apply(event);
         if matches!(event, DiskEvent::Recreate(_)) || rng.below(10) == 0 {

@@ -162,7 +162,8 @@ fn replies_of_the_balancer_keep_their_bytes() {
 #[test]
 fn replies_between_brokers_keep_their_bytes() {
     let field = |field: &[u8]| [b"\0\0\0\0\0\0\x01\x01", field].concat();
-    let (busy, usage) = (unavailable("x"), field(b"\xd7\xa6\x01\x017"));
+    let busy = unavailable("x");
+    let usage = field(b"\xd7\xa6\x01\x017");
     assert_eq!(exchange(&AskUsage(()), Ok(7), &usage), Ok(7));
     let peer = field(b"\xf1\xa6\x01\x08{\"Ok\":7}");
     assert_eq!(exchange(&AskPeer(0), Ok(7), &peer), Ok(7));
@@ -183,7 +184,8 @@ fn replies_between_brokers_keep_their_bytes() {
     let letters = field(b"\x8f\xa7\x01\x0b{\"Ok\":null}");
     assert_eq!(exchange(&AskLetters(raw("")), Ok(()), &letters), Ok(()));
 
-    let (ask, answer) = (AskConsole(raw("")), field(b"\x84\xa7\x01\x01x"));
+    let ask = AskConsole(raw(""));
+    let answer = field(b"\x84\xa7\x01\x01x");
     assert_eq!(exchange(&ask, Ok(raw("x")), &answer).unwrap().0, "x");
     for (refusal, bytes) in [
         (busy, field(b"\x86\xa7\x01\x13{\"unavailable\":\"x\"}")),

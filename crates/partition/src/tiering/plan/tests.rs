@@ -61,7 +61,8 @@ fn chain(state: &mut State) -> &mut ChainState {
 
 /// Returns the steps of a turn in which no step changes anything.
 fn steps(state: &State, now: Now) -> Vec<Step> {
-    let (mut state, mut steps) = (state.clone(), Vec::new());
+    let mut state = state.clone();
+    let mut steps = Vec::new();
     while let Some((step, turn)) = next_step(&state, now) {
         state.turn = turn;
         steps.push(step);
@@ -234,7 +235,8 @@ fn missing_offsets_are_examined_before_any_commit() {
 #[test]
 fn local_copies_go_only_if_the_chain_has_this_log() {
     assert_eq!(steps(&idle(), NOW), [Step::Verify, Step::DeleteLocal(10)]);
-    let (mut taken, mut other) = (idle(), idle());
+    let mut taken = idle();
+    let mut other = idle();
     (
         chain(&mut taken).was_taken_over,
         other.progress.is_other_log,

@@ -139,7 +139,8 @@ fn each_kind_backs_off_up_to_its_own_limit() {
         (Kind::Compaction, true, 1000, 3_600_000),
         (Kind::Restart, false, 500, 5000),
     ] {
-        let (mut rig, mut waits) = (Rig::new(kind), Vec::new());
+        let mut rig = Rig::new(kind);
+        let mut waits = Vec::new();
         for _ in 0..100 {
             assert_eq!(rig.start_all(&[0]), [0]);
             rig.end(0, &failed(is_permanent));

@@ -36,7 +36,8 @@ impl Store {
 
     pub(super) fn step(&mut self, random: &mut Random, has_faults: bool) {
         let mut is_faulty = || has_faults && random.below(10) == 0;
-        let (is_lost, is_odd) = (is_faulty(), is_faulty());
+        let is_lost = is_faulty();
+        let is_odd = is_faulty();
         if random.below(2) == 0 {
             self.commit(
                 !is_lost,
@@ -79,7 +80,8 @@ impl Store {
     }
 
     fn loaded(&self) -> StateShard {
-        let (mut shard, mut loader) = (StateShard::default(), StateLoader::default());
+        let mut shard = StateShard::default();
+        let mut loader = StateLoader::default();
         let record = self.committed.as_ref().unwrap();
         loader.feed(&record.key, record.value.as_deref()).unwrap();
         shard.start(loader);
