@@ -1,7 +1,11 @@
 //! Keeps log filters working that name a module by its path in an earlier release.
 
-/// For each crate, the released and the current paths of modules that write log lines.
-const MOVED: [(&str, &[(&str, &str)]); 2] = [
+/// A module's path in a release, and its current path. Both leave out the crate.
+type Move = (&'static str, &'static str);
+
+/// For each crate, the moved modules that write log lines. A row also covers the module's children.
+/// When a module moves again, update its rows and add one for its last released path.
+const MOVED: &[(&str, &[Move])] = &[
     (
         "strandline_broker",
         &[
@@ -62,35 +66,47 @@ const MOVED: [(&str, &[(&str, &str)]); 2] = [
 
 /// Adds a directive for the current path of each moved module that `directives` select.
 pub(crate) fn with_current_paths(directives: &str) -> String {
-    let mut given: Vec<_> = directives
-        .split(',')
-        .filter_map(|it| it.trim().split_once('='))
-        .collect();
-    // The last directive for a target wins, so the most specific one must come last.
-    given.sort_by_key(|(target, _)| target.len());
-    let mut added = String::new();
-    for (target, level) in given {
-        for path in current_paths(target) {
-            added.extend([&path, "=", level, ","]);
+    // The last directive for a target wins. So a translation follows its original, which lets a later
+    // change under either name override it. What a module only inherits from a shorter name comes first.
+    let mut inherited = Vec::new();
+    let mut named = Vec::new();
+    for directive in directives.split(',') {
+        named.push(directive.to_owned());
+        // The target ends at a span or a level. Both are optional.
+        let directive = directive.trim();
+        let (target, rest) =
+            directive.split_at(directive.find(['[', '=']).unwrap_or(directive.len()));
+        let Some((name, path)) = target.split_once("::") else {
+            continue;
+        };
+        let translate = |path: &str| format!("{name}::{path}{rest}");
+        let renamed = renamed_paths(name, path);
+        named.extend(renamed.iter().map(|new| translate(new)));
+        for (old, new) in modules_of(name) {
+            let is_selected =
+                new.starts_with(path) || renamed.iter().any(|parent| new.starts_with(parent));
+            if old.starts_with(path) && !is_selected {
+                inherited.push((target.len(), translate(new)));
+            }
         }
     }
-    added + directives
+    inherited.sort_by_key(|(specificity, _)| *specificity);
+    let inherited = inherited.into_iter().map(|(_, directive)| directive);
+    inherited.chain(named).collect::<Vec<_>>().join(",")
 }
 
-fn current_paths(target: &str) -> impl Iterator<Item = String> {
-    let (name, path) = target.split_once("::").unwrap_or_default();
-    let moved = MOVED
-        .iter()
-        .filter(move |it| it.0 == name)
-        .flat_map(|it| it.1);
-    moved.filter_map(move |(old, new)| {
-        let child = path.strip_prefix(old).filter(|rest| rest.starts_with("::"));
-        let has_left = old.starts_with(path) && !new.starts_with(path);
-        Some(format!(
-            "{name}::{new}{}",
-            child.or(has_left.then_some(""))?
-        ))
-    })
+fn modules_of(name: &str) -> impl Iterator<Item = &'static Move> {
+    let of_crate = MOVED.iter().filter(move |(known, _)| *known == name);
+    of_crate.flat_map(|(_, modules)| *modules)
+}
+
+/// Returns the current paths of `path`, if it is a moved module or is within one.
+fn renamed_paths(name: &str, path: &str) -> Vec<String> {
+    let rename = |(old, new): &Move| {
+        let child = path.strip_prefix(old)?;
+        (child.is_empty() || child.starts_with(':')).then(|| format!("{new}{child}"))
+    };
+    modules_of(name).filter_map(rename).collect()
 }
 
 #[cfg(test)]
@@ -102,11 +118,15 @@ mod tests {
 
     use super::*;
 
+    fn logs_debug(filter: &str, target: &str) -> bool {
+        let targets: Targets = with_current_paths(filter).parse().unwrap();
+        targets.would_enable(target, &Level::DEBUG)
+    }
+
     #[test]
     fn a_released_filter_selects_the_same_lines() {
         let filter = "info,strandline_hosting::partition::export=warn,strandline_hosting::partition=debug,\
                       strandline_broker::followers::restart=debug";
-        let targets: Targets = with_current_paths(filter).parse().unwrap();
         for (target, is_debug) in [
             ("strandline_hosting::tiering::upload", true),
             ("strandline_hosting::work::scheduler", false),
@@ -114,23 +134,59 @@ mod tests {
             ("strandline_broker::replication::followers::restart", true),
             ("strandline_broker::replication::followers", false),
         ] {
-            assert_eq!(
-                targets.would_enable(target, &Level::DEBUG),
-                is_debug,
-                "{target}"
-            );
+            assert_eq!(logs_debug(filter, target), is_debug, "{target}");
         }
     }
 
     #[test]
+    fn an_old_name_its_prefixes_and_its_parents_select_the_module() {
+        for (name, modules) in MOVED {
+            for (old, new) in *modules {
+                let target = format!("{name}::{new}");
+                for length in 1..=old.len() {
+                    let logger = format!("{name}::{}", &old[..length]);
+                    assert!(
+                        logs_debug(&format!("info,{logger}=debug"), &target),
+                        "{logger}"
+                    );
+                    assert!(
+                        !logs_debug(&format!("debug,{logger}=info"), &target),
+                        "{logger}"
+                    );
+                }
+                let without_level = format!("info,{name}::{old}");
+                assert!(logs_debug(&without_level, &target), "{without_level}");
+            }
+        }
+    }
+
+    #[test]
+    fn the_later_of_the_old_and_the_current_name_wins() {
+        let old = "strandline_broker::heartbeat";
+        let new = "strandline_broker::cluster::heartbeat";
+        assert!(logs_debug(&format!("{new}=info,{old}=debug"), new));
+        assert!(!logs_debug(&format!("{old}=debug,{new}=info"), new));
+    }
+
+    #[test]
+    fn a_translation_keeps_the_span() {
+        assert_eq!(
+            with_current_paths("strandline_broker::heartbeat[run{id=1}]=debug"),
+            "strandline_broker::heartbeat[run{id=1}]=debug,\
+             strandline_broker::cluster::heartbeat[run{id=1}]=debug"
+        );
+    }
+
+    #[test]
     fn every_current_path_exists() {
-        for ((_, moved), folder) in MOVED.iter().zip(["../../broker/src", "../hosting/src"]) {
-            let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join(folder);
-            for (_, new) in *moved {
-                assert!(
-                    folder.join(new.replace("::", "/") + ".rs").is_file(),
-                    "{new}"
-                );
+        let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+        for (name, modules) in MOVED {
+            let folder = name.trim_start_matches("strandline_").replace('_', "-");
+            for (_, new) in *modules {
+                let file = format!("{folder}/src/{}.rs", new.replace("::", "/"));
+                let exists =
+                    root.join(&file).is_file() || root.join("crates").join(&file).is_file();
+                assert!(exists, "{name}::{new}");
             }
         }
     }
