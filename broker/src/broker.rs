@@ -19,11 +19,11 @@ use strandline_types::{BrokerId, TopicPartition};
 use strandline_zones::{Parcels, Zones};
 
 use crate::cluster::balancer::Balancer;
-use crate::cluster::contacts::Contacts;
-use crate::cluster::departures::Departures;
+use crate::cluster::client_metadata::ClientMetadata;
+use crate::cluster::last_contact::LastContact;
+use crate::cluster::leaving_brokers::LeavingBrokers;
 use crate::cluster::links::{BrokerPeers, Links};
 use crate::cluster::peers::Peers;
-use crate::cluster::served::Served;
 use crate::coordinators::settings;
 use crate::coordinators::{GroupCoordinators, MarkerWriter, RetryPolicy, TransactionCoordinators};
 use crate::export::Participant;
@@ -49,13 +49,13 @@ pub(crate) struct Broker {
     pub(crate) previous_epoch: Option<i64>,
     /// Whether the log directories appeared complete at startup but could not be checked against
     /// the bucket.
-    pub(crate) vouches_without_bucket: bool,
+    pub(crate) is_complete_without_bucket: bool,
     pub(crate) cluster_id: String,
     pub(crate) config: Arc<LiveConfig>,
     pub(crate) clock: Clock,
     pub(crate) started: Instant,
     pub(crate) metadata: Metadata,
-    pub(crate) served: Served,
+    pub(crate) client_metadata: ClientMetadata,
     pub(crate) authorization: Arc<Authorization>,
     pub(crate) controller: Arc<Controller>,
     pub(crate) log_dirs: Arc<LogDirs>,
@@ -76,8 +76,8 @@ pub(crate) struct Broker {
     pub(crate) zones: Zones,
     /// `None` without a bucket.
     pub(crate) parcels: Option<Arc<Parcels>>,
-    pub(crate) contacts: Arc<Contacts>,
-    pub(crate) departures: Departures,
+    pub(crate) last_contact: Arc<LastContact>,
+    pub(crate) leaving_brokers: LeavingBrokers,
     pub(crate) sessions: FetchSessions,
     pub(crate) quotas: Arc<Quotas>,
     pub(crate) console_quotas: ConsoleQuotas,
@@ -103,12 +103,12 @@ pub(crate) struct Broker {
 impl Broker {
     /// Returns the metadata that clients see.
     pub(crate) fn image(&self) -> Arc<Image> {
-        self.served.image()
+        self.client_metadata.image()
     }
 
     /// Returns the source, if this is a replay broker.
     pub(crate) fn replay(&self) -> Option<&Replay> {
-        self.served.replay.as_deref()
+        self.client_metadata.replay.as_deref()
     }
 
     /// Returns the components shared by the tasks that work on this broker's partitions.

@@ -4,13 +4,13 @@
 pub(crate) mod auto_create;
 pub(crate) mod balancer;
 pub(crate) mod calls;
+pub(crate) mod client_metadata;
 pub(crate) mod configs;
-pub(crate) mod contacts;
-pub(crate) mod departures;
+pub(crate) mod health_queries;
 pub(crate) mod heartbeat;
 pub(crate) mod identities;
+pub(crate) mod last_contact;
 pub(crate) mod leader_balance;
+pub(crate) mod leaving_brokers;
 pub(crate) mod links;
 pub(crate) mod peers;
-pub(crate) mod served;
-pub(crate) mod siblings;

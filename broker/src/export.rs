@@ -5,7 +5,7 @@
 mod capture;
 mod exporter;
 mod final_cut;
-mod holder;
+mod kept_logs;
 pub(crate) mod messages;
 mod metrics;
 mod next_cut;

@@ -3,9 +3,9 @@
 
 pub(crate) mod calls;
 pub(crate) mod erasure;
-pub(crate) mod lines;
 pub(crate) mod listing;
-mod orphans;
+pub(crate) mod log_lines;
+mod orphaned_transactions;
 pub(crate) mod repair_table;
 pub(crate) mod rewinds;
 pub(crate) mod table_queries;

@@ -20,11 +20,11 @@ mod registration;
 mod replay;
 mod sasl;
 mod security;
+mod split_brain;
 mod start;
 mod stop;
 mod tier;
 mod tls;
-mod twin;
 
 use std::io::Write;
 use std::net::SocketAddr;
@@ -49,7 +49,7 @@ use strandline_tiering::LastRun;
 use tokio::net::TcpListener;
 
 use crate::broker::Broker;
-use crate::cluster::siblings::Questions;
+use crate::cluster::health_queries::HealthQueries;
 use crate::console;
 use crate::export;
 use crate::history;
@@ -257,13 +257,13 @@ fn start_tasks(
     history::start(broker, shutdown);
     tier::start_tiering(broker, registry, shutdown);
     bucket_survey::start(&broker.host(), &broker.metadata, shutdown);
-    let questions = Questions {
+    let questions = HealthQueries {
         quick: broker.peers(),
         slow: broker.peers(),
         pings: broker.peers(),
-        relief: broker.peers(),
+        urgent_peers: broker.peers(),
         repairs: broker.peers(),
-        contacts: Arc::clone(&broker.contacts),
+        last_contact: Arc::clone(&broker.last_contact),
         metadata: broker.metadata.clone(),
     };
     strandline_hosting::health::start(&broker.host(), Arc::new(questions), shutdown);

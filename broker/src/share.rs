@@ -2,10 +2,10 @@
 
 pub(crate) mod buffer;
 pub(crate) mod dead_letters;
-pub(crate) mod keeper;
 mod metrics;
 pub(crate) mod queue;
 pub(crate) mod queues;
 pub(crate) mod run;
 pub(crate) mod settings;
 pub(crate) mod states;
+pub(crate) mod task;

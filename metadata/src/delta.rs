@@ -51,9 +51,9 @@ impl Delta {
                 image.undo.end(*key);
             }
             Record::BrokerDefaults(record) => image.cluster.set_defaults(record)?,
-            Record::Rewind(record) => image.past.rewind(record),
-            Record::KeptOutcome(record) => image.past.keep_outcome(*record),
-            Record::RestoredTopic(record) => image.past.restore(record),
+            Record::Rewind(record) => image.rewind_history.rewind(record),
+            Record::KeptOutcome(record) => image.rewind_history.keep_outcome(*record),
+            Record::RestoredTopic(record) => image.rewind_history.restore(record),
             Record::AbandonReplicas(id, index) => image.topics.abandon_replicas(*id, *index)?,
             Record::Import(record) => image.import = record.clone().map(Arc::from),
             Record::CopiedAcls(record) => image.copied_acls = Some(record.clone().into()),
@@ -97,7 +97,7 @@ impl Delta {
     pub(crate) fn finish(mut self, offset: i64, epoch: u64) -> Image {
         for id in self.removed {
             if self.image.topics.by_id(id).is_none() && self.image.undo.topic(id).is_none() {
-                self.image.past.forget(id);
+                self.image.rewind_history.forget(id);
             }
         }
         self.image.offset = offset;

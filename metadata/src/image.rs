@@ -8,10 +8,10 @@ mod cluster;
 mod configs;
 mod features;
 mod partition;
-mod past;
 mod producer_ids;
 mod quotas;
 pub(crate) mod retention;
+mod rewind_history;
 mod scram;
 mod sorted_map;
 mod topics;
@@ -32,9 +32,9 @@ pub use cluster::{BrokerImage, ClusterImage};
 pub use configs::{ConfigMap, ConfigsImage};
 pub use features::FeaturesImage;
 pub use partition::PartitionImage;
-pub use past::PastImage;
 pub use producer_ids::ProducerIdsImage;
 pub use quotas::{AppliedQuota, QuotaValues, QuotasImage};
+pub use rewind_history::RewindHistory;
 pub use scram::ScramImage;
 pub(crate) use sorted_map::Change;
 pub use topics::{TopicImage, TopicsImage};
@@ -61,7 +61,7 @@ pub struct Image {
     pub(crate) features: FeaturesImage,
     pub(crate) scram: ScramImage,
     pub(crate) undo: UndoImage,
-    pub(crate) past: PastImage,
+    pub(crate) rewind_history: RewindHistory,
     pub(crate) import: Option<Arc<ImportRecord>>,
     pub(crate) copied_acls: Option<Arc<CopiedAcls>>,
 }
@@ -85,7 +85,7 @@ impl Image {
             features: FeaturesImage::default(),
             scram: ScramImage::default(),
             undo: UndoImage::default(),
-            past: PastImage::default(),
+            rewind_history: RewindHistory::default(),
             import: None,
             copied_acls: None,
         }
@@ -200,8 +200,8 @@ impl Image {
     }
 
     /// Returns the partitions' rewinds.
-    pub fn past(&self) -> &PastImage {
-        &self.past
+    pub fn rewind_history(&self) -> &RewindHistory {
+        &self.rewind_history
     }
 
     /// Calls `each` with the records that rebuild this image, in replay order. These records form
@@ -227,7 +227,7 @@ impl Image {
         self.quotas.records(&mut each);
         self.scram.records(&mut each);
         self.undo.records(&mut each);
-        self.past.records(&mut each);
+        self.rewind_history.records(&mut each);
         if let Some(known) = self.copied_acls() {
             each(Record::CopiedAcls(Box::new(known.clone())));
         }

@@ -40,9 +40,9 @@ pub use controller::cluster::BrokerRegistration;
 pub use controller::configs::{AlterConfigs, ConfigAlteration, ConfigChange, ConfigOp, altered};
 pub use controller::copied_acls::AclChanges;
 pub use controller::features::FeatureUpdate;
-pub use controller::gone::stranded;
 pub use controller::health::HandOver;
 pub use controller::import::ChangeImport;
+pub use controller::lost_brokers::awaiting_lost_brokers;
 pub use controller::partitions::{AlterPartition, Election, ElectionResult, ReplicaEnd};
 pub use controller::producer_ids::{PRODUCER_ID_BLOCK_SIZE, ProducerIdBlock};
 pub use controller::quotas::{AlterQuotas, QuotaAlteration};
@@ -63,7 +63,7 @@ pub use image::{
     PartitionImage, ProducerIdsImage, ScramImage, TopicImage, TopicsImage,
 };
 pub use image::{AppliedQuota, QuotaValues, QuotasImage};
-pub use image::{PastImage, RetentionHold, UndoImage};
+pub use image::{RetentionHold, RewindHistory, UndoImage};
 pub use invariants::check as check_invariants;
 pub use links::{BrokenLink, LinkTest};
 pub use options::{ClusterOptions, FormationGate, MetadataOptions, Permit};

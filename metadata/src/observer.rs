@@ -213,7 +213,7 @@ impl Observer {
         let Ok(response) = client.call(request, PULL_TIMEOUT).await else {
             return false;
         };
-        self.peers.doubt(address);
+        self.peers.suspect(address);
         let pulled = match apply_pull_response(&response, &image) {
             Ok(pulled) => pulled,
             Err(error) => {
@@ -264,7 +264,7 @@ async fn find_cluster(peers: &Peers, voters: &[VoterAddress]) -> (String, Status
             if let Some(found) = status.and_then(|it| Some((it.cluster_id.clone()?, it))) {
                 return found;
             }
-            peers.doubt(&voter.address);
+            peers.suspect(&voter.address);
         }
         tracing::debug!("no voter of the metadata quorum has responded yet");
         peers.clock.sleep(RETRY_BACKOFF).await;

@@ -15,9 +15,9 @@ use crate::record::SETTINGS_VERSION;
 
 /// Decides whether voters with empty directories may form a new cluster, or join one.
 pub trait FormationGate: Send + Sync + std::fmt::Debug {
-    /// Called repeatedly on one voter, and may wait a little. `stranded` is the last log entry of a
+    /// Called repeatedly on one voter, and may wait a little. `minority_entry` is the last log entry of a
     /// minority of voters that still has metadata. No cluster forms in that case.
-    fn check(&self, stranded: Option<u64>) -> BoxFuture<'_, Permit>;
+    fn check(&self, minority_entry: Option<u64>) -> BoxFuture<'_, Permit>;
 
     /// Called repeatedly on every voter while all voters are empty. `false` ends the start.
     fn may_stay(&self) -> BoxFuture<'_, bool>;

@@ -31,7 +31,7 @@ pub(crate) const LINK_REPORT: u8 = 6;
 /// The only byte of a ping. The response is empty.
 const PING: u8 = 3;
 
-/// A doubtful connection is replaced at most this often.
+/// A suspect connection is replaced at most this often.
 const RECONNECT_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The clients and their creation times, by address and expected node.
@@ -115,7 +115,7 @@ impl Peers {
 
     /// Lets the next call resolve the name again, unless the connection has reached the node that
     /// the settings list at this address.
-    pub(crate) fn doubt(&self, address: &str) {
+    pub(crate) fn suspect(&self, address: &str) {
         let mut clients = self.clients.lock();
         let key = (address.to_owned(), None);
         if let Some((client, created)) = clients.get(&key)

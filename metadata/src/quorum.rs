@@ -8,6 +8,7 @@
 //! times out. Later requests cannot overtake that request (D-15), except an unclean election that
 //! waits for reports.
 
+mod background_tasks;
 mod brokers;
 pub(crate) mod calls;
 mod duplicate_ids;
@@ -15,13 +16,12 @@ mod formation;
 mod joiner;
 pub(crate) mod messages;
 mod options;
+mod rejoin;
 pub(crate) mod retry;
-mod returning;
 mod service;
 mod sessions;
 mod stalled;
 mod start;
-mod upkeep;
 mod voter_ids;
 
 use std::sync::Arc;
@@ -358,7 +358,7 @@ pub(crate) async fn call_leader(
                 result: Err(RequestError::NotController),
                 ..
             }) => {
-                peers.doubt(address);
+                peers.suspect(address);
                 Err(RequestError::NotController)
             }
             Ok(response) => Ok(response),

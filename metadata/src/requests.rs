@@ -13,9 +13,9 @@ use crate::controller::balancing::{self, BalancerStep};
 use crate::controller::cluster::{self, BrokerRegistration};
 use crate::controller::configs::{self, AlterConfigs};
 use crate::controller::features::{self, FeatureUpdate};
-use crate::controller::gone::{self, Abandon};
 use crate::controller::health::{self, HandOver};
 use crate::controller::import::{self, ChangeImport};
+use crate::controller::lost_brokers::{self, Abandon};
 use crate::controller::partitions::{self, AlterPartition, Election, ElectionResult, ReplicaEnd};
 use crate::controller::producer_ids::{self, ProducerIdBlock};
 use crate::controller::quotas::{self, AlterQuotas};
@@ -99,7 +99,7 @@ macro_rules! requests {
                         decision.map(|(records, reply)| (records, AnyReply::$name(reply)))
                     })*
                 };
-                let decision = health::relieve(image, validator, decision);
+                let decision = health::avoid_unhealthy(image, validator, decision);
                 let decision = throttles::lift(image, decision);
                 let decision = undo::keep(image, validator, self.deleted_by(), decision);
                 features::gate(image, decision)
@@ -225,7 +225,7 @@ requests! {
     Rewind(Rewind) -> (), true, |request, image, validator| rewinds::rewind(image, request, validator);
     KeepOutcomes(KeepOutcomes) -> (), true,
         |request, image, _validator| rewinds::keep_outcomes(image, request);
-    Abandon(Abandon) -> (), true, |request, image, _validator| gone::abandon(image, request);
+    Abandon(Abandon) -> (), true, |request, image, _validator| lost_brokers::abandon(image, request);
     ChangeImport(ChangeImport) -> Vec<String>, true,
         |request, image, validator| import::decide(image, request, validator);
     UpdateFeatures(UpdateFeatures) -> (), true,

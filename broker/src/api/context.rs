@@ -38,7 +38,7 @@ pub(crate) struct RequestContext {
 pub(super) struct ConnectionState {
     /// A connection's principal never changes.
     pub(super) decisions: Mutex<TopicDecisions>,
-    /// Whether a produce request has met a stranded partition.
+    /// Whether a produce request has met a partition whose leader is isolated.
     pub(super) was_turned_away: AtomicBool,
     pub(super) share_sessions: OnceLock<SessionOwner>,
     /// The stream of the responses to a follower in another zone.
@@ -84,7 +84,7 @@ impl RequestContext {
                     if let Some(meter) = &self.meter {
                         meter.exempt_connection();
                     }
-                    self.broker.contacts.note_request(sender.broker_id);
+                    self.broker.last_contact.note_request(sender.broker_id);
                     return Ok(Some(sender));
                 }
                 Some(_) => "its broker epoch or token is not the registered one",

@@ -10,7 +10,7 @@ use strandline_types::{
 };
 
 use crate::broker::Broker;
-use crate::history::lines;
+use crate::history::log_lines;
 
 /// Limits the warnings about creation failures, whose cause clients do not see.
 static FAILURE_LOG: Throttle = Throttle::new(10_000);
@@ -189,6 +189,6 @@ pub(crate) async fn create(
     match broker.create_topic(topic).await {
         // A concurrent request created the topic first.
         Err(RequestError::TopicAlreadyExists(_)) => Ok(()),
-        other => other.map(|created| lines::topic_created(&created, reason, principal)),
+        other => other.map(|created| log_lines::topic_created(&created, reason, principal)),
     }
 }

@@ -29,7 +29,7 @@ pub(crate) fn start(broker: &Arc<Broker>, shutdown: &Shutdown) {
         let failures = Throttle::new(REPEATED_LINE_INTERVAL_MS);
         loop {
             let result = broker.controller.heartbeat().await;
-            if let Err(error) = result.map(|()| broker.contacts.note_heartbeat())
+            if let Err(error) = result.map(|()| broker.last_contact.note_heartbeat())
                 && let Some(suppressed) = failures.pass(broker.clock.monotonic_ms())
             {
                 tracing::warn!(%error, suppressed, "a heartbeat to the controller failed: this broker will be fenced if the failures continue");

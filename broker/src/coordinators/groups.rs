@@ -2,7 +2,7 @@
 
 mod cluster;
 mod load;
-mod state_orders;
+mod state_actions;
 
 use std::sync::Arc;
 
@@ -20,7 +20,7 @@ use strandline_log::VerificationGuard;
 use strandline_metadata::Image;
 use strandline_types::{BrokerId, CONSUMER_OFFSETS_TOPIC, LeaderEpoch, Offset, TopicId, TopicName};
 
-use crate::cluster::served::Served;
+use crate::cluster::client_metadata::ClientMetadata;
 use crate::coordinators::groups::cluster::ClusterView;
 use crate::coordinators::runtime::{Runtime, RuntimeContext};
 use crate::coordinators::shards::{Shards, coordinator_of};
@@ -35,7 +35,7 @@ pub(crate) struct GroupCoordinators {
     config: GroupConfig,
     context: RuntimeContext,
     node_id: BrokerId,
-    metadata: Served,
+    metadata: ClientMetadata,
     /// The newest image whose topic deletions have been applied to the shards.
     applied: ArcSwap<Image>,
     /// The view of the newest image that a request has needed.
@@ -50,7 +50,7 @@ impl GroupCoordinators {
         config: GroupConfig,
         live: Arc<LiveConfig>,
         context: RuntimeContext,
-        metadata: Served,
+        metadata: ClientMetadata,
         share_states: Arc<ShareStates>,
     ) -> Self {
         Self {
@@ -90,7 +90,7 @@ impl GroupCoordinators {
                 Arc::clone(partition),
                 GroupShard::new(self.config.clone(), Box::new(random_uuid)),
                 self.context.clone(),
-                Box::new(move |shard, order| state_orders::start(shard, &states, order)),
+                Box::new(move |shard, action| state_actions::start(shard, &states, action)),
                 load::load,
                 start,
             )
@@ -110,8 +110,8 @@ impl GroupCoordinators {
     /// Records that all elections and deletions in this image have been applied to the
     /// coordinators.
     pub(crate) fn on_applied(&self, image: Arc<Image>) {
-        let stamp = image.past().last_stamp();
-        if self.applied.swap(image).past().last_stamp() != stamp {
+        let stamp = image.rewind_history().last_stamp();
+        if self.applied.swap(image).rewind_history().last_stamp() != stamp {
             self.current_shards();
         }
     }

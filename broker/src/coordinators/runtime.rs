@@ -13,7 +13,7 @@ use strandline_coordinator::{
     Producer, RequestId,
 };
 use strandline_env::{Clock, Pool, PoolError, Shutdown, Tasks};
-use strandline_hosting::healing;
+use strandline_hosting::repair;
 use strandline_hosting::{Appender, CommitError, Partition};
 use strandline_log::{AppendError as LogAppendError, Appended, LogError, VerificationGuard};
 use strandline_records::{Batch, BatchBuilder, Compression};
@@ -57,7 +57,7 @@ struct State<M: Machine> {
     has_timeout_task: bool,
 }
 
-type OnOrder<M> = Box<dyn Fn(&Arc<Runtime<M>>, <M as Machine>::Order) + Send + Sync>;
+type OnAction<M> = Box<dyn Fn(&Arc<Runtime<M>>, <M as Machine>::Action) + Send + Sync>;
 
 /// A running coordinator for one partition.
 pub(super) struct Runtime<M: Machine> {
@@ -67,7 +67,7 @@ pub(super) struct Runtime<M: Machine> {
     handle: Handle,
     state: Mutex<State<M>>,
     deadline_changed: Notify,
-    on_order: OnOrder<M>,
+    on_action: OnAction<M>,
     is_unloaded: AtomicBool,
     /// Whether the first attempt to load has finished, successfully or not.
     load_attempted: watch::Sender<bool>,
@@ -89,7 +89,7 @@ struct Remaining<M: Machine> {
     /// Waking a request under the lock would keep the lock for a system call.
     replies: Vec<(oneshot::Sender<M::Reply>, M::Reply)>,
     in_flight: Vec<InFlight>,
-    orders: Vec<M::Order>,
+    actions: Vec<M::Action>,
 }
 
 impl<M: Machine> Runtime<M> {
@@ -99,7 +99,7 @@ impl<M: Machine> Runtime<M> {
         partition: Arc<Partition>,
         machine: M,
         context: RuntimeContext,
-        on_order: OnOrder<M>,
+        on_action: OnAction<M>,
         load: fn(&Partition) -> Result<L, LoadError>,
         start: impl FnOnce(&Arc<Self>, L) + Send + 'static,
     ) -> Arc<Self> {
@@ -118,7 +118,7 @@ impl<M: Machine> Runtime<M> {
             handle: Handle::current(),
             state: Mutex::new(state),
             deadline_changed: Notify::new(),
-            on_order,
+            on_action,
             is_unloaded: AtomicBool::new(false),
             load_attempted: watch::Sender::new(false),
         });
@@ -162,7 +162,7 @@ impl<M: Machine> Runtime<M> {
                 }
                 Ok(Err(e)) => {
                     if e.is_damage() {
-                        healing::suspect_offsets(&self.partition, 0..Offset::MAX);
+                        repair::suspect_offsets(&self.partition, 0..Offset::MAX);
                     }
                     e.to_string()
                 }
@@ -337,7 +337,7 @@ impl<M: Machine> Runtime<M> {
         Remaining {
             replies,
             in_flight,
-            orders: state.machine.take_orders(),
+            actions: state.machine.take_actions(),
         }
     }
 
@@ -391,7 +391,7 @@ impl<M: Machine> Runtime<M> {
     }
 
     /// Sends the replies. Reports each append to the state machine once it is committed, in log
-    /// order. Passes the orders, which request work, to the `on_order` callback.
+    /// order. Passes the actions, which request work, to the `on_action` callback.
     ///
     /// The thread that commits an append also reports it, so a chain of dependent appends needs no
     /// task wake-ups.
@@ -414,8 +414,8 @@ impl<M: Machine> Runtime<M> {
                 Err(error) => runtime.report(token, Err(error)),
             }
         }
-        for order in remaining.orders {
-            (self.on_order)(self, order);
+        for action in remaining.actions {
+            (self.on_action)(self, action);
         }
     }
 

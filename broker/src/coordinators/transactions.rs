@@ -18,7 +18,7 @@ use strandline_hosting::{Partition, ProducerIds};
 use strandline_metadata::Metadata;
 use strandline_node::features::TRANSACTION_VERSION;
 use strandline_transaction_coordinator::{
-    AddPartitionsRequest, EndTxnRequest, InitProducerIdRequest, ListedTransaction, Loader, Order,
+    Action, AddPartitionsRequest, EndTxnRequest, InitProducerIdRequest, ListedTransaction, Loader,
     Reply, Request, Transaction, TransactionConfig, TransactionError, TransactionFilter,
     TransactionShard, TransactionState,
 };
@@ -81,9 +81,9 @@ impl TransactionCoordinators {
         let index = partition.id.partition;
         let writer = Arc::clone(&self.markers);
         let waiters = Arc::clone(&self.waiters);
-        let on_order = move |shard: &Arc<Shard>, order: Order| match order {
-            Order::WakeWaiters(id) => waiters.wake(&id),
-            Order::WriteMarkers(markers) => markers::send(&writer, shard, markers),
+        let on_action = move |shard: &Arc<Shard>, action: Action| match action {
+            Action::WakeWaiters(id) => waiters.wake(&id),
+            Action::WriteMarkers(markers) => markers::send(&writer, shard, markers),
         };
         // Read the epoch now. After the load, it may already belong to this shard's successor.
         let epoch = partition.leader_epoch();
@@ -101,7 +101,7 @@ impl TransactionCoordinators {
                 Arc::clone(partition),
                 TransactionShard::new(config),
                 self.context.clone(),
-                Box::new(on_order),
+                Box::new(on_action),
                 load::load,
                 start,
             )
@@ -129,7 +129,7 @@ impl TransactionCoordinators {
         shards.retain(|shard| {
             !skipped.contains(&shard.partition.id.partition)
                 && strandline_hosting::Leader::of(&shard.partition).is_high_watermark_current()
-                && shard.read(|it| it.has_applied(image.past().last_stamp()))
+                && shard.read(|it| it.has_applied(image.rewind_history().last_stamp()))
                 && rewinds::answer(shard, &image, questions, answers)
                     .inspect_err(|error| tracing::warn!(partition = %shard.partition.id, %error, "cannot read the outcomes of past transactions"))
                     .is_ok()

@@ -163,13 +163,13 @@ fn finish(
     update: Option<Update>,
 ) {
     let id = kept.topic_id;
-    let past = image.past();
-    let is_whole = if past
+    let rewind_history = image.rewind_history();
+    let is_whole = if rewind_history
         .unserved_since(id, index)
         .is_some_and(|it| log.is_final_in(it))
     {
         // It was deleted again before its undelete had finished.
-        log.complete_ms >= past.restored(id).map(|it| it.deleted_ms)
+        log.complete_ms >= rewind_history.restored(id).map(|it| it.deleted_ms)
     } else if let Some(update) = update {
         // A holder that has lost records must not replace those of the cut.
         let is_longer = !update.goes_back && update.log.end_offset >= log.end_offset;

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use strandline_console::Recovery;
-use strandline_env::{Background, Task, Widths};
+use strandline_env::{Background, Parallelism, Task};
 use strandline_hosting::{Captured, CommitHold, Host, LedPartition, health};
 use strandline_node::call::Refusal;
 use strandline_node::history_messages::TakenCut;
@@ -23,7 +23,7 @@ use tokio::sync::{Notify, oneshot};
 
 use crate::export::messages::{self, Reply, Request, Response, Step};
 use crate::export::metrics::ExportMetrics;
-use crate::export::{holder, write};
+use crate::export::{kept_logs, write};
 
 /// How long a cut may delay transactions: usually, and if a broker is known to be slow.
 pub(super) const USUAL_HOLD: Duration = Duration::from_secs(1);
@@ -47,7 +47,7 @@ pub(crate) struct Participant {
     /// The partitions whose updates the last cut of this broker has refused.
     pub(crate) refused: AtomicUsize,
     /// The commands that wait for the next cut.
-    pub(super) demands: Mutex<Vec<oneshot::Sender<Result<TakenCut, Refusal>>>>,
+    pub(super) urgent_work: Mutex<Vec<oneshot::Sender<Result<TakenCut, Refusal>>>>,
     pub(super) demanded: Notify,
 }
 
@@ -84,7 +84,7 @@ impl Participant {
             last_cut_ms: AtomicI64::new(host.clock.monotonic_ms()),
             attempt: Mutex::default(),
             refused: AtomicUsize::new(0),
-            demands: Mutex::default(),
+            urgent_work: Mutex::default(),
             demanded: Notify::new(),
         })
     }
@@ -101,7 +101,7 @@ impl Participant {
             return Err(Refusal::Invalid(why.to_owned()));
         }
         let (sender, result) = oneshot::channel();
-        self.demands.lock().push(sender);
+        self.urgent_work.lock().push(sender);
         self.demanded.notify_one();
         let why = "the exporter has changed, or cannot use the bucket";
         result
@@ -152,11 +152,11 @@ impl Participant {
             Step::Release => return self.release(id),
             Step::Tails { offset, partitions } => {
                 return tokio::select! {
-                    response = holder::report_ends(&self.host, offset, partitions) => response,
+                    response = kept_logs::report_ends(&self.host, offset, partitions) => response,
                     why = self.stuck() => Err(why),
                 };
             }
-            Step::Covered(topics) => holder::release(&self.host, topics).await,
+            Step::Covered(topics) => kept_logs::release(&self.host, topics).await,
             Step::Write { cut, logs, tails } => {
                 return tokio::select! {
                     response = self.write(id, cut, logs, tails) => response,
@@ -279,7 +279,7 @@ impl Participant {
         let catalogue = self.catalogue.as_ref().filter(|_| !is_locked);
         let catalogue = catalogue.ok_or("the broker cannot use the bucket")?;
         let captured = self.with(id, |attempt| Arc::clone(&attempt.captured))?;
-        let lanes = Widths::get().export_lanes;
+        let lanes = Parallelism::get().export_lanes;
         let memory_bytes = self.host.config.get().strandline.upload_memory_bytes / lanes as u64;
         let catalogue = catalogue.clone().with_memory(memory_bytes);
         let packers = (0..lanes)

@@ -7,7 +7,7 @@ use strandline_config::BrokerConfig;
 use strandline_metadata::{BucketRecord, Image, Metadata};
 use strandline_node::call::Refusal;
 use strandline_node::history_messages::TakenCut;
-use strandline_node::place;
+use strandline_node::location;
 use strandline_recovery::{Catalogue, Heartbeat, Writer};
 use strandline_telemetry::Throttle;
 use strandline_tiering::{BucketIdentity, RemoteTier};
@@ -81,10 +81,10 @@ pub(crate) async fn run(own: &Arc<Participant>, metadata: &Metadata, peers: Peer
             continue;
         }
         (began, deletions) = (clock.instant(), metadata.image().undo().deletions());
-        let demands = std::mem::take(&mut *own.demands.lock());
+        let urgent_work = std::mem::take(&mut *own.urgent_work.lock());
         schedule.exported = None;
         let tick = schedule.tick().await;
-        for demand in demands {
+        for demand in urgent_work {
             if let Some(result) = schedule.taken_cut() {
                 let _ = demand.send(result);
             }
@@ -306,7 +306,7 @@ pub(crate) fn heartbeat(
             broker_id: config.settings.node_id,
             broker_epoch,
             generation,
-            place: place::current(config),
+            place: location::current(config),
         }),
     }
 }

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use strandline_hosting::tiering::leaving;
-use strandline_node::call::commands::Consent;
+use strandline_node::call::commands::RestoreConsent;
 use strandline_node::call::{Refusal, unavailable};
 use strandline_node::history_messages::{self, TakenCut};
 use strandline_recovery::KeptCuts;
@@ -16,7 +16,7 @@ strandline_node::calls! {
     /// Lists the partitions that wait for a restore.
     pub(crate) Waiting -> Vec<history_messages::Waiting>, Peer "waiting";
     /// Lets them continue from the bucket.
-    pub(crate) GiveConsent(Consent) -> (), Peer "consent";
+    pub(crate) GiveConsent(RestoreConsent) -> (), Peer "consent";
     /// Makes the exporter take a cut.
     pub(crate) DemandCut -> TakenCut, Peer "take_cut";
     /// Makes the exporter remove a kept cut.
@@ -35,7 +35,7 @@ strandline_node::calls! {
     pub(crate) Producers((TopicId, i32, Offset)) -> Vec<u8>, Peer "producers";
 }
 
-pub(crate) async fn consent(broker: &Broker, consent: Consent) -> Result<(), Refusal> {
+pub(crate) async fn consent(broker: &Broker, consent: RestoreConsent) -> Result<(), Refusal> {
     let replicas = Arc::clone(&broker.replicas);
     let give = move || replicas.consent_to_restore(consent.accepts_loss);
     broker.io.run(give).await.map_err(unavailable)

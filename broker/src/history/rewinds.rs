@@ -77,7 +77,7 @@ fn silent(image: &Image, answered: &BTreeSet<i32>, asking: &[TopicId]) -> Vec<bo
         .zip(topic.partitions())
         .filter(|it| !answered.contains(&it.0));
     let is_coming = |(index, partition): (i32, &strandline_metadata::PartitionImage)| {
-        let rewind = image.past().last_rewind(topic.id(), index);
+        let rewind = image.rewind_history().last_rewind(topic.id(), index);
         // A partition that waits for a restore comes in a later round.
         let is_restored = rewind
             .filter(|it| it.report.is_some())

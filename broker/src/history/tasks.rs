@@ -18,7 +18,7 @@ use crate::broker::Broker;
 use crate::cluster::calls::TIMEOUT;
 use crate::cluster::peers::Peers;
 use crate::history::calls::ReplicaStarts;
-use crate::history::orphans::end_orphans;
+use crate::history::orphaned_transactions::end_orphans;
 use crate::history::rewinds::AllCoordinators;
 use crate::security::authorization::registered_settings;
 

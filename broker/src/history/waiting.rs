@@ -18,9 +18,9 @@ pub(crate) async fn list(broker: &Broker) -> Vec<Waiting> {
 }
 
 /// Lists the partitions that wait for unregistered brokers, or for those in `gone`.
-pub(crate) async fn stranded(broker: &Broker, gone: &[BrokerId]) -> Vec<Waiting> {
+pub(crate) async fn awaiting_lost_brokers(broker: &Broker, gone: &[BrokerId]) -> Vec<Waiting> {
     let image = broker.metadata.image();
-    let all = strandline_metadata::stranded(&image, gone);
+    let all = strandline_metadata::awaiting_lost_brokers(&image, gone);
     let all = all.map(|(topic, index, _)| {
         (
             TopicPartition::new(topic.name().clone(), index),
@@ -45,7 +45,7 @@ pub(crate) fn starting(image: &Image) -> Vec<Waiting> {
     for topic in topics {
         for (index, it) in (0..).zip(topic.partitions()) {
             let rewind = image
-                .past()
+                .rewind_history()
                 .last_rewind(topic.id(), index)
                 .filter(|it| it.report.is_some());
             let is_starting = match it.leader {

@@ -5,7 +5,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use strandline_env::Widths;
+use strandline_env::Parallelism;
 use strandline_hosting::{Follower, Partition, ReplicaManager};
 use strandline_types::{BrokerId, LeaderEpoch};
 use strandline_zones::Zones;
@@ -39,7 +39,7 @@ fn lane_of(partition: &Arc<Partition>, zones: &Zones) -> Option<(Lane, LeaderEpo
     // One leader often has every third or fourth partition, so the index is scattered first.
     let scattered =
         (topic_id.as_fields().0 ^ index.cast_unsigned()).wrapping_mul(0x9e37_79b9) >> 16;
-    let path = Path::Direct(scattered as usize % Widths::get().fetchers);
+    let path = Path::Direct(scattered as usize % Parallelism::get().fetchers);
     Some(((leader, path), epoch))
 }
 

@@ -170,7 +170,7 @@ impl Fetcher {
                     }
                     if !std::mem::replace(&mut is_unreachable, true) {
                         self.broker
-                            .departures
+                            .leaving_brokers
                             .mark_unreachable(self.leader, clock.instant());
                     }
                     let max_backoff = settings.settings.replica_fetch_backoff_ms;

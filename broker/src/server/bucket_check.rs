@@ -10,7 +10,7 @@ use std::time::Duration;
 use strandline_bucket::StoreKind;
 use strandline_config::BrokerConfig;
 use strandline_env::random_uuid;
-use strandline_hosting::disks::vouching;
+use strandline_hosting::disks::completeness;
 use strandline_metadata::Metadata;
 use strandline_recovery::{Catalogue, RecoveryError};
 use strandline_telemetry::Throttle;
@@ -22,7 +22,7 @@ use crate::export;
 use crate::server::error::ServerError;
 use crate::server::formation::Gate;
 use crate::server::older_metadata;
-use crate::server::twin::TwinCheck;
+use crate::server::split_brain::SplitBrainCheck;
 
 /// How long startup waits for a remote store.
 pub(super) const START_WAIT: Duration = Duration::from_secs(3);
@@ -58,13 +58,13 @@ pub(super) async fn check_at_start<'t>(
         .cluster()
         .broker(node_id)
         .map(|it| it.epoch);
-    let twins = TwinCheck {
+    let split_brain = SplitBrainCheck {
         config,
         metadata,
         tier,
         previous_epoch,
     };
-    older_metadata::note_start(&twins);
+    older_metadata::note_start(&split_brain);
     if let Some(why) = tier.bucket().objection() {
         tracing::warn!(url = %config.store_url, "a new node would refuse this object store: {why}");
     }
@@ -73,13 +73,14 @@ pub(super) async fn check_at_start<'t>(
     } else {
         START_WAIT
     };
-    let Some(found) = if_reachable(tier, &config.store_url, wait, check(&twins)).await? else {
+    let Some(found) = if_reachable(tier, &config.store_url, wait, check(&split_brain)).await?
+    else {
         return Ok(None);
     };
     let waits = async {
         gate.admit_formed(metadata, true).await?;
         if found.may_be_copy {
-            twins.wait().await
+            split_brain.wait().await
         } else {
             Ok(())
         }
@@ -88,49 +89,49 @@ pub(super) async fn check_at_start<'t>(
         Err(error) if is_outage(&error) => return Ok(None),
         waited => waited?,
     }
-    let compared = older_metadata::compare(&twins, found.last_run, found.may_be_copy);
+    let compared = older_metadata::compare(&split_brain, found.last_run, found.may_be_copy);
     let Some(changes) = if_reachable(tier, &config.store_url, CUT_WAIT, compared).await? else {
         return Ok(None);
     };
-    match older_metadata::correct(&twins, &changes).await {
+    match older_metadata::correct(&split_brain, &changes).await {
         Err(error) if is_outage(&error) => Ok(None),
         corrected => corrected.map(|()| Some((tier, found))),
     }
 }
 
 /// Probes the store, then reads the bucket's identity and its record of this broker's last run.
-async fn check(twins: &TwinCheck<'_>) -> Result<CheckedBucket, ServerError> {
-    let tier = twins.tier;
-    let url = &twins.config.store_url;
+async fn check(split_brain: &SplitBrainCheck<'_>) -> Result<CheckedBucket, ServerError> {
+    let tier = split_brain.tier;
+    let url = &split_brain.config.store_url;
     let probed = tier.bucket().probe().await;
     probed.map_err(|source| ServerError::Bucket {
         url: url.clone(),
         source,
     })?;
-    let identity = identify_bucket(twins.metadata, tier, url).await?;
+    let identity = identify_bucket(split_brain.metadata, tier, url).await?;
     let last_run = tier.last_run().await?;
     Ok(CheckedBucket {
         identity,
         last_run,
-        may_be_copy: twins.is_needed(last_run).await?,
+        may_be_copy: split_brain.is_needed(last_run).await?,
     })
 }
 
 /// Records this run in the bucket and unlocks the tier.
 pub(super) async fn unlock(
-    twins: &TwinCheck<'_>,
+    split_brain: &SplitBrainCheck<'_>,
     broker_epoch: i64,
     has_waited: bool,
 ) -> Result<(), ServerError> {
-    twins
+    split_brain
         .tier
         .note_run(LastRun {
             broker_epoch,
             has_ended: false,
         })
         .await?;
-    twins.settle(broker_epoch, has_waited).await?;
-    twins.tier.set_locked(false);
+    split_brain.settle(broker_epoch, has_waited).await?;
+    split_brain.tier.set_locked(false);
     Ok(())
 }
 
@@ -162,7 +163,7 @@ pub(super) async fn if_reachable<T>(
 pub(super) async fn check_later(broker: &Broker) -> ServerError {
     let lines = Throttle::new(REPEATED_LINE_INTERVAL_MS);
     let url = broker.config.get().store_url.clone();
-    let mut must_compare = broker.vouches_without_bucket;
+    let mut must_compare = broker.is_complete_without_bucket;
     if broker.replicas.tier().is_some_and(|tier| tier.is_locked()) {
         let config = broker.config.get();
         let epoch = broker.broker_epoch;
@@ -203,7 +204,7 @@ async fn try_unlock(
         .await?
         .map(|it| it.broker_epoch)
         .filter(|it| *it == broker.broker_epoch);
-    let twins = TwinCheck {
+    let split_brain = SplitBrainCheck {
         config: &config,
         metadata,
         tier,
@@ -213,12 +214,12 @@ async fn try_unlock(
         identity,
         last_run,
         may_be_copy,
-    } = check(&twins).await?;
+    } = check(&split_brain).await?;
     Gate::new(Arc::clone(&config), &broker.clock)
         .admit_formed(metadata, false)
         .await?;
     if may_be_copy {
-        twins.wait().await?;
+        split_brain.wait().await?;
     }
     let used = broker.metadata.use_bucket(
         broker.node_id,
@@ -227,8 +228,8 @@ async fn try_unlock(
         url.to_owned(),
     );
     used.await?;
-    let changes = older_metadata::compare(&twins, last_run, may_be_copy).await?;
-    older_metadata::correct(&twins, &changes).await?;
+    let changes = older_metadata::compare(&split_brain, last_run, may_be_copy).await?;
+    older_metadata::correct(&split_brain, &changes).await?;
     // The partitions must have these settings before they can change the bucket.
     while !changes.is_empty()
         && !broker
@@ -242,11 +243,11 @@ async fn try_unlock(
     // because a failed `unlock` may already have replaced that record with the current run.
     if std::mem::take(must_compare)
         && let Some(run) = last_run
-        && !vouching::confirm(&broker.host(), run).await
+        && !completeness::confirm(&broker.host(), run).await
     {
         return Err(ServerError::RolledBack);
     }
-    unlock(&twins, broker.broker_epoch, may_be_copy).await
+    unlock(&split_brain, broker.broker_epoch, may_be_copy).await
 }
 
 fn is_outage(error: &ServerError) -> bool {

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use strandline_config::LiveConfig;
 use strandline_env::Pool;
-use strandline_hosting::{LogDirs, healing, topic_config};
+use strandline_hosting::{LogDirs, repair, topic_config};
 use strandline_log::{FailedLog, LogDir, LogError};
 use strandline_metadata::Image;
 use strandline_tiering::RemoteTier;
@@ -52,7 +52,7 @@ impl Unloaded {
                     .cleanup_policy
                     .compact;
                 let has_answers =
-                    healing::repair_unloaded(dir, (&partition, topic.id()), is_dense, tier, io)
+                    repair::repair_unloaded(dir, (&partition, topic.id()), is_dense, tier, io)
                         .await;
                 let is_replicated = topic
                     .partition(partition.partition)
@@ -89,7 +89,7 @@ impl Unloaded {
         !self.hopeless.is_empty()
     }
 
-    /// Sets the hopeless logs aside, once the doubt about them is stored. Returns the offline partitions. Blocks.
+    /// Sets the hopeless logs aside, once they are stored as unsettled. Returns the offline partitions. Blocks.
     pub(super) fn set_aside(mut self) -> HashSet<TopicPartition> {
         for (dir, partition, error) in std::mem::take(&mut self.hopeless) {
             match dir.set_unloaded_aside(&partition) {

@@ -17,7 +17,7 @@ use strandline_metadata::{
     FormationGate, Metadata, Permit, has_no_metadata, has_unfinished_rebuild,
 };
 use strandline_node::bucket_options;
-use strandline_recovery::{Catalogue, Life, Pulse, RecoveryError};
+use strandline_recovery::{Catalogue, Liveness, LivenessCheck, RecoveryError};
 use strandline_telemetry::Throttle;
 use tokio::sync::Mutex;
 
@@ -31,7 +31,7 @@ const REPEATED_LINE_INTERVAL_MS: i64 = 60_000;
 
 /// A cluster in the bucket that has topics, and is not known to be alive.
 #[derive(Debug, Clone)]
-struct Silent {
+struct SilentCluster {
     id: String,
     has_stopped: bool,
     metadata_offset: i64,
@@ -47,18 +47,18 @@ enum Verdict {
     Rebuild(String),
 }
 
-/// `stranded` is the last entry of the voters that still have metadata, if there are any.
+/// `minority_entry` is the last entry of the voters that still have metadata, if there are any.
 fn decide(
-    silent: &[Silent],
+    silent: &[SilentCluster],
     own_id: Option<&str>,
     may_rebuild: bool,
-    stranded: Option<u64>,
+    minority_entry: Option<u64>,
 ) -> Verdict {
-    match (silent, stranded) {
+    match (silent, minority_entry) {
         ([lost], _)
             if may_rebuild
                 && lost.has_stopped
-                && stranded.is_none_or(|it| it.cast_signed() < lost.metadata_offset) =>
+                && minority_entry.is_none_or(|it| it.cast_signed() < lost.metadata_offset) =>
         {
             Verdict::Rebuild(lost.id.clone())
         }
@@ -76,7 +76,7 @@ fn decide(
     }
 }
 
-fn ids(silent: &[Silent]) -> String {
+fn ids(silent: &[SilentCluster]) -> String {
     silent
         .iter()
         .map(|it| it.id.as_str())
@@ -88,7 +88,7 @@ fn ids(silent: &[Silent]) -> String {
 struct State {
     bucket: Option<Arc<Bucket>>,
     /// `None` for a cluster that is alive, or has no topics.
-    clusters: HashMap<String, Option<(Pulse, i64)>>,
+    clusters: HashMap<String, Option<(LivenessCheck, i64)>>,
     last: Option<Verdict>,
 }
 
@@ -190,7 +190,7 @@ impl Gate {
         }
     }
 
-    async fn silent(&self, state: &mut State) -> Result<Vec<Silent>, RecoveryError> {
+    async fn silent(&self, state: &mut State) -> Result<Vec<SilentCluster>, RecoveryError> {
         if state.bucket.is_none() {
             let options = bucket_options(&self.config, &self.clock);
             // A missing directory holds no cluster, and the cold tier reports the other errors.
@@ -212,25 +212,28 @@ impl Gate {
         for id in found.iter().filter(|id| !state.clusters.contains_key(*id)) {
             taken.insert(
                 id.clone(),
-                take_pulse(&Catalogue::new(Arc::clone(bucket), id), own_id.is_some()).await?,
+                start_liveness_check(&Catalogue::new(Arc::clone(bucket), id), own_id.is_some())
+                    .await?,
             );
         }
         state.clusters.extend(taken);
         for (id, entry) in &mut state.clusters {
-            let Some((pulse, metadata_offset)) = entry else {
+            let Some((liveness_check, metadata_offset)) = entry else {
                 continue;
             };
-            let life = pulse.check().await?;
+            let life = liveness_check.check().await?;
             let metadata_offset = *metadata_offset;
-            silent.push(Silent {
+            silent.push(SilentCluster {
                 id: id.clone(),
-                has_stopped: life == Life::Stopped,
+                has_stopped: life == Liveness::Stopped,
                 metadata_offset,
             });
-            if let Life::Alive(_) = life {
+            if let Liveness::Alive(_) = life {
                 // A live cluster with the configured id stays an obstacle.
                 *entry = match own_id {
-                    Some(_) => take_pulse(&Catalogue::new(Arc::clone(bucket), id), true).await?,
+                    Some(_) => {
+                        start_liveness_check(&Catalogue::new(Arc::clone(bucket), id), true).await?
+                    }
                     None => silent.pop().and(None),
                 };
             }
@@ -239,10 +242,10 @@ impl Gate {
         Ok(silent)
     }
 
-    async fn permit(&self, stranded: Option<u64>) -> Permit {
+    async fn permit(&self, minority_entry: Option<u64>) -> Permit {
         let config = &self.config;
         let may_rebuild = config.strandline.instance_disks_enable && config.settings.is_broker();
-        if self.has_passed.load(Ordering::Relaxed) || stranded.is_some() && !may_rebuild {
+        if self.has_passed.load(Ordering::Relaxed) || minority_entry.is_some() && !may_rebuild {
             return Permit::Continue;
         }
         let mut state = self.state.lock().await;
@@ -263,7 +266,7 @@ impl Gate {
                 &silent,
                 config.strandline.cluster_id.as_deref(),
                 may_rebuild,
-                stranded,
+                minority_entry,
             ),
             Ok(Err(RecoveryError::Bucket(error))) if error.is_retriable() && needs_store => {
                 Verdict::Wait(format!("{outage}: {error}"))
@@ -273,7 +276,7 @@ impl Gate {
             Ok(Err(_)) | Err(_) => return Permit::Continue,
         };
         self.has_passed.store(
-            verdict == Verdict::Form && stranded.is_none(),
+            verdict == Verdict::Form && minority_entry.is_none(),
             Ordering::Relaxed,
         );
         match state.last.insert(verdict) {
@@ -285,12 +288,12 @@ impl Gate {
 }
 
 impl FormationGate for Gate {
-    fn check(&self, stranded: Option<u64>) -> BoxFuture<'_, Permit> {
+    fn check(&self, minority_entry: Option<u64>) -> BoxFuture<'_, Permit> {
         Box::pin(async move {
             let is_legacy = self.config.meaning == Meaning::Legacy;
-            match self.permit(stranded).await {
+            match self.permit(minority_entry).await {
                 // A new cluster never gets the legacy meaning.
-                Permit::Continue if is_legacy && stranded.is_none() => Permit::Abort,
+                Permit::Continue if is_legacy && minority_entry.is_none() => Permit::Abort,
                 permit => permit,
             }
         })
@@ -320,12 +323,12 @@ impl FormationGate for Gate {
     }
 }
 
-/// Returns a cluster's pulse and the metadata offset of its newest cut, or `None` if it has nothing
+/// Returns a cluster's liveness check and the metadata offset of its newest cut, or `None` if it has nothing
 /// to lose.
-async fn take_pulse(
+async fn start_liveness_check(
     catalogue: &Catalogue,
     has_own_id: bool,
-) -> Result<Option<(Pulse, i64)>, RecoveryError> {
+) -> Result<Option<(LivenessCheck, i64)>, RecoveryError> {
     let Some(number) = catalogue.numbers().await?.pop() else {
         return Ok(None);
     };
@@ -335,15 +338,18 @@ async fn take_pulse(
         Err(error) if error.is_loss() => -1,
         Err(error) => return Err(error),
     };
-    Ok(Some((Pulse::take(catalogue, &[]).await?, metadata_offset)))
+    Ok(Some((
+        LivenessCheck::take(catalogue, &[]).await?,
+        metadata_offset,
+    )))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn lost(id: &str, has_stopped: bool) -> Silent {
-        Silent {
+    fn lost(id: &str, has_stopped: bool) -> SilentCluster {
+        SilentCluster {
             id: id.to_owned(),
             has_stopped,
             metadata_offset: 50,

@@ -56,7 +56,7 @@ pub(crate) fn follow(broker: &Arc<Broker>, applied: watch::Sender<i64>, shutdown
 async fn apply_newest(broker: &Arc<Broker>, applied: &watch::Sender<i64>) {
     let image = broker.metadata.image();
     let now = broker.clock.instant();
-    broker.departures.update(image.cluster(), now);
+    broker.leaving_brokers.update(image.cluster(), now);
     apply_image(broker, image, applied).await;
 }
 

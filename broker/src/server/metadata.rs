@@ -22,8 +22,8 @@ use crate::server::formation::Gate;
 use crate::server::logs::{reject_foreign_metadata, reject_orphaned_logs};
 use crate::server::sasl::check_sasl;
 use crate::server::security::NodeSecurity;
+use crate::server::split_brain;
 use crate::server::tls::Admission;
-use crate::server::twin;
 
 /// Opens the metadata and applies its dynamic settings.
 pub(super) async fn open_metadata(
@@ -109,7 +109,7 @@ fn check_directory(config: &BrokerConfig) -> Result<(), ServerError> {
     if ids.is_some_and(|(stored, wanted)| stored != *wanted) && has_no_metadata(dir) {
         clear_unused(dir).map_err(ServerError::Place)?;
     }
-    twin::refuse_if_known(config)
+    split_brain::refuse_if_known(config)
 }
 
 /// Returns the options for connecting to the other voters.

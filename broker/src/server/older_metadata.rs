@@ -14,13 +14,13 @@ use strandline_metadata::{
     RequestError, SaferSettings, Undo,
 };
 use strandline_node::exported_image::{self, ImageError, own_retention};
-use strandline_node::place;
+use strandline_node::location;
 use strandline_recovery::{Catalogue, RecoveryError};
 use strandline_tiering::{LastRun, RemotePartitionId, TieringError, partition_prefixes};
 use strandline_types::{BrokerId, TIERED_COMPACTION};
 
 use crate::server::error::ServerError;
-use crate::server::twin::TwinCheck;
+use crate::server::split_brain::SplitBrainCheck;
 
 const TOPICS_PER_REQUEST: usize = 500;
 /// Holds the broker's epoch and the metadata's offset at the first start that has not compared them,
@@ -46,7 +46,7 @@ impl Changes {
 }
 
 /// Records the metadata's position, unless an earlier start has left its own. Blocks.
-pub(super) fn note_start(node: &TwinCheck<'_>) {
+pub(super) fn note_start(node: &SplitBrainCheck<'_>) {
     let Some(epoch) = node.previous_epoch.filter(|_| unchecked(node).len() < 2) else {
         return;
     };
@@ -77,12 +77,12 @@ pub(super) fn note_run(config: &BrokerConfig, broker_epoch: i64) {
     }
 }
 
-fn unchecked(node: &TwinCheck<'_>) -> Vec<i64> {
+fn unchecked(node: &SplitBrainCheck<'_>) -> Vec<i64> {
     let text = fs::read_to_string(node.config.metadata_log_dir.join(UNCHECKED)).unwrap_or_default();
     text.split(' ').map_while(|it| it.parse().ok()).collect()
 }
 
-fn first_start(node: &TwinCheck<'_>, last_run: Option<LastRun>) -> Option<(i64, i64)> {
+fn first_start(node: &SplitBrainCheck<'_>, last_run: Option<LastRun>) -> Option<(i64, i64)> {
     let numbers = unchecked(node);
     let ([epoch, offset], runs) = numbers.split_first_chunk()?;
     // After a rollback, the earlier release has used the bucket and left the file.
@@ -92,7 +92,7 @@ fn first_start(node: &TwinCheck<'_>, last_run: Option<LastRun>) -> Option<(i64, 
     (!is_stale).then_some((*epoch, *offset))
 }
 
-fn remove_markers(node: &TwinCheck<'_>) {
+fn remove_markers(node: &SplitBrainCheck<'_>) {
     let dir = &node.config.metadata_log_dir;
     for path in [UNCHECKED, CONSENT].map(|name| dir.join(name)) {
         let removed = fs::remove_file(&path).and_then(|()| File::open(dir)?.sync_all());
@@ -107,7 +107,7 @@ fn remove_markers(node: &TwinCheck<'_>) {
 
 /// Returns the changes that the topics need if the metadata is older than the newest readable cut.
 pub(super) async fn compare(
-    node: &TwinCheck<'_>,
+    node: &SplitBrainCheck<'_>,
     last_run: Option<LastRun>,
     may_be_copy: bool,
 ) -> Result<Changes, ServerError> {
@@ -122,7 +122,7 @@ pub(super) async fn compare(
     let runs = last_run.zip(first_epoch.or(node.previous_epoch));
     let lacks_run = runs.is_some_and(|(run, known)| run.broker_epoch > known);
     let mut uncompared = Changes {
-        is_outdated: lacks_run || place::was_recovered(config),
+        is_outdated: lacks_run || location::was_recovered(config),
         ..Changes::default()
     };
     if config.strandline.recovery_interval_ms == 0 {
@@ -169,7 +169,7 @@ pub(super) async fn compare(
             false => {
                 is_own_beat == Some(true)
                     && (!lacks_run || node.is_member(&own, writer))
-                    && !place::was_recovered(config)
+                    && !location::was_recovered(config)
             }
         };
         if is_current {
@@ -188,7 +188,7 @@ pub(super) async fn compare(
 
 /// Decodes a cut's metadata. If it `is_needed`, a wrong secret is an error.
 fn decode(
-    node: &TwinCheck<'_>,
+    node: &SplitBrainCheck<'_>,
     object: &Bytes,
     is_needed: bool,
 ) -> Result<Option<Image>, ServerError> {
@@ -201,7 +201,7 @@ fn decode(
     Ok(records.ok().and_then(|it| empty.after(&it).ok()))
 }
 
-fn require_consent(node: &TwinCheck<'_>) -> Result<(), ServerError> {
+fn require_consent(node: &SplitBrainCheck<'_>) -> Result<(), ServerError> {
     let consent = node.config.metadata_log_dir.join(CONSENT);
     if consent.try_exists().unwrap_or(false) {
         return Ok(());
@@ -221,7 +221,7 @@ fn unless_lost<T>(read: Result<T, RecoveryError>) -> Result<Option<T>, RecoveryE
 }
 
 /// Commits the changes.
-pub(super) async fn correct(node: &TwinCheck<'_>, all: &Changes) -> Result<(), ServerError> {
+pub(super) async fn correct(node: &SplitBrainCheck<'_>, all: &Changes) -> Result<(), ServerError> {
     let metadata = node.metadata;
     let (deleted, live): (Vec<_>, Vec<_>) = all.settings.iter().partition(|it| it.is_deleted);
     for it in deleted {
@@ -270,7 +270,10 @@ pub(super) async fn correct(node: &TwinCheck<'_>, all: &Changes) -> Result<(), S
 }
 
 /// Adds the partitions that have a chain, because no cut may have them.
-async fn add_chains(node: &TwinCheck<'_>, grown: &mut Vec<Growth>) -> Result<(), TieringError> {
+async fn add_chains(
+    node: &SplitBrainCheck<'_>,
+    grown: &mut Vec<Growth>,
+) -> Result<(), TieringError> {
     let stored = partition_prefixes(node.tier.bucket(), node.metadata.cluster_id()).await?;
     let image = node.metadata.image();
     for (topic_id, partition) in stored {

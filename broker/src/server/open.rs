@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strandline_config::{BrokerConfig, LiveConfig};
-use strandline_env::{Clock, Pool, PoolOptions, Shutdown, Tasks, Widths, open_file_limit};
+use strandline_env::{Clock, Parallelism, Pool, PoolOptions, Shutdown, Tasks, open_file_limit};
 use strandline_hosting::{CleanerThreads, Controller, Host, ProducerIds, ReplicaManager};
 use strandline_log::TailBudget;
 use strandline_metadata::Metadata;
@@ -20,11 +20,11 @@ use tokio::sync::watch;
 
 use crate::broker::Broker;
 use crate::cluster::balancer::Balancer;
-use crate::cluster::contacts::Contacts;
-use crate::cluster::departures::Departures;
+use crate::cluster::client_metadata::ClientMetadata;
 use crate::cluster::heartbeat;
+use crate::cluster::last_contact::LastContact;
+use crate::cluster::leaving_brokers::LeavingBrokers;
 use crate::cluster::peers::{Peers, RequestOrder};
-use crate::cluster::served::Served;
 use crate::coordinators::settings;
 use crate::coordinators::{
     GroupCoordinators, MarkerWriter, RemoteAdmission, RemoteMarkers, RuntimeContext,
@@ -110,18 +110,18 @@ pub(crate) async fn open(
     let cluster_id = metadata.cluster_id().to_owned();
     let own_tier = || open_tier(&config, &cluster_id, registry, &clock);
     let tier = if replay.is_some() { None } else { own_tier()? };
-    let served = Served::new(&metadata, replay);
+    let client_metadata = ClientMetadata::new(&metadata, replay);
     let storage = Storage::new(live, &metadata, tier, gate, expects_store);
     let (host, tail, run, applied) = storage.open(sockets.clients, health, clock, tasks).await?;
-    let network = network(&host, &served, network_metrics, &security);
+    let network = network(&host, &client_metadata, network_metrics, &security);
     let (ids, share_states, groups, markers, transactions) =
-        coordinators(&host, &served, &security, shutdown);
+        coordinators(&host, &client_metadata, &security, shutdown);
     let broker = Arc::new(Broker {
         share_states,
         queues: Queues::new(registry, config.pool_sizes().share_buffer_bytes, shutdown),
         dead_letter_peers: Default::default(),
         tables: Default::default(),
-        contacts: contacts(&host),
+        last_contact: last_contact(&host),
         zones: Zones::new(config.settings.broker_rack.clone(), registry),
         parcels: open_parcels(&host, registry),
         started: host.clock.instant(),
@@ -136,12 +136,12 @@ pub(crate) async fn open(
         node_id: BrokerId(config.settings.node_id),
         broker_epoch: run.broker_epoch,
         previous_epoch: run.previous_epoch,
-        vouches_without_bucket: run.doubtful_dirs.is_empty() && !run.has_checked_bucket,
+        is_complete_without_bucket: run.incomplete_dirs.is_empty() && !run.has_checked_bucket,
         cluster_id,
         config: host.config,
         clock: host.clock,
         metadata,
-        served,
+        client_metadata,
         authorization: security.authorization,
         controller: host.controller,
         log_dirs: host.log_dirs,
@@ -153,14 +153,14 @@ pub(crate) async fn open(
         producer_ids: ids,
         new_producers: NewProducers::default(),
         followed: Followed::default(),
-        departures: Departures::default(),
+        leaving_brokers: LeavingBrokers::default(),
         sessions: fetch_sessions(&config),
         listeners: OpenListeners::new(Arc::clone(&network), host.tasks.clone(), shutdown.clone()),
         network,
         metrics,
         io: host.io,
         tasks: host.tasks,
-        cpu: pool("cpu", Widths::get().cpu_threads, 0)?,
+        cpu: pool("cpu", Parallelism::get().cpu_threads, 0)?,
         slow_bucket: Throttle::new(REPEATED_LINE_INTERVAL_MS),
     });
     // Open the partitions before the first client is served.
@@ -211,7 +211,7 @@ impl<'a> Storage<'a> {
             expects_store,
         } = self;
         let config = live.get();
-        let io = pool("io", Widths::get().io_threads, 64)?;
+        let io = pool("io", Parallelism::get().io_threads, 64)?;
         let node_id = BrokerId(config.settings.node_id);
         health.set(Phase::Starting(RECOVERING));
         let (bucket, (log_dirs, tail, failed)) = tokio::try_join!(
@@ -223,13 +223,20 @@ impl<'a> Storage<'a> {
             Unloaded::after_repairs((&log_dirs, failed), known, tier.as_deref(), &io).await;
         health.set(Phase::Starting("registering and opening the partitions"));
         let dirs = (&*log_dirs, unloaded.has_hopeless());
-        let (run, doubts) = begin_run(metadata, &config, clients, dirs, bucket).await?;
+        let (run, unsettled_replicas) = begin_run(metadata, &config, clients, dirs, bucket).await?;
         let broken = unloaded.set_aside();
         let settings = Arc::clone(&live);
         let dirs = Arc::clone(&log_dirs);
         let (controller, applied_sender) = controller(metadata, node_id, &run, &clock);
-        let replicas =
-            ReplicaManager::new(node_id, settings, dirs, tier, broken, doubts, clock.clone());
+        let replicas = ReplicaManager::new(
+            node_id,
+            settings,
+            dirs,
+            tier,
+            broken,
+            unsettled_replicas,
+            clock.clone(),
+        );
         let host = Host {
             replicas: Arc::new(replicas),
             log_dirs,
@@ -279,13 +286,13 @@ fn fetch_sessions(config: &BrokerConfig) -> FetchSessions {
 
 fn network(
     host: &Host,
-    served: &Served,
+    client_metadata: &ClientMetadata,
     metrics: NetworkMetrics,
     security: &NodeSecurity,
 ) -> Arc<Network> {
     let security = Security {
         tls: Arc::clone(&security.tls),
-        scram: Arc::new(served.clone()),
+        scram: Arc::new(client_metadata.clone()),
         sasl_metrics: security.sasl_metrics.clone(),
         audit: security.authorization.audit.clone(),
     };
@@ -334,13 +341,13 @@ type Coordinators = (
 
 fn coordinators(
     host: &Host,
-    served: &Served,
+    client_metadata: &ClientMetadata,
     security @ NodeSecurity { tls, .. }: &NodeSecurity,
     shutdown: &Shutdown,
 ) -> Coordinators {
     let context = runtime_context(host, shutdown);
     let config = host.config.get();
-    let metadata = &served.own;
+    let metadata = &client_metadata.own;
     let node_id = BrokerId(config.settings.node_id);
     let producer_ids = Arc::new(ProducerIds::new(node_id, host));
     let share_states = share_states(host, metadata, security, shutdown);
@@ -349,7 +356,7 @@ fn coordinators(
         settings::group_config(&config),
         Arc::clone(&host.config),
         context.clone(),
-        served.clone(),
+        client_metadata.clone(),
         Arc::clone(&share_states),
     ));
     let markers = Arc::new(MarkerWriter {
@@ -387,9 +394,9 @@ fn peers(host: &Host, metadata: &Metadata, tls: &Arc<TlsContexts>) -> Peers {
     Peers::new(&host.config, &host.controller, metadata, tls, &host.clock)
 }
 
-fn contacts(host: &Host) -> Arc<Contacts> {
+fn last_contact(host: &Host) -> Arc<LastContact> {
     let settings = &host.config.get().settings;
-    Arc::new(Contacts::new(
+    Arc::new(LastContact::new(
         BrokerId(settings.node_id),
         settings.broker_session_timeout_ms.into(),
         settings.replica_fetch_wait_max_ms.into(),

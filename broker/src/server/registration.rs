@@ -7,8 +7,8 @@ use std::time::Duration;
 use strandline_config::BrokerConfig;
 use strandline_env::random_uuid;
 use strandline_hosting::LogDirs;
-use strandline_hosting::disks::doubts::{Doubts, PreviousRun};
-use strandline_hosting::disks::vouching;
+use strandline_hosting::disks::completeness;
+use strandline_hosting::disks::unsettled_replicas::{PreviousRun, UnsettledReplicas};
 use strandline_metadata::{BrokerRegistration, Listener as RegisteredListener, Metadata};
 use strandline_net::BoundListener;
 use strandline_node::exported_image::own_retention;
@@ -22,7 +22,7 @@ use crate::security::authorization::registered_settings;
 use crate::server::bucket_check::{self, CheckedBucket, if_reachable};
 use crate::server::error::ServerError;
 use crate::server::joining_access;
-use crate::server::twin::TwinCheck;
+use crate::server::split_brain::SplitBrainCheck;
 
 const CUT_WAIT: Duration = Duration::from_secs(3);
 
@@ -34,7 +34,7 @@ pub(super) struct Run {
     /// The token from the broker's registration.
     pub(super) token: Uuid,
     /// The log directories that may lack records.
-    pub(super) doubtful_dirs: Vec<PathBuf>,
+    pub(super) incomplete_dirs: Vec<PathBuf>,
     pub(super) has_checked_bucket: bool,
 }
 
@@ -46,7 +46,7 @@ pub(super) async fn begin_run(
     sockets: &[BoundListener],
     (log_dirs, has_damaged_log): (&LogDirs, bool),
     bucket: Option<(&RemoteTier, CheckedBucket)>,
-) -> Result<(Run, Doubts), ServerError> {
+) -> Result<(Run, UnsettledReplicas), ServerError> {
     let node_id = BrokerId(config.settings.node_id);
     joining_access::check_broker(&metadata.image(), config, log_dirs)?;
     let registered = metadata.image().cluster().broker(node_id).map(|b| b.epoch);
@@ -58,14 +58,14 @@ pub(super) async fn begin_run(
         .last_broker_epoch()
         .max(in_bucket.map_or(-1, |run| run.broker_epoch));
     let has_instance_disks = config.strandline.instance_disks_enable;
-    let doubts = Doubts::assess(
+    let unsettled_replicas = UnsettledReplicas::assess(
         log_dirs,
         (&metadata.image(), node_id),
         previous,
         has_instance_disks,
     );
     if has_damaged_log {
-        doubts.await_consent(log_dirs);
+        unsettled_replicas.await_consent(log_dirs);
     }
     let token = random_uuid();
     let registration = BrokerRegistration {
@@ -77,12 +77,12 @@ pub(super) async fn begin_run(
         features: features::registered(),
         fenced: false,
         last_epoch: seen_epoch,
-        vouches_for: vouching::vouched(log_dirs, last_epoch, has_ended),
+        vouches_for: completeness::complete_replicas(log_dirs, last_epoch, has_ended),
         retention: Some(own_retention(config)),
         defaults: registered_settings(config),
     };
     let broker_epoch = metadata.register_broker(registration).await?;
-    vouching::raise_epochs_above_logs(metadata, log_dirs, node_id, broker_epoch).await?;
+    completeness::raise_epochs_above_logs(metadata, log_dirs, node_id, broker_epoch).await?;
     let url = &config.store_url;
     if let Some((_, CheckedBucket { identity, .. })) = &bucket {
         // If two registered brokers have different buckets, the second one is rejected.
@@ -94,27 +94,27 @@ pub(super) async fn begin_run(
         );
         used.await?;
     } else if config.settings.remote_log_storage_system_enable && config.voters.len() < 2 {
-        vouching::skip_lost_epochs(metadata, node_id, broker_epoch).await?;
+        completeness::skip_lost_epochs(metadata, node_id, broker_epoch).await?;
     }
-    let doubtful_dirs = vouching::begin_run(log_dirs, last_epoch, has_ended, broker_epoch);
+    let incomplete_dirs = completeness::begin_run(log_dirs, last_epoch, has_ended, broker_epoch);
     if let Some((tier, found)) = &bucket {
-        let twins = TwinCheck {
+        let split_brain = SplitBrainCheck {
             config,
             metadata,
             tier,
             previous_epoch: registered,
         };
-        let unlock = bucket_check::unlock(&twins, broker_epoch, found.may_be_copy);
+        let unlock = bucket_check::unlock(&split_brain, broker_epoch, found.may_be_copy);
         if_reachable(tier, url, bucket_check::START_WAIT, unlock).await?;
     }
     let run = Run {
         broker_epoch,
         previous_epoch: registered,
         token,
-        doubtful_dirs,
+        incomplete_dirs,
         has_checked_bucket: bucket.is_some(),
     };
-    Ok((run, doubts))
+    Ok((run, unsettled_replicas))
 }
 
 /// Combines the broker's last registration with the bucket's record of its last run.
@@ -156,7 +156,7 @@ async fn is_rolled_back(
         .await
         .ok()
         .flatten();
-    cut.is_some_and(|cut| vouching::is_before_cut(dirs, (&metadata.image(), node_id), &cut))
+    cut.is_some_and(|cut| completeness::is_before_cut(dirs, (&metadata.image(), node_id), &cut))
 }
 
 fn directory_ids(log_dirs: &LogDirs) -> Vec<uuid::Uuid> {

@@ -8,7 +8,7 @@ use strandline_security::{
 };
 use strandline_types::{ScramCredential, ScramMechanism};
 
-use crate::cluster::served::Served;
+use crate::cluster::client_metadata::ClientMetadata;
 use crate::server::error::ServerError;
 
 /// Checks the settings of the SASL client listeners and of imports, before the node waits for the quorum.
@@ -40,7 +40,7 @@ pub(super) fn unusable(listener: &str) -> impl FnOnce(SaslError) -> ServerError 
     |source| ServerError::Sasl { listener, source }
 }
 
-impl ScramUsers for Served {
+impl ScramUsers for ClientMetadata {
     fn credential(&self, user: &str, mechanism: ScramMechanism) -> Option<ScramCredential> {
         self.image().scram().get(user, mechanism).cloned()
     }

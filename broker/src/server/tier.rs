@@ -5,7 +5,7 @@ use std::sync::Arc;
 use prometheus_client::registry::Registry;
 use strandline_bucket::{Bucket, BucketOptions, CloudService, CloudSigner, OpenBucketError};
 use strandline_config::{BrokerConfig, CatalogAuth};
-use strandline_env::{Background, Clock, Shutdown, Widths};
+use strandline_env::{Background, Clock, Parallelism, Shutdown};
 use strandline_hosting::{Host, Tables, work};
 use strandline_lake::{Catalog, CatalogLogin, CatalogOptions, Lake, LakeMetrics};
 use strandline_node::{bucket_options, schema_registry};
@@ -93,7 +93,7 @@ impl Store {
         options.idle_buffer_bytes = usize::try_from(pools.idle_buffer_bytes).unwrap_or(usize::MAX);
         let downloads = background("store", clock);
         options.background = downloads.clone();
-        let connections = Widths::get().upload_connections;
+        let connections = Parallelism::get().upload_connections;
         options.max_concurrent_reads = options.max_concurrent_reads.max(2 * connections);
         // The uploads and the export may both be busy.
         options.max_concurrent_writes = options.max_concurrent_writes.max(2 * connections);
@@ -122,7 +122,7 @@ impl Store {
         options.downloads = self.downloads.clone();
         options.uploads = background("upload", self.bucket.clock());
         options.upload_memory_bytes = ours.upload_memory_bytes;
-        options.upload_connections = Widths::get().upload_connections;
+        options.upload_connections = Parallelism::get().upload_connections;
         options.read_ahead_budget_bytes = ours.read_ahead_memory_bytes;
         options.fill_budget_bytes = pools.fill_bytes;
         options.response_budget_bytes = pools.response_slack_bytes;

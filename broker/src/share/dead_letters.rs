@@ -3,7 +3,7 @@
 //! **Crash safety**: a record is complete only after its letter is committed, so a letter can be
 //! written twice. **Retries** continue until the topic works or the group stops using it.
 
-mod letters;
+mod batch;
 mod originals;
 pub(crate) mod owner;
 pub(crate) mod topic;
@@ -18,7 +18,7 @@ use strandline_share::DeadLetters;
 use strandline_telemetry::Throttle;
 use strandline_types::Offset;
 
-use self::letters::{Envelope, Letters};
+use self::batch::{DeadLetterBatch, Envelope};
 use self::topic::{Target, TopicError};
 use crate::broker::Broker;
 use crate::share::queue::Queue;
@@ -127,7 +127,7 @@ async fn write(broker: &Broker, queue: &Queue, due: &[DeadLetters]) -> Result<Of
     let built = broker
         .cpu
         .run(move || envelope.build(&due, originals.as_deref(), end));
-    let Letters {
+    let DeadLetterBatch {
         batch,
         end,
         omitted,

@@ -25,6 +25,7 @@ mod in_sync_replicas;
 mod invariants;
 mod late_commits;
 mod leadership;
+mod maintenance;
 mod missed_leaders;
 mod month;
 mod operators;
@@ -41,7 +42,6 @@ mod situations;
 mod tiering_faults;
 mod tiering_off;
 mod tiering_situations;
-mod upkeep;
 mod world;
 
 use std::fmt::Debug;

@@ -20,7 +20,12 @@ pub trait Client: Sync {
     fn clock(&self) -> &Clock;
 
     /// Sends a request once.
-    fn call<R: Message>(&self, to: To<'_>, request: &R, terms: Terms) -> impl Pending<R::Response>;
+    fn call<R: Message>(
+        &self,
+        to: To<'_>,
+        request: &R,
+        mode: RequestMode,
+    ) -> impl Pending<R::Response>;
 
     /// Returns the leader of each partition, or -1. The topic must exist, and has a partition.
     fn leaders(&self, topic: &str) -> impl Pending<Arc<[i32]>>;
@@ -30,7 +35,7 @@ pub trait Client: Sync {
 
     /// Sends an ordinary request once.
     fn send<R: Message>(&self, to: To<'_>, request: &R) -> impl Pending<R::Response> {
-        Box::pin(self.call(to, request, Terms::Plain))
+        Box::pin(self.call(to, request, RequestMode::Plain))
     }
 }
 
@@ -59,7 +64,7 @@ pub enum To<'a> {
 
 /// How a request differs from an ordinary one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Terms {
+pub enum RequestMode {
     /// It does not differ.
     Plain,
     /// It has its topics' ids, and can use the versions that need them.

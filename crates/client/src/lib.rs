@@ -30,7 +30,7 @@ mod transport;
 pub mod users;
 pub mod versions;
 
-pub use client::{Client, Message, Pending, Retry, Terms, To, string};
+pub use client::{Client, Message, Pending, RequestMode, Retry, To, string};
 pub use error::{Error, Result, check, incomplete, only, worst};
 pub use login::login_of;
 pub use router::{Router, Settings, metadata_request};

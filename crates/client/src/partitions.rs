@@ -13,7 +13,7 @@ use strandline_wire::messages::fetch_request::{FetchPartition, FetchTopic, Forgo
 use strandline_wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use strandline_wire::messages::{FetchRequest, FetchResponse, ListOffsetsRequest};
 
-use crate::client::{Client, Retry, Terms, To, string};
+use crate::client::{Client, RequestMode, Retry, To, string};
 use crate::error::{Error, Result, check, incomplete, worst};
 use crate::session::Session;
 
@@ -216,8 +216,12 @@ pub async fn fetch(
     let has_ids = wanted.iter().all(|it| !it.1.is_zero());
     let request = fetch_request(FetchRequest::default(), wanted, limits)
         .with_isolation_level(is_committed.into());
-    let terms = if has_ids { Terms::ById } else { Terms::Plain };
-    let response = client.call(To::Broker(leader), &request, terms).await?;
+    let mode = if has_ids {
+        RequestMode::ById
+    } else {
+        RequestMode::Plain
+    };
+    let response = client.call(To::Broker(leader), &request, mode).await?;
     check(&format!("broker {leader}"), response.error_code, None).map(|()| response)
 }
 
@@ -261,8 +265,12 @@ pub async fn fetch_changes<S: BuildHasher>(
         it.map(|(epoch, offset)| (name.as_str(), *id, *index, epoch, offset))
     });
     let request = fetch_request(request, wanted.collect(), limits);
-    let terms = if has_ids { Terms::ById } else { Terms::Plain };
-    let response = client.call(To::Broker(leader), &request, terms).await;
+    let mode = if has_ids {
+        RequestMode::ById
+    } else {
+        RequestMode::Plain
+    };
+    let response = client.call(To::Broker(leader), &request, mode).await;
     let response = response.inspect_err(|_| session.reset())?;
     match session.handle_response(&response) {
         true => Ok(Some(response)),

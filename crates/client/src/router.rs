@@ -17,7 +17,7 @@ use strandline_wire::messages::metadata_request::MetadataRequestTopic;
 use strandline_wire::messages::metadata_response::MetadataResponseTopic;
 use strandline_wire::messages::{FindCoordinatorRequest, MetadataRequest, MetadataResponse};
 
-use crate::client::{Client, Message, Retry, Terms, To, string};
+use crate::client::{Client, Message, RequestMode, Retry, To, string};
 use crate::error::{Error, Result, check_existing, check_group, only};
 use crate::link::Link;
 use crate::routes::Routes;
@@ -118,7 +118,7 @@ impl<T: Transport> Router<T> {
     pub async fn version<R: Message>(&self, to: To<'_>) -> Result<i16> {
         let link = self.find(to).await?;
         let oldest = self.settings.oldest;
-        versions::choose(R::KEY, Terms::Plain, oldest, &link.versions)
+        versions::choose(R::KEY, RequestMode::Plain, oldest, &link.versions)
     }
 
     /// Reads the brokers, and these topics or all.
@@ -238,7 +238,7 @@ impl<T: Transport> Router<T> {
         link: &Arc<Link<T>>,
         request: &MetadataRequest,
     ) -> Result<MetadataResponse> {
-        let response = self.call_on(link, request, Terms::Plain).await?;
+        let response = self.call_on(link, request, RequestMode::Plain).await?;
         let found = response.cluster_id.as_deref().unwrap_or_default();
         let first = || self.first_cluster_id.get_or_init(|| found.to_owned());
         let expected = self.settings.cluster_id.as_ref().unwrap_or_else(first);
@@ -256,12 +256,12 @@ impl<T: Transport> Router<T> {
         &self,
         link: &Arc<Link<T>>,
         request: &R,
-        terms: Terms,
+        mode: RequestMode,
     ) -> Result<R::Response> {
-        let version = versions::choose(R::KEY, terms, self.settings.oldest, &link.versions)?;
-        let timeout = match terms {
-            Terms::Long(timeout) => timeout,
-            Terms::Plain | Terms::ById => CALL_TIMEOUT,
+        let version = versions::choose(R::KEY, mode, self.settings.oldest, &link.versions)?;
+        let timeout = match mode {
+            RequestMode::Long(timeout) => timeout,
+            RequestMode::Plain | RequestMode::ById => CALL_TIMEOUT,
         };
         let response = link.call(version, request, timeout).await;
         response.inspect_err(|_| self.discard(link))
@@ -289,8 +289,13 @@ impl<T: Transport> Client for Router<T> {
         &self.clock
     }
 
-    async fn call<R: Message>(&self, to: To<'_>, request: &R, terms: Terms) -> Result<R::Response> {
-        self.call_on(&self.find(to).await?, request, terms).await
+    async fn call<R: Message>(
+        &self,
+        to: To<'_>,
+        request: &R,
+        mode: RequestMode,
+    ) -> Result<R::Response> {
+        self.call_on(&self.find(to).await?, request, mode).await
     }
 
     async fn leaders(&self, topic: &str) -> Result<Arc<[i32]>> {

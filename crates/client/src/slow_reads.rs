@@ -32,7 +32,7 @@ pub fn has_records(data: &PartitionData) -> bool {
 
 /// Reads one partition of a cluster.
 #[derive(Debug)]
-pub struct Alone<'a, C> {
+pub struct PartitionReader<'a, C> {
     /// The cluster.
     pub client: &'a C,
     /// The partition.
@@ -41,7 +41,7 @@ pub struct Alone<'a, C> {
     pub is_committed: bool,
 }
 
-impl<C: Client> Alone<'_, C> {
+impl<C: Client> PartitionReader<'_, C> {
     /// Fetches once. An empty response is an error if a quota has caused it.
     pub async fn fetch(
         &self,

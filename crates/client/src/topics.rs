@@ -8,7 +8,7 @@ use strandline_wire::messages::{
     CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest,
 };
 
-use crate::client::{Client, Terms, To, string};
+use crate::client::{Client, RequestMode, To, string};
 use crate::error::{Result, check_existing, only};
 
 /// How long a broker may wait for the controller.
@@ -58,14 +58,14 @@ pub async fn grow(client: &impl Client, name: &str, total: i32, is_dry_run: bool
 pub async fn delete(client: &impl Client, name: &str, id: TopicId) -> Result<()> {
     let mut request = DeleteTopicsRequest::default().with_timeout_ms(TIMEOUT_MS);
     let topic = DeleteTopicState::default().with_name(None);
-    let mut terms = Terms::Plain;
+    let mut mode = RequestMode::Plain;
     if id.is_zero() {
         request.topic_names.push(string(name).into());
     } else {
         request.topics.push(topic.with_topic_id(id.0));
-        terms = Terms::ById;
+        mode = RequestMode::ById;
     }
-    let response = client.call(To::Controller, &request, terms).await?;
+    let response = client.call(To::Controller, &request, mode).await?;
     let it = only(response.responses)?;
     check(name, it.error_code, it.error_message.as_deref())
 }

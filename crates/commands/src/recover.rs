@@ -7,8 +7,8 @@ use strandline_bucket::Bucket;
 use strandline_config::BrokerConfig;
 use strandline_env::Clock;
 use strandline_metadata::{OpenError, stored_cluster_id};
-use strandline_node::{bucket_options, place};
-use strandline_recovery::{Catalogue, Pulse, RecoveryError};
+use strandline_node::{bucket_options, location};
+use strandline_recovery::{Catalogue, LivenessCheck, RecoveryError};
 use strandline_types::BrokerId;
 
 use crate::exit::{Output, print_error};
@@ -43,7 +43,7 @@ pub(crate) fn run(config: &BrokerConfig) -> Result<Output, RecoverError> {
         }
         // This comes first, so that no crash leaves a recovered node that skips its check.
         if stored_cluster_id(&config.metadata_log_dir).is_some() {
-            place::note_recovery(config)?;
+            location::note_recovery(config)?;
         }
         Ok(strandline_metadata::recover(&config.metadata_log_dir, node_id).await?)
     })?;
@@ -75,17 +75,17 @@ async fn is_alive(config: &BrokerConfig) -> Result<bool, String> {
             return Ok(None);
         }
         Ok::<_, RecoveryError>(Some(
-            Pulse::take(&catalogue, &catalogue.traces().await?.runs).await?,
+            LivenessCheck::take(&catalogue, &catalogue.discover().await?.runs).await?,
         ))
     };
     let taken = clock
         .timeout(STORE_TIMEOUT, take)
         .await
         .map_err(|_| "the store does not respond")?;
-    let Some(pulse) = taken.map_err(|it| it.to_string())? else {
+    let Some(liveness_check) = taken.map_err(|it| it.to_string())? else {
         return Ok(false);
     };
-    Ok(!liveness::has_stopped(&pulse)
+    Ok(!liveness::has_stopped(&liveness_check)
         .await
         .map_err(|it| it.to_string())?)
 }

@@ -67,7 +67,7 @@ pub(crate) fn choose(args: &ServerArgs, url: Option<&str>) -> Result<Choice, Vec
     };
     let machine = Machine {
         memory_bytes: strandline_env::memory_bytes(),
-        processors: strandline_env::Widths::get().processors,
+        processors: strandline_env::Parallelism::get().processors,
         disk_total_bytes: &strandline_env::disk_total_bytes,
         host_name: strandline_env::host_name(),
         current_dir: std::env::current_dir().unwrap_or_else(|_| PathBuf::from("/")),

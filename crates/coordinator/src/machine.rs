@@ -11,7 +11,7 @@ pub trait Machine: fmt::Debug + Send + 'static {
     /// The response type.
     type Reply: Send + 'static;
     /// Work for the caller other than appends and responses, such as writing transaction markers.
-    type Order: Send + 'static;
+    type Action: Send + 'static;
 
     /// Returns true from the end of loading until the coordinator is unloaded.
     fn is_active(&self) -> bool;
@@ -29,5 +29,5 @@ pub trait Machine: fmt::Debug + Send + 'static {
     /// Handles an append that timed out. Its result may still arrive.
     fn on_append_timeout(&mut self, token: AppendToken, now: Now) -> Effects<Self::Reply>;
     /// Takes the work that earlier calls queued for the caller.
-    fn take_orders(&mut self) -> Vec<Self::Order>;
+    fn take_actions(&mut self) -> Vec<Self::Action>;
 }

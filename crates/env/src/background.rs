@@ -16,9 +16,9 @@ use tokio::sync::oneshot;
 
 use crate::batch_policy;
 use crate::clock::system_instant;
+use crate::parallelism::Parallelism;
 use crate::pools::lower_priority;
 use crate::tasks::{Task, spawn};
-use crate::widths::Widths;
 
 /// With this nice value, a thread still gets a quarter of a processor next to a busy thread.
 const NICENESS: i32 = 5;
@@ -139,7 +139,7 @@ impl Threads {
         let priority = self.priority;
         Builder::new_multi_thread()
             .enable_all()
-            .worker_threads(Widths::get().background_threads)
+            .worker_threads(Parallelism::get().background_threads)
             .thread_name(self.name)
             .on_thread_start(move || priority.apply())
             .build()

@@ -12,7 +12,7 @@ use crate::config::GroupConfig;
 use crate::error::GroupError;
 use crate::reply::Effects;
 use crate::reply::{JoinReply, Reply, SyncReply};
-use crate::share::StateOrder;
+use crate::share::StateAction;
 use crate::staged::{Change, Staged};
 use crate::timers::{TimerKey, Timers};
 use strandline_coordinator::{AppendToken, CoordinatorRecord, RequestId};
@@ -27,7 +27,7 @@ pub(crate) struct Context<'a> {
     pub(crate) staged: &'a mut Staged,
     pub(crate) next_id: &'a mut dyn FnMut() -> Uuid,
     pub(crate) effects: &'a mut Effects,
-    pub(crate) orders: &'a mut Vec<StateOrder>,
+    pub(crate) actions: &'a mut Vec<StateAction>,
 }
 
 impl Context<'_> {

@@ -9,7 +9,7 @@ use strandline_types::{ProducerId, TopicId};
 use crate::classic;
 use crate::context::Context;
 use crate::group::{Group, Protocol};
-use crate::offsets::{self, Move, Places};
+use crate::offsets::{self, Move, OffsetResolver};
 use crate::staged::{Change, Removal};
 
 /// Gives each offset the key of its topic. Returns the keys that get a tombstone or another offset.
@@ -20,14 +20,14 @@ pub(crate) fn move_offsets(
     group: &mut Group,
     context: &mut Context<'_>,
 ) -> HashSet<(Arc<str>, i32)> {
-    let (moves, must_repeat) = Places(&group.offsets, context.cluster).moves();
+    let (moves, must_repeat) = OffsetResolver(&group.offsets, context.cluster).moves();
     group.has_waiting_moves = must_repeat;
     carry_out(group, context, moves)
 }
 
 /// Keeps the offsets that a transaction commits for deleted topics. Call this before they stop being pending.
 pub(crate) fn copy_pending(group: &mut Group, context: &mut Context<'_>, producer_id: ProducerId) {
-    let moves = Places(&group.offsets, context.cluster).moves_of(producer_id);
+    let moves = OffsetResolver(&group.offsets, context.cluster).moves_of(producer_id);
     carry_out(group, context, moves);
 }
 
@@ -37,7 +37,11 @@ fn carry_out(
     mut moves: Vec<Move>,
 ) -> HashSet<(Arc<str>, i32)> {
     // If two topics swap a name, its offset must leave before the other one arrives.
-    moves.sort_by_key(|it| it.to.as_ref().is_some_and(|to| !Places::is_parked(&to.0)));
+    moves.sort_by_key(|it| {
+        it.to
+            .as_ref()
+            .is_some_and(|to| !OffsetResolver::is_parked(&to.0))
+    });
     let id_bytes = group.id.len();
     let bytes = |it: &Move| {
         let copy = it
@@ -46,8 +50,11 @@ fn carry_out(
             .map_or(0, |to| id_bytes + to.0.len() + to.1.metadata.len() + 100);
         id_bytes + it.from.as_ref().map_or(0, |it| it.len()) + copy
     };
-    let leaving =
-        moves.partition_point(|it| it.to.as_ref().is_none_or(|to| Places::is_parked(&to.0)));
+    let leaving = moves.partition_point(|it| {
+        it.to
+            .as_ref()
+            .is_none_or(|to| OffsetResolver::is_parked(&to.0))
+    });
     let (leaving, arriving) = moves.split_at(leaving);
     for batch in tombstone_batches(leaving, bytes).chain(tombstone_batches(arriving, bytes)) {
         if let Err(error) = stage(group, context, batch) {

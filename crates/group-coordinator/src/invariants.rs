@@ -121,7 +121,7 @@ impl GroupShard {
                 | TimerKey::Sync(id)
                 | TimerKey::Member(id, _)
                 | TimerKey::Step(id, _)
-                | TimerKey::Order(id)
+                | TimerKey::Action(id)
                 | TimerKey::Rewrite(id) => {
                     let group = groups.get(id);
                     (id, group.is_some_and(|group| needs_timer(group, key)))
@@ -186,7 +186,7 @@ fn needs_timer(group: &Group, key: &TimerKey) -> bool {
             consumer.members.contains_key(id)
         }
         (Protocol::Share(share), TimerKey::Member(_, id)) => share.members.by_id.contains_key(id),
-        (Protocol::Share(share), TimerKey::Order(_)) => !share.orders.is_in_progress(),
+        (Protocol::Share(share), TimerKey::Action(_)) => !share.actions.is_in_progress(),
         (Protocol::Consumer(_) | Protocol::Share(_), _) => false,
     }
 }
@@ -201,9 +201,10 @@ fn classic_needs_timer(group: &ClassicGroup, key: &TimerKey) -> bool {
             )
         }
         TimerKey::Member(_, id) => group.members.contains_key(id) || group.pending.contains(id),
-        TimerKey::OffsetExpiry | TimerKey::Step(..) | TimerKey::Order(_) | TimerKey::Rewrite(_) => {
-            false
-        }
+        TimerKey::OffsetExpiry
+        | TimerKey::Step(..)
+        | TimerKey::Action(_)
+        | TimerKey::Rewrite(_) => false,
     }
 }
 

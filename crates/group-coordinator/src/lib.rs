@@ -60,6 +60,6 @@ pub use request::{
 };
 pub use shard::GroupShard;
 pub use share::{
-    ShareHeartbeatRequest, ShareOffsetsChange, ShareOffsetsRequest, StateChange, StateOrder,
+    ShareHeartbeatRequest, ShareOffsetsChange, ShareOffsetsRequest, StateAction, StateChange,
 };
 pub use subscription::assigned_partitions;

@@ -4,7 +4,7 @@
 
 mod commit;
 mod expire;
-mod places;
+mod resolver;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use crate::records::{CommittedOffset, RecordKey};
 
 pub(crate) use commit::{CommitPlan, plan, record, validate, validate_transactional};
 pub(crate) use expire::expired;
-pub(crate) use places::{Move, Places};
+pub(crate) use resolver::{Move, OffsetResolver};
 
 /// The offset state of one partition.
 #[derive(Debug, Default)]

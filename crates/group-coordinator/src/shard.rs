@@ -4,7 +4,7 @@
 
 mod apply;
 mod consumers;
-mod early;
+mod early_errors;
 mod membership;
 mod offsets;
 mod query;
@@ -32,7 +32,7 @@ use crate::query::GroupState;
 use crate::reply::Effects;
 use crate::reply::Reply;
 use crate::request::Request;
-use crate::share::{self, StateOrder};
+use crate::share::{self, StateAction};
 use crate::share_requests;
 use crate::staged::Staged;
 use crate::timers::{TimerKey, Timers};
@@ -57,7 +57,7 @@ pub struct GroupShard {
     groups: Groups,
     timers: Timers,
     staged: Staged,
-    orders: Vec<StateOrder>,
+    actions: Vec<StateAction>,
     next_id: Box<dyn FnMut() -> Uuid + Send>,
     /// For each producer, the groups to which its open transaction has written offsets.
     open_transactions: BTreeMap<ProducerId, BTreeSet<Arc<str>>>,
@@ -92,7 +92,7 @@ impl GroupShard {
             groups: Groups::new(),
             timers: Timers::default(),
             staged: Staged::default(),
-            orders: Vec::new(),
+            actions: Vec::new(),
             next_id,
             open_transactions: BTreeMap::new(),
             deleted_while_loading: BTreeSet::new(),
@@ -181,19 +181,19 @@ impl GroupShard {
         self.finish(effects)
     }
 
-    /// Handles the result of an order, which the caller reports once. A change in `failed` may have
+    /// Handles the result of an action, which the caller reports once. A change in `failed` may have
     /// taken effect.
     pub fn on_state_result(
         &mut self,
-        order: &StateOrder,
+        action: &StateAction,
         failed: &BTreeSet<(TopicId, i32)>,
         now: Now,
     ) -> Effects {
         let now_ms = self.begin(now);
         let mut effects = Effects::default();
-        self.with_group(&order.group_id, now_ms, &mut effects, |group, context| {
+        self.with_group(&action.group_id, now_ms, &mut effects, |group, context| {
             if let Protocol::Share(share) = &mut group.protocol {
-                share.on_state_result(order, failed, context);
+                share.on_state_result(action, failed, context);
             }
         });
         self.finish(effects)
@@ -301,13 +301,13 @@ impl GroupShard {
             timers: &mut self.timers,
             staged: &mut self.staged,
             next_id: &mut *self.next_id,
-            orders: &mut self.orders,
+            actions: &mut self.actions,
             effects,
         };
         (&mut self.groups, context)
     }
 
-    /// Calls `run` on the group if it exists. Afterwards, stores its changes, starts its next order,
+    /// Calls `run` on the group if it exists. Afterwards, stores its changes, starts its next action,
     /// and removes a group that holds no state.
     fn with_group<T>(
         &mut self,
@@ -345,7 +345,7 @@ impl GroupShard {
         let Some(group) = self.groups.remove(group_id) else {
             return;
         };
-        self.timers.cancel(&TimerKey::Order(Arc::clone(group_id)));
+        self.timers.cancel(&TimerKey::Action(Arc::clone(group_id)));
         for member_id in group.classic().into_iter().flat_map(|it| &it.pending) {
             self.timers.cancel(&TimerKey::Member(
                 Arc::clone(group_id),
@@ -362,7 +362,7 @@ impl GroupShard {
 
 impl Machine for GroupShard {
     type Reply = Reply;
-    type Order = StateOrder;
+    type Action = StateAction;
 
     fn is_active(&self) -> bool {
         self.phase == Phase::Active
@@ -383,7 +383,7 @@ impl Machine for GroupShard {
             let error = GroupError::NotCoordinator;
             group.writer.fail_replies(error, &mut context);
             if let Protocol::Share(share) = &mut group.protocol {
-                share.orders.fail_request(error, context.effects);
+                share.actions.fail_request(error, context.effects);
             }
             let classic = group.classic_mut().into_iter();
             for member in classic.flat_map(|classic| classic.members.values_mut()) {
@@ -391,7 +391,7 @@ impl Machine for GroupShard {
             }
         }
         self.timers.clear();
-        self.orders.clear();
+        self.actions.clear();
         self.open_transactions.clear();
         self.deleted_while_loading.clear();
         self.phase = Phase::NotCoordinator;
@@ -427,7 +427,7 @@ impl Machine for GroupShard {
                 TimerKey::Rewrite(id) => {
                     self.with_group(&id, now_ms, &mut effects, Group::start_round);
                 }
-                TimerKey::Order(id) => {
+                TimerKey::Action(id) => {
                     self.with_group(&id, now_ms, &mut effects, |_, _| ());
                 }
                 TimerKey::OffsetExpiry => self.expire_offsets(now_ms, &mut effects),
@@ -469,7 +469,7 @@ impl Machine for GroupShard {
     }
 
     /// Takes the orders of share groups. The caller does this after each call that returns effects.
-    fn take_orders(&mut self) -> Vec<StateOrder> {
-        std::mem::take(&mut self.orders)
+    fn take_actions(&mut self) -> Vec<StateAction> {
+        std::mem::take(&mut self.actions)
     }
 }

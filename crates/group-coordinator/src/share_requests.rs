@@ -1,4 +1,4 @@
-//! Routes requests to share groups, and orders changes of their state once the log allows it.
+//! Routes requests to share groups, and requests changes of their state once the log allows it.
 //!
 //! **Crash safety**: the log has a topic before its state is created, and a mark before its state
 //! is deleted. The next coordinator therefore finds all state, and completes a deletion.
@@ -16,7 +16,7 @@ use crate::group::{Group, Protocol};
 use crate::records::ShareGroupKey;
 use crate::reply::Reply;
 use crate::request::Request;
-use crate::share::{self, Operation, ShareGroup, ShareOffsetsChange, StateOrder};
+use crate::share::{self, Operation, ShareGroup, ShareOffsetsChange, StateAction};
 use crate::timers::TimerKey;
 
 /// Handles any request to a share group, and the requests of share groups to any group. A vacant
@@ -82,31 +82,31 @@ fn creates_group(request: &Request) -> bool {
     }
 }
 
-/// Starts a share group's next order, or completes the request that has waited for the last one.
+/// Starts a share group's next action, or completes the request that has waited for the last one.
 /// The shard calls this after each event, when the writer has the group's changes.
 pub(crate) fn advance(group: &mut Group, context: &mut Context<'_>) {
     let Protocol::Share(share) = &mut group.protocol else {
         return;
     };
-    if share.orders.is_in_progress() {
+    if share.actions.is_in_progress() {
         return;
     } else if group.writer.is_failing() {
         return share
-            .orders
+            .actions
             .fail_request(GroupError::CoordinatorNotAvailable, context.effects);
     }
     let group_id = Arc::clone(&group.id);
     if group.writer.is_writing(&ShareGroupKey::Topics)
         || context
             .timers
-            .is_set(&TimerKey::Order(Arc::clone(&group_id)))
+            .is_set(&TimerKey::Action(Arc::clone(&group_id)))
     {
         return;
     }
-    if let Some(changes) = share.orders.start(&share.partitions) {
-        return context.orders.push(StateOrder { group_id, changes });
+    if let Some(changes) = share.actions.start(&share.partitions) {
+        return context.actions.push(StateAction { group_id, changes });
     }
-    match share.orders.take_request() {
+    match share.actions.take_request() {
         Some((id, Operation::Offsets { unknown, .. })) => {
             context.effects.reply(id, Reply::ShareOffsets(Ok(unknown)))
         }

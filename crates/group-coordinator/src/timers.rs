@@ -21,7 +21,7 @@ pub(crate) enum TimerKey {
     /// The next attempt to store a consumer group or a share group.
     Rewrite(Arc<str>),
     /// End of the pause after a failed order of a share group.
-    Order(Arc<str>),
+    Action(Arc<str>),
     /// Next scan for expired offsets.
     OffsetExpiry,
 }

@@ -14,7 +14,7 @@ use strandline_types::{LeaderEpoch, Offset, RequiredAcks};
 use tokio::sync::oneshot;
 
 use crate::disks::log_settings;
-use crate::partition::intake::Source;
+use crate::partition::produce_throttle::Source;
 use crate::partition::wait::Wait;
 use crate::partition::{CommitError, Partition};
 
@@ -94,13 +94,18 @@ impl<'p> Appender<'p> {
 
     /// Returns `true` if [`Appender::wait_for_uploads`] may wait. This is cheap.
     pub fn may_be_throttled(self) -> bool {
-        self.partition.neighbours.intake.limits().is_some() && {
-            let config = self.partition.config();
-            // The policy `drop` promises that producers continue.
-            config.remote_storage_enable
-                && !config.remote_log_copy_disable
-                && config.strandline_tier_outage_policy != OutagePolicy::Drop
-        }
+        self.partition
+            .broker_context
+            .produce_throttle
+            .limits()
+            .is_some()
+            && {
+                let config = self.partition.config();
+                // The policy `drop` promises that producers continue.
+                config.remote_storage_enable
+                    && !config.remote_log_copy_disable
+                    && config.strandline_tier_outage_policy != OutagePolicy::Drop
+            }
     }
 
     /// Delays a batch while producers fill the disk of an in-sync replica faster than uploads free it.
@@ -113,7 +118,11 @@ impl<'p> Appender<'p> {
     ) -> Result<(), TimedOut> {
         let partition = self.partition;
         let clock = &self.partition.clock;
-        let limits = partition.neighbours.intake.limits().unwrap_or_default();
+        let limits = partition
+            .broker_context
+            .produce_throttle
+            .limits()
+            .unwrap_or_default();
         for limit in limits.iter() {
             let applies = match &limit.source {
                 Source::Disk(dirs) => dirs.iter().any(|it| partition.log.is_in(it)),
@@ -189,7 +198,7 @@ impl<'p> Appender<'p> {
         let result = batches.into_iter().try_for_each(|batch| {
             let before = std::mem::replace(&mut end, batch.header().next_offset());
             self.partition
-                .neighbours
+                .broker_context
                 .client_load
                 .record_append(batch.size_in_bytes());
             self.partition.traffic.record_append(batch.size_in_bytes());
@@ -213,7 +222,10 @@ impl<'p> Appender<'p> {
             .partition
             .log
             .append_checked(batch, epoch, checks, now_ms)?;
-        self.partition.neighbours.client_load.record_append(bytes);
+        self.partition
+            .broker_context
+            .client_load
+            .record_append(bytes);
         self.partition.traffic.record_append(bytes);
         if self.partition.is_replicated() {
             // Followers fetch the batch while the leader is still writing it.
@@ -307,7 +319,7 @@ impl<'p> Appender<'p> {
         let result = self.partition.clock.timeout(timeout, done).await;
         // The wait for a round of replication says nothing about this broker's load.
         if !self.partition.replicates_through_bucket() {
-            let load = &self.partition.neighbours.client_load;
+            let load = &self.partition.broker_context.client_load;
             load.record_wait(self.partition.clock.since(began));
         }
         match result {

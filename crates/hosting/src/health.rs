@@ -10,7 +10,7 @@
 
 mod disks;
 mod full_follower;
-mod latch;
+mod hysteresis;
 mod network;
 mod report;
 pub(crate) mod state;
@@ -22,18 +22,18 @@ use std::sync::Arc;
 use strandline_env::Shutdown;
 use strandline_partition::work::Store;
 
-use crate::healing::answers;
 use crate::host::Host;
+use crate::repair::peer_requests;
 use crate::tiering::copying;
-use crate::tiering::relief::leaders;
+use crate::tiering::disk_pressure::leaders;
 pub use full_follower::learn_tiered_end;
 pub use state::{DirVerdict, Verdict};
-pub use survey::{Answer, AskError, Question, Relief, Siblings};
+pub use survey::{Answer, AskError, PeerBrokers, Question, SpaceRequest};
 
-/// Starts watching the disks, the store and the network. `siblings` reaches the other brokers.
-pub fn start(host: &Host, siblings: Arc<dyn Siblings>, shutdown: &Shutdown) {
-    let state = &host.replicas.neighbours().health;
-    let _ = state.siblings.set(Arc::clone(&siblings));
+/// Starts watching the disks, the store and the network. `peer_brokers` reaches the other brokers.
+pub fn start(host: &Host, peer_brokers: Arc<dyn PeerBrokers>, shutdown: &Shutdown) {
+    let state = &host.replicas.broker_context().health;
+    let _ = state.peer_brokers.set(Arc::clone(&peer_brokers));
     let of = host.clone();
     let shutdown = shutdown.clone();
     host.tasks.spawn("watch the broker's health", async move {
@@ -42,26 +42,31 @@ pub fn start(host: &Host, siblings: Arc<dyn Siblings>, shutdown: &Shutdown) {
             () = disks::watch(&of) => {}
             () = disks::probe(&of) => {}
             () = store::watch(&of) => {}
-            () = store::compare(&of, &*siblings) => {}
-            () = network::watch(&of, &*siblings) => {}
-            () = report::run(&of, &*siblings) => {}
+            () = store::compare(&of, &*peer_brokers) => {}
+            () = network::watch(&of, &*peer_brokers) => {}
+            () = report::run(&of, &*peer_brokers) => {}
         }
     });
 }
 
 /// Returns this broker's faults.
 pub fn verdict(host: &Host) -> Verdict {
-    host.replicas.neighbours().health.verdict.borrow().clone()
+    host.replicas
+        .broker_context()
+        .health
+        .verdict
+        .borrow()
+        .clone()
 }
 
 /// Returns `true` if the last tests of the store have failed. A single broker with enough disk space runs none.
 pub fn is_store_down(host: &Host) -> bool {
-    host.replicas.neighbours().pressures().store == Store::Down
+    host.replicas.broker_context().pressures().store == Store::Down
 }
 
 /// Waits until this broker has a fault that can stop its uploads without an error.
 pub async fn until_stuck(host: &Host) {
-    let mut verdict = host.replicas.neighbours().health.verdict.subscribe();
+    let mut verdict = host.replicas.broker_context().health.verdict.subscribe();
     let _ = verdict
         .wait_for(|it| it.has_no_bucket || it.is_disk_hanging())
         .await;
@@ -85,25 +90,29 @@ pub async fn answer(host: &Host, question: Question) -> Answer {
                 led.and_then(|it| full_follower::answer(&it, leader_epoch, committed)),
             )
         }
-        Question::Relieve(follower, relief) => {
-            Answer::Blocked(leaders::answer(host, follower, relief))
+        Question::Relieve(follower, request) => {
+            Answer::Blocked(leaders::answer(host, follower, request))
         }
         Question::TakeCut => {
-            host.replicas.neighbours().demands.take_cut.notify_one();
+            host.replicas
+                .broker_context()
+                .urgent_work
+                .take_cut
+                .notify_one();
             Answer::Reached(true)
         }
         Question::Batches { partition, offsets } => {
-            answers::batches(host, partition, offsets).await
+            peer_requests::batches(host, partition, offsets).await
         }
         Question::Damaged { partition, key } => {
-            Answer::LocalStart(answers::damaged(host, partition, &key))
+            Answer::LocalStart(peer_requests::damaged(host, partition, &key))
         }
         Question::Intact(partition, key) => {
-            answers::intact(host, partition, &key);
+            peer_requests::intact(host, partition, &key);
             Answer::Reached(true)
         }
         Question::Listed(listings) => {
-            answers::listed(host, listings);
+            peer_requests::listed(host, listings);
             Answer::Reached(true)
         }
         Question::Chains(keys) => Answer::Chains(copying::answer(host, &keys)),

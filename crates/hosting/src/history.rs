@@ -3,9 +3,9 @@
 mod empty_holds;
 pub(crate) mod hiding;
 mod purging;
-mod returned;
 pub mod tails;
 mod time_checks;
+mod undeleted;
 
 use strandline_env::Shutdown;
 use strandline_metadata::Metadata;

@@ -38,7 +38,11 @@ impl Host {
         let ours = &config.strandline;
         let is_on = ours.recovery_interval_ms > 0 && ours.recovery_untiered_enable;
         let by_ms = is_on.then(|| self.clock.monotonic_ms() + config.cut_timeout_ms());
-        self.replicas.neighbours().pressures.lock().next_cut_by_ms = by_ms;
+        self.replicas
+            .broker_context()
+            .pressures
+            .lock()
+            .next_cut_by_ms = by_ms;
     }
 
     /// Returns `remote.log.manager.task.interval.ms`, but at most a second. Checking a partition is very cheap.
@@ -54,7 +58,12 @@ impl Host {
 
     /// Waits until a broker needs a cut to free its disk.
     pub async fn until_cut_is_needed(&self) {
-        self.replicas.neighbours().demands.take_cut.notified().await;
+        self.replicas
+            .broker_context()
+            .urgent_work
+            .take_cut
+            .notified()
+            .await;
     }
 
     /// Returns `false` if a rebuild has given the bucket another id, or if the id cannot be read.

@@ -12,10 +12,10 @@ use strandline_partition::work::{Exports, Jobs, Kind, Memory};
 use strandline_tiering::{RemotePartition, TieringError};
 use strandline_types::{LeaderEpoch, Offset, TopicId, TopicPartition};
 
-use crate::healing::report;
 use crate::partition::chain::Chain;
 use crate::partition::{Partition, PartitionError};
 use crate::reads::aborted::{Aborted, aborted_locally};
+use crate::repair::report;
 use crate::replication::leader::Leader;
 use crate::tiering::{demand, entry, gaps, lag, lineage, snapshot};
 
@@ -123,7 +123,7 @@ impl LedPartition {
     /// Returns `true` if nothing keeps tiering from uploading the records below `end`.
     pub(crate) fn can_tier_now(&self, end: Offset) -> bool {
         let partition = &self.partition;
-        partition.neighbours.pressures().may_upload
+        partition.broker_context.pressures().may_upload
             && !demand::is_blocked(partition)
             && !demand::awaits_cut(partition, end)
     }
@@ -172,7 +172,7 @@ impl LedPartition {
 
     pub(crate) fn store_space(&self) -> StoreSpace {
         let partition = &self.partition;
-        let is_above = partition.neighbours.pressures().is_above_watermark;
+        let is_above = partition.broker_context.pressures().is_above_watermark;
         if snapshot::is_store_full(partition) {
             StoreSpace::Full
         } else if is_above && snapshot::is_store_on_log_disk(partition) {

@@ -8,7 +8,7 @@
 //! - [`work`] schedules each partition's background jobs.
 //! - The export ([`Captured`]) and the tables ([`Tables`]) see only a [`LedPartition`].
 //! - [`restore_task`] fills lost logs from the bucket, and [`history`] runs the undo window.
-//! - [`healing`] repairs damaged files and objects.
+//! - [`repair`] repairs damaged files and objects.
 //! - [`disks`] places, moves and compacts the logs, and [`health`] reports bad disks and a lost bucket.
 //!
 //! Callers map this crate's errors to Kafka error codes.
@@ -21,7 +21,6 @@ mod appender;
 mod controller;
 pub mod disks;
 mod export;
-pub mod healing;
 pub mod health;
 pub mod history;
 mod host;
@@ -29,6 +28,7 @@ mod led_partition;
 mod partition;
 mod producer_ids;
 pub mod reads;
+pub mod repair;
 mod replica_manager;
 pub mod replication;
 mod restore;

@@ -7,16 +7,16 @@
 //! I/O or notifies a waiter while holding `replica`.
 
 mod append_room;
+pub(crate) mod broker_context;
 pub(crate) mod chain;
 pub(crate) mod client_load;
 pub(crate) mod copies;
-mod demands;
 mod error;
 mod fenced_log;
-pub(crate) mod intake;
-pub(crate) mod neighbours;
+pub(crate) mod produce_throttle;
 pub(crate) mod settings;
-pub(crate) mod suspects;
+pub(crate) mod suspected_damage;
+mod urgent_work;
 pub(crate) mod wait;
 pub(crate) mod watch;
 
@@ -36,9 +36,9 @@ use strandline_replication::LeaderContext;
 use strandline_types::{BrokerId, LeaderEpoch, Offset, TopicId, TopicPartition};
 
 use crate::partition::append_room::AppendRoom;
+use crate::partition::broker_context::BrokerContext;
 use crate::partition::chain::Chain;
 use crate::partition::fenced_log::FencedLog;
-use crate::partition::neighbours::Neighbours;
 use crate::partition::settings::TopicSettings;
 use crate::partition::wait::Wait;
 use crate::partition::watch::{Watch, Watchers};
@@ -71,7 +71,7 @@ pub struct Partition {
     role_changes: Mutex<()>,
     pub(crate) watchers: Watchers,
     pub(crate) room: AppendRoom,
-    pub(crate) neighbours: Arc<Neighbours>,
+    pub(crate) broker_context: Arc<BrokerContext>,
     pub(crate) clock: Clock,
 }
 
@@ -83,11 +83,17 @@ impl Partition {
         image: &PartitionImage,
         settings: Arc<TopicSettings>,
         chain: Chain,
-        (neighbours, clock): (&Arc<Neighbours>, &Clock),
+        (broker_context, clock): (&Arc<BrokerContext>, &Clock),
     ) -> Arc<Self> {
-        let fenced = &mut FencedLog(&log, neighbours);
+        let fenced = &mut FencedLog(&log, broker_context);
         let now_ms = clock.monotonic_ms();
-        let replica = Replica::new(neighbours.node_id, assignment(image), chain, fenced, now_ms);
+        let replica = Replica::new(
+            broker_context.node_id,
+            assignment(image),
+            chain,
+            fenced,
+            now_ms,
+        );
         let partition = Arc::new(Self {
             tombstone_retention_start: AtomicI64::new(log.log_end_offset()),
             id,
@@ -102,7 +108,7 @@ impl Partition {
             watchers: Watchers::default(),
             traffic: client_load::Traffic::default(),
             room: AppendRoom::default(),
-            neighbours: Arc::clone(neighbours),
+            broker_context: Arc::clone(broker_context),
             clock: clock.clone(),
         });
         let weak = Arc::downgrade(&partition);
@@ -123,7 +129,7 @@ impl Partition {
             .store(is_unclean, Ordering::Relaxed);
         let ended = {
             let _changing = self.keep_role();
-            let log = &mut FencedLog(&self.log, &self.neighbours);
+            let log = &mut FencedLog(&self.log, &self.broker_context);
             self.replica()
                 .assign(assignment(image), log, self.clock.monotonic_ms())
         };
@@ -159,7 +165,7 @@ impl Partition {
         }
         let ended = replica.stop(
             StopReason::Left,
-            &mut FencedLog(&self.log, &self.neighbours),
+            &mut FencedLog(&self.log, &self.broker_context),
         );
         drop((replica, changing));
         self.release(ended, CommitError::NotLeader);
@@ -202,7 +208,7 @@ impl Partition {
     fn stop_for(&self, reason: StopReason, error: CommitError) {
         let ended = {
             let _changing = self.keep_role();
-            let log = &mut FencedLog(&self.log, &self.neighbours);
+            let log = &mut FencedLog(&self.log, &self.broker_context);
             self.replica().stop(reason, log)
         };
         self.release(ended, error);
@@ -234,7 +240,7 @@ impl Partition {
 
     /// Makes the scheduler look at this partition before its next scan.
     pub fn ask_for(&self, kind: Kind) {
-        self.neighbours.demands.add(kind, self.identity());
+        self.broker_context.urgent_work.add(kind, self.identity());
     }
 
     /// Keeps data for a kind of work until the role ends, and returns the data that is no longer kept.
@@ -318,7 +324,7 @@ impl Partition {
     /// Returns the live members of the ISR other than this broker.
     pub(crate) fn others_in_sync(&self) -> Vec<BrokerId> {
         let members = self.members();
-        let mut others = self.neighbours.others();
+        let mut others = self.broker_context.others();
         others.retain(|id| members.in_sync.contains(id));
         others
     }
@@ -405,7 +411,7 @@ impl Partition {
 
     fn note_end_of_tiering(&self) {
         if self.has_ended_tiering() {
-            self.neighbours.demands.tiering_may_end.notify_one();
+            self.broker_context.urgent_work.tiering_may_end.notify_one();
         }
     }
 
@@ -450,9 +456,9 @@ impl Partition {
     pub(crate) fn with_context<T>(&self, decide: impl FnOnce(&LeaderContext<'_>) -> T) -> T {
         decide(&LeaderContext {
             min_isr: self.min_in_sync(),
-            max_lag_ms: self.neighbours.max_lag_ms(),
+            max_lag_ms: self.broker_context.max_lag_ms(),
             now_ms: self.clock.monotonic_ms(),
-            may_join: &|id, epoch| self.neighbours.may_join(id, epoch, self.identity()),
+            may_join: &|id, epoch| self.broker_context.may_join(id, epoch, self.identity()),
         })
     }
 

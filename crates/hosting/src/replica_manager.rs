@@ -23,11 +23,11 @@ use strandline_tiering::{RemotePartitionId, RemoteTier};
 use strandline_types::{BrokerId, LeaderEpoch, TopicId, TopicName, TopicPartition};
 use tokio::sync::Notify;
 
-use crate::disks::doubts::Doubts;
 use crate::disks::log_dirs::LogDirs;
 use crate::disks::tails::Tails;
+use crate::disks::unsettled_replicas::UnsettledReplicas;
+use crate::partition::broker_context::BrokerContext;
 use crate::partition::chain::Chain;
-use crate::partition::neighbours::Neighbours;
 use crate::partition::settings::TopicSettings;
 use crate::partition::{Partition, PartitionError};
 use crate::replication::throttles::Throttles;
@@ -120,7 +120,7 @@ pub struct ReplicaManager {
     pub tails: Tails,
     /// Partitions whose logs could not be opened. Requests for them fail.
     broken: Mutex<HashSet<TopicPartition>>,
-    neighbours: Arc<Neighbours>,
+    broker_context: Arc<BrokerContext>,
     throttles: Throttles,
     create_errors: Throttle,
     clock: Clock,
@@ -134,7 +134,7 @@ impl ReplicaManager {
         log_dirs: Arc<LogDirs>,
         tier: Option<Arc<RemoteTier>>,
         broken: HashSet<TopicPartition>,
-        doubts: Doubts,
+        unsettled_replicas: UnsettledReplicas,
         clock: Clock,
     ) -> Self {
         let restoring = Restoring {
@@ -143,7 +143,11 @@ impl ReplicaManager {
         };
 
         Self {
-            neighbours: Arc::new(Neighbours::new(node_id, Arc::clone(&config), doubts)),
+            broker_context: Arc::new(BrokerContext::new(
+                node_id,
+                Arc::clone(&config),
+                unsettled_replicas,
+            )),
             throttles: Throttles::new(Arc::clone(&config), clock.clone()),
             node_id,
             config,
@@ -201,19 +205,20 @@ impl ReplicaManager {
         &self.throttles
     }
 
-    pub(crate) fn neighbours(&self) -> &Arc<Neighbours> {
-        &self.neighbours
+    pub(crate) fn broker_context(&self) -> &Arc<BrokerContext> {
+        &self.broker_context
     }
 
     /// Applies a metadata image to the partitions. Blocks on the disk. Calls are serialized.
     pub fn apply(&self, image: &Image) -> Applied {
         let _changing = self.changing.lock();
-        self.neighbours.set_cluster(image.cluster());
+        self.broker_context.set_cluster(image.cluster());
         let has_rewinds = image.features().level(METADATA_VERSION) >= REWIND_LEVEL;
         self.tier
             .iter()
             .for_each(|it| it.allow_producer_objects(has_rewinds));
-        *self.neighbours.past.lock() = has_rewinds.then(|| image.past().clone());
+        *self.broker_context.rewind_history.lock() =
+            has_rewinds.then(|| image.rewind_history().clone());
         let old = self.index.load_full();
         let mut applied = Applied::default();
         if self.restoring.lock().is_first_time {
@@ -248,7 +253,7 @@ impl ReplicaManager {
             next.by_name.insert(topic.name().clone(), hosted);
         }
         self.index.store(Arc::new(next));
-        self.neighbours.health.note_image();
+        self.broker_context.health.note_image();
         let restored = {
             let mut restoring = self.restoring.lock();
             restoring.is_first_time = false;
@@ -448,7 +453,7 @@ impl ReplicaManager {
                 })?,
         };
         let remote = self.chain(topic, index);
-        let shared = (&self.neighbours, &self.clock);
+        let shared = (&self.broker_context, &self.clock);
         Ok(Partition::new(
             log,
             id,

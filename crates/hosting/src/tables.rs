@@ -1,6 +1,6 @@
-//! The work on tables: each job is one step of one partition's table. Tiering waits only in `ahead.rs`.
+//! The work on tables: each job is one step of one partition's table. Tiering waits only in `convert_ahead.rs`.
 
-pub(crate) mod ahead;
+pub(crate) mod convert_ahead;
 mod exchange;
 mod gauges;
 mod registration;

@@ -6,10 +6,10 @@ use strandline_env::Shutdown;
 use strandline_metadata::Metadata;
 
 use crate::disks::log_cleaner::CleanerThreads;
-use crate::healing::repairs::Repairs;
-use crate::healing::scrub::Scrub;
 use crate::history::hiding::Hiding;
 use crate::host::Host;
+use crate::repair::repairs::Repairs;
+use crate::repair::scrub::Scrub;
 use crate::tables::Tables;
 use crate::tiering::copying::Copying;
 use crate::tiering::listing::Listing;

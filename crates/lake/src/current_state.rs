@@ -2,9 +2,9 @@
 
 mod fields;
 mod key_schema;
-mod marks;
 mod sql;
 mod syntax;
+mod table_events;
 
 use strandline_records::Record;
 use strandline_schemas::{ConnectSchema, Envelope, Frame, Part, Wanted};

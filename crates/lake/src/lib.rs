@@ -40,5 +40,5 @@ pub use iceberg::{
 pub use lake::Lake;
 pub use metrics::LakeMetrics;
 pub use partition_table::{PartitionTable, Progress, RepairOptions};
-pub use plan::{Situation, TableSettings, lasting_log_start};
+pub use plan::{StepInput, TableSettings, lasting_log_start};
 pub use topic_table::TopicTable;

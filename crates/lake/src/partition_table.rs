@@ -20,7 +20,7 @@ use strandline_types::Offset;
 
 use crate::committed::{Committed, Transactions};
 use crate::error::LakeError;
-use crate::plan::{PAUSED, Situation, Step};
+use crate::plan::{PAUSED, Step, StepInput};
 use crate::topic_table::TopicTable;
 pub use check::RepairOptions;
 use check::{Depth, Fault, Findings};
@@ -57,7 +57,7 @@ pub struct PartitionTable {
     /// conversion.
     must_skip_merges: bool,
     /// Checks and repairs alternate with the other work, so that neither can stop the other.
-    has_mended_last: bool,
+    has_repaired_last: bool,
     /// The conversion that an upload was to commit.
     ahead: Option<Converted>,
 }
@@ -98,19 +98,19 @@ impl PartitionTable {
         topic: &TopicTable,
         remote: &RemotePartition,
         transactions: &impl Transactions,
-        situation: &Situation,
+        input: &StepInput,
         (offsets, batches): (Range<Offset>, Bytes),
         now_ms: i64,
     ) -> Result<(), LakeError> {
         let is_ready = self.is_swept && self.ahead.is_none();
         let Some(state) = remote
             .table()?
-            .filter(|it| is_ready && situation.awaits(it, &offsets))
+            .filter(|it| is_ready && input.awaits(it, &offsets))
             .filter(|it| self.late_aborts.limit(it).is_none())
         else {
             return Ok(());
         };
-        let turn = Turn::new(topic, remote, situation, state, now_ms);
+        let turn = Turn::new(topic, remote, input, state, now_ms);
         let local = Committed::of_log(batches, transactions, offsets.clone()).await?;
         self.is_swept = false;
         let converted = self
@@ -128,14 +128,14 @@ impl PartitionTable {
         topic: &TopicTable,
         remote: &RemotePartition,
         transactions: &impl Transactions,
-        situation: &Situation,
+        input: &StepInput,
         now_ms: i64,
     ) -> Result<Progress, LakeError> {
         if let Some(converted) = self.ahead.take() {
             remote.commit_table_with_upload(None);
             if let Some(state) = remote.table()?.filter(|it| *it == converted.next) {
                 self.late_aborts.note_clean(&state);
-                converted.count(&Turn::new(topic, remote, situation, state, now_ms));
+                converted.count(&Turn::new(topic, remote, input, state, now_ms));
                 self.is_swept = true;
             }
         }
@@ -146,19 +146,19 @@ impl PartitionTable {
         }
         let Some(state) = remote.table()? else {
             self.findings.requested = None;
-            return self.begin(remote, situation, now_ms).await;
+            return self.begin(remote, input, now_ms).await;
         };
         let mut progress = Progress::default();
         if !self.is_swept && !state.is_publishing {
-            let epoch = situation.epoch;
+            let epoch = input.epoch;
             remote.sweep_staged_files(&state, epoch, now_ms).await?;
             self.is_swept = true;
             return Ok(progress);
         }
         self.findings.retain(&state);
         let limit = self.late_aborts.limit(&state);
-        let step = self.next_step(situation, &state, now_ms);
-        let turn = Turn::new(topic, remote, situation, state, now_ms);
+        let step = self.next_step(input, &state, now_ms);
+        let turn = Turn::new(topic, remote, input, state, now_ms);
         // The flag stays cleared if the step fails or is cancelled.
         let was_swept = std::mem::take(&mut self.is_swept);
         let mut repaired = None;
@@ -167,9 +167,9 @@ impl PartitionTable {
                 self.is_swept = was_swept;
                 return Ok(progress);
             }
-            self.has_mended_last = step.is_none() || !self.has_mended_last;
-            if self.has_mended_last {
-                repaired = Box::pin(self.mend(&turn, transactions)).await?;
+            self.has_repaired_last = step.is_none() || !self.has_repaired_last;
+            if self.has_repaired_last {
+                repaired = Box::pin(self.repair_step(&turn, transactions)).await?;
             }
         }
         match (repaired, step) {
@@ -185,20 +185,20 @@ impl PartitionTable {
         Ok(progress)
     }
 
-    fn next_step(&self, situation: &Situation, state: &TableState, now_ms: i64) -> Option<Step> {
+    fn next_step(&self, input: &StepInput, state: &TableState, now_ms: i64) -> Option<Step> {
         let may_merge = |file: &TableFile| !self.must_skip_merges && !self.findings.has(file);
-        let limited = self.late_aborts.limit(state).map(|end| Situation {
-            stable_end: situation.stable_end.min(end),
-            ..situation.clone()
+        let limited = self.late_aborts.limit(state).map(|end| StepInput {
+            stable_end: input.stable_end.min(end),
+            ..input.clone()
         });
         limited
             .as_ref()
-            .unwrap_or(situation)
+            .unwrap_or(input)
             .next_step(state, may_merge, now_ms)
     }
 
     /// Checks or repairs some files. Returns the number of repaired ones, or `None` if there is nothing to do.
-    async fn mend(
+    async fn repair_step(
         &mut self,
         turn: &Turn<'_>,
         log: &impl Transactions,
@@ -222,7 +222,7 @@ impl PartitionTable {
             return orphans::examine_one(turn, &mut findings.orphans).await;
         };
         // Orphans wait too, because they are compared with the table's files.
-        if turn.situation.is_store_full {
+        if turn.input.is_store_full {
             return Ok(None);
         }
         let repaired = Repair::new(turn, findings.accepts_loss, &self.late_aborts)
@@ -252,10 +252,10 @@ impl PartitionTable {
     async fn begin(
         &mut self,
         remote: &RemotePartition,
-        situation: &Situation,
+        input: &StepInput,
         now_ms: i64,
     ) -> Result<Progress, LakeError> {
-        let is_converting = situation.settings.is_converting;
+        let is_converting = input.settings.is_converting;
         let Some(end) = remote.view().end_offset().filter(|_| is_converting) else {
             self.note_nothing_tiered(is_converting);
             return Ok(Progress {
@@ -267,8 +267,8 @@ impl PartitionTable {
         if !self.has_no_history {
             state.history_end = end;
         }
-        state.mark_done(0..situation.log_start_offset);
-        remote.commit_table(&state, situation.epoch, now_ms).await?;
+        state.mark_done(0..input.log_start_offset);
+        remote.commit_table(&state, input.epoch, now_ms).await?;
         // No leader stages a file before the first state.
         self.is_swept = true;
         let topic = &remote.id().topic;
@@ -291,9 +291,9 @@ impl PartitionTable {
         transactions: &impl Transactions,
     ) -> Result<u64, LakeError> {
         let remote = turn.remote;
-        let situation = turn.situation;
+        let input = turn.input;
         let state = &turn.state;
-        let epoch = situation.epoch;
+        let epoch = input.epoch;
         let now_ms = turn.now_ms;
         match step {
             Step::Publish => {
@@ -303,7 +303,7 @@ impl PartitionTable {
             }
             Step::Expire => {
                 let mut next = state.successor();
-                next.retire(|file| situation.is_expired(file, now_ms));
+                next.retire(|file| input.is_expired(file, now_ms));
                 turn.commit(&next).await?;
             }
             Step::DeleteRetired(ids) => {
@@ -333,10 +333,10 @@ impl PartitionTable {
                 self.convert(turn, offsets, u64::MAX, transactions).await?;
             }
             Step::ConvertHistory(mut offsets) => {
-                if situation.settings.is_newest_first {
+                if input.settings.is_newest_first {
                     offsets.start = turn.start_of_last_part(&offsets).await?;
                 }
-                let limit = situation.history_bytes;
+                let limit = input.history_bytes;
                 return self.convert(turn, offsets, limit, transactions).await;
             }
         }

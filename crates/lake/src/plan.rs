@@ -56,7 +56,7 @@ pub struct TableSettings {
 
 /// The inputs of a step, apart from the manifest and the time.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Situation {
+pub struct StepInput {
     /// The topic's settings.
     pub settings: TableSettings,
     /// The caller's leader epoch.
@@ -110,7 +110,7 @@ pub(crate) enum Step {
     ConvertHistory(Range<Offset>),
 }
 
-impl Situation {
+impl StepInput {
     /// Returns the most urgent step. It reads only the files that `may_merge` accepts.
     pub(crate) fn next_step(
         &self,

@@ -3,7 +3,7 @@
 //! Columns are only ever added, and keep their ids, names and types. A field whose type changes
 //! gets a further column.
 
-mod breadth;
+mod breadth_first;
 pub(crate) mod evolve;
 mod names;
 pub(crate) mod physical;

@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::{Condvar, Mutex};
-use strandline_env::{Clock, Widths};
+use strandline_env::{Clock, Parallelism};
 use strandline_types::CONSUMER_OFFSETS_TOPIC;
 
 use crate::log::Log;
@@ -116,7 +116,7 @@ fn stores_commits(log: &Log) -> bool {
 impl WriteQueue {
     pub(crate) fn new(clock: Clock) -> Self {
         let mut queued = Queued::default();
-        queued.crew.max_extra = Widths::get().log_writers - 1;
+        queued.crew.max_extra = Parallelism::get().log_writers - 1;
         Self {
             clock,
             inner: Mutex::new(queued),

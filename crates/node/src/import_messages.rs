@@ -75,7 +75,7 @@ pub struct Report {
     /// Sorted by name.
     pub topics: Vec<TopicReport>,
     /// The partitions that wait or have stopped.
-    pub partitions: Vec<Trouble>,
+    pub partitions: Vec<BlockedPartition>,
     /// What needs the operator.
     pub problems: Vec<String>,
     /// What the operator should know.
@@ -154,7 +154,7 @@ pub enum State {
 
 /// A partition that waits or has stopped.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct Trouble {
+pub struct BlockedPartition {
     /// The topic's name.
     pub topic: String,
     /// The partition's index.

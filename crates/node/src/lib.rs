@@ -11,7 +11,7 @@ pub mod features;
 mod foreign_directories;
 pub mod history_messages;
 pub mod import_messages;
-pub mod place;
+pub mod location;
 mod registry;
 mod signal;
 mod store;

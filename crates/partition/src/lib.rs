@@ -8,9 +8,9 @@
 //! simulated ones.
 
 mod damage;
-pub mod healing;
 mod members;
 mod periodic;
+pub mod repair;
 mod role;
 mod storage;
 pub mod tiering;

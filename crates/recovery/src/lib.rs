@@ -12,6 +12,7 @@
 mod catalogue;
 mod codec;
 mod cut;
+mod discovery;
 mod error;
 pub mod export;
 mod heartbeat;
@@ -19,26 +20,25 @@ pub mod invariants;
 mod join;
 mod kept;
 mod layout;
+mod liveness;
 mod packer;
-mod pulse;
 mod repack;
 mod scrub;
 mod sweep;
 #[cfg(test)]
 mod tests;
-mod traces;
 mod update;
 mod verify;
 
 pub use catalogue::Catalogue;
 pub use cut::{Content, Cut, ExportedLog, ExportedTopic, ObjectId, Piece, StoredObject};
+pub use discovery::{BrokerRun, Discovered};
 pub use error::RecoveryError;
 pub use heartbeat::{Heartbeat, Writer};
 pub use join::{Join, Joins};
 pub use kept::KeptCuts;
 pub use layout::{ChainRange, Layout, LogEnd};
+pub use liveness::{Liveness, LivenessCheck};
 pub use packer::Packer;
-pub use pulse::{Life, Pulse};
-pub use traces::{BrokerRun, Traces};
 pub use update::{Resume, Update};
 pub use verify::{verify_catalogues, verify_chains};

@@ -14,17 +14,17 @@ use crate::error::RecoveryError;
 const BYTES_PER_MS: u64 = (32 << 20) / 1000;
 
 impl Catalogue {
-    /// Reads the objects in `doubted`, and those whose time is within `period_ms`. Returns the damaged
+    /// Reads the objects in `suspected`, and those whose time is within `period_ms`. Returns the damaged
     /// ones. An interval of 0 selects no others.
     pub async fn scrub(
         &self,
         cut: &Cut,
-        doubted: &HashSet<ObjectId>,
+        suspected: &HashSet<ObjectId>,
         (period_ms, interval_ms): (Range<i64>, i64),
     ) -> Result<HashSet<ObjectId>, RecoveryError> {
         let mut damaged = HashSet::new();
         for object in cut.all_objects() {
-            let is_wanted = doubted.contains(&object.id)
+            let is_wanted = suspected.contains(&object.id)
                 || is_due(object, &period_ms, interval_ms) && self.is_free_to_read(object).await?;
             if !is_wanted {
                 continue;

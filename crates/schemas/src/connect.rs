@@ -9,7 +9,7 @@ use strandline_types::{DataField, DataType, Scalar};
 
 use crate::datum::{Datum, Decoded, FieldName, Shape, Undecodable};
 use crate::json::{for_each_element, for_each_field};
-use crate::limits::{Budget, DATUM_BYTES, MAX_SOURCE_BYTES, Unfolding, record_bytes};
+use crate::limits::{Budget, DATUM_BYTES, MAX_SOURCE_BYTES, TreeBuilder, record_bytes};
 use crate::logical::Logical;
 
 /// An object with just the fields `schema` and `payload`.
@@ -83,7 +83,7 @@ impl ConnectSchema {
 
     /// Returns the type of all payloads.
     pub fn data_type(&self) -> DataType {
-        self.0.data_type(&mut Unfolding::new())
+        self.0.data_type(&mut TreeBuilder::new())
     }
 
     /// Decodes valid JSON. A part that contradicts the schema stays JSON.
@@ -147,7 +147,7 @@ impl Node {
         )
     }
 
-    fn data_type(&self, tree: &mut Unfolding<*const Self>) -> DataType {
+    fn data_type(&self, tree: &mut TreeBuilder<*const Self>) -> DataType {
         match self {
             Self::Plain(scalar) => DataType::Scalar(*scalar),
             Self::Logical(logical, _) => logical.data_type(),

@@ -6,7 +6,7 @@ use serde_json::Value;
 use strandline_types::{DataField, DataType, Scalar};
 
 use crate::datum::Undecodable;
-use crate::limits::Unfolding;
+use crate::limits::TreeBuilder;
 use crate::source::Source;
 
 /// Maximum number of references and combinations in a row.
@@ -14,7 +14,7 @@ const MAX_HOPS: usize = 12;
 /// Maximum number of subschemas to look at.
 const MAX_VISITS: usize = 50_000;
 
-type Tree = Unfolding<*const Value>;
+type Tree = TreeBuilder<*const Value>;
 
 pub(crate) fn data_type(source: &Source) -> Result<DataType, Undecodable> {
     let parse = |text: &str| serde_json::from_str::<Value>(text).map_err(Undecodable::new);
@@ -30,7 +30,7 @@ pub(crate) fn data_type(source: &Source) -> Result<DataType, Undecodable> {
         hops: 0,
     };
     Ok(scope
-        .kind(&root, &mut Unfolding::new())
+        .kind(&root, &mut TreeBuilder::new())
         .unwrap_or(DataType::JSON))
 }
 

@@ -52,12 +52,12 @@ pub(crate) fn deeper(depth: usize) -> Result<usize, Undecodable> {
 }
 
 /// Turns the graph of a schema's types into a tree. `K` identifies a type.
-pub(crate) struct Unfolding<K> {
+pub(crate) struct TreeBuilder<K> {
     path: Vec<K>,
     parts: usize,
 }
 
-impl<K: PartialEq> Unfolding<K> {
+impl<K: PartialEq> TreeBuilder<K> {
     pub(crate) fn new() -> Self {
         Self {
             path: Vec::new(),

@@ -16,7 +16,7 @@ use strandline_types::DataType;
 
 use crate::datum::{Decoded, Undecodable};
 use crate::frame::{Frame, Selector};
-use crate::limits::Unfolding;
+use crate::limits::TreeBuilder;
 use crate::source::Source;
 use imports::{Imports, ROOT};
 use options::Notes;
@@ -86,7 +86,7 @@ impl ProtobufSchema {
         Ok(types::of_message(
             &message,
             &self.notes,
-            &mut Unfolding::new(),
+            &mut TreeBuilder::new(),
         ))
     }
 

@@ -5,13 +5,13 @@ pub(crate) mod configs;
 pub(crate) mod context;
 pub(crate) mod contexts;
 mod der;
+mod dry_run;
 pub(crate) mod error;
 mod metrics;
 mod pem;
 mod pkcs12;
 mod principal_rules;
 pub(crate) mod refusals;
-mod rehearsal;
 pub(crate) mod stores;
 #[cfg(test)]
 mod tests;

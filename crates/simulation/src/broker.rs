@@ -43,7 +43,7 @@ pub(crate) struct Broker {
     pub(crate) id: BrokerId,
     pub(crate) is_running: bool,
     /// Whether the disk has lost written records.
-    pub(crate) has_doubts: bool,
+    pub(crate) may_lack_records: bool,
     pub(crate) epoch: i64,
     pub(crate) disk: Disk,
     pub(crate) image: Option<Image>,
@@ -63,7 +63,7 @@ impl Broker {
         Self {
             id,
             is_running: true,
-            has_doubts: false,
+            may_lack_records: false,
             epoch: 0,
             disk: Disk::default(),
             image: None,
@@ -87,7 +87,7 @@ impl Broker {
     /// and a power cut can also lose unflushed records.
     pub(crate) fn stop(&mut self, left: usize) {
         self.is_running = false;
-        self.has_doubts |= left < self.disk.written;
+        self.may_lack_records |= left < self.disk.written;
         self.disk.events.push(DiskEvent::Crash);
         self.disk.truncate(left);
         (self.image, self.replica, self.disk.append_epoch) = (None, None, None);

@@ -43,7 +43,7 @@ impl Checker {
         let replicas = image.partition.replicas.iter();
         let longest = replicas.map(|id| brokers[index(*id)].disk.log_end()).max();
         assert!(
-            leader.has_doubts || Some(leader.disk.log_end()) == longest,
+            leader.may_lack_records || Some(leader.disk.log_end()) == longest,
             "broker {} was elected, but the longest log ends at {longest:?}",
             leader.id
         );
@@ -166,7 +166,7 @@ impl Checker {
         for id in partition.isr.iter().chain(partition.eligible.iter()) {
             let broker = &brokers[index(*id)];
             // Skip a broker that lost records. It must report the loss before it can lead again.
-            if broker.has_doubts {
+            if broker.may_lack_records {
                 continue;
             }
             let found = broker.disk.log[..broker.disk.written].get(last);

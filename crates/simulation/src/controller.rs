@@ -63,14 +63,14 @@ impl Controller {
 
     /// Registers a restarted broker. Returns `true` if committed records may be lost because the
     /// only replica has lost records.
-    pub(crate) fn register(&mut self, id: BrokerId, has_doubts: bool) -> bool {
+    pub(crate) fn register(&mut self, id: BrokerId, may_lack_records: bool) -> bool {
         let partition = &self.image.partition;
         let was_member = partition.isr.contains(&id) || partition.eligible.contains(&id);
-        let after_possible_loss = match has_doubts {
+        let after_possible_loss = match may_lack_records {
             true => partition.after_possible_loss(id, may_lead(&self.image)),
             false => None,
         };
-        let loses = has_doubts && was_member && after_possible_loss.is_none();
+        let loses = may_lack_records && was_member && after_possible_loss.is_none();
         self.set(after_possible_loss);
         let (epoch, is_alive) = &mut self.image.brokers[index(id)];
         (*epoch, *is_alive) = (*epoch + 1, true);

@@ -290,8 +290,8 @@ impl World {
     fn start(&mut self, at: usize) {
         self.workers[at] = Worker::all();
         let broker = &mut self.brokers[at];
-        let loses = self.controller.register(broker.id, broker.has_doubts);
-        (broker.is_running, broker.has_doubts) = (true, false);
+        let loses = self.controller.register(broker.id, broker.may_lack_records);
+        (broker.is_running, broker.may_lack_records) = (true, false);
         broker.epoch = self.controller.image.brokers[at].0;
         if loses {
             self.continue_after_loss(at);

@@ -5,7 +5,7 @@
 //! send, records to append and the next deadline. The caller appends the records and reports the
 //! result with [`on_append_result`](strandline_coordinator::Machine::on_append_result).
 //!
-//! When a transaction ends, the shard also queues [`Order`]s with the [`Markers`] for its
+//! When a transaction ends, the shard also queues [`Action`]s with the [`Markers`] for its
 //! partitions. The caller retries each marker until it is written and then calls
 //! [`TransactionShard::on_marker_written`]. After a failover, a [`Loader`] rebuilds the state from
 //! the partition, and the shard requests the markers of prepared transactions again.
@@ -37,7 +37,7 @@ pub use error::TransactionError;
 pub use history::History;
 pub use invariants::BrokenInvariant;
 pub use load::Loader;
-pub use marker::{Markers, Order};
+pub use marker::{Action, Markers};
 pub use query::{ListedTransaction, TransactionFilter};
 pub use records::{RecordKey, decode_value, encode_key, encode_value};
 pub use reply::{Effects, Reply};

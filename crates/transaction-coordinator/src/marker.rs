@@ -9,7 +9,7 @@ use strandline_types::TopicPartition;
 
 /// Work for the caller of a shard.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Order {
+pub enum Action {
     /// Write a marker to each partition, and retry until it succeeds.
     WriteMarkers(Markers),
     /// The pending update of this transactional id has finished. Requests that got

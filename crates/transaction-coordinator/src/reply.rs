@@ -6,7 +6,7 @@ use strandline_coordinator::Producer;
 use crate::error::TransactionError;
 
 /// The effects of one call into a shard. The caller must carry out all of them and then call
-/// [`strandline_coordinator::Machine::take_orders`].
+/// [`strandline_coordinator::Machine::take_actions`].
 pub type Effects = strandline_coordinator::Effects<Reply>;
 
 /// The response to the [`crate::Request`] variant of the same name.

@@ -17,7 +17,7 @@ use crate::config::TransactionConfig;
 use crate::decide::{self, EndDecision, InitDecision};
 use crate::error::TransactionError;
 use crate::load::Loader;
-use crate::marker::Order;
+use crate::marker::Action;
 use crate::reply::{Effects, Reply};
 use crate::request::{AddPartitionsRequest, EndTxnRequest, InitProducerIdRequest, Request};
 use crate::rewinds::Rewinds;
@@ -74,7 +74,7 @@ enum Change {
 /// The coordinator of the transactional ids of one partition.
 ///
 /// Every `&mut` call returns [`Effects`] that the caller must carry out completely. The caller must
-/// then call [`Self::take_orders`]. The shard never reads a clock, so each call receives the time.
+/// then call [`Self::take_actions`]. The shard never reads a clock, so each call receives the time.
 /// Deadlines use monotonic time, and variables named `now_ms` hold wall-clock time.
 #[derive(Debug)]
 pub struct TransactionShard {
@@ -85,7 +85,7 @@ pub struct TransactionShard {
     timers: Timers<TimerKey>,
     staged: BTreeMap<AppendToken, Change>,
     last_token: u64,
-    orders: Vec<Order>,
+    actions: Vec<Action>,
     rewinds: Arc<Rewinds>,
     /// The shard's partition, once there are rewinds.
     own: Option<TopicPartition>,
@@ -105,7 +105,7 @@ impl TransactionShard {
             timers: Timers::default(),
             staged: BTreeMap::new(),
             last_token: 0,
-            orders: Vec::new(),
+            actions: Vec::new(),
             rewinds: Arc::default(),
             own: None,
             fenced: BTreeMap::new(),
@@ -356,7 +356,7 @@ impl TransactionShard {
 
 impl Machine for TransactionShard {
     type Reply = Reply;
-    type Order = Order;
+    type Action = Action;
 
     fn is_active(&self) -> bool {
         self.phase == Phase::Active
@@ -378,7 +378,7 @@ impl Machine for TransactionShard {
         }
         self.entries.clear();
         self.timers.clear();
-        self.orders.clear();
+        self.actions.clear();
         self.phase = Phase::NotCoordinator;
         self.finish(effects)
     }
@@ -420,8 +420,8 @@ impl Machine for TransactionShard {
         self.on_append_result(token, Err(AppendError::RequestTimedOut), now)
     }
 
-    fn take_orders(&mut self) -> Vec<Order> {
-        std::mem::take(&mut self.orders)
+    fn take_actions(&mut self) -> Vec<Action> {
+        std::mem::take(&mut self.actions)
     }
 }
 

@@ -1,6 +1,6 @@
 //! Controller logic for unhealthy brokers. Rules: R-22.
 //!
-//! A broker only reports its health. [`relieve`] then completes every decision, so that no election,
+//! A broker only reports its health. [`avoid_unhealthy`] then completes every decision, so that no election,
 //! new topic or ISR change leaves a partition with an unhealthy leader if it has a better one.
 
 use serde::{Deserialize, Serialize};
@@ -52,7 +52,7 @@ pub(crate) fn hand_over(image: &Image, request: &HandOver) -> Decision<bool> {
 }
 
 /// Adds the records that move partitions away from unhealthy brokers.
-pub(crate) fn relieve<T>(
+pub(crate) fn avoid_unhealthy<T>(
     image: &Image,
     validator: &dyn ConfigValidator,
     decision: Decision<T>,
@@ -80,7 +80,7 @@ pub(crate) fn relieve<T>(
                         .broker(id)
                         .is_some_and(|it| !it.health.is_disk_hanging)
             };
-            state.relieved(rules.min_in_sync, has_reserve, |id| {
+            state.moved_from_unhealthy(rules.min_in_sync, has_reserve, |id| {
                 draft.cluster().fitness(id, key)
             })
         }));

@@ -20,12 +20,12 @@ pub(crate) fn rewind(
     request: &Rewind,
     validator: &dyn ConfigValidator,
 ) -> Decision<()> {
-    let next_stamp = image.past().next_stamp(validator.now_ms());
+    let next_stamp = image.rewind_history().next_stamp(validator.now_ms());
     let records = request.0.iter().filter_map(|wanted| {
         let id = wanted.topic_id;
         let index = wanted.partition;
         let partition = image.topics().by_id(id)?.partition(index)?;
-        let last = image.past().last_rewind(id, index);
+        let last = image.rewind_history().last_rewind(id, index);
         let begun = last.filter(|it| it.leader_epoch == wanted.leader_epoch);
         let record = match begun {
             // The markers of an earlier attempt may have extended the log.
@@ -48,7 +48,7 @@ pub(crate) fn rewind(
 pub(crate) fn keep_outcomes(image: &Image, request: &KeepOutcomes) -> Decision<()> {
     let is_news = |it: &&KeptOutcomeRecord| {
         let known = image
-            .past()
+            .rewind_history()
             .outcome(it.topic_id, it.partition, it.producer_id);
         image.undo().topic(it.topic_id).is_some() && known.is_none()
     };

@@ -175,7 +175,7 @@ fn restore_topic(
             topic_id,
             former_name: kept.name.clone(),
             deleted_ms: kept.window.since_ms,
-            stamp: image.past().next_stamp(validator.now_ms()),
+            stamp: image.rewind_history().next_stamp(validator.now_ms()),
             leader_epochs: kept
                 .leader_epochs
                 .iter()

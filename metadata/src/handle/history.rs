@@ -5,8 +5,8 @@ use std::time::Duration;
 use futures::future::join_all;
 use strandline_types::{BrokerId, Retention, VoterAddress};
 
-use crate::controller::gone::Abandon;
 use crate::controller::import::ChangeImport;
+use crate::controller::lost_brokers::Abandon;
 use crate::controller::rewinds::{KeepOutcomes, Rewind};
 use crate::controller::undo::Undo;
 use crate::error::RequestError;
@@ -48,7 +48,7 @@ impl Metadata {
         self.member.submit(KeepOutcomes(outcomes)).await
     }
 
-    /// Moves the [`stranded`](crate::stranded) partitions to running brokers.
+    /// Moves the [`awaiting_lost_brokers`](crate::awaiting_lost_brokers) partitions to running brokers.
     pub async fn abandon(&self, gone: Vec<BrokerId>) -> Result<(), RequestError> {
         self.member.submit(Abandon(gone)).await
     }

@@ -105,19 +105,20 @@ pub(crate) fn next_step(
 
 /// Returns the last log entry of the voters that have metadata, if they are too few for a quorum and
 /// `own` is the first of the empty voters. All voters must have responded.
-pub(crate) fn stranded_entry(
+pub(crate) fn minority_entry(
     own: &Status,
     statuses: &[(VoterAddress, Option<Status>)],
 ) -> Option<u64> {
     let all: Option<Vec<_>> = statuses.iter().map(|(_, it)| it.as_ref()).collect();
     let (members, empty): (Vec<_>, Vec<_>) = all?.into_iter().partition(|it| it.has_quorum);
-    let is_stranded = members.len() <= empty.len() && members.iter().all(|it| it.leader.is_none());
+    let lacks_majority =
+        members.len() <= empty.len() && members.iter().all(|it| it.leader.is_none());
     let entries: Option<Vec<_>> = members.iter().map(|it| it.last_entry).collect();
     let is_first = empty.iter().all(|it| it.node_id > own.node_id);
     entries?
         .into_iter()
         .max()
-        .filter(|_| is_stranded && is_first)
+        .filter(|_| lacks_majority && is_first)
 }
 
 #[cfg(test)]
@@ -199,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_first_empty_voter_sees_a_stranded_minority() {
+    fn only_the_first_empty_voter_sees_a_leaderless_minority() {
         let member = |id| Status {
             has_quorum: true,
             last_entry: Some(7),
@@ -207,7 +208,7 @@ mod tests {
         };
         let entry = |own, others: [Option<Status>; 2]| {
             let statuses: Vec<_> = voters().into_iter().zip(others).collect();
-            stranded_entry(&empty(own), &statuses)
+            minority_entry(&empty(own), &statuses)
         };
         assert_eq!(entry(2, [Some(member(1)), Some(empty(3))]), Some(7));
         assert_eq!(entry(3, [Some(member(1)), Some(empty(2))]), None);

@@ -15,10 +15,10 @@ use crate::options::Permit;
 use crate::peers::Peers;
 use crate::quorum::Quorum;
 use crate::quorum::calls::{call_voter, fetch_status};
-use crate::quorum::formation::{Step, next_step, stranded_entry};
+use crate::quorum::formation::{Step, minority_entry, next_step};
 use crate::quorum::messages::{Call, Joined, Status};
 use crate::quorum::options::StartOptions;
-use crate::quorum::returning::{OwnLog, RejoinStep, has_leader, rejoin_step};
+use crate::quorum::rejoin::{OwnLog, RejoinStep, has_leader, rejoin_step};
 use crate::quorum::service::ControllerService;
 
 /// Timeout for a status request to another voter.
@@ -214,7 +214,7 @@ impl Joiner<'_> {
             return Err(OpenError::OtherSettingsVersion);
         }
         let forms = matches!(step, Step::Form { .. });
-        let stranded = stranded_entry(own, statuses);
+        let minority_entry = minority_entry(own, statuses);
         if let Some(gate) = &self.options.gate {
             // A refusal after the join could leave the quorum without its majority.
             let newest = members().max_by_key(|it| (it.generation, it.offset));
@@ -226,8 +226,8 @@ impl Joiner<'_> {
             if are_all_empty && !gate.may_stay().await {
                 return Err(OpenError::OtherSettingsVersion);
             }
-            if forms || stranded.is_some() {
-                match gate.check(stranded).await {
+            if forms || minority_entry.is_some() {
+                match gate.check(minority_entry).await {
                     Permit::Continue => {}
                     Permit::Wait(why) => return Ok(Some(why)),
                     Permit::Abort => return Err(OpenError::NotFormed),

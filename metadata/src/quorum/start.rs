@@ -16,11 +16,11 @@ use crate::observer::Observer;
 use crate::options::ClusterOptions;
 use crate::peers::Peers;
 use crate::quorum::Quorum;
+use crate::quorum::background_tasks::{correct_address, stop_if_superseded};
 use crate::quorum::calls::fetch_status;
 use crate::quorum::joiner::Joiner;
 use crate::quorum::options::StartOptions;
 use crate::quorum::service::ControllerService;
-use crate::quorum::upkeep::{correct_address, stop_if_superseded};
 use crate::quorum::{stalled, voter_ids};
 
 /// Maximum size of a message between nodes: the largest log entry plus room for framing.

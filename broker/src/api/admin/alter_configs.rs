@@ -25,7 +25,7 @@ use crate::cluster::configs::Validator;
 use crate::error_codes::{Failure, failure};
 use crate::history::calls::{HasTableFiles, OnlyInBucket};
 use crate::history::erasure;
-use crate::history::lines;
+use crate::history::log_lines;
 
 /// What the controller must store for a resource. `None` if the change is already complete.
 type Change = Result<Option<(ConfigResource, ConfigAlteration)>, Failure>;
@@ -320,7 +320,7 @@ async fn alter(
     let principal = context.client.principal.to_string();
     for (change, result) in resources.iter().zip(altered.iter().flatten()) {
         if result.is_ok() && !validate_only {
-            lines::settings_changed(change, (&before, &after), &principal);
+            log_lines::settings_changed(change, (&before, &after), &principal);
         }
     }
     let mut decided = altered.map(Vec::into_iter);

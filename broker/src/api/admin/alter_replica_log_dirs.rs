@@ -91,7 +91,7 @@ fn request_move(broker: &Broker, topic: &str, index: i32, path: &Path) -> Result
         }
         Ok(_) | Err(PartitionError::Storage) => Err(ErrorCode::KafkaStorageError),
         Err(_) => {
-            // A log that waits for its comparison with the bucket must stay in its doubtful directory.
+            // A log that waits for its comparison with the bucket must stay in its incomplete directory.
             if broker.log_dirs.log(&id, known.id()).is_none() {
                 broker.log_dirs.prefer(&id, known.id(), dir);
             }

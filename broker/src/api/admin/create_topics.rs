@@ -17,7 +17,7 @@ use crate::api::context::{RequestContext, some_text, text};
 use crate::api::security::access::DENIED;
 use crate::cluster::configs;
 use crate::error_codes;
-use crate::history::lines;
+use crate::history::log_lines;
 
 pub(crate) async fn handle(
     context: &RequestContext,
@@ -46,7 +46,7 @@ pub(crate) async fn handle(
     let submit = |topics| broker.controller.create_topics(command(topics), timeout);
     let results = within_quota(context, topics, submit).await;
     for created in results.iter().flatten().filter(|_| !request.validate_only) {
-        lines::topic_created(
+        log_lines::topic_created(
             created,
             "CreateTopics",
             &context.client.principal.to_string(),

@@ -16,7 +16,7 @@ use crate::api::admin::mutations::within_quota;
 use crate::api::context::{RequestContext, some_text, text};
 use crate::api::security::access::DENIED;
 use crate::error_codes::{Failure, failure};
-use crate::history::lines;
+use crate::history::log_lines;
 
 /// One topic of the request. `target` is an error if the entry is invalid or denied.
 struct RequestedTopic {
@@ -178,7 +178,7 @@ fn respond(
     match result {
         Ok(deleted) => {
             let principal = context.client.principal.to_string();
-            lines::topic_deleted(&deleted, &context.broker.metadata.image(), &principal);
+            log_lines::topic_deleted(&deleted, &context.broker.metadata.image(), &principal);
             let out =
                 DeletableTopicResult::default().with_name(Some(text(deleted.name.as_str()).into()));
             if context.version() >= 6 {

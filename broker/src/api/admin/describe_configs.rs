@@ -14,7 +14,7 @@ use strandline_wire::messages::describe_configs_response::{
 
 use crate::api::admin::loggers::{self, BROKER_LOGGER};
 use crate::api::context::{RequestContext, some_text, text};
-use crate::api::once::once;
+use crate::api::distinct::distinct;
 use crate::api::security::access::DENIED;
 use crate::cluster::configs;
 use crate::error_codes::Failure;
@@ -23,7 +23,7 @@ pub(crate) async fn handle(
     context: &RequestContext,
     request: DescribeConfigsRequest,
 ) -> DescribeConfigsResponse {
-    let requested = once(&request.resources, |r| {
+    let requested = distinct(&request.resources, |r| {
         (
             r.resource_type,
             r.resource_name.as_str(),

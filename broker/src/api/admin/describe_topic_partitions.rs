@@ -11,7 +11,7 @@ use strandline_wire::messages::describe_topic_partitions_response::{
 };
 
 use crate::api::context::{RequestContext, text};
-use crate::api::once::once;
+use crate::api::distinct::distinct;
 use crate::api::security::authorized_operations;
 
 pub(crate) async fn handle(
@@ -94,7 +94,7 @@ fn has_valid_cursor(request: &DescribeTopicPartitionsRequest) -> bool {
 /// Sets the error on each topic, because the response has no top-level error. If the request lists
 /// no topics, the response is empty, as in Kafka.
 fn invalid_request(request: &DescribeTopicPartitionsRequest) -> DescribeTopicPartitionsResponse {
-    let topics = once(&request.topics, |t| t.name.as_str())
+    let topics = distinct(&request.topics, |t| t.name.as_str())
         .map(|t| failed(&t.name, ErrorCode::InvalidRequest));
     DescribeTopicPartitionsResponse::default().with_topics(topics.collect())
 }

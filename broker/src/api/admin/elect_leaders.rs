@@ -7,7 +7,7 @@ use strandline_wire::messages::elect_leaders_response::{PartitionResult, Replica
 use strandline_wire::messages::{ElectLeadersRequest, ElectLeadersResponse, TopicName};
 
 use crate::api::context::{RequestContext, some_text, text};
-use crate::api::once::once;
+use crate::api::distinct::distinct;
 use crate::error_codes;
 
 const PREFERRED: i8 = 0;
@@ -33,7 +33,7 @@ pub(crate) async fn handle(
                 .iter()
                 .map(move |index| (name.clone(), *index))
         });
-        once(named.collect::<Vec<_>>(), Clone::clone).collect()
+        distinct(named.collect::<Vec<_>>(), Clone::clone).collect()
     });
     let timeout = millis_or_zero(request.timeout_ms);
     let elected = context

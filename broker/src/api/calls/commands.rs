@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use strandline_hosting::{is_exported, topic_config};
 use strandline_metadata::{Image, METADATA_VERSION, REWIND_LEVEL, RequestError, Undo, UndoKey};
 use strandline_node::call::adapter::BALANCER_TIMEOUT_MS;
-use strandline_node::call::commands::{self, Consent, Gone};
+use strandline_node::call::commands::{self, LostBrokers, RestoreConsent};
 use strandline_node::call::{Refusal, unavailable};
 use strandline_node::history_messages::{Cause, Rewinds, Rewound, Undoable, Waiting};
 use strandline_node::import_messages::Command;
@@ -85,29 +85,32 @@ async fn groups_beyond(context: &RequestContext, entry: &Undoable) -> Vec<String
 pub(super) fn list_rewinds(context: &RequestContext, after: i64) -> Rewinds {
     let image = context.broker.metadata.image();
     let may_see = |it: Resource<'_>| context.may_quietly(Describe, it);
-    let partitions = image.past().rewinds_after(after).filter_map(|it| {
-        let topic = image.topics().by_id(it.topic_id)?.name();
-        let mut report = it
-            .report
-            .clone()
-            .filter(|_| may_see(Resource::topic(topic)))?;
-        report.lowered.retain(|it| may_see(Resource::group(&it.0)));
-        report
-            .fenced
-            .retain(|it| may_see(Resource::transactional_id(it)));
-        report
-            .torn
-            .retain(|it| may_see(Resource::transactional_id(it)));
-        Some(Rewound {
-            topic: topic.to_string(),
-            partition: it.partition,
-            end_offset: it.end_offset,
-            report,
-        })
-    });
+    let partitions = image
+        .rewind_history()
+        .rewinds_after(after)
+        .filter_map(|it| {
+            let topic = image.topics().by_id(it.topic_id)?.name();
+            let mut report = it
+                .report
+                .clone()
+                .filter(|_| may_see(Resource::topic(topic)))?;
+            report.lowered.retain(|it| may_see(Resource::group(&it.0)));
+            report
+                .fenced
+                .retain(|it| may_see(Resource::transactional_id(it)));
+            report
+                .torn
+                .retain(|it| may_see(Resource::transactional_id(it)));
+            Some(Rewound {
+                topic: topic.to_string(),
+                partition: it.partition,
+                end_offset: it.end_offset,
+                report,
+            })
+        });
     Rewinds {
         last_stamp: (image.features().level(METADATA_VERSION) >= REWIND_LEVEL)
-            .then(|| image.past().last_stamp()),
+            .then(|| image.rewind_history().last_stamp()),
         partitions: partitions.collect(),
     }
 }
@@ -250,7 +253,10 @@ fn require_level(image: &Image, what: &str) -> Result<(), Refusal> {
     }
 }
 
-pub(super) async fn abandon(context: &RequestContext, gone: Gone) -> Result<Vec<Waiting>, Refusal> {
+pub(super) async fn abandon(
+    context: &RequestContext,
+    gone: LostBrokers,
+) -> Result<Vec<Waiting>, Refusal> {
     let broker = &*context.broker;
     let image = context.broker.metadata.image();
     if let Some(id) = gone
@@ -262,18 +268,18 @@ pub(super) async fn abandon(context: &RequestContext, gone: Gone) -> Result<Vec<
             "broker {id} is not gone: its session has not ended"
         )));
     }
-    let stranded = waiting::stranded(broker, &gone.brokers).await;
-    if !gone.is_dry_run && !stranded.is_empty() {
+    let awaiting_lost_brokers = waiting::awaiting_lost_brokers(broker, &gone.brokers).await;
+    if !gone.is_dry_run && !awaiting_lost_brokers.is_empty() {
         require_level(&image, "moving partitions off brokers that are gone")?;
         let principal = context.client.principal.to_string();
-        tracing::warn!(principal, gone = ?gone.brokers, partitions = stranded.len(), "partitions give up their replicas on brokers that are gone");
+        tracing::warn!(principal, gone = ?gone.brokers, partitions = awaiting_lost_brokers.len(), "partitions give up their replicas on brokers that are gone");
         broker
             .metadata
             .abandon(gone.brokers)
             .await
             .map_err(refusal)?;
     }
-    Ok(stranded)
+    Ok(awaiting_lost_brokers)
 }
 
 pub(super) async fn purge(context: &RequestContext, key: UndoKey) -> Result<(), Refusal> {
@@ -288,14 +294,17 @@ pub(super) async fn purge(context: &RequestContext, key: UndoKey) -> Result<(), 
 pub(super) async fn list_waiting(broker: &Broker) -> Result<Vec<Waiting>, Refusal> {
     let replies = broker.ask_all(calls::Waiting).await;
     let mut all = replies.into_iter().collect::<Result<Vec<_>, _>>()?.concat();
-    all.extend(waiting::stranded(broker, &[]).await);
+    all.extend(waiting::awaiting_lost_brokers(broker, &[]).await);
     all.extend(waiting::starting(&broker.metadata.image()));
     all.sort_by(|a, b| (&a.partition, b.is_blocked).cmp(&(&b.partition, a.is_blocked)));
     all.dedup_by(|a, b| a.partition == b.partition);
     Ok(all)
 }
 
-pub(super) async fn restore(context: &RequestContext, consent: Consent) -> Result<(), Refusal> {
+pub(super) async fn restore(
+    context: &RequestContext,
+    consent: RestoreConsent,
+) -> Result<(), Refusal> {
     tracing::info!(
         principal = context.client.principal.to_string(),
         accepts_loss = consent.accepts_loss,
@@ -303,7 +312,7 @@ pub(super) async fn restore(context: &RequestContext, consent: Consent) -> Resul
     );
     let replies = context.broker.ask_all(GiveConsent(consent)).await;
     replies.into_iter().collect::<Result<(), _>>()?;
-    let unregistered = Gone {
+    let unregistered = LostBrokers {
         brokers: Vec::new(),
         is_dry_run: false,
     };

@@ -24,10 +24,10 @@ use crate::api::delegated::{self, AskConsole, Delegate};
 use crate::broker;
 use crate::cluster::balancer::AskUsage;
 use crate::cluster::calls::{LONG_TIMEOUT, Local};
+use crate::cluster::health_queries::AskHealth;
 use crate::cluster::identities::{self, AskAddress, AskIdentity};
 use crate::cluster::links::{ListBrokenLinks, TestLogin};
 use crate::cluster::peers::Sender;
-use crate::cluster::siblings::AskHealth;
 use crate::export::messages::ExportStep;
 use crate::history::rewinds::{self, Settle};
 use crate::history::{

@@ -9,7 +9,7 @@ use strandline_wire::messages::{DescribeQuorumRequest, DescribeQuorumResponse};
 use uuid::Uuid;
 
 use crate::api::context::{RequestContext, text};
-use crate::api::once::once;
+use crate::api::distinct::distinct;
 
 const TOPIC: &str = "__cluster_metadata";
 
@@ -19,9 +19,9 @@ pub(crate) async fn handle(
 ) -> DescribeQuorumResponse {
     let quorum = context.broker.metadata.describe_quorum().await;
     // Skip duplicates, because each entry is much larger in the response than in the request.
-    let topics = once(request.topics, |topic| topic.topic_name.clone()).map(|topic| {
+    let topics = distinct(request.topics, |topic| topic.topic_name.clone()).map(|topic| {
         let is_quorum = |index: i32| topic.topic_name.as_str() == TOPIC && index == 0;
-        let partitions = once(&topic.partitions, |requested| requested.partition_index);
+        let partitions = distinct(&topic.partitions, |requested| requested.partition_index);
         let partitions = partitions.map(|requested| {
             let partition = if is_quorum(requested.partition_index) {
                 describe(context, &quorum)

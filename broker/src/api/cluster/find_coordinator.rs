@@ -11,7 +11,7 @@ use strandline_wire::{ErrorCode, StrBytes};
 use tokio::task::coop::consume_budget;
 
 use crate::api::context::{RequestContext, text};
-use crate::api::once::once;
+use crate::api::distinct::distinct;
 use crate::api::security::access::DENIED;
 use crate::cluster::auto_create;
 use crate::coordinators::coordinator_of;
@@ -45,7 +45,7 @@ pub(crate) async fn handle(
     }
     let mut coordinators = None;
     let mut out = Vec::with_capacity(request.coordinator_keys.len());
-    for key in once(&request.coordinator_keys, |key| key.as_str()) {
+    for key in distinct(&request.coordinator_keys, |key| key.as_str()) {
         let found = find(context, &mut coordinators, request.key_type, key.clone()).await;
         // Kafka sends no messages in these versions.
         out.push(found.with_error_message(Some(StrBytes::default())));
@@ -103,7 +103,7 @@ impl Coordinators {
         };
         let broker = &context.broker;
         broker
-            .departures
+            .leaving_brokers
             .wait_for_decision(&broker.metadata, &broker.clock)
             .await;
         let image = broker.metadata.image();

@@ -14,7 +14,7 @@ use strandline_wire::messages::{MetadataRequest, TopicName as WireTopicName};
 
 use crate::api::admin::mutations;
 use crate::api::context::{RequestContext, some_text, text};
-use crate::api::once::once;
+use crate::api::distinct::distinct;
 use crate::api::security::audit;
 use crate::api::security::authorized_operations;
 use crate::cluster::auto_create::{self, AutoCreation};
@@ -24,7 +24,7 @@ pub(crate) async fn handle(context: &RequestContext, request: MetadataRequest) -
     let version = context.version();
     let broker = &context.broker;
     broker
-        .departures
+        .leaving_brokers
         .wait_for_decision(&broker.metadata, &broker.clock)
         .await;
     let image = broker.image();
@@ -111,7 +111,7 @@ async fn named_topics(
     let denied = |name, id| topic_error(name, id, ErrorCode::TopicAuthorizationFailed);
     let mut out = Vec::new();
     let mut missing = Vec::new();
-    for topic in once(topics, |topic| (topic.topic_id, topic.name.as_ref())) {
+    for topic in distinct(topics, |topic| (topic.topic_id, topic.name.as_ref())) {
         let id = TopicId(topic.topic_id);
         if !id.is_zero() {
             out.push(match image.topics().by_id(id) {
@@ -187,7 +187,7 @@ fn describe(image: &Image, topic: &TopicImage, context: &RequestContext) -> Meta
     let partitions = topic.partitions().iter().zip(0..).map(|(p, index)| {
         let mut leader = p.leader.filter(|l| image.cluster().is_alive(*l));
         if was_turned_away && leader == Some(context.broker.node_id) {
-            leader = context.broker.contacts.successor(&p.isr).or(leader);
+            leader = context.broker.last_contact.successor(&p.isr).or(leader);
         }
         let (code, leader, epoch) = match leader {
             Some(l) => (ErrorCode::None, l.0, p.leader_epoch),
@@ -219,10 +219,10 @@ fn describe(image: &Image, topic: &TopicImage, context: &RequestContext) -> Meta
 }
 
 fn cluster(context: &RequestContext, image: &Image) -> MetadataResponse {
-    let departures = &context.broker.departures;
+    let leaving_brokers = &context.broker.leaving_brokers;
     let now = context.broker.clock.instant();
     let named = image.cluster().brokers();
-    let named = named.filter(|b| departures.is_listed(b, now));
+    let named = named.filter(|b| leaving_brokers.is_listed(b, now));
     let brokers = named.filter_map(|b| {
         let (host, port) = context.endpoint(b)?;
         let out = MetadataResponseBroker::default()

@@ -14,7 +14,7 @@ use strandline_wire::messages::{ConsumerGroupDescribeRequest, ConsumerGroupDescr
 use tokio::task::coop::consume_budget;
 
 use crate::api::context::{RequestContext, some_text, text};
-use crate::api::once::once;
+use crate::api::distinct::distinct;
 use crate::api::security::authorized_operations;
 use crate::error_codes;
 
@@ -23,7 +23,7 @@ pub(crate) async fn handle(
     request: ConsumerGroupDescribeRequest,
 ) -> ConsumerGroupDescribeResponse {
     let mut groups = Vec::with_capacity(request.group_ids.len());
-    for id in once(&request.group_ids, |id| id.as_str()) {
+    for id in distinct(&request.group_ids, |id| id.as_str()) {
         // Yield to other tasks, because one request may list a million groups.
         consume_budget().await;
         let out = DescribedGroup::default().with_group_id(id.clone());

@@ -10,7 +10,7 @@ use strandline_wire::messages::delete_groups_response::{
 };
 
 use crate::api::context::RequestContext;
-use crate::api::once::once;
+use crate::api::distinct::distinct;
 use crate::error_codes;
 
 pub(crate) async fn handle(
@@ -18,7 +18,7 @@ pub(crate) async fn handle(
     request: DeleteGroupsRequest,
 ) -> DeleteGroupsResponse {
     let mut results = Vec::with_capacity(request.groups_names.len());
-    for id in once(&request.groups_names, |id| id.as_str()) {
+    for id in distinct(&request.groups_names, |id| id.as_str()) {
         let result = DeletableGroupResult::default().with_group_id(id.clone());
         if let Err(code) = context.require(Delete, Resource::group(id)) {
             results.push(result.with_error_code(code.code()));

@@ -11,7 +11,7 @@ use strandline_wire::{ErrorCode, StrBytes};
 use tokio::task::coop::consume_budget;
 
 use crate::api::context::{RequestContext, some_text, text};
-use crate::api::once::once;
+use crate::api::distinct::distinct;
 use crate::api::security::authorized_operations;
 use crate::error_codes;
 
@@ -30,7 +30,7 @@ pub(crate) async fn handle(
         Ok(None)
     };
     let mut groups = Vec::with_capacity(request.groups.len());
-    for id in once(&request.groups, |id| id.as_str()) {
+    for id in distinct(&request.groups, |id| id.as_str()) {
         // Yield to other tasks, because one request may list a million groups.
         consume_budget().await;
         let out = DescribedGroup::default()

@@ -13,7 +13,7 @@ use strandline_wire::messages::offset_fetch_response::{
 };
 
 use crate::api::context::{RequestContext, some_text, text};
-use crate::api::once::once;
+use crate::api::distinct::distinct;
 use crate::error_codes;
 
 pub(crate) async fn handle(
@@ -23,7 +23,7 @@ pub(crate) async fn handle(
     if context.version() >= 8 {
         let mut seen = Seen::new();
         // Skip repeated requests for all offsets of the same group.
-        let groups = once(request.groups.iter().enumerate(), |(at, g)| {
+        let groups = distinct(request.groups.iter().enumerate(), |(at, g)| {
             (g.group_id.as_str(), g.topics.as_ref().map(|_| *at))
         });
         let groups = groups.map(|(_, g)| {

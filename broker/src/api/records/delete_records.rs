@@ -14,7 +14,7 @@ use strandline_wire::messages::delete_records_response::{
 
 use crate::api::context::RequestContext;
 use crate::error_codes;
-use crate::history::lines;
+use crate::history::log_lines;
 
 /// A partition and its new log start on the leader.
 type Deletion = Result<(Arc<Partition>, Offset), ErrorCode>;
@@ -103,7 +103,7 @@ async fn delete(context: &RequestContext, found: Vec<Deletion>) -> Vec<Deletion>
         let (start, old_start) = deleted.next().ok_or(ErrorCode::NotLeaderOrFollower)?;
         let start = start.map_err(error_codes::for_partition)?;
         if start > old_start {
-            lines::records_deleted(&partition.id, start, &context.client.principal.to_string());
+            log_lines::records_deleted(&partition.id, start, &context.client.principal.to_string());
         }
         Ok((partition, start))
     };

@@ -3,7 +3,7 @@
 
 mod aborted;
 mod budget;
-mod crossing;
+mod cross_zone;
 mod entry;
 mod follower;
 mod limits;
@@ -27,7 +27,7 @@ use strandline_wire::messages::FetchRequest;
 use strandline_wire::{ErrorCode, FetchResponseHead, encode_fetch_response};
 
 use crate::api::context::RequestContext;
-use crate::api::records::fetch::crossing::Route;
+use crate::api::records::fetch::cross_zone::Route;
 use crate::api::records::fetch::limits::Limits;
 use crate::api::records::fetch::partition_read::RequestedPartition;
 use crate::api::records::fetch::pass::Pass;

@@ -52,7 +52,7 @@ impl LeaderHints {
         let partition = topic?.partition(index)?;
         let leader = partition.leader?;
         if leader == context.broker.node_id
-            && (self.omits_this_broker || context.broker.contacts.has_session_expired())
+            && (self.omits_this_broker || context.broker.last_contact.has_session_expired())
         {
             return None;
         }

@@ -3,11 +3,11 @@
 //! Batches are validated and appended as requests are read, which preserves their order on the
 //! connection (P-41). The response is sent later, once the batches are acknowledged.
 
+mod isolated_leader;
 mod job;
 mod leadership;
 mod response;
 mod retries;
-mod stranded;
 mod throttle;
 mod transaction;
 
@@ -279,7 +279,7 @@ async fn append(
     if acks == RequiredAcks::All && !partition.has_enough_in_sync() {
         return failed(PartitionResult::error(ErrorCode::NotEnoughReplicas));
     }
-    if acks == RequiredAcks::All && stranded::turns_away(context, &partition) {
+    if acks == RequiredAcks::All && isolated_leader::rejects(context, &partition) {
         return failed(PartitionResult::error(ErrorCode::NotLeaderOrFollower));
     }
     let batch = match checked {

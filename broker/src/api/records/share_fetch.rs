@@ -3,8 +3,8 @@
 //! The fetch acquires before it waits for its acknowledgements, so that one save covers both.
 
 mod gather;
-mod haul;
 mod reply;
+mod reservations;
 
 use std::time::Duration;
 
@@ -18,8 +18,8 @@ use strandline_wire::messages::ShareFetchRequest;
 use strandline_wire::messages::share_fetch_request::FetchPartition;
 
 use self::gather::gather;
-use self::haul::Haul;
 use self::reply::Reply;
+use self::reservations::Reservations;
 use crate::api::context::{RequestContext, respond};
 use crate::api::records::share_member::{SAVE_TIMEOUT, ShareMember};
 use crate::api::refusals::Refusal;
@@ -71,7 +71,8 @@ async fn serve(context: &RequestContext, request: &ShareFetchRequest) -> Result<
         .inspect(|it| it.set_group(&member.id.group_id));
     let mut reply = Reply::new(&session.added);
     let mut throttle_time_ms = meter.map_or(0, |meter| meter.begin_fetch());
-    let mut haul = Haul::new(demand(context, request), size_or_zero(request.min_bytes));
+    let mut reservations =
+        Reservations::new(demand(context, request), size_or_zero(request.min_bytes));
     if request.share_session_epoch == CLOSE_EPOCH {
         context.broker.queues.close_session(&member.id);
     } else if throttle_time_ms == 0 {
@@ -79,24 +80,24 @@ async fn serve(context: &RequestContext, request: &ShareFetchRequest) -> Result<
             &member,
             &session,
             millis_or_zero(request.max_wait_ms),
-            &mut haul,
+            &mut reservations,
         )
         .await
         {
             reply.fail(id, failure);
         }
-        throttle_time_ms = meter.map_or(0, |meter| meter.finish_fetch(haul.bytes));
+        throttle_time_ms = meter.map_or(0, |meter| meter.finish_fetch(reservations.bytes));
     }
     if throttle_time_ms > 0 {
-        haul.reserved.clear();
+        reservations.reserved.clear();
     }
 
     let deadline = context.broker.clock.after(SAVE_TIMEOUT);
     for (id, applied) in applied {
         reply.acknowledged(id, member.confirm(applied, deadline).await);
     }
-    let mut saved = Vec::with_capacity(haul.reserved.len());
-    for reserved in haul.reserved {
+    let mut saved = Vec::with_capacity(reservations.reserved.len());
+    for reserved in reservations.reserved {
         if member
             .until_saved(&reserved.queue, reserved.acquisition.ticket, deadline)
             .await

@@ -10,7 +10,7 @@ use strandline_wire::messages::alter_client_quotas_response::{EntityData, EntryD
 use strandline_wire::messages::{AlterClientQuotasRequest, AlterClientQuotasResponse};
 
 use crate::api::context::{RequestContext, some_text, text};
-use crate::api::once::once;
+use crate::api::distinct::distinct;
 use crate::error_codes::failure;
 use crate::security::quotas::hosts::{self, LOOKUP_TIMEOUT};
 
@@ -26,7 +26,7 @@ pub(crate) async fn handle(
     let counts = counts(&request);
     let deadline = context.broker.clock.after(LOOKUP_TIMEOUT);
     let mut checked = Vec::new();
-    let firsts: Vec<_> = once(&request.entries, |entry| entity_of(entry)).collect();
+    let firsts: Vec<_> = distinct(&request.entries, |entry| entity_of(entry)).collect();
     for entry in firsts {
         checked.push((entry, has_valid_host(context, entry, deadline).await));
     }

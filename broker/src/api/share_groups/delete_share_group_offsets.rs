@@ -6,14 +6,14 @@ use strandline_wire::messages::delete_share_group_offsets_response::DeleteShareG
 use strandline_wire::messages::{DeleteShareGroupOffsetsRequest, DeleteShareGroupOffsetsResponse};
 
 use crate::api::context::{RequestContext, some_text};
-use crate::api::once::once;
+use crate::api::distinct::distinct;
 use crate::api::share_groups::coordinator::{change_offsets, readable_topic};
 
 pub(crate) async fn handle(
     context: &RequestContext,
     request: DeleteShareGroupOffsetsRequest,
 ) -> DeleteShareGroupOffsetsResponse {
-    let topics: Vec<_> = once(&request.topics, |it| it.topic_name.as_str())
+    let topics: Vec<_> = distinct(&request.topics, |it| it.topic_name.as_str())
         .map(|it| (&it.topic_name, readable_topic(context, &it.topic_name)))
         .collect();
     let ids = topics

@@ -21,7 +21,7 @@ use strandline_wire::messages::{
 use tokio::task::coop::consume_budget;
 
 use crate::api::context::{RequestContext, some_text, text};
-use crate::api::once::once;
+use crate::api::distinct::distinct;
 use crate::api::share_groups::coordinator::{self, Failure, failure};
 use crate::cluster::peers::Peers;
 use crate::error_codes;
@@ -33,7 +33,7 @@ pub(crate) async fn handle(
 ) -> DescribeShareGroupOffsetsResponse {
     let peers = context.broker.peers();
     let mut groups = Vec::new();
-    for wanted in once(&request.groups, |it| it.group_id.as_str()) {
+    for wanted in distinct(&request.groups, |it| it.group_id.as_str()) {
         consume_budget().await;
         let out = Group::default().with_group_id(wanted.group_id.clone());
         groups.push(match describe(context, &peers, wanted).await {
@@ -98,7 +98,7 @@ fn named_topic(context: &RequestContext, wanted: &WantedTopic) -> Topic {
     let denial = context.require(Describe, Resource::topic(name)).err();
     let topic = image.topics().by_name(name).filter(|_| denial.is_none());
     let code = denial.map_or(0, |code| code.code());
-    let rows = once(&wanted.partitions, |index| **index)
+    let rows = distinct(&wanted.partitions, |index| **index)
         .map(|index| without_offset(*index).with_error_code(code));
     Topic::default()
         .with_topic_name(name.clone())

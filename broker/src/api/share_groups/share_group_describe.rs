@@ -12,7 +12,7 @@ use strandline_wire::messages::{ShareGroupDescribeRequest, ShareGroupDescribeRes
 use tokio::task::coop::consume_budget;
 
 use crate::api::context::{RequestContext, some_text, text};
-use crate::api::once::once;
+use crate::api::distinct::distinct;
 use crate::api::security::authorized_operations;
 use crate::api::share_groups::coordinator::{self, Failure, failure};
 
@@ -21,7 +21,7 @@ pub(crate) async fn handle(
     request: ShareGroupDescribeRequest,
 ) -> ShareGroupDescribeResponse {
     let mut groups = Vec::new();
-    for id in once(&request.group_ids, |id| id.as_str()) {
+    for id in distinct(&request.group_ids, |id| id.as_str()) {
         // Yield to other tasks, because one request may list a million groups.
         consume_budget().await;
         let out = DescribedGroup::default().with_group_id(id.clone());

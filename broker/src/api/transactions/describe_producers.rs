@@ -9,7 +9,7 @@ use strandline_wire::messages::describe_producers_response::{
 };
 
 use crate::api::context::{RequestContext, some_text};
-use crate::api::once::once;
+use crate::api::distinct::distinct;
 use crate::api::security::access::DENIED;
 use crate::error_codes;
 
@@ -17,10 +17,10 @@ pub(crate) async fn handle(
     context: &RequestContext,
     request: DescribeProducersRequest,
 ) -> DescribeProducersResponse {
-    let topics = once(&request.topics, |topic| topic.name.clone());
+    let topics = distinct(&request.topics, |topic| topic.name.clone());
     let topics = topics.map(|topic| {
         let access = context.require(Read, Resource::topic(&topic.name));
-        let indexes = once(&topic.partition_indexes, |index| **index);
+        let indexes = distinct(&topic.partition_indexes, |index| **index);
         let partitions = indexes.map(|index| {
             let out = PartitionResponse::default().with_partition_index(*index);
             if let Err(code) = access {

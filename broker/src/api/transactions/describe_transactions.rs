@@ -9,14 +9,14 @@ use strandline_wire::messages::describe_transactions_response::{
 use strandline_wire::messages::{DescribeTransactionsRequest, TransactionalId};
 
 use crate::api::context::{RequestContext, text};
-use crate::api::once::once;
+use crate::api::distinct::distinct;
 use crate::error_codes::{self, Fenced};
 
 pub(crate) async fn handle(
     context: &RequestContext,
     request: DescribeTransactionsRequest,
 ) -> DescribeTransactionsResponse {
-    let ids = once(&request.transactional_ids, |id| id.as_str());
+    let ids = distinct(&request.transactional_ids, |id| id.as_str());
     let states = ids.map(|id| {
         let out = TransactionState::default().with_transactional_id(id.clone());
         if let Err(code) = context.require(Describe, Resource::transactional_id(id)) {

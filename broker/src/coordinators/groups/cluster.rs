@@ -83,15 +83,17 @@ impl Cluster for ClusterView {
     }
 
     fn last_rewind(&self, id: TopicId) -> i64 {
-        self.image.past().last_stamp_of(id)
+        self.image.rewind_history().last_stamp_of(id)
     }
 
     fn rewound_after(&self, stamp: i64) -> Vec<TopicId> {
-        self.image.past().topics_after(stamp).collect()
+        self.image.rewind_history().topics_after(stamp).collect()
     }
 
     fn lowest_end_after(&self, (id, index): (TopicId, i32), stamp: i64) -> Option<Offset> {
-        self.image.past().lowest_end_after(id, index, stamp)
+        self.image
+            .rewind_history()
+            .lowest_end_after(id, index, stamp)
     }
 
     fn imported_until_ms(&self, topic: &str) -> Option<i64> {

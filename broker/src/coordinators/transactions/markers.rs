@@ -109,7 +109,7 @@ impl MarkerWriter {
         let kept = image.undo().deleted_as(&partition.topic);
         let news = kept.filter(|id| {
             image
-                .past()
+                .rewind_history()
                 .outcome(*id, partition.partition, end.producer.id)
                 .is_none()
         });

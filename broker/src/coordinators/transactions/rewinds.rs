@@ -38,19 +38,19 @@ impl KnownRewinds {
     pub(super) fn newest(&self) -> Arc<Rewinds> {
         let image = self.metadata.image();
         let known = self.known.load_full();
-        if image.past().last_stamp() <= known.last_stamp {
+        if image.rewind_history().last_stamp() <= known.last_stamp {
             return known;
         }
         let mut next = Rewinds {
-            last_stamp: image.past().last_stamp(),
+            last_stamp: image.rewind_history().last_stamp(),
             ..Rewinds::default()
         };
-        for it in image.past().rewinds_after(0) {
+        for it in image.rewind_history().rewinds_after(0) {
             let mut names = names(&image, (it.topic_id, it.partition)).into_iter();
             next.stamps
                 .extend(names.next().map(|name| (name, it.stamp)));
             let deleted_ms = image
-                .past()
+                .rewind_history()
                 .restored(it.topic_id)
                 .map_or(0, |it| it.deleted_ms);
             next.renamed
@@ -76,7 +76,7 @@ fn names(image: &Image, (id, index): (TopicId, i32)) -> Vec<TopicPartition> {
         return Vec::new();
     };
     let former = image
-        .past()
+        .rewind_history()
         .restored(id)
         .map(|it| &it.former_name)
         .filter(|it| *it != name);
@@ -135,7 +135,7 @@ pub(super) fn answer(
             .flat_map(|it| history.committed_since(names, it));
         answer.torn.extend(torn.map(str::to_owned));
         let rewind = image
-            .past()
+            .rewind_history()
             .last_rewind(question.partition.0, question.partition.1);
         for (name, rewind) in names.iter().zip(rewind.into_iter().cycle()) {
             shard.read(|it| {

@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use strandline_hosting::tiering::lag;
 use strandline_hosting::work::Kind;
-use strandline_hosting::{Partition, healing, restore_task};
+use strandline_hosting::{Partition, repair, restore_task};
 use strandline_telemetry::{Labels, Page};
 
 use crate::broker::Broker;
@@ -152,7 +152,7 @@ fn write_halts(page: &mut Page, broker: &Broker, led: &[Labelled]) {
 }
 
 fn write_damage(page: &mut Page, broker: &Broker) {
-    let found = healing::findings(&broker.host());
+    let found = repair::findings(&broker.host());
     let [disk, bucket] = ["disk", "bucket"].map(|it| Labels::of("place", it));
     page.gauges(
         &["strandline_damage_findings"],

@@ -16,7 +16,7 @@ use uuid::Uuid;
 
 use crate::broker::Broker;
 use crate::cluster::auto_create;
-use crate::share::dead_letters::letters::Room;
+use crate::share::dead_letters::batch::Room;
 
 strandline_node::calls! {
     /// Appends like a produce request with `acks=all`. Has a topic id, a partition index and a batch.

@@ -128,7 +128,7 @@ impl History {
             Step::Zombie { which, to } => self.zombie(*which, *to).await,
             Step::Advance { ms } => self.advance(*ms).await,
             Step::TimeOut => self.time_out().await,
-            upkeep => self.run_upkeep(upkeep).await,
+            maintenance => self.run_maintenance(maintenance).await,
         }
     }
 

@@ -17,7 +17,7 @@ async fn metadata_waits_briefly_for_an_unreachable_leader_to_be_fenced() {
     let broker = world.broker();
     let mark_unreachable = || {
         broker
-            .departures
+            .leaving_brokers
             .mark_unreachable(broker.node_id, broker.clock.instant())
     };
     assert_eq!(metadata(&world).await, 1);

@@ -41,10 +41,10 @@ async fn an_old_disk_continues_its_chain_although_the_default_turns_tiering_off(
         };
         let steps = [
             write(),
-            Step::Upkeep,
+            Step::Maintenance,
             Step::Backup,
             write(),
-            Step::Upkeep,
+            Step::Maintenance,
             turn_off(),
             Step::OldDisk,
         ];
@@ -67,7 +67,12 @@ async fn a_confirmed_end_of_tiering_after_the_last_cut_is_no_loss() {
         keeps_local_copies: false,
         has_undo_window: false,
     };
-    let steps = [Step::Write { keys: vec![0] }, Step::Upkeep, Step::Cut, end];
+    let steps = [
+        Step::Write { keys: vec![0] },
+        Step::Maintenance,
+        Step::Cut,
+        end,
+    ];
     assert!(
         run(start, &steps)
             .await

@@ -208,7 +208,7 @@ fn writing() -> impl Strategy<Value = Step> {
 }
 
 /// Generates maintenance and clock steps.
-fn upkeep() -> impl Strategy<Value = Step> {
+fn maintenance() -> impl Strategy<Value = Step> {
     prop_oneof![
         6 => (1..9_000_u64).prop_map(|ms| Step::Advance { ms }),
         1 => Just(Step::TimeOut),
@@ -278,7 +278,7 @@ pub(super) fn history() -> impl Strategy<Value = (Setup, Vec<Step>)> {
         retention_bytes: bytes,
         local_retention_bytes: local,
     });
-    let step = prop_oneof![10 => writing(), 5 => upkeep(), 2 => reading()];
+    let step = prop_oneof![10 => writing(), 5 => maintenance(), 2 => reading()];
     let ending = prop_oneof![Just(Vec::new()), Just(expiry())];
     let steps = (vec(step, 20..100), ending).prop_map(|(steps, ending)| [steps, ending].concat());
     (setup, steps)

@@ -135,11 +135,11 @@ async fn failed_expiry_does_not_block_uploads() {
     assert!(stale.is_err(), "the caller must learn of a leader change");
     turn(epoch).run().await.unwrap();
     assert!(remote.view().segment_count() < 4);
-    assert_eq!(failed.log_setbacks(), 1);
+    assert_eq!(failed.log_step_failures(), 1);
 
     // Retention also fails if the topic is deleted during the turn, but that needs no warning.
     partition.delete().unwrap();
-    assert_eq!(failed.log_setbacks(), 0);
+    assert_eq!(failed.log_step_failures(), 0);
 }
 
 // S-21: with LogAppendTime, a batch keeps the client's base timestamp even if the client's clock is

@@ -192,9 +192,9 @@ fn connect(bootstrap: &[u16]) -> (Router<Fake>, Arc<Mutex<World>>) {
 }
 
 async fn create(router: &Router<Fake>, to: To<'_>) -> Result<()> {
-    let terms = Terms::Long(HOUR);
+    let mode = RequestMode::Long(HOUR);
     let response = router
-        .call(to, &CreateTopicsRequest::default(), terms)
+        .call(to, &CreateTopicsRequest::default(), mode)
         .await?;
     check("topic t", only(response.topics)?.error_code, None)
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use strandline_client::{Terms, To};
+use strandline_client::{RequestMode, To};
 use strandline_node::call::commands::{ListKeptCuts, PurgeCut, TakeCut};
 use strandline_node::history_messages::KeptCut;
 
@@ -14,7 +14,7 @@ use crate::admin::session::output;
 use crate::exit::Output;
 use crate::progress::{size, time};
 
-const CUT_TIMEOUT: Terms = Terms::Long(Duration::from_secs(3600));
+const CUT_TIMEOUT: RequestMode = RequestMode::Long(Duration::from_secs(3600));
 
 /// Takes a cut, lists the kept cuts, or removes one of them.
 pub(crate) fn cut(options: &CutOptions) -> Result<Output, AdminError> {

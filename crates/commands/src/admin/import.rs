@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
-use strandline_client::{Router, Terms, To};
+use strandline_client::{RequestMode, Router, To};
 use strandline_config::HostPort;
 use strandline_env::Clock;
 use strandline_metadata::SourceAccess;
@@ -26,7 +26,7 @@ use crate::admin::session::{note_duration, output, show};
 use crate::admin::user_text::note;
 use crate::exit::Output;
 
-const CALL_TIMEOUT: Terms = Terms::Long(Duration::from_secs(300));
+const CALL_TIMEOUT: RequestMode = RequestMode::Long(Duration::from_secs(300));
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 const LINE_INTERVAL: Duration = Duration::from_secs(3);
 const MIN_RATE: u64 = 1000;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use strandline_client::partitions::Lookup;
-use strandline_client::{Client, Error, Message, Result, Router, Terms, To, incomplete};
+use strandline_client::{Client, Error, Message, RequestMode, Result, Router, To, incomplete};
 use strandline_node::call::adapter::Form;
 use strandline_node::call::{Call, Refusal};
 
@@ -22,13 +22,13 @@ impl<C: Call<Form: Form<Carrier: Message>>> Remote for C {}
 
 /// Sends a call to any broker, with retries.
 pub(super) async fn ask<C: Remote>(router: &Router, call: C) -> Result<C::Reply> {
-    let step = async || send(router, To::Any, &call, Terms::Plain).await;
+    let step = async || send(router, To::Any, &call, RequestMode::Plain).await;
     router.retry(step).await
 }
 
 /// Like [`ask`], for a change that the cluster refuses the second time.
 pub(super) async fn change<C: Remote>(router: &Router, call: C) -> Result<C::Reply> {
-    let step = async || send(router, To::Any, &call, Terms::Plain).await;
+    let step = async || send(router, To::Any, &call, RequestMode::Plain).await;
     router.change(step).await
 }
 
@@ -45,7 +45,7 @@ pub(super) async fn ask_leaders<T, C: Remote<Reply = Vec<T>>>(
                     lookup.client,
                     To::Broker(leader),
                     &call(indexes),
-                    Terms::Plain,
+                    RequestMode::Plain,
                 )
                 .await?,
             );
@@ -60,9 +60,9 @@ pub(super) async fn send<C: Remote>(
     router: &Router,
     to: To<'_>,
     call: &C,
-    terms: Terms,
+    mode: RequestMode,
 ) -> Result<C::Reply> {
-    C::reply(router.call(to, &call.request(), terms).await?).map_err(|refusal| match refusal {
+    C::reply(router.call(to, &call.request(), mode).await?).map_err(|refusal| match refusal {
         Refusal::TooOld => Error::Refused(TOO_OLD.to_owned()),
         Refusal::Unavailable(why) => Error::MaybeDone(why),
         _ => Error::Refused(refusal.to_string()),

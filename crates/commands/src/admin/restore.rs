@@ -4,7 +4,7 @@ use std::collections::HashSet;
 
 use serde::Serialize;
 use strandline_client::{Client, Router};
-use strandline_node::call::commands::{Abandon, Consent, Gone, ListWaiting, Restore};
+use strandline_node::call::commands::{Abandon, ListWaiting, LostBrokers, Restore, RestoreConsent};
 use strandline_node::history_messages::{Rewound, Waiting};
 use strandline_types::BrokerId;
 
@@ -121,7 +121,7 @@ pub(crate) fn restore(options: &RestoreOptions) -> Result<Output, AdminError> {
             ask(router, abandon(options, false)).await?;
         }
         let accepts_loss = options.accept_loss;
-        ask(router, Restore(Consent { accepts_loss })).await?;
+        ask(router, Restore(RestoreConsent { accepts_loss })).await?;
         let mut status = watch(query, (!options.wait.no_wait).then_some(&options.wait)).await?;
         status.rewound = rewinds::after(router, stamp.unwrap_or(i64::MAX))
             .await?
@@ -150,7 +150,7 @@ pub(crate) fn restore(options: &RestoreOptions) -> Result<Output, AdminError> {
 
 fn abandon(options: &RestoreOptions, is_dry_run: bool) -> Abandon {
     let brokers = options.gone.iter().copied().map(BrokerId).collect();
-    Abandon(Gone {
+    Abandon(LostBrokers {
         brokers,
         is_dry_run,
     })
@@ -160,10 +160,10 @@ fn abandon(options: &RestoreOptions, is_dry_run: bool) -> Abandon {
 async fn before(router: &Router, options: &RestoreOptions) -> Result<RestoreStatus, AdminError> {
     let mut waiting = ask(router, ListWaiting).await?;
     if !options.gone.is_empty() {
-        let stranded = ask(router, abandon(options, true)).await?;
-        let names: HashSet<_> = stranded.iter().map(|it| &it.partition).collect();
+        let abandoned = ask(router, abandon(options, true)).await?;
+        let names: HashSet<_> = abandoned.iter().map(|it| &it.partition).collect();
         waiting.retain(|it| !names.contains(&it.partition));
-        waiting.extend(stranded);
+        waiting.extend(abandoned);
     }
     Ok(RestoreStatus::of(waiting))
 }

@@ -9,12 +9,14 @@ use strandline_bucket::Bucket;
 use strandline_config::{BrokerConfig, LiveConfig};
 use strandline_env::{Clock, random_uuid};
 use strandline_hosting::LogDirs;
-use strandline_hosting::disks::doubts::note_settled;
+use strandline_hosting::disks::unsettled_replicas::note_settled;
 use strandline_log::{LogDirOptions, TailBudget};
 use strandline_metadata::{BucketRecord, create_from_image, new_cluster_id};
 use strandline_node::exported_image::default_retention;
 use strandline_node::{bucket_options, dynamic_configs, features};
-use strandline_recovery::{Catalogue, Cut, KeptCuts, ObjectId, Pulse, RecoveryError, Traces};
+use strandline_recovery::{
+    Catalogue, Cut, Discovered, KeptCuts, LivenessCheck, ObjectId, RecoveryError,
+};
 use strandline_tiering::{LastRun, RemoteTier, RemoteTierOptions};
 use strandline_types::BrokerId;
 use uuid::Uuid;
@@ -157,11 +159,13 @@ impl Rebuild<'_> {
         old_tier.find_identity().await?;
         let new_id = self.new_id(&old_id, own_id, target).await?;
         self.bucket.probe().await?;
-        let traces = catalogue.traces().await?;
+        let discovered = catalogue.discover().await?;
         if !self.options.as_copy {
             self.progress
                 .begin("checking that the cluster has stopped", 0);
-            if !liveness::has_stopped(&Pulse::take(&catalogue, &traces.runs).await?).await? {
+            if !liveness::has_stopped(&LivenessCheck::take(&catalogue, &discovered.runs).await?)
+                .await?
+            {
                 return Err(RebuildError::Refused(
                     "the cluster is still alive and writes to the bucket: nothing was changed. Stop all its brokers first, or use --as-copy to \
                      create a second cluster".to_owned(),
@@ -174,7 +178,9 @@ impl Rebuild<'_> {
         }
         self.live
             .set_dynamic(dynamic_configs(&source.image, self.node_id));
-        let (mut plan, mut lost) = self.plan(&catalogue, &source, &old_tier, &traces).await?;
+        let (mut plan, mut lost) = self
+            .plan(&catalogue, &source, &old_tier, &discovered)
+            .await?;
         target.begin(self.options.as_copy.then_some(&new_id))?;
         let damaged = steps::download(
             &catalogue,
@@ -202,7 +208,7 @@ impl Rebuild<'_> {
         tier.replace_identity(bucket_id).await?;
         let copy = self.options.as_copy.then_some(&tier);
         steps::take_chains(&mut plan, copy, &lost, self.clock.now_ms(), &self.progress).await?;
-        self.finish(&source, &plan, &traces, (&new_id, bucket_id), target)
+        self.finish(&source, &plan, &discovered, (&new_id, bucket_id), target)
             .await
     }
 
@@ -211,13 +217,13 @@ impl Rebuild<'_> {
         &self,
         source: &Source,
         plan: &Plan,
-        traces: &Traces,
+        discovered: &Discovered,
         (cluster_id, bucket_id): (&str, Uuid),
         target: &Target,
     ) -> Result<String, RebuildError> {
         let tier = self.tier(cluster_id)?;
         let brokers = self.brokers();
-        let epochs = traces
+        let epochs = discovered
             .runs
             .iter()
             .filter_map(|it| Some(it.run?.broker_epoch));
@@ -302,7 +308,7 @@ impl Rebuild<'_> {
         catalogue: &Catalogue,
         source: &Source,
         tier: &RemoteTier,
-        traces: &Traces,
+        discovered: &Discovered,
     ) -> Result<(Plan, HashSet<ObjectId>), RebuildError> {
         let config = self.live.get();
         if !self.options.ignore_acls {
@@ -327,7 +333,7 @@ impl Rebuild<'_> {
             config: &config,
             progress: &self.progress,
         };
-        let mut plan = planner.plan(&traces.partitions, &lost).await?;
+        let mut plan = planner.plan(&discovered.partitions, &lost).await?;
         plan.notes.extend(
             lost.iter()
                 .map(|id| format!("'{}' is missing", catalogue.object_key(*id))),
@@ -413,7 +419,7 @@ impl Rebuild<'_> {
         let image = changes.apply(&plan.image)?;
         for dir in writer.dirs.all() {
             note_settled(dir, image.generation())?;
-            // The node vouches for these logs, so that it can lead without waiting for other replicas.
+            // The node reports these logs as complete, so that it can lead without waiting for other replicas.
             dir.begin_run(changes.offset(), true)?;
             dir.close()?;
         }

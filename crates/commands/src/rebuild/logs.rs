@@ -25,7 +25,7 @@ use strandline_types::{
 use crate::rebuild::error::RebuildError;
 use crate::rebuild::groups::Groups;
 use crate::rebuild::plan::Planned;
-use crate::rebuild::transactions::{Fate, Rebuilt, Transactions};
+use crate::rebuild::transactions::{Rebuilt, TransactionOutcome, Transactions};
 
 /// Appends wait while the writer is this far behind.
 const MAX_BACKLOG_BYTES: usize = 64 << 20;
@@ -182,31 +182,31 @@ impl LogWriter {
         };
         for (id, entry) in open.log.producers() {
             let first = entry.current_txn_first_offset;
-            let fate = if first >= 0 {
-                let fate = self
+            let outcome = if first >= 0 {
+                let outcome = self
                     .transactions
                     .read()
-                    .fate(&rebuilt, (id, entry.epoch), first);
+                    .outcome(&rebuilt, (id, entry.epoch), first);
                 let marker = EndTransactionMarker {
-                    committed: fate == Fate::Committed,
+                    committed: outcome == TransactionOutcome::Committed,
                     coordinator_epoch: entry.coordinator_epoch.max(0),
                 };
                 open.append_own(marker.to_batch(id, entry.epoch, self.clock.now_ms())?)?;
-                fate
+                outcome
             } else if entry.coordinator_epoch >= 0
                 && self
                     .transactions
                     .read()
                     .may_be_after_cut(&rebuilt, entry.last_timestamp)
             {
-                Fate::LostPart
+                TransactionOutcome::LostPart
             } else {
                 continue;
             };
             let mut transactions = self.transactions.write();
             transactions
-                .fates
-                .entry((fate, id))
+                .outcomes
+                .entry((outcome, id))
                 .or_default()
                 .insert(partition.id.clone());
         }

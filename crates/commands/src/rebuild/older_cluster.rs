@@ -11,7 +11,7 @@ use strandline_bucket::Bucket;
 use strandline_config::{BrokerConfig, Meaning};
 use strandline_env::Clock;
 use strandline_node::{bucket_options, features};
-use strandline_recovery::{Catalogue, Pulse};
+use strandline_recovery::{Catalogue, LivenessCheck};
 
 use crate::liveness;
 use crate::rebuild::source::{self, Source};
@@ -23,7 +23,7 @@ pub async fn has_lost_older_cluster(config: &BrokerConfig) -> bool {
     let has_stopped = async {
         let found = find(config, config.strandline.cluster_id.as_deref()).await;
         let (catalogue, _) = found.filter(|it| !it.1.cut.topics.is_empty())?;
-        liveness::has_stopped(&Pulse::take(&catalogue, &[]).await.ok()?)
+        liveness::has_stopped(&LivenessCheck::take(&catalogue, &[]).await.ok()?)
             .await
             .ok()
     };

@@ -7,7 +7,7 @@ use strandline_recovery::Content;
 use crate::progress::time;
 use crate::rebuild::plan::{Plan, Planned};
 use crate::rebuild::source::Source;
-use crate::rebuild::transactions::{Fate, Transactions};
+use crate::rebuild::transactions::{TransactionOutcome, Transactions};
 use crate::table::align_within;
 
 /// Describes the recovery point of each partition, and what is missing.
@@ -92,11 +92,11 @@ fn missing(partition: &Planned) -> String {
 /// Lists the transactions that the rebuild has ended, and those that may have lost a part.
 pub(super) fn transactions(transactions: &Transactions) -> String {
     let mut text = String::new();
-    for ((fate, id), partitions) in &transactions.fates {
-        let what = match fate {
-            Fate::LostPart => "may have lost a part",
-            Fate::Aborted => "was open, and is aborted",
-            Fate::Committed => "was decided, and is committed",
+    for ((outcome, id), partitions) in &transactions.outcomes {
+        let what = match outcome {
+            TransactionOutcome::LostPart => "may have lost a part",
+            TransactionOutcome::Aborted => "was open, and is aborted",
+            TransactionOutcome::Committed => "was decided, and is committed",
         };
         let name = transactions.name(*id).unwrap_or("an unknown id");
         let partitions: Vec<_> = partitions.iter().map(ToString::to_string).collect();

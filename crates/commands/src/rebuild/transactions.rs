@@ -12,7 +12,7 @@ const CLOCK_MARGIN_MS: i64 = 1000;
 
 /// What happened to a transaction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Fate {
+pub(super) enum TransactionOutcome {
     /// Some of its records or offsets may be missing, although others are committed.
     LostPart,
     /// It was open at the recovery point.
@@ -22,7 +22,7 @@ pub(super) enum Fate {
 }
 
 /// The affected partitions, by fate and producer.
-pub(super) type Fates = BTreeMap<(Fate, ProducerId), BTreeSet<TopicPartition>>;
+pub(super) type Outcomes = BTreeMap<(TransactionOutcome, ProducerId), BTreeSet<TopicPartition>>;
 
 /// A rebuilt partition, compared with the cut.
 #[derive(Debug)]
@@ -51,7 +51,7 @@ pub(super) struct Transactions {
     incomplete: HashMap<TopicPartition, Point>,
     /// The last state of each producer, and its shard's recovery point if that lacks records.
     producers: HashMap<ProducerId, (String, Transaction, Option<Point>)>,
-    pub(super) fates: Fates,
+    pub(super) outcomes: Outcomes,
 }
 
 impl Transactions {
@@ -95,27 +95,30 @@ impl Transactions {
                 .is_some_and(|it| it.ms <= decided_ms)
         };
         for partition in transaction.partitions.iter().filter(lacks) {
-            let listed = self.fates.entry((Fate::LostPart, id)).or_default();
+            let listed = self
+                .outcomes
+                .entry((TransactionOutcome::LostPart, id))
+                .or_default();
             listed.insert(partition.clone());
         }
     }
 
     /// Returns how to end the producer's open transaction, which begins at `first` in the partition.
-    pub(super) fn fate(
+    pub(super) fn outcome(
         &self,
         partition: &Rebuilt<'_>,
         (id, epoch): (ProducerId, ProducerEpoch),
         first: Offset,
-    ) -> Fate {
+    ) -> TransactionOutcome {
         // A transaction that begins after the cut is a later one than the decided one.
         let is_in_cut = first < partition.cut_end && partition.cut_end <= partition.end;
         if is_in_cut && self.is_decided(partition, id, epoch) {
-            return Fate::Committed;
+            return TransactionOutcome::Committed;
         }
         let is_outdated = self.producers.get(&id).is_some_and(|it| it.2.is_some());
         match partition.is_short || partition.end > partition.cut_end || is_outdated {
-            true => Fate::LostPart,
-            false => Fate::Aborted,
+            true => TransactionOutcome::LostPart,
+            false => TransactionOutcome::Aborted,
         }
     }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use strandline_client::{Error, Message, Result, Terms, To, versions};
+use strandline_client::{Error, Message, RequestMode, Result, To, versions};
 use strandline_coordinator::partition_for_key;
 use strandline_env::Clock;
 use strandline_node::call::Refusal;
@@ -35,8 +35,13 @@ impl strandline_client::Client for Client {
         &self.node.host.clock
     }
 
-    async fn call<R: Message>(&self, to: To<'_>, request: &R, terms: Terms) -> Result<R::Response> {
-        let (api, range) = versions::usable(R::KEY, terms)?;
+    async fn call<R: Message>(
+        &self,
+        to: To<'_>,
+        request: &R,
+        mode: RequestMode,
+    ) -> Result<R::Response> {
+        let (api, range) = versions::usable(R::KEY, mode)?;
         let metadata = &self.node.metadata;
         // The coordinator may be too old for the request.
         if api.api == Api::ShareGroupDescribe && require_share_groups(&metadata.image()).is_err() {

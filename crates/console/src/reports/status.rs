@@ -1,7 +1,7 @@
 //! Lists this broker's disks and faults.
 
 use strandline_hosting::tiering::lag;
-use strandline_hosting::{healing, health};
+use strandline_hosting::{health, repair};
 
 use crate::backend::Node;
 use crate::model::health::Disk;
@@ -44,7 +44,7 @@ pub(crate) fn measure(node: &Node, started_ms: i64) -> Status {
     let image = node.metadata.image();
     let now_ms = host.clock.now_ms();
     let assigned = image.topics().iter().flat_map(|it| it.partitions());
-    let damage = healing::findings(host);
+    let damage = repair::findings(host);
     let mut status = Status {
         has_refused_tls_files: node.backend.has_refused_tls_files(),
         damaged_on_disk: damage.on_disk,

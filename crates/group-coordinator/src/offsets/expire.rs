@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use crate::cluster::Cluster;
 use crate::group::{Group, Protocol};
-use crate::offsets::Places;
+use crate::offsets::OffsetResolver;
 use crate::query::{FetchedOffset, GroupState};
 use crate::records::CommittedOffset;
 
@@ -53,7 +53,7 @@ pub(crate) fn expired(
     };
     let keys = offsets.committed().filter(|(topic, partition, offset)| {
         let is_in_use =
-            Places::is_parked(topic) || has_known_topics && group.is_subscribed_to(topic);
+            OffsetResolver::is_parked(topic) || has_known_topics && group.is_subscribed_to(topic);
         let is_recent_copy = || {
             let until_ms = cluster.imported_until_ms(topic);
             offset.leader_epoch == FetchedOffset::COPIED_EPOCH

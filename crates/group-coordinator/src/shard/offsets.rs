@@ -10,7 +10,7 @@ use crate::context::Context;
 use crate::error::GroupError;
 use crate::group::{Group, Protocol, get_or_insert};
 use crate::history;
-use crate::offsets::{self, CommitPlan, Places, tombstones};
+use crate::offsets::{self, CommitPlan, OffsetResolver, tombstones};
 use crate::query::GroupState;
 use crate::reply::Effects;
 use crate::reply::{OffsetDeleteReply, PartitionErrors, Reply};
@@ -187,8 +187,8 @@ impl GroupShard {
             let keys = names.iter().flat_map(|name| group.offsets.keys_of(name));
             let mut keys: Vec<_> = keys.collect();
             let moved = history::move_offsets(group, &mut context);
-            let places = Places(&group.offsets, context.cluster);
-            keys.retain(|key| !moved.contains(key) && !places.is_needed(&key.0, key.1));
+            let resolver = OffsetResolver(&group.offsets, context.cluster);
+            keys.retain(|key| !moved.contains(key) && !resolver.is_needed(&key.0, key.1));
             for keys in batches(group, &keys) {
                 remove_offsets(group, &mut context, keys, Removal::TopicDeleted);
             }

@@ -10,7 +10,7 @@ use super::{GroupShard, Phase};
 use crate::consumer::ConsumerGroupDescription;
 use crate::error::GroupError;
 use crate::group::{Group, Protocol};
-use crate::offsets::{GroupOffsets, Places};
+use crate::offsets::{GroupOffsets, OffsetResolver};
 use crate::query::{
     FetchedTopic, GroupDescription, GroupSummary, ListGroupsFilter, ListedGroup, OffsetFetchQuery,
 };
@@ -37,7 +37,7 @@ impl GroupShard {
             let member = group.member(id, None).map_err(|it| it.error)?;
             member.check_offsets_epoch(*epoch, None::<std::iter::Empty<PartitionId>>)?;
         }
-        let offsets = Places(group.map_or(&none, |group| &group.offsets), &*self.cluster);
+        let offsets = OffsetResolver(group.map_or(&none, |group| &group.offsets), &*self.cluster);
         let Some(topics) = &query.topics else {
             return Ok(fetch_all(offsets, query.require_stable));
         };
@@ -143,7 +143,7 @@ impl GroupShard {
             return Vec::new();
         }
         let groups = self.groups.iter().map(|(id, group)| {
-            let offsets = Places(&group.offsets, &*self.cluster).visible();
+            let offsets = OffsetResolver(&group.offsets, &*self.cluster).visible();
             let offsets = offsets.filter(|it| it.3 >= 0);
             let offsets = offsets.map(|(topic, index, _, at)| (Arc::clone(topic), index, at));
             GroupSummary {
@@ -161,7 +161,7 @@ impl GroupShard {
     /// Returns the offsets that a rewind has lowered: the group, the partition and the stored offset.
     pub fn lowered_offsets(&self) -> Vec<(Arc<str>, PartitionId, Offset)> {
         let groups = self.groups.iter().flat_map(|(id, group)| {
-            let offsets = Places(&group.offsets, &*self.cluster).visible();
+            let offsets = OffsetResolver(&group.offsets, &*self.cluster).visible();
             offsets.filter_map(|(topic, index, stored, served)| {
                 let topic_id = self
                     .cluster
@@ -188,7 +188,7 @@ fn share_partitions(group: &Group) -> Vec<PartitionId> {
     share.flat_map(|it| it.partitions.recorded()).collect()
 }
 
-fn fetch_all(offsets: Places<'_>, require_stable: bool) -> Vec<FetchedTopic> {
+fn fetch_all(offsets: OffsetResolver<'_>, require_stable: bool) -> Vec<FetchedTopic> {
     let mut topics: Vec<FetchedTopic> = Vec::new();
     for (topic, partition, ..) in offsets.visible() {
         let fetched = offsets.fetch(topic, partition, require_stable);

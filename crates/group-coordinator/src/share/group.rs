@@ -1,4 +1,4 @@
-//! A share group, which keeps its members, its partitions and its orders consistent.
+//! A share group, which keeps its members, its partitions and its actions consistent.
 //!
 //! Rules: SG-4, SG-6, SG-9…SG-11.
 
@@ -8,9 +8,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 use strandline_coordinator::{RecordError, RequestId};
 
+use super::actions::{Actions, Operation};
 use super::members::Members;
-use super::messages::{ShareOffsetsChange, StateOrder};
-use super::orders::{Operation, Orders};
+use super::messages::{ShareOffsetsChange, StateAction};
 use super::partitions::Partitions;
 use crate::cluster::Cluster;
 use crate::consumer::Rejection;
@@ -20,7 +20,7 @@ use crate::query::GroupState;
 use crate::records::{PartitionId, ShareEpoch, ShareGroupKey, Value};
 use crate::timers::TimerKey;
 
-/// The pause after a failed order.
+/// The pause after a failed action.
 pub(super) const RETRY_DELAY_MS: i32 = 500;
 
 #[derive(Debug)]
@@ -28,7 +28,7 @@ pub(crate) struct ShareGroup {
     pub(crate) id: Arc<str>,
     pub(crate) members: Members,
     pub(crate) partitions: Partitions,
-    pub(crate) orders: Orders,
+    pub(crate) actions: Actions,
     /// The version of the metadata in which the subscriptions were last looked up.
     pub(super) checked_version: Option<i64>,
     /// True while some subscribed topics do not fit into the group's record.
@@ -43,7 +43,7 @@ impl ShareGroup {
             id,
             members: Members::new(),
             partitions: Partitions::default(),
-            orders: Orders::default(),
+            actions: Actions::default(),
             checked_version: None,
             is_too_large: false,
             is_dead: false,
@@ -55,7 +55,7 @@ impl ShareGroup {
         for id in self.members.by_id.keys() {
             self.restart_session(id, context);
         }
-        // The loaded record may be uncommitted. Orders wait for its new copy.
+        // The loaded record may be uncommitted. Actions wait for its new copy.
         self.partitions.is_changed =
             !self.members.by_id.is_empty() || self.partitions.is_deleting();
         self.refresh(context.cluster);
@@ -72,12 +72,12 @@ impl ShareGroup {
 
     /// Returns true during a reset or a deletion.
     pub(crate) fn is_busy(&self) -> bool {
-        self.is_dead || self.orders.waiting.is_some() || self.partitions.is_deleting()
+        self.is_dead || self.actions.waiting.is_some() || self.partitions.is_deleting()
     }
 
     /// Returns true if no partition has state, or is about to get it.
     pub(crate) fn is_stateless(&self) -> bool {
-        self.partitions.topics.is_empty() && !self.is_busy() && !self.orders.is_in_progress()
+        self.partitions.topics.is_empty() && !self.is_busy() && !self.actions.is_in_progress()
     }
 
     /// Does nothing for an unknown member.
@@ -172,27 +172,30 @@ impl ShareGroup {
     fn begin(&mut self, id: RequestId, operation: Operation) {
         // Even an unchanged record is written, which proves that this is still the coordinator.
         self.partitions.is_changed = true;
-        self.orders.waiting = Some((id, operation));
+        self.actions.waiting = Some((id, operation));
     }
 
     pub(crate) fn on_state_result(
         &mut self,
-        order: &StateOrder,
+        action: &StateAction,
         failed: &BTreeSet<PartitionId>,
         context: &mut Context<'_>,
     ) {
-        if self.partitions.on_result(&order.changes, failed) {
+        if self.partitions.on_result(&action.changes, failed) {
             self.members.bump_epoch();
         }
         if !failed.is_empty() {
-            if !self.orders.is_failing {
+            if !self.actions.is_failing {
                 tracing::info!(group = %self.id, partitions = failed.len(), "the share coordinator is not available: new partitions and changes of offsets must wait");
             }
-            self.orders
+            self.actions
                 .fail_request(GroupError::CoordinatorNotAvailable, context.effects);
-            context.set_timer(TimerKey::Order(Arc::clone(&self.id)), RETRY_DELAY_MS.into());
+            context.set_timer(
+                TimerKey::Action(Arc::clone(&self.id)),
+                RETRY_DELAY_MS.into(),
+            );
         }
-        self.orders.finish(!failed.is_empty());
+        self.actions.finish(!failed.is_empty());
     }
 
     /// Takes the keys whose records are out of date.

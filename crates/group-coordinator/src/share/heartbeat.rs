@@ -72,7 +72,7 @@ pub(crate) fn heartbeat(
         return Ok(reply);
     }
     if sent_epoch == 0 {
-        // The loaded record may be uncommitted. Orders wait for its new copy.
+        // The loaded record may be uncommitted. Actions wait for its new copy.
         group.partitions.is_changed |= group.members.by_id.is_empty();
         group.partitions.verify_again();
     }
@@ -89,7 +89,7 @@ pub(crate) fn heartbeat(
     group.restart_session(&id, context);
 
     let interval_ms = cluster.share_timing(&group.id).heartbeat_interval_ms;
-    reply.heartbeat_interval_ms = match (group.partitions.is_waiting(), group.orders.is_failing) {
+    reply.heartbeat_interval_ms = match (group.partitions.is_waiting(), group.actions.is_failing) {
         (false, _) => interval_ms,
         (true, false) => interval_ms.min(WAITING_INTERVAL_MS),
         (true, true) => interval_ms.min(RETRY_DELAY_MS),

@@ -1,4 +1,4 @@
-//! The requests of share groups, and their orders to the share coordinator.
+//! The requests of share groups, and their actions to the share coordinator.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -45,7 +45,7 @@ pub enum ShareOffsetsChange {
 /// Changes that the caller must send to the share coordinator. It then calls
 /// [`GroupShard::on_state_result`](crate::GroupShard::on_state_result).
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct StateOrder {
+pub struct StateAction {
     /// The group id. A group has at most one order in progress.
     pub group_id: Arc<str>,
     /// The change of each partition.

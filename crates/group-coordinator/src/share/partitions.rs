@@ -130,7 +130,7 @@ impl Partitions {
             .collect()
     }
 
-    /// Notes the result of an order. Returns true if `ready` has changed.
+    /// Notes the result of an action. Returns true if `ready` has changed.
     pub(super) fn on_result(
         &mut self,
         changes: &[(PartitionId, StateChange)],

@@ -1,4 +1,4 @@
-//! Random histories of a share group, with failing appends, failing orders and failovers.
+//! Random histories of a share group, with failing appends, failing actions and failovers.
 //!
 //! Rules: SG-5, SG-6, SG-9, SG-10, SG-12.
 
@@ -80,7 +80,7 @@ impl History {
             match change {
                 StateChange::Delete => assert!(!is_recorded && stored[0].members == 0),
                 StateChange::Reset(_) => assert!(is_recorded && stored[0].members == 0),
-                // The last member may have left, and a deletion may wait for this order.
+                // The last member may have left, and a deletion may wait for this action.
                 StateChange::Ensure(_) => assert!(is_recorded || stored[0].members == 0),
             }
         }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use strandline_coordinator::{Machine, RequestId};
 use strandline_group_coordinator::{
     DeleteGroupRequest, GroupError, Reply, Request, ShareHeartbeatRequest, ShareOffsetsChange,
-    ShareOffsetsRequest, StateChange, StateOrder,
+    ShareOffsetsRequest, StateAction, StateChange,
 };
 use strandline_types::{Offset, TopicId};
 
@@ -26,22 +26,22 @@ impl World {
         }
     }
 
-    /// Carries out the first `count` changes of the pending order, and fails the others.
-    pub(crate) fn serve(&mut self, count: usize) -> Option<StateOrder> {
-        let mut orders = self.h.shard.take_orders();
-        let order = orders.pop()?;
-        assert_eq!(orders, [], "a group has one order at a time");
-        for (partition, change) in order.changes.iter().take(count) {
+    /// Carries out the first `count` changes of the pending action, and fails the others.
+    pub(crate) fn serve(&mut self, count: usize) -> Option<StateAction> {
+        let mut actions = self.h.shard.take_actions();
+        let action = actions.pop()?;
+        assert_eq!(actions, [], "a group has one action at a time");
+        for (partition, change) in action.changes.iter().take(count) {
             match *change {
                 StateChange::Ensure(start) => _ = self.states.entry(*partition).or_insert(start),
                 StateChange::Reset(start) => _ = self.states.insert(*partition, Some(start)),
                 StateChange::Delete => _ = self.states.remove(partition),
             }
         }
-        let failed = order.changes.iter().skip(count).map(|it| it.0).collect();
-        let effects = self.h.shard.on_state_result(&order, &failed, self.h.now);
+        let failed = action.changes.iter().skip(count).map(|it| it.0).collect();
+        let effects = self.h.shard.on_state_result(&action, &failed, self.h.now);
         self.h.carry_out(effects);
-        Some(order)
+        Some(action)
     }
 
     pub(crate) fn serve_all(&mut self) {

@@ -10,9 +10,9 @@ use strandline_log::{CleanerOptions, CleanerStatus, Cleaning, Log, LogCleaner};
 use strandline_types::{millis_or_zero, size_or_zero};
 
 use crate::disks::cleaner_metrics::CleanerMetrics;
-use crate::healing::report;
 use crate::host::Host;
 use crate::partition::Partition;
+use crate::repair::report;
 use crate::tiering::compaction::Compaction;
 
 /// Gives compaction a lower priority than client requests.

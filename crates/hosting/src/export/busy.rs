@@ -48,7 +48,7 @@ impl<'h> BusyUploads<'h> {
         let config = partition.config();
         let is_delayed = config.remote_copy_lag_ms != 0 || config.strandline_tier_max_delay_ms == 0;
         let interval_ms = broker.strandline.recovery_interval_ms;
-        let pressures = self.host.replicas.neighbours().pressures();
+        let pressures = self.host.replicas.broker_context().pressures();
         if let Some((bytes, roll_bytes)) = busy_bytes(interval_ms, is_delayed, &pressures)
             && self.has_bytes(captured, from, bytes).await
             && partition.can_tier_now(end)
@@ -81,7 +81,7 @@ impl<'h> BusyUploads<'h> {
             && partition.can_tier_now(end)
         {
             let written = self.host.replicas.tier().map_or(0, |it| it.written_bytes());
-            let pressures = self.host.replicas.neighbours().pressures();
+            let pressures = self.host.replicas.broker_context().pressures();
             if partition.log().high_watermark() < end && !self.wait.allows_commit(CHECK_INTERVAL_MS)
             {
                 return;

@@ -7,7 +7,7 @@ use futures::future::join_all;
 use futures::stream::{FuturesUnordered, StreamExt};
 use strandline_log::{DiskWatch, LogDir};
 
-use crate::health::latch::Latch;
+use crate::health::hysteresis::Hysteresis;
 use crate::health::state::DirVerdict;
 use crate::host::Host;
 
@@ -24,8 +24,8 @@ pub(super) async fn watch(host: &Host) {
         false => STANDALONE_INTERVAL,
     };
     let dirs = host.log_dirs.all();
-    let verdict = &host.replicas.neighbours().health.verdict;
-    let mut latches = vec![[Latch::default(); 2]; dirs.len()];
+    let verdict = &host.replicas.broker_context().health.verdict;
+    let mut hysteresis_by_fault = vec![[Hysteresis::default(); 2]; dirs.len()];
     loop {
         let began = host.clock.instant();
         host.clock.sleep(interval).await;
@@ -33,16 +33,19 @@ pub(super) async fn watch(host: &Host) {
         let elapsed_ms = host.clock.since(began).min(2 * interval).as_millis() as i64;
         let timeout_ms = host.config.get().strandline.disk_timeout_ms;
         let now_ms = host.clock.monotonic_ms();
-        let found = dirs.iter().zip(&mut latches).map(|(dir, [full, hanging])| {
-            let is_overdue = DiskWatch::of(dir).count(elapsed_ms) >= timeout_ms;
-            // The replicas of a failed directory are reported as lost.
-            let is_online = !dir.is_offline();
-            DirVerdict {
-                path: dir.path().to_owned(),
-                is_full: full.observe(is_online && dir.is_full(), now_ms),
-                is_hanging: hanging.observe(is_online && is_overdue, now_ms),
-            }
-        });
+        let found = dirs
+            .iter()
+            .zip(&mut hysteresis_by_fault)
+            .map(|(dir, [full, hanging])| {
+                let is_overdue = DiskWatch::of(dir).count(elapsed_ms) >= timeout_ms;
+                // The replicas of a failed directory are reported as lost.
+                let is_online = !dir.is_offline();
+                DirVerdict {
+                    path: dir.path().to_owned(),
+                    is_full: full.observe(is_online && dir.is_full(), now_ms),
+                    is_hanging: hanging.observe(is_online && is_overdue, now_ms),
+                }
+            });
         let found: Vec<_> = found.collect();
         if verdict.borrow().dirs != found {
             log_hangs(&verdict.borrow().dirs, &found, timeout_ms);
@@ -97,7 +100,7 @@ fn is_slow(host: &Host, dir: &LogDir) -> bool {
 pub(super) async fn can_write(host: &Host) -> bool {
     let verdicts = host
         .replicas
-        .neighbours()
+        .broker_context()
         .health
         .verdict
         .borrow()

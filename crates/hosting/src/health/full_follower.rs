@@ -21,7 +21,7 @@ pub async fn learn_tiered_end(partition: &Partition) -> Result<Option<FollowerPo
     let Some((leader, leader_epoch)) = followed else {
         return Ok(None);
     };
-    let Some(siblings) = partition.neighbours.health.siblings.get() else {
+    let Some(peer_brokers) = partition.broker_context.health.peer_brokers.get() else {
         return Ok(None);
     };
     let is_tiered = || partition.config().remote_storage_enable;
@@ -35,7 +35,7 @@ pub async fn learn_tiered_end(partition: &Partition) -> Result<Option<FollowerPo
         leader_epoch,
         committed: last_epoch.map(|epoch| (epoch, committed)),
     };
-    let Answer::TieredEnd(Some(tiered_end)) = siblings.ask(leader, question).await? else {
+    let Answer::TieredEnd(Some(tiered_end)) = peer_brokers.ask(leader, question).await? else {
         return Ok(None);
     };
     let mut replica = partition.replica();

@@ -9,9 +9,9 @@ use std::time::Duration;
 use futures::future::join_all;
 use strandline_types::BrokerId;
 
-use crate::health::latch::Latch;
+use crate::health::hysteresis::Hysteresis;
 use crate::health::state::Verdict;
-use crate::health::survey::{Answer, AskError, Question, Siblings};
+use crate::health::survey::{Answer, AskError, PeerBrokers, Question};
 use crate::host::Host;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
@@ -21,23 +21,24 @@ const MIN_FAILURES: u32 = 3;
 const MAX_HELD_FAILURES: u32 = 10;
 
 /// Keeps the verdict current. Runs until cancelled.
-pub(super) async fn watch(host: &Host, siblings: &dyn Siblings) {
+pub(super) async fn watch(host: &Host, peer_brokers: &dyn PeerBrokers) {
     if !host.config.get().is_in_cluster() {
         return std::future::pending().await;
     }
-    let neighbours = host.replicas.neighbours();
-    let mut latch = Latch::default();
+    let broker_context = host.replicas.broker_context();
+    let mut hysteresis = Hysteresis::default();
     let mut failures = 0_u32;
-    let holds_isrs = &neighbours.health.holds_isrs;
+    let holds_isrs = &broker_context.health.holds_isrs;
     let mut was_silent = false;
     loop {
         host.clock.sleep(CHECK_INTERVAL).await;
-        let others = neighbours.others();
-        let is_silent = others.iter().all(|id| siblings.is_silent(*id))
+        let others = broker_context.others();
+        let is_silent = others.iter().all(|id| peer_brokers.is_silent(*id))
             && (failures > 0 || has_followers(host));
         holds_isrs.fetch_or(is_silent && !was_silent, Ordering::Relaxed);
         was_silent = is_silent;
-        let has_failed = is_silent && none_calls_back(neighbours.node_id, &others, siblings).await;
+        let has_failed =
+            is_silent && none_calls_back(broker_context.node_id, &others, peer_brokers).await;
         failures = if has_failed {
             failures.saturating_add(1)
         } else {
@@ -47,9 +48,9 @@ pub(super) async fn watch(host: &Host, siblings: &dyn Siblings) {
             (1..MAX_HELD_FAILURES).contains(&failures),
             Ordering::Relaxed,
         );
-        let is_on = latch.observe(failures >= MIN_FAILURES, host.clock.monotonic_ms());
+        let is_on = hysteresis.observe(failures >= MIN_FAILURES, host.clock.monotonic_ms());
         let set = |it: &mut Verdict| std::mem::replace(&mut it.is_unreachable, is_on) != is_on;
-        neighbours.health.verdict.send_if_modified(set);
+        broker_context.health.verdict.send_if_modified(set);
     }
 }
 
@@ -58,11 +59,15 @@ fn has_followers(host: &Host) -> bool {
 }
 
 /// Returns `true` if a broker has tried to call back, and none has succeeded.
-async fn none_calls_back(me: BrokerId, others: &[BrokerId], siblings: &dyn Siblings) -> bool {
+async fn none_calls_back(
+    me: BrokerId,
+    others: &[BrokerId],
+    peer_brokers: &dyn PeerBrokers,
+) -> bool {
     let answers = join_all(
         others
             .iter()
-            .map(|id| siblings.ask(*id, Question::CallBack(me))),
+            .map(|id| peer_brokers.ask(*id, Question::CallBack(me))),
     )
     .await;
     let has = |is_reached| answers.contains(&Ok(Answer::Reached(is_reached)));
@@ -71,8 +76,10 @@ async fn none_calls_back(me: BrokerId, others: &[BrokerId], siblings: &dyn Sibli
 
 /// Returns `false` if a call to the broker fails.
 pub(super) async fn reaches(host: &Host, broker: BrokerId) -> bool {
-    match host.replicas.neighbours().health.siblings.get() {
-        Some(siblings) => siblings.ask(broker, Question::Ping).await != Err(AskError::Silent),
+    match host.replicas.broker_context().health.peer_brokers.get() {
+        Some(peer_brokers) => {
+            peer_brokers.ask(broker, Question::Ping).await != Err(AskError::Silent)
+        }
         None => true,
     }
 }

@@ -11,7 +11,7 @@ use strandline_telemetry::Throttle;
 
 use crate::health::disks;
 use crate::health::state::Verdict;
-use crate::health::survey::{Answer, Question, Siblings};
+use crate::health::survey::{Answer, PeerBrokers, Question};
 use crate::host::Host;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -20,11 +20,11 @@ const REPORT_TIMEOUT: Duration = Duration::from_secs(2);
 const REPEATED_LINE_INTERVAL_MS: i64 = 600_000;
 
 /// Reports until cancelled.
-pub(super) async fn run(host: &Host, siblings: &dyn Siblings) {
+pub(super) async fn run(host: &Host, peer_brokers: &dyn PeerBrokers) {
     if !host.config.get().is_in_cluster() {
         return std::future::pending().await;
     }
-    let mut verdicts = host.replicas.neighbours().health.verdict.subscribe();
+    let mut verdicts = host.replicas.broker_context().health.verdict.subscribe();
     let mut is_disk_confirmed = false;
     let mut logged = Vec::new();
     let refusals = Throttle::new(REPEATED_LINE_INTERVAL_MS);
@@ -32,7 +32,7 @@ pub(super) async fn run(host: &Host, siblings: &dyn Siblings) {
         let _ = host.clock.timeout(CHECK_INTERVAL, verdicts.changed()).await;
         let verdict = verdicts.borrow_and_update().clone();
         is_disk_confirmed = verdict.dirs.iter().any(|dir| dir.is_bad())
-            && (is_disk_confirmed || confirm_disk_fault(host, siblings).await);
+            && (is_disk_confirmed || confirm_disk_fault(host, peer_brokers).await);
         let health = describe(host, &verdict, is_disk_confirmed);
         log_change(host, &mut logged, &health);
         if host.controller.reported_health().as_ref() == Some(&health) {
@@ -52,15 +52,18 @@ pub(super) async fn run(host: &Host, siblings: &dyn Siblings) {
 }
 
 /// Returns `true` if another broker can write, and this one still cannot after that answer.
-async fn confirm_disk_fault(host: &Host, siblings: &dyn Siblings) -> bool {
-    let others = host.replicas.neighbours().others().into_iter();
-    let answers: FuturesUnordered<_> = others.map(|id| siblings.ask(id, Question::Disks)).collect();
+async fn confirm_disk_fault(host: &Host, peer_brokers: &dyn PeerBrokers) -> bool {
+    let others = host.replicas.broker_context().others().into_iter();
+    let answers: FuturesUnordered<_> = others
+        .map(|id| peer_brokers.ask(id, Question::Disks))
+        .collect();
     let can_write = |it| async move { it == Ok(Answer::Disks { can_write: true }) };
     answers.any(can_write).await && disks::has_fault_now(host)
 }
 
 fn describe(host: &Host, verdict: &Verdict, is_disk_confirmed: bool) -> BrokerHealth {
-    let is_stuck = verdict.is_disk_hanging() && host.replicas.neighbours().health.is_image_stuck();
+    let is_stuck =
+        verdict.is_disk_hanging() && host.replicas.broker_context().health.is_image_stuck();
     let has_good_disk = is_disk_confirmed && !is_stuck && {
         let mut dirs = host.log_dirs.all().iter().zip(&verdict.dirs);
         dirs.any(|(dir, it)| !dir.is_offline() && !it.is_bad())
@@ -99,7 +102,13 @@ fn log_change(host: &Host, logged: &mut Vec<&'static str>, health: &BrokerHealth
             .is_unreachable
             .then_some("check its firewall, its name and advertised.listeners"),
     };
-    let store_error = host.replicas.neighbours().health.store_error.lock().clone();
+    let store_error = host
+        .replicas
+        .broker_context()
+        .health
+        .store_error
+        .lock()
+        .clone();
     match advice {
         Some(advice) => tracing::error!(
             reason = reasons.join(","),

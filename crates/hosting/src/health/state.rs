@@ -10,7 +10,7 @@ use strandline_partition::work::Store;
 use strandline_types::BrokerId;
 use tokio::sync::watch;
 
-use crate::health::survey::{Answer, AskError, Siblings};
+use crate::health::survey::{Answer, AskError, PeerBrokers};
 
 /// The broker checks on a delayed image four times a second.
 const STUCK_IMAGE_CHECKS: u32 = 12;
@@ -67,7 +67,7 @@ pub(crate) struct HealthState {
     /// Whether the ISRs must stay, because this broker may be the cause of its followers' silence.
     pub(crate) holds_isrs: AtomicBool,
     /// Unset until the broker serves.
-    pub(crate) siblings: OnceLock<Arc<dyn Siblings>>,
+    pub(crate) peer_brokers: OnceLock<Arc<dyn PeerBrokers>>,
 }
 
 impl HealthState {

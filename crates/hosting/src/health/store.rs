@@ -8,9 +8,9 @@ use futures::stream::{FuturesUnordered, StreamExt};
 use strandline_bucket::Activity;
 use strandline_partition::work::{Kind, Store};
 
-use crate::health::latch::Latch;
+use crate::health::hysteresis::Hysteresis;
 use crate::health::state::Verdict;
-use crate::health::survey::{Answer, Question, Siblings};
+use crate::health::survey::{Answer, PeerBrokers, Question};
 use crate::host::Host;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -25,12 +25,12 @@ const MIN_OUTAGE_MS: i64 = 5_000;
 
 /// Notices failed requests and a silent store.
 #[derive(Debug, Default)]
-struct Signs {
+struct StoreSymptoms {
     last: Activity,
     silent_checks: u32,
 }
 
-impl Signs {
+impl StoreSymptoms {
     /// Returns whether a request has failed since the last check, and whether the store is silent.
     fn observe(&mut self, now: Activity) -> (bool, bool) {
         let last = std::mem::replace(&mut self.last, now);
@@ -54,12 +54,15 @@ async fn passes_test(host: &Host) -> bool {
     let Err(error) = tier.test_uploads(TEST_TIMEOUT).await else {
         return true;
     };
-    *host.replicas.neighbours().health.store_error.lock() = error;
+    *host.replicas.broker_context().health.store_error.lock() = error;
     false
 }
 
 fn is_above_watermark(host: &Host) -> bool {
-    host.replicas.neighbours().pressures().is_above_watermark
+    host.replicas
+        .broker_context()
+        .pressures()
+        .is_above_watermark
 }
 
 /// Keeps the state of the store current. It is down if two tests fail. Runs until cancelled.
@@ -67,19 +70,19 @@ pub(super) async fn watch(host: &Host) {
     let Some(tier) = host.replicas.tier() else {
         return std::future::pending().await;
     };
-    let neighbours = host.replicas.neighbours();
-    let mut signs = Signs::default();
+    let broker_context = host.replicas.broker_context();
+    let mut symptoms = StoreSymptoms::default();
     loop {
         host.clock.sleep(CHECK_INTERVAL).await;
-        let (has_failed, is_silent) = signs.observe(tier.bucket().activity());
+        let (has_failed, is_silent) = symptoms.observe(tier.bucket().activity());
         // A broker locks the bucket until it has checked it, which may be after its start.
         let has_sign = has_failed || is_silent || tier.is_locked();
-        let pressures = neighbours.pressures();
+        let pressures = broker_context.pressures();
         let was_down = pressures.store == Store::Down;
         let is_needed = pressures.is_above_watermark
-            || has_sign && (pressures.is_near_watermark || !neighbours.others().is_empty());
+            || has_sign && (pressures.is_near_watermark || !broker_context.others().is_empty());
         if !was_down && !is_needed {
-            neighbours.pressures.lock().store = Store::Untested;
+            broker_context.pressures.lock().store = Store::Untested;
             continue;
         }
         // One failure may only mean that this process was stalled.
@@ -91,7 +94,7 @@ pub(super) async fn watch(host: &Host) {
                 p.with_jobs(Kind::Tiering, |it| it.forgive(Kind::Tiering));
             }
         }
-        neighbours.pressures.lock().store = if is_down { Store::Down } else { Store::Up };
+        broker_context.pressures.lock().store = if is_down { Store::Down } else { Store::Up };
         if !is_down {
             host.clock.sleep(TEST_INTERVAL).await;
         }
@@ -100,7 +103,7 @@ pub(super) async fn watch(host: &Host) {
 
 /// Tells another broker whether this one can upload.
 pub(super) async fn answer(host: &Host) -> Answer {
-    let store = host.replicas.neighbours().pressures().store;
+    let store = host.replicas.broker_context().pressures().store;
     Answer::Store {
         has_bucket: store != Store::Down && passes_test(host).await,
         has_room: !is_above_watermark(host),
@@ -108,32 +111,32 @@ pub(super) async fn answer(host: &Host) -> Answer {
 }
 
 /// Decides whether only this broker has lost the bucket. Runs until cancelled.
-pub(super) async fn compare(host: &Host, siblings: &dyn Siblings) {
-    let health = &host.replicas.neighbours().health;
-    let mut latch = Latch::default();
+pub(super) async fn compare(host: &Host, peer_brokers: &dyn PeerBrokers) {
+    let health = &host.replicas.broker_context().health;
+    let mut hysteresis = Hysteresis::default();
     let mut is_alone = false;
     let mut down_since_ms = None;
-    let judge = |latch: &mut Latch, is_alone| {
-        let is_on = latch.observe(is_alone, host.clock.monotonic_ms());
+    let judge = |hysteresis: &mut Hysteresis, is_alone| {
+        let is_on = hysteresis.observe(is_alone, host.clock.monotonic_ms());
         let set = |it: &mut Verdict| std::mem::replace(&mut it.has_no_bucket, is_on) != is_on;
         health.verdict.send_if_modified(set);
     };
     let mut next_survey = host.clock.instant();
     loop {
         host.clock.sleep(CHECK_INTERVAL).await;
-        let is_down = host.replicas.neighbours().pressures().store == Store::Down;
+        let is_down = host.replicas.broker_context().pressures().store == Store::Down;
         let now_ms = host.clock.monotonic_ms();
         down_since_ms = is_down.then(|| down_since_ms.unwrap_or(now_ms));
         is_alone &= is_down;
-        judge(&mut latch, is_alone);
+        judge(&mut hysteresis, is_alone);
         if !is_down && !is_above_watermark(host) {
             health.store_answers.lock().clear();
         } else if host.clock.instant() >= next_survey {
             let is_lasting = down_since_ms.is_some_and(|it| now_ms - it >= MIN_OUTAGE_MS);
-            let has_other = survey(host, siblings).await;
+            let has_other = survey(host, peer_brokers).await;
             // The store may have returned for all brokers, so test it again after their answers.
             is_alone = has_other && (is_alone || is_lasting && !has_returned(host).await);
-            judge(&mut latch, is_alone);
+            judge(&mut hysteresis, is_alone);
             next_survey = host.clock.after(TEST_INTERVAL);
         }
     }
@@ -149,10 +152,10 @@ async fn has_returned(host: &Host) -> bool {
 }
 
 /// Asks all other brokers. Returns `true` if one of them reaches the bucket.
-async fn survey(host: &Host, siblings: &dyn Siblings) -> bool {
-    let neighbours = host.replicas.neighbours();
-    let ask = async |id| (id, siblings.ask(id, Question::Store).await);
-    let mut answers: FuturesUnordered<_> = neighbours.others().into_iter().map(ask).collect();
+async fn survey(host: &Host, peer_brokers: &dyn PeerBrokers) -> bool {
+    let broker_context = host.replicas.broker_context();
+    let ask = async |id| (id, peer_brokers.ask(id, Question::Store).await);
+    let mut answers: FuturesUnordered<_> = broker_context.others().into_iter().map(ask).collect();
     let mut has_other = false;
     while let Some((id, answer)) = answers.next().await {
         has_other |= matches!(
@@ -162,7 +165,11 @@ async fn survey(host: &Host, siblings: &dyn Siblings) -> bool {
                 ..
             })
         );
-        neighbours.health.store_answers.lock().insert(id, answer);
+        broker_context
+            .health
+            .store_answers
+            .lock()
+            .insert(id, answer);
     }
     has_other
 }
@@ -173,9 +180,9 @@ mod tests {
 
     #[test]
     fn the_store_is_silent_only_if_no_waiting_request_is_served() {
-        let mut signs = Signs::default();
+        let mut symptoms = StoreSymptoms::default();
         let mut observe = |served, failed, waiting| {
-            signs.observe(Activity {
+            symptoms.observe(Activity {
                 served,
                 failed,
                 waiting,

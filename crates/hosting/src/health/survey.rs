@@ -32,7 +32,7 @@ pub enum Question {
     /// That call.
     Ping,
     /// Whether it can help this follower's disks.
-    Relieve(BrokerId, Relief),
+    Relieve(BrokerId, SpaceRequest),
     /// Asks the exporter for an early cut.
     TakeCut,
     /// Its intact batches with some offsets.
@@ -59,7 +59,7 @@ pub enum Question {
 
 /// What a follower's disks need from a leader.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Relief {
+pub struct SpaceRequest {
     /// Partitions, and the offsets below which their records must be uploaded.
     pub uploads: Vec<((TopicId, i32), Offset)>,
     /// The rate at which the leader may accept records for the follower.
@@ -113,7 +113,7 @@ pub enum AskError {
 }
 
 /// The other nodes of the cluster.
-pub trait Siblings: Send + Sync + fmt::Debug {
+pub trait PeerBrokers: Send + Sync + fmt::Debug {
     /// Asks one broker.
     fn ask(&self, broker: BrokerId, question: Question) -> BoxFuture<'_, Result<Answer, AskError>>;
 

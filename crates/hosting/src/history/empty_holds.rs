@@ -19,7 +19,8 @@ pub(super) async fn run(host: &Host, metadata: &Metadata, tier: &RemoteTier) {
     let mut images = metadata.subscribe();
     loop {
         let image = images.borrow_and_update().clone();
-        let is_in_charge = image.cluster().exporter() == Some(host.replicas.neighbours().node_id);
+        let is_in_charge =
+            image.cluster().exporter() == Some(host.replicas.broker_context().node_id);
         let holds = image
             .undo()
             .holds()

@@ -151,7 +151,7 @@ impl Search {
             local_unuploaded_bytes: lag::untiered_bytes(partition),
             without_grace: false,
         };
-        let second = &partition.neighbours.second_clock;
+        let second = &partition.broker_context.second_clock;
         let now_ms = second.confirmed_ms(snapshot::now(&partition.clock))?;
         Some(Self {
             remote,

@@ -14,7 +14,7 @@ use strandline_telemetry::data_log::{self, Event};
 use strandline_tiering::{Leadership, RemotePartitionId, RemoteTier, TieringError};
 use strandline_types::TopicId;
 
-use crate::history::returned::Returned;
+use crate::history::undeleted::Undeleted;
 use crate::host::Host;
 use crate::tiering::snapshot;
 
@@ -43,7 +43,7 @@ fn is_over(window: UndoWindow, seen: Seen, monotonic_ms: i64, confirmed_ms: Opti
 }
 
 fn is_in_charge(host: &Host, image: &Image) -> bool {
-    image.cluster().exporter() == Some(host.replicas.neighbours().node_id)
+    image.cluster().exporter() == Some(host.replicas.broker_context().node_id)
 }
 
 fn topic_of(image: &Image, key: UndoKey) -> (TopicId, String) {
@@ -62,7 +62,7 @@ fn since_ms(image: &Image, key: UndoKey) -> Option<i64> {
 
 /// Makes the changes final whose window is over.
 pub(super) async fn end_windows(host: &Host, metadata: &Metadata, tier: &RemoteTier) {
-    let mut returned = Returned::default();
+    let mut returned = Undeleted::default();
     let mut known = HashMap::<UndoKey, Seen>::new();
     let mut is_from_start = false;
     loop {
@@ -87,7 +87,11 @@ pub(super) async fn end_windows(host: &Host, metadata: &Metadata, tier: &RemoteT
             )
         };
         (known, is_from_start) = (open.iter().map(seen).collect(), true);
-        let confirmed_ms = host.replicas.neighbours().second_clock.confirmed_ms(now);
+        let confirmed_ms = host
+            .replicas
+            .broker_context()
+            .second_clock
+            .confirmed_ms(now);
         let is_due = |(key, window): &&(UndoKey, UndoWindow)| {
             known
                 .get(key)
@@ -165,7 +169,7 @@ fn excess<'a, T>(oldest_first: Vec<T>, limit: usize, principal: impl Fn(&T) -> &
 }
 
 async fn is_store_full(host: &Host) -> bool {
-    let Some(folder) = host.replicas.neighbours().store_folder.clone() else {
+    let Some(folder) = host.replicas.broker_context().store_folder.clone() else {
         return false;
     };
     let Ok(Ok(disk)) = host.io.run(move || rustix::fs::statvfs(&folder)).await else {

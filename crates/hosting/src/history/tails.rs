@@ -15,7 +15,7 @@ const SHORT_CHECKS: u32 = 30;
 
 /// What happens to a kept log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Fate {
+pub enum Disposition {
     /// It stays.
     Wait,
     /// It is deleted.
@@ -24,18 +24,18 @@ pub enum Fate {
     SetAside,
 }
 
-/// Removes the kept logs that `fate` chooses.
-pub async fn release(host: &Host, fate: impl Fn(&KeptLog) -> Fate) {
+/// Removes the kept logs that `disposition` chooses.
+pub async fn release(host: &Host, disposition: impl Fn(&KeptLog) -> Disposition) {
     let tails = &host.replicas.tails;
-    let chosen = tails.all().into_iter().map(|it| (fate(&it), it));
-    let chosen: Vec<_> = chosen.filter(|it| it.0 != Fate::Wait).collect();
+    let chosen = tails.all().into_iter().map(|it| (disposition(&it), it));
+    let chosen: Vec<_> = chosen.filter(|it| it.0 != Disposition::Wait).collect();
     if chosen.is_empty() {
         return;
     }
     let _unused = tails.in_use.lock().await;
-    for (fate, log) in chosen.into_iter().filter(|it| tails.remove(&it.1)) {
+    for (disposition, log) in chosen.into_iter().filter(|it| tails.remove(&it.1)) {
         let dirs = Arc::clone(&host.log_dirs);
-        let is_unique = fate == Fate::SetAside;
+        let is_unique = disposition == Disposition::SetAside;
         let remove =
             move || dir_of(&dirs, &log).map_or(Ok(()), |dir| dir.release_kept(&log, is_unique));
         if let Ok(Err(error)) = host.io.run(remove).await {
@@ -70,41 +70,41 @@ pub(super) async fn run(host: &Host) {
         };
         short.retain(|dir| short_checks > SHORT_CHECKS || short_checks > 5 && dir.is_full());
         let image = host.controller.image();
-        release(host, |log| match fate(&image, log) {
-            Fate::Wait if short.iter().any(|dir| dir.has_kept(log)) => {
+        release(host, |log| match disposition(&image, log) {
+            Disposition::Wait if short.iter().any(|dir| dir.has_kept(log)) => {
                 tracing::warn!(topic_id = %log.topic_id, partition = log.index, "the disk is full: deleting the log of a deleted topic before a cut has its last records");
-                Fate::Delete
+                Disposition::Delete
             }
-            Fate::SetAside => {
+            Disposition::SetAside => {
                 tracing::warn!(topic_id = %log.topic_id, partition = log.index, "the topic has returned without the last records of its earlier log: that log is set aside");
-                Fate::SetAside
+                Disposition::SetAside
             }
-            fate => fate,
+            disposition => disposition,
         })
         .await;
     }
 }
 
-fn fate(image: &Image, log: &KeptLog) -> Fate {
+fn disposition(image: &Image, log: &KeptLog) -> Disposition {
     let id = log.topic_id;
-    let past = image.past();
+    let rewind_history = image.rewind_history();
     if image.topics().by_id(id).is_none() {
         return match image.undo().topic(id) {
-            Some(kept) if !kept.window.is_purging => Fate::Wait,
-            _ => Fate::Delete,
+            Some(kept) if !kept.window.is_purging => Disposition::Wait,
+            _ => Disposition::Delete,
         };
     }
-    let first_epoch = past
+    let first_epoch = rewind_history
         .restored(id)
         .and_then(|it| it.leader_epochs.get(usize::try_from(log.index).ok()?));
-    let rewind = past
+    let rewind = rewind_history
         .last_rewind(id, log.index)
         .filter(|it| Some(&it.leader_epoch) >= first_epoch);
     match rewind.and_then(|it| it.report.as_ref()) {
         // The metadata is from before the deletion.
-        _ if first_epoch.is_none() => Fate::SetAside,
-        Some(report) if report.is_whole && report.known_end >= log.end => Fate::Delete,
-        Some(_) => Fate::SetAside,
-        None => Fate::Wait,
+        _ if first_epoch.is_none() => Disposition::SetAside,
+        Some(report) if report.is_whole && report.known_end >= log.end => Disposition::Delete,
+        Some(_) => Disposition::SetAside,
+        None => Disposition::Wait,
     }
 }

@@ -23,13 +23,13 @@ pub(super) enum Source {
 impl Source {
     /// Returns `None` for a single node with a directory, which has only one clock.
     pub(super) fn of(host: &Host, metadata: &Metadata, tier: &Arc<RemoteTier>) -> Option<Self> {
-        let neighbours = host.replicas.neighbours();
-        let source = match neighbours.store_folder {
+        let broker_context = host.replicas.broker_context();
+        let source = match broker_context.store_folder {
             None => Self::Store(Arc::clone(tier)),
             Some(_) if host.config.get().is_in_cluster() => Self::Voters(metadata.clone()),
             Some(_) => return None,
         };
-        neighbours.second_clock.expect();
+        broker_context.second_clock.expect();
         Some(source)
     }
 
@@ -49,7 +49,7 @@ impl Source {
 
 pub(super) async fn run(host: &Host, source: Option<Source>) {
     let Some(source) = source else { return };
-    let second = &host.replicas.neighbours().second_clock;
+    let second = &host.replicas.broker_context().second_clock;
     let mut retry_delay = RETRY_DELAY;
     loop {
         let mut pause = CHECK_INTERVAL;

@@ -20,7 +20,7 @@ pub(crate) struct Held {
     /// The value of `confirmed_ms` on the disk.
     pub(crate) saved_ms: i64,
     /// Since this monotonic time, nothing has compared it with the chain, or it is outdated.
-    pub(crate) doubted_ms: Option<i64>,
+    pub(crate) unconfirmed_since_ms: Option<i64>,
     pub(crate) is_outdated: bool,
     /// The epoch since which this broker has led with the copy alone. No other broker can have compacted since.
     pub(crate) led_since: Option<LeaderEpoch>,

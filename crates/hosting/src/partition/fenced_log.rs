@@ -6,9 +6,9 @@ use strandline_log::Log;
 use strandline_partition::ReplicaLog;
 use strandline_types::{LeaderEpoch, Offset};
 
-use crate::partition::neighbours::Neighbours;
+use crate::partition::broker_context::BrokerContext;
 
-pub(super) struct FencedLog<'a>(pub(super) &'a Log, pub(super) &'a Neighbours);
+pub(super) struct FencedLog<'a>(pub(super) &'a Log, pub(super) &'a BrokerContext);
 
 impl ReplicaLog for FencedLog<'_> {
     fn end_offset(&self) -> Offset {
@@ -16,9 +16,9 @@ impl ReplicaLog for FencedLog<'_> {
     }
 
     fn accept_appends(&mut self, epoch: LeaderEpoch) {
-        let Self(log, neighbours) = self;
+        let Self(log, broker_context) = self;
         if let Some(seen) = log.latest_epoch().filter(|seen| *seen > epoch) {
-            let missing = &neighbours.isr.missing_epochs;
+            let missing = &broker_context.isr.missing_epochs;
             missing.fetch_max(seen.abs_diff(epoch) + 1, Ordering::Relaxed);
         }
         log.tombstones().limit_to(log.log_end_offset());

@@ -101,9 +101,9 @@ fn aborted_in_copy(
     if !cleaned::is_cold(partition, offsets.start) {
         return Some((Vec::new(), 0));
     }
-    // A doubtful copy must not list the transactions for records of a newer version, whose read may be this old.
+    // An unconfirmed copy must not list the transactions for records of a newer version, whose read may be this old.
     let read_ms = 2 * partition
-        .neighbours
+        .broker_context
         .config
         .remote_fetch_max_wait()
         .as_millis();

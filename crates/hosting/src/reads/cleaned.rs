@@ -46,21 +46,22 @@ pub(super) fn is_cold(partition: &Partition, offset: Offset) -> bool {
     needs_manifest(partition, offset) || offset < bucket_end(partition)
 }
 
-/// Returns the local copy of the chain if it may serve a read now. A doubtful one serves only once the
+/// Returns the local copy of the chain if it may serve a read now. An unconfirmed one serves only once the
 /// store had its chance for [`STORE_CHANCE_MS`] and `more_ms`.
 pub(super) fn usable_copy(partition: &Partition, more_ms: i64) -> Option<Arc<ChainCopy>> {
     let held = partition
         .may_have_cleaned_chain()
-        .then(|| partition.neighbours.copies.get(partition.identity()))??;
+        .then(|| partition.broker_context.copies.get(partition.identity()))??;
     let is_current = match partition.term_epoch() {
         Some(_) => (partition.chain().get())
             .is_some_and(|it| ChainFacts::of(it.view().manifest()) == held.copy.facts),
-        None => held.doubted_ms.is_none() && is_recent_copy(partition, &held),
+        None => held.unconfirmed_since_ms.is_none() && is_recent_copy(partition, &held),
     };
     let has_waited =
         |since_ms| partition.clock.monotonic_ms() - since_ms >= STORE_CHANCE_MS + more_ms;
-    (is_current || held.doubted_ms.is_some_and(has_waited) && is_recent_copy(partition, &held))
-        .then_some(held.copy)
+    (is_current
+        || held.unconfirmed_since_ms.is_some_and(has_waited) && is_recent_copy(partition, &held))
+    .then_some(held.copy)
 }
 
 /// Returns `true` if the chain cannot have dropped the tombstone of a value in the copy.

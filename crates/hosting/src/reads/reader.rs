@@ -13,9 +13,9 @@ use strandline_log::{DiskWatch, EpochEnd, LogError, LogRead};
 use strandline_tiering::{ChainCopy, Cutoff, PreparedRead, TieringError};
 use strandline_types::{IsolationLevel, LeaderEpoch, Offset};
 
-use crate::healing::report;
 use crate::partition::{Partition, PartitionError, compare_epochs};
 use crate::reads::cleaned;
+use crate::repair::report;
 
 /// A snapshot of the offsets that a reader can see, taken before the read (F-9).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -111,7 +111,7 @@ impl<'p> Reader<'p> {
     fn lacks_bucket(self, offset: Offset) -> bool {
         let has_no_bucket = self
             .partition
-            .neighbours
+            .broker_context
             .health
             .verdict
             .borrow()
@@ -242,7 +242,7 @@ impl<'p> Reader<'p> {
                 Ok(read) => return Ok((offset < end.min(upper)).then(|| read.into())),
                 Err(_) => self
                     .partition
-                    .neighbours
+                    .broker_context
                     .copies
                     .discard(self.partition.identity(), &copy),
             }

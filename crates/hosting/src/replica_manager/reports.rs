@@ -26,7 +26,9 @@ impl ReplicaManager {
                 let Some(image) = topic.image.partition(*index) else {
                     continue;
                 };
-                if !image.leader.is_some_and(|id| self.neighbours.is_alive(id))
+                if !image
+                    .leader
+                    .is_some_and(|id| self.broker_context.is_alive(id))
                     && !partition.log.is_offline()
                 {
                     ends.push(Follower::of(partition).end(image.partition_epoch));
@@ -42,7 +44,7 @@ impl ReplicaManager {
         let mut waiting: Vec<_> = queued
             .map(|id| (id.clone(), self.obstacles.of(&id)))
             .collect();
-        if !self.neighbours.doubts.exist() {
+        if !self.broker_context.unsettled_replicas.has_any() {
             return waiting;
         }
         let topics = self.index.load();
@@ -62,7 +64,7 @@ impl ReplicaManager {
             let absent = image
                 .replicas
                 .iter()
-                .filter(|id| !self.neighbours.is_alive(**id));
+                .filter(|id| !self.broker_context.is_alive(**id));
             let absent: Vec<_> = absent.map(ToString::to_string).collect();
             let obstacle = match (end.is_emptied, absent.is_empty()) {
                 (true, _) => Obstacle::Consent,
@@ -99,7 +101,9 @@ impl ReplicaManager {
                 .filter_map(|index| topic.image.partition(*index))
             {
                 let members = image.isr.iter().chain(image.eligible());
-                let has_leader = image.leader.is_some_and(|id| self.neighbours.is_alive(id));
+                let has_leader = image
+                    .leader
+                    .is_some_and(|id| self.broker_context.is_alive(id));
                 if !has_leader && members.clone().next().is_some() {
                     partitions += 1;
                     awaited.extend(members);
@@ -140,7 +144,7 @@ impl ReplicaManager {
     /// can take over.
     pub(crate) fn failed_replicas(&self) -> Vec<(TopicId, i32)> {
         // Clear the flag first, so that damage reported during the scan stays flagged.
-        let flag = &self.neighbours.isr.has_damage;
+        let flag = &self.broker_context.isr.has_damage;
         flag.swap(false, Ordering::AcqRel);
         let topics = self.index.load();
         let mut failed = Vec::new();

@@ -51,7 +51,9 @@ impl ReplicaManager {
     /// Lets the waiting partitions continue from the bucket, although a disk may still return (H-3).
     /// Blocks on the disk.
     pub fn consent_to_restore(&self, accepts_loss: bool) {
-        self.neighbours.doubts.consent(&self.log_dirs, accepts_loss);
+        self.broker_context
+            .unsettled_replicas
+            .consent(&self.log_dirs, accepts_loss);
         self.obstacles.clear();
         self.restore_queued.notify_one();
     }
@@ -155,7 +157,7 @@ impl ReplicaManager {
                 tracing::debug!(partition = %id, %error, "cannot checkpoint the log start offset yet");
             }
             let remote = self.chain(&topic.image, number);
-            let shared = (&self.neighbours, &self.clock);
+            let shared = (&self.broker_context, &self.clock);
             Partition::new(log, id.clone(), image, settings, remote, shared)
         });
         let mut next = HostedTopic::clone(topic);
@@ -190,9 +192,11 @@ impl ReplicaManager {
         } = queued;
         let (topic, image) = self.still_queued(&id, topic_id, queued.image.leader_epoch)?;
         let settings = self.settings_of(&topic);
-        let shared = (&self.neighbours, &self.clock);
+        let shared = (&self.broker_context, &self.clock);
         let partition = Partition::new(log, id.clone(), &image, settings, chain, shared);
-        self.neighbours.doubts.remove(partition.identity());
+        self.broker_context
+            .unsettled_replicas
+            .remove(partition.identity());
         {
             let mut restoring = self.restoring.lock();
             restoring.waiting.remove(&id);
@@ -218,12 +222,15 @@ impl ReplicaManager {
         image: &PartitionImage,
         settings: &TopicSettings,
     ) -> bool {
-        let doubts = &self.neighbours.doubts;
+        let unsettled_replicas = &self.broker_context.unsettled_replicas;
         let key = (topic_id, id.partition);
-        let is_doubtful = doubts.is_unsettled(key) || self.is_unproven(key, local, image);
-        is_doubtful && self.may_be_in_bucket(local, settings)
+        let may_lack_records =
+            unsettled_replicas.contains(key) || self.is_unproven(key, local, image);
+        may_lack_records && self.may_be_in_bucket(local, settings)
             || self.must_rewind(key, image)
-            || local.is_none() && (doubts.may_be_unmounted(key) || doubts.may_be_exported(key))
+            || local.is_none()
+                && (unsettled_replicas.may_be_unmounted(key)
+                    || unsettled_replicas.may_be_exported(key))
             || self.may_lack_tiered(local, image, settings)
             || self.restoring.lock().waiting.contains(id)
     }
@@ -236,12 +243,12 @@ impl ReplicaManager {
         image: &PartitionImage,
         settings: &TopicSettings,
     ) -> bool {
-        let doubts = &self.neighbours.doubts;
+        let unsettled_replicas = &self.broker_context.unsettled_replicas;
         let key = partition.identity();
-        let has_no_proof = image.unclean_epoch().is_some() && doubts.is_unsettled(key);
-        let is_doubtful = !is_led && (has_no_proof || doubts.distrusts_isr(key))
+        let has_no_proof = image.unclean_epoch().is_some() && unsettled_replicas.contains(key);
+        let may_lack_records = !is_led && (has_no_proof || unsettled_replicas.distrusts_isr(key))
             || self.is_unproven(key, Some(&partition.log), image);
-        is_doubtful && self.may_be_in_bucket(Some(&partition.log), settings)
+        may_lack_records && self.may_be_in_bucket(Some(&partition.log), settings)
             || !is_led && self.must_rewind(key, image)
             || is_led
                 && Some(partition.leader_epoch()) < image.unclean_epoch()
@@ -258,8 +265,10 @@ impl ReplicaManager {
     ) -> bool {
         let unclean = image.unclean_epoch();
         let has_rewound = || {
-            let past = self.neighbours.past.lock();
-            let last = past.as_ref().and_then(|it| it.last_rewind(id, index));
+            let rewind_history = self.broker_context.rewind_history.lock();
+            let last = rewind_history
+                .as_ref()
+                .and_then(|it| it.last_rewind(id, index));
             last.is_some_and(|it| it.report.is_some() && Some(it.leader_epoch) >= unclean)
         };
         local.and_then(Log::latest_epoch) < unclean && (local.is_none() || !has_rewound())
@@ -267,19 +276,19 @@ impl ReplicaManager {
 
     /// Returns `true` if a starting leader may lack committed records, and can record a rewind (H-10).
     fn must_rewind(&self, key: (TopicId, i32), image: &PartitionImage) -> bool {
-        let last = match &*self.neighbours.past.lock() {
-            Some(past) => past
+        let last = match &*self.broker_context.rewind_history.lock() {
+            Some(rewind_history) => rewind_history
                 .last_rewind(key.0, key.1)
                 .map(|it| (it.leader_epoch, it.report.is_some())),
             None => return false,
         };
-        let doubts = &self.neighbours.doubts;
-        // With other replicas, a doubted one leads only after an unclean election.
-        let is_doubted =
-            image.replicas.len() < 2 && doubts.is_unsettled(key) || doubts.distrusts_isr(key);
+        let unsettled_replicas = &self.broker_context.unsettled_replicas;
+        // With other replicas, an unsettled one leads only after an unclean election.
+        let is_unsettled = image.replicas.len() < 2 && unsettled_replicas.contains(key)
+            || unsettled_replicas.distrusts_isr(key);
         last.is_some_and(|it| !it.1)
             || last.map(|it| it.0) < image.unclean_epoch()
-            || is_doubted && last.is_none_or(|it| it.0 < image.leader_epoch)
+            || is_unsettled && last.is_none_or(|it| it.0 < image.leader_epoch)
     }
 
     pub(crate) fn may_be_in_bucket(&self, local: Option<&Log>, settings: &TopicSettings) -> bool {

@@ -16,7 +16,7 @@ impl ReplicaManager {
     /// Ends the terms that are over in `image`, while [`ReplicaManager::apply`] waits for a disk with
     /// an older image. Producers then move to the new leaders. Never waits for a disk itself.
     pub fn resign_superseded(&self, image: &Image) -> Applied {
-        let delays = &self.neighbours.health.delayed_images;
+        let delays = &self.broker_context.health.delayed_images;
         delays.fetch_add(1, Ordering::Relaxed);
         let mut resigned = self.led_and_replicated();
         resigned.retain(|partition| {
@@ -80,7 +80,7 @@ impl ReplicaManager {
                         partition = %id, folder = ?log.set_aside(), is_certain = false,
                         "the new leader lacks committed records: they are set aside"
                     );
-                    self.neighbours
+                    self.broker_context
                         .isr
                         .has_new_strays
                         .store(true, Ordering::Relaxed);
@@ -113,7 +113,7 @@ impl ReplicaManager {
         let matched_in = matched
             .map(|it| it.leader_epoch)
             .max(log.leader_epochs().latest_before(end));
-        let rewound_in = (self.neighbours.past.lock().as_ref())
+        let rewound_in = (self.broker_context.rewind_history.lock().as_ref())
             .and_then(|it| it.last_rewind(log.topic_id(), log.partition().partition))
             .map(|it| it.leader_epoch);
         log.local_log_start_offset() < end && matched_in < rewound_in.max(image.unclean_epoch())
@@ -124,12 +124,13 @@ impl ReplicaManager {
         match deleted_in {
             Some(image) => {
                 let key = (log.topic_id(), log.partition().partition);
-                // The doubts leave out the topics that were deleted before the start.
-                let doubts = &self.neighbours.doubts;
-                let is_doubted = doubts.is_unsettled(key)
-                    || self.restoring.lock().is_first_time && doubts.was_in_doubt(log);
+                // The unsettled replicas leave out the topics that were deleted before the start.
+                let unsettled_replicas = &self.broker_context.unsettled_replicas;
+                let is_unsettled = unsettled_replicas.contains(key)
+                    || self.restoring.lock().is_first_time
+                        && unsettled_replicas.was_incomplete(log);
                 self.tails
-                    .keep_or_delete((log, !is_doubted), image, &self.config.get())
+                    .keep_or_delete((log, !is_unsettled), image, &self.config.get())
             }
             None => log.delete(),
         }

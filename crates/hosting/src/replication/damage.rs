@@ -1,4 +1,4 @@
-//! Replaces a log that `healing/disk.rs` cannot repair in place. The replica gives up leadership, deletes its log and
+//! Replaces a log that `repair/disk.rs` cannot repair in place. The replica gives up leadership, deletes its log and
 //! copies the log from the new leader. `crates/partition/src/damage.rs` says when that is safe.
 
 use std::sync::atomic::Ordering;
@@ -51,7 +51,7 @@ pub(crate) fn note(partition: &Partition, epoch: LeaderEpoch, blocks_truncation:
     damage.found_in = Some(epoch);
     damage.blocks_truncation |= blocks_truncation;
     partition
-        .neighbours
+        .broker_context
         .isr
         .has_damage
         .store(true, Ordering::Release);

@@ -113,7 +113,7 @@ impl<'p> Follower<'p> {
             && partition
                 .members()
                 .in_sync
-                .contains(&partition.neighbours.node_id)
+                .contains(&partition.broker_context.node_id)
     }
 
     fn is_following(self, position: &FollowerPosition) -> bool {
@@ -215,8 +215,8 @@ impl<'p> Follower<'p> {
             is_emptied: offset == 0
                 && self
                     .partition
-                    .neighbours
-                    .doubts
+                    .broker_context
+                    .unsettled_replicas
                     .may_be_unmounted(self.partition.identity()),
         }
     }
@@ -303,7 +303,7 @@ impl<'p> Follower<'p> {
             local,
             now,
             replica.copying,
-            partition.neighbours.max_lag_ms(),
+            partition.broker_context.max_lag_ms(),
         ) {
             Resumption::StartAgain => return Some(Followed::MustCopyAgain),
             Resumption::BeginCopy if log.tombstones().removed_end() < now.removed_end => {

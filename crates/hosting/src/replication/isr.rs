@@ -9,9 +9,9 @@ use std::time::Duration;
 use strandline_env::Shutdown;
 use strandline_telemetry::Throttle;
 
-use crate::healing::report;
 use crate::host::Host;
 use crate::partition::Partition;
+use crate::repair::report;
 use crate::replication::leader::Leader;
 
 /// Maximum time between checks of the followers.
@@ -86,7 +86,7 @@ async fn log_absent_leaders(host: &Host) {
 
 /// Returns `true` if a local replica may be damaged or on a failed disk.
 pub fn may_have_failed(host: &Host) -> bool {
-    let has_damage = &host.replicas.neighbours().isr.has_damage;
+    let has_damage = &host.replicas.broker_context().isr.has_damage;
     host.log_dirs.offline_count() > 0
         || host.replicas.has_broken()
         || has_damage.load(Ordering::Relaxed)
@@ -112,7 +112,7 @@ pub async fn report_failed(host: &Host) {
 /// This happens when the metadata is restored from a backup. Replication would then stall, because
 /// followers reject records whose epoch is above the current leader epoch.
 pub async fn raise_missing_epochs(host: &Host) {
-    let missing = &host.replicas.neighbours().isr.missing_epochs;
+    let missing = &host.replicas.broker_context().isr.missing_epochs;
     let by = missing.swap(0, Ordering::Relaxed);
     if by == 0 {
         return;
@@ -129,7 +129,7 @@ pub async fn raise_missing_epochs(host: &Host) {
 async fn count_strays(host: &Host) {
     if host
         .replicas
-        .neighbours()
+        .broker_context()
         .isr
         .has_new_strays
         .swap(false, Ordering::Relaxed)
@@ -148,12 +148,12 @@ fn check_stuck_follower(partition: &Partition) {
 }
 
 async fn work(host: &Host) {
-    let neighbours = host.replicas.neighbours();
+    let broker_context = host.replicas.broker_context();
     let mut next_report = host.clock.after(CHECK_INTERVAL);
     let mut waits = 0;
     let mut has_reported = false;
     loop {
-        let changed = neighbours.isr.may_change.notified();
+        let changed = broker_context.isr.may_change.notified();
         let _ = host.clock.timeout(CHECK_INTERVAL, changed).await;
         // Report at a fixed interval, no matter how often followers wake this loop.
         if host.clock.instant() >= next_report {
@@ -164,7 +164,7 @@ async fn work(host: &Host) {
             next_report = host.clock.after(CHECK_INTERVAL);
         }
         host.clock.sleep(BATCH_DELAY).await;
-        if neighbours.health.holds_isrs.load(Ordering::Relaxed) {
+        if broker_context.health.holds_isrs.load(Ordering::Relaxed) {
             continue;
         }
         let mut partitions = Vec::new();

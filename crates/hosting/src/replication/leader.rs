@@ -71,7 +71,7 @@ impl<'p> Leader<'p> {
             false => drop(replica),
         }
         if offset >= self.partition.log.high_watermark() && !is_in_sync {
-            self.partition.neighbours.isr.may_change.notify_one();
+            self.partition.broker_context.isr.may_change.notify_one();
         }
         Ok(())
     }
@@ -79,7 +79,7 @@ impl<'p> Leader<'p> {
     /// Keeps compaction from removing what a fetching follower has not copied yet (H-7).
     fn keep_tombstones(self, isr: &LeaderState) {
         let partition = self.partition;
-        let max_lag_ms = self.partition.neighbours.max_lag_ms();
+        let max_lag_ms = self.partition.broker_context.max_lag_ms();
         let lowest = isr.lowest_position(partition.clock.monotonic_ms().saturating_sub(max_lag_ms));
         partition
             .log
@@ -118,8 +118,8 @@ impl<'p> Leader<'p> {
     /// Returns the follower that a consumer in `rack` should read from, or `None` if it should read
     /// from this leader.
     pub fn read_replica(self, rack: &str, offset: Offset) -> Option<BrokerId> {
-        let is_near = |id| self.partition.neighbours.is_in_rack(id, rack);
-        if is_near(self.partition.neighbours.node_id) {
+        let is_near = |id| self.partition.broker_context.is_in_rack(id, rack);
+        if is_near(self.partition.broker_context.node_id) {
             return None;
         }
         self.with_isr(|isr| isr.read_replica(offset, is_near))?

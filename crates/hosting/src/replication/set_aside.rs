@@ -25,16 +25,17 @@ fn has_missed_rewind(partition: &Partition) -> bool {
     let (id, index) = partition.identity();
     let log = &partition.log;
     let epoch = log.leader_epochs().latest_before(log.log_end_offset());
-    let past = partition.neighbours.past.lock();
-    past.as_ref()
+    let rewind_history = partition.broker_context.rewind_history.lock();
+    rewind_history
+        .as_ref()
         .and_then(|it| it.last_rewind(id, index))
         .is_some_and(|it| Some(it.leader_epoch) > epoch)
 }
 
 fn has_returned(partition: &Partition) -> bool {
     partition
-        .neighbours
-        .doubts
+        .broker_context
+        .unsettled_replicas
         .may_be_unique(partition.identity())
 }
 
@@ -72,7 +73,10 @@ pub(super) fn before_truncation(
         );
     }
     if is_only_copy(partition) {
-        partition.neighbours.doubts.note_saved(partition.identity());
+        partition
+            .broker_context
+            .unsettled_replicas
+            .note_saved(partition.identity());
     }
     Ok(())
 }
@@ -117,7 +121,7 @@ fn report(
     folder: &Path,
 ) {
     partition
-        .neighbours
+        .broker_context
         .isr
         .has_new_strays
         .store(true, Ordering::Relaxed);

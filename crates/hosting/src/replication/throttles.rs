@@ -40,7 +40,11 @@ impl Side {
             Self::Leader => &config.leader_replication_throttled_replicas,
             Self::Follower => &config.follower_replication_throttled_replicas,
         };
-        lists_replica(listed, partition.id.partition, partition.neighbours.node_id)
+        lists_replica(
+            listed,
+            partition.id.partition,
+            partition.broker_context.node_id,
+        )
     }
 }
 

@@ -1,7 +1,7 @@
 //! Loads the records of a cut that a leader's log lacks. Rules: H-3, H-5.
 //!
 //! **Consistency**: the log is extended only if it is a prefix of the cut's. Otherwise it is replaced,
-//! after all pieces were read once. **Crash safety**: the replica stays doubted until it serves, so
+//! after all pieces were read once. **Crash safety**: the replica stays unsettled until it serves, so
 //! the next start repeats the comparison.
 
 use std::sync::Arc;
@@ -74,10 +74,10 @@ pub(super) async fn on_disk<T: Send + 'static>(
 }
 
 /// Notes that the replica may lack records until it serves.
-pub(super) async fn doubt(host: &Host, queued: &Queued) -> Result<(), RestoreError> {
+pub(super) async fn mark_unsettled(host: &Host, queued: &Queued) -> Result<(), RestoreError> {
     on_disk(host, queued, |host, it| {
-        let doubts = &host.replicas.neighbours().doubts;
-        doubts.add(&host.log_dirs, (it.topic_id, it.id.partition));
+        let unsettled_replicas = &host.replicas.broker_context().unsettled_replicas;
+        unsettled_replicas.add(&host.log_dirs, (it.topic_id, it.id.partition));
         Ok(())
     })
     .await
@@ -103,7 +103,7 @@ impl CutLoad<'_> {
         if bucket >= ours && !exported.pieces.is_empty() {
             return Err(RestoreError::OlderMetadata { bucket, ours });
         }
-        doubt(self.host, self.queued).await?;
+        mark_unsettled(self.host, self.queued).await?;
         let loaded = match end.is_empty {
             true => {
                 self.fill(

@@ -26,18 +26,18 @@ pub(super) async fn restore(
     queued: Queued,
     newest: Option<&NewestCut>,
 ) -> Result<Compared, RestoreError> {
-    let doubts = &host.replicas.neighbours().doubts;
+    let unsettled_replicas = &host.replicas.broker_context().unsettled_replicas;
     let key = (queued.topic_id, queued.id.partition);
     let local = host.log_dirs.log(&queued.id, queued.topic_id);
     let allows_unclean = queued.settings.topic.unclean_leader_election_enable;
-    if local.is_none() && doubts.may_be_unmounted(key) && !allows_unclean {
+    if local.is_none() && unsettled_replicas.may_be_unmounted(key) && !allows_unclean {
         return Err(RestoreError::NeedsConsent);
     }
     let may_be_in_bucket = match newest {
         Some(_) => host
             .replicas
             .may_be_in_bucket(local.as_deref(), &queued.settings),
-        None => local.is_none() && doubts.may_be_exported(key),
+        None => local.is_none() && unsettled_replicas.may_be_exported(key),
     };
     let (log, report) = match newest {
         _ if !may_be_in_bucket => (open(host, &queued, None).await?, RewindReport::default()),
@@ -48,12 +48,12 @@ pub(super) async fn restore(
                 compared,
                 Err(RestoreError::Loss(_) | RestoreError::Violated(_))
             ) {
-                // `--accept-loss` applies only to doubted replicas, and an undeleted topic has none yet.
-                cut_log::doubt(host, &queued).await?;
+                // `--accept-loss` applies only to unsettled replicas, and an undeleted topic has none yet.
+                cut_log::mark_unsettled(host, &queued).await?;
             }
             compared?
         }
-        None if doubts.accepts_loss() || allows_unclean => {
+        None if unsettled_replicas.accepts_loss() || allows_unclean => {
             (open(host, &queued, None).await?, RewindReport::default())
         }
         None => {
@@ -87,9 +87,9 @@ fn report(host: &Host, queued: &Queued, cut: &Cut, log: &Log) -> RewindReport {
     let Some(exported) = cut.log(id, index) else {
         return RewindReport::default();
     };
-    let deleted_in = image.past().unserved_since(id, index);
+    let deleted_in = image.rewind_history().unserved_since(id, index);
     let is_whole = deleted_in.is_some_and(|it| exported.is_final_in(it))
-        && exported.complete_ms >= image.past().restored(id).map(|it| it.deleted_ms)
+        && exported.complete_ms >= image.rewind_history().restored(id).map(|it| it.deleted_ms)
         && log.log_end_offset() >= exported.end_offset;
     let point_ms = exported
         .complete_ms
@@ -110,18 +110,21 @@ async fn compare(
     local: Option<Arc<Log>>,
     newest: &NewestCut,
 ) -> Result<(Arc<Log>, RewindReport), RestoreError> {
-    let doubts = &host.replicas.neighbours().doubts;
+    let unsettled_replicas = &host.replicas.broker_context().unsettled_replicas;
     let key = (queued.topic_id, queued.id.partition);
-    let accepts_loss = doubts.accepts_loss();
+    let accepts_loss = unsettled_replicas.accepts_loss();
     let is_lost = local.as_ref().is_none_or(|it| it.log_end_offset() == 0);
     let is_unproven = host
         .replicas
         .is_unproven(key, local.as_deref(), &queued.image);
-    let found =
-        match local.is_none() || doubts.is_unsettled(key) || is_unproven || queued.must_rewind {
-            true => Some(newest.get().await?),
-            false => None,
-        };
+    let found = match local.is_none()
+        || unsettled_replicas.contains(key)
+        || is_unproven
+        || queued.must_rewind
+    {
+        true => Some(newest.get().await?),
+        false => None,
+    };
     if let Some(why) = found
         .and_then(|it| it.damage.clone())
         .filter(|_| is_lost && !accepts_loss)
@@ -255,12 +258,12 @@ async fn open(
         }
         // An undeleted topic is expected to have no log.
         if dirs.log(&it.id, it.topic_id).is_none() && let Some(start) = &start
-            && host.replicas.neighbours().doubts.is_unsettled((it.topic_id, it.id.partition))
+            && host.replicas.broker_context().unsettled_replicas.contains((it.topic_id, it.id.partition))
         {
             tracing::warn!(partition = %it.id, tiered = start.next_offset, "the local copy is gone: continuing at the end of the bucket");
         }
         let config = it.settings.log(topic, &it.id);
-        let accepts_loss = host.replicas.neighbours().doubts.accepts_loss();
+        let accepts_loss = host.replicas.broker_context().unsettled_replicas.accepts_loss();
         chain_log::open_log(dirs, &it.id, it.topic_id, config, (start, accepts_loss))
     })
     .await

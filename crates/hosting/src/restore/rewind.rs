@@ -47,7 +47,7 @@ impl Compared {
 
     /// Returns the outcome that the metadata has kept while the topic was deleted.
     fn kept_outcome(&self, image: &Image, open: &OpenTransaction) -> Option<Outcome> {
-        let kept = image.past().outcome(
+        let kept = image.rewind_history().outcome(
             self.queued.topic_id,
             self.queued.id.partition,
             open.producer_id,
@@ -144,11 +144,15 @@ async fn require_store(
     it: &Compared,
     outage: Option<TieringError>,
 ) -> Result<(), RestoreError> {
-    let accepts_loss = host.replicas.neighbours().doubts.accepts_loss();
+    let accepts_loss = host
+        .replicas
+        .broker_context()
+        .unsettled_replicas
+        .accepts_loss();
     let Some(error) = outage.filter(|_| !accepts_loss) else {
         return Ok(());
     };
-    super::cut_log::doubt(host, &it.queued).await?;
+    super::cut_log::mark_unsettled(host, &it.queued).await?;
     Err(RestoreError::Unsettled(format!(
         "it waits for the object store to identify an open transaction ({error}): bring the store back, or risk a wrong outcome with 'strandline restore --accept-loss'"
     )))
@@ -163,10 +167,14 @@ async fn end_transactions(
     let queued = &it.queued;
     let image = host.controller.image();
     let stamp = image
-        .past()
+        .rewind_history()
         .last_rewind(queued.topic_id, queued.id.partition)
         .map_or(0, |it| it.stamp);
-    let may_guess = host.replicas.neighbours().doubts.accepts_loss()
+    let may_guess = host
+        .replicas
+        .broker_context()
+        .unsettled_replicas
+        .accepts_loss()
         || queued.settings.topic.unclean_leader_election_enable
             && host.clock.now_ms() - stamp > UNCLEAN_WAIT_MS;
     let mut ends = Vec::new();
@@ -176,7 +184,7 @@ async fn end_transactions(
             .kept_outcome(&image, open)
             .or_else(|| answer.outcome(open));
         if outcome.is_none() && !may_guess {
-            super::cut_log::doubt(host, queued).await?;
+            super::cut_log::mark_unsettled(host, queued).await?;
             return Err(RestoreError::Unsettled(format!(
                 "it waits for the coordinator of the transaction at offset {}: bring all partitions of __transaction_state online, or abort the transaction with 'strandline restore --accept-loss'",
                 open.first_offset

@@ -9,7 +9,7 @@ use strandline_env::{Backoff, BackoffOptions, PoolError, Shutdown};
 use strandline_log::LogError;
 use strandline_types::{TRANSACTION_STATE_TOPIC, TopicPartition};
 
-use crate::disks::vouching::vouch_again;
+use crate::disks::completeness::mark_complete_again;
 use crate::host::Host;
 use crate::restore::coordinators::Coordinators;
 use crate::restore::error::RestoreError;
@@ -26,7 +26,7 @@ const BACKOFF: BackoffOptions = BackoffOptions {
     max: Duration::from_secs(10),
     jitter: 0.2,
 };
-/// How often doubted replicas are checked.
+/// How often unsettled replicas are checked.
 const SETTLE_INTERVAL: Duration = Duration::from_secs(1);
 /// How long the partitions wait before the first line about them. An election takes about two seconds.
 const FIRST_LINE_AFTER: Duration = Duration::from_secs(4);
@@ -49,10 +49,10 @@ async fn work(host: &Host, coordinators: &dyn Coordinators) {
                 .timeout(wait, host.replicas.restore_queued())
                 .await;
         }
-        vouch_again(host).await;
+        mark_complete_again(host).await;
         let mut queued = std::pin::pin!(host.replicas.restore_queued());
         loop {
-            if !host.replicas.neighbours().doubts.exist() {
+            if !host.replicas.broker_context().unsettled_replicas.has_any() {
                 break queued.await;
             }
             if host
@@ -69,25 +69,25 @@ async fn work(host: &Host, coordinators: &dyn Coordinators) {
 }
 
 async fn settle(host: &Host) {
-    if host.replicas.neighbours().doubts.exist() {
+    if host.replicas.broker_context().unsettled_replicas.has_any() {
         let replicas = Arc::clone(&host.replicas);
         let dirs = Arc::clone(&host.log_dirs);
         let job = move || {
             replicas
-                .neighbours()
-                .doubts
+                .broker_context()
+                .unsettled_replicas
                 .settle(&dirs, |key| replicas.is_settled(key))
         };
-        // This fails if the broker is stopping. The doubt then stays for the next start.
+        // This fails if the broker is stopping. The replicas then stay unsettled for the next start.
         let _ = host.io.run(job).await;
     }
 }
 
 /// Tells the operator of the partitions that only a decision brings back. Disks are lost only while
-/// the broker is stopped, so this ends with the doubts of its start.
+/// the broker is stopped, so this ends when the replicas of its start are settled.
 async fn log_waiting(host: &Host) {
     let mut pause = FIRST_LINE_AFTER;
-    while host.replicas.neighbours().doubts.exist() {
+    while host.replicas.broker_context().unsettled_replicas.has_any() {
         host.clock
             .sleep(std::mem::replace(&mut pause, LINE_INTERVAL))
             .await;
@@ -182,7 +182,12 @@ async fn restore_some<'a>(
     ids: &'a [TopicPartition],
     newest: Option<&NewestCut>,
 ) -> Vec<(&'a TopicPartition, Result<(), RestoreError>)> {
-    let accepts_loss = || host.replicas.neighbours().doubts.accepts_loss();
+    let accepts_loss = || {
+        host.replicas
+            .broker_context()
+            .unsettled_replicas
+            .accepts_loss()
+    };
     let accepted = accepts_loss();
     let obstacles = &host.replicas.obstacles;
     let mut results = Vec::new();

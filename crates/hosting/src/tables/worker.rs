@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use strandline_lake::{
-    IcebergSettings, LakeError, PartitionTable, Progress, Situation, TopicTable, lasting_log_start,
+    IcebergSettings, LakeError, PartitionTable, Progress, StepInput, TopicTable, lasting_log_start,
 };
 use strandline_partition::Periodic;
 use strandline_tiering::{RemotePartition, TableState};
@@ -35,7 +35,7 @@ pub(super) struct Worker {
     sweeps: Periodic,
     sweep_phase_ms: u32,
     /// The inputs of the last idle step, and its monotonic time.
-    idle: Option<((Situation, [u64; 2]), i64)>,
+    idle: Option<((StepInput, [u64; 2]), i64)>,
     gauges: Arc<Mutex<Gauges>>,
     /// The last request for a repair that the table has got.
     request_id: Option<u64>,
@@ -129,7 +129,7 @@ impl Worker {
     ) -> Result<(), LakeError> {
         let topic = self.topic(remote);
         let host = &self.shared.host;
-        let situation = self.inputs(remote, &topic).0;
+        let step_input = self.inputs(remote, &topic).0;
         let log = LoggedTransactions(&self.partition, &host.io);
         self.idle = None;
         self.table
@@ -137,7 +137,7 @@ impl Worker {
                 &topic,
                 remote,
                 &log,
-                &situation,
+                &step_input,
                 (offsets, batches),
                 host.clock.now_ms(),
             )
@@ -159,12 +159,12 @@ impl Worker {
         let topic = self.topic(&remote);
         self.idle = None;
         partition.check_chain(&remote).await?;
-        let (situation, numbers) = self.inputs(&remote, &topic);
+        let (step_input, numbers) = self.inputs(&remote, &topic);
         let log = LoggedTransactions(&partition, &host.io);
         let began_ms = clock.monotonic_ms();
         let progress = self
             .table
-            .step(&topic, &remote, &log, &situation, clock.now_ms())
+            .step(&topic, &remote, &log, &step_input, clock.now_ms())
             .await;
         let state = remote.table()?.map(Arc::new);
         self.register(&remote, &topic, state.clone());
@@ -172,14 +172,16 @@ impl Worker {
         partition.with_progress(|it| it.has_table_files = state.has_files());
         self.has_backlog = self.table.open_files() != Some(0)
             || !state
-                .missing(situation.log_start_offset..state.history_end)
+                .missing(step_input.log_start_offset..state.history_end)
                 .is_empty();
-        self.measure(&remote, &state, &situation).await;
+        self.measure(&remote, &state, &step_input).await;
         let progress = progress?;
-        let is_over = !state.has_files() && !situation.settings.is_converting;
+        let is_over = !state.has_files() && !step_input.settings.is_converting;
         self.follow_repairs(&remote, &state, progress);
         shared.pace_history(progress.history_bytes);
-        self.idle = progress.is_idle.then_some(((situation, numbers), began_ms));
+        self.idle = progress
+            .is_idle
+            .then_some(((step_input, numbers), began_ms));
         Ok(match progress.is_idle {
             false => Next::Continue,
             true if is_over => Next::End,
@@ -187,10 +189,10 @@ impl Worker {
         })
     }
 
-    async fn measure(&self, remote: &RemotePartition, state: &TableState, situation: &Situation) {
+    async fn measure(&self, remote: &RemotePartition, state: &TableState, step_input: &StepInput) {
         self.gauges
             .lock()
-            .set_state(state, situation.log_start_offset);
+            .set_state(state, step_input.log_start_offset);
         let unmarked = self.gauges.lock().unmarked();
         // A new leader knows only the time of the upload.
         if let Some(offset) = unmarked
@@ -352,13 +354,13 @@ impl Worker {
     }
 
     /// Returns the situation, and the numbers of the manifest and of the round of checks.
-    fn inputs(&self, remote: &RemotePartition, topic: &TopicTable) -> (Situation, [u64; 2]) {
+    fn inputs(&self, remote: &RemotePartition, topic: &TopicTable) -> (StepInput, [u64; 2]) {
         let partition = &self.partition;
         let view = remote.view();
         let offsets = partition.log().offsets();
         let tiered_end = view.end_offset().unwrap_or(0);
         let tiered = view.log_start_offset()..tiered_end;
-        let situation = Situation {
+        let step_input = StepInput {
             settings: table_settings(&partition.config(), self.shared.level()),
             epoch: self.partition.epoch(),
             log_start_offset: lasting_log_start(partition.log().stored_start_offset(), tiered),
@@ -368,7 +370,7 @@ impl Worker {
             released_version: self.released_version(),
             is_store_full: partition.store_space() == StoreSpace::Full,
         };
-        (situation, [view.manifest().number, topic.round()])
+        (step_input, [view.manifest().number, topic.round()])
     }
 }
 

@@ -13,9 +13,9 @@ use strandline_partition::Periodic;
 use strandline_partition::work::Key;
 use strandline_tiering::{RemoteTier, TieringError};
 
-use crate::healing::answers;
 use crate::health::survey::Question;
 use crate::host::Host;
+use crate::repair::peer_requests;
 use crate::tiering::snapshot;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -44,7 +44,7 @@ async fn run(host: &Host, metadata: &Metadata, tier: &RemoteTier) {
             continue;
         }
         let exporter = metadata.image().cluster().exporter();
-        let result = if exporter == Some(host.replicas.neighbours().node_id) {
+        let result = if exporter == Some(host.replicas.broker_context().node_id) {
             survey(host, metadata, tier).await
         } else {
             tier.metrics().unknown_partitions.set(0);
@@ -62,7 +62,7 @@ async fn run(host: &Host, metadata: &Metadata, tier: &RemoteTier) {
 
 /// Lets each leader compare its chains with the listing. A leader that misses it gets the next one.
 async fn share_listing(host: &Host, image: &Image, mut listed: BTreeMap<Key, Vec<u32>>) {
-    let neighbours = host.replicas.neighbours();
+    let broker_context = host.replicas.broker_context();
     let mut by_leader = BTreeMap::<_, Vec<_>>::new();
     for topic in image.topics().iter() {
         for (index, leader) in (0..)
@@ -77,17 +77,17 @@ async fn share_listing(host: &Host, image: &Image, mut listed: BTreeMap<Key, Vec
         }
     }
     for (leader, all) in by_leader {
-        let Some(siblings) = neighbours
+        let Some(peer_brokers) = broker_context
             .health
-            .siblings
+            .peer_brokers
             .get()
-            .filter(|_| leader != neighbours.node_id)
+            .filter(|_| leader != broker_context.node_id)
         else {
-            answers::listed(host, all);
+            peer_requests::listed(host, all);
             continue;
         };
         for some in all.chunks(PARTITIONS_PER_CALL) {
-            if siblings
+            if peer_brokers
                 .ask(leader, Question::Listed(some.to_vec()))
                 .await
                 .is_err()

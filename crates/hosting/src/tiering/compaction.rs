@@ -15,9 +15,9 @@ use strandline_tiering::{CompactionReport, TieringError};
 use strandline_types::millis_or_zero;
 
 use crate::disks::cleaner_metrics::CleanerMetrics;
-use crate::healing::report;
 use crate::host::Host;
 use crate::partition::Partition;
+use crate::repair::report;
 use crate::work::scheduler::{Job, Scan, Work};
 use round::Round;
 

@@ -13,12 +13,12 @@ use strandline_partition::work::{Key, Kind, Need, Outcome, Room};
 use strandline_tiering::{ChainCopy, ChainFacts, TieringError};
 use strandline_types::{BrokerId, Offset};
 
-use crate::healing::report;
 use crate::health::survey::{Answer, Question};
 use crate::host::Host;
 use crate::partition::Partition;
 use crate::partition::copies::Held;
 use crate::reads::cleaned;
+use crate::repair::report;
 use crate::work::scheduler::{Job, Scan, Work};
 
 /// The objects of a larger chain are not copied.
@@ -50,7 +50,7 @@ impl Copying {
     /// Removes the copies of partitions that are gone, or may not use them again. Returns the budget.
     async fn tidy(&mut self, partitions: &[Arc<Partition>]) -> Option<u64> {
         let host = self.host.clone();
-        let copies = &self.host.replicas.neighbours().copies;
+        let copies = &self.host.replicas.broker_context().copies;
         if self.folders.is_none() {
             self.folders = Some(self.host.io.run(move || load(&host)).await.ok()?);
         }
@@ -106,8 +106,14 @@ impl Copying {
                 None => known.extend(of_chain(partition).map(|it| (partition.identity(), it))),
             }
         }
-        let siblings = self.host.replicas.neighbours().health.siblings.get();
-        let ask = async |(id, keys): (BrokerId, Vec<Key>)| match siblings?
+        let peer_brokers = self
+            .host
+            .replicas
+            .broker_context()
+            .health
+            .peer_brokers
+            .get();
+        let ask = async |(id, keys): (BrokerId, Vec<Key>)| match peer_brokers?
             .ask(id, Question::Chains(keys.clone()))
             .await
         {
@@ -196,7 +202,7 @@ impl Work for Copying {
             let renewed = renew(&host, &partition, *wanted).await;
             // The scan that has removed a deleted partition's copy may have run before these writes.
             if !host.replicas.is_assigned(partition.identity()) {
-                let copies = &partition.neighbours.copies;
+                let copies = &partition.broker_context.copies;
                 let folder = folder_of(&partition);
                 copies
                     .any(partition.identity())
@@ -220,7 +226,7 @@ impl Work for Copying {
 pub(crate) fn answer(host: &Host, keys: &[Key]) -> Vec<Option<Facts>> {
     let facts = |key: &Key| {
         let partition = host.replicas.by_id(key.0, key.1).ok()?;
-        let held = partition.neighbours.copies.get(*key);
+        let held = partition.broker_context.copies.get(*key);
         let held = held.filter(|it| {
             it.led_since
                 .is_some_and(|epoch| partition.has_led_since(epoch))
@@ -238,7 +244,7 @@ fn of_chain(partition: &Partition) -> Option<ChainFacts> {
 
 /// Records what the newest version says about the copy, and returns that.
 fn observe(partition: &Partition, newest: Option<ChainFacts>, now_ms: i64) -> Option<Held> {
-    let copies = &partition.neighbours.copies;
+    let copies = &partition.broker_context.copies;
     let key = partition.identity();
     let monotonic_ms = partition.clock.monotonic_ms();
     let slack_ms = cleaned::slack_ms(&partition.config());
@@ -250,9 +256,9 @@ fn observe(partition: &Partition, newest: Option<ChainFacts>, now_ms: i64) -> Op
     copies.change(key, |it| {
         it.is_outdated = newest.map_or(it.is_outdated, |newest| newest != it.copy.facts);
         if newest.is_some() && !it.is_outdated {
-            (it.confirmed_ms, it.doubted_ms) = (now_ms, None);
+            (it.confirmed_ms, it.unconfirmed_since_ms) = (now_ms, None);
         } else {
-            it.doubted_ms.get_or_insert(monotonic_ms);
+            it.unconfirmed_since_ms.get_or_insert(monotonic_ms);
             if epoch.is_some() && is_recent && !it.is_outdated {
                 (it.confirmed_ms, it.led_since) = (now_ms, epoch);
             }
@@ -266,7 +272,7 @@ async fn renew(
     partition: &Partition,
     (facts, at_ms, with_objects): Wanted,
 ) -> Result<(), TieringError> {
-    let copies = &partition.neighbours.copies;
+    let copies = &partition.broker_context.copies;
     let key = partition.identity();
     let folder = folder_of(partition);
     let save = async |copy: Arc<ChainCopy>, at_ms| {
@@ -274,7 +280,7 @@ async fn renew(
         Ok::<_, TieringError>(saved.map_err(|_| TieringError::Cancelled)??)
     };
     let keep = |copy: Arc<ChainCopy>| {
-        let doubted_ms = None;
+        let unconfirmed_since_ms = None;
         let led_since = None;
         let is_outdated = false;
         copies.set(
@@ -283,7 +289,7 @@ async fn renew(
                 copy,
                 confirmed_ms: at_ms,
                 saved_ms: at_ms,
-                doubted_ms,
+                unconfirmed_since_ms,
                 is_outdated,
                 led_since,
             },
@@ -335,11 +341,11 @@ fn load(host: &Host) -> HashMap<PathBuf, Option<Key>> {
             copy: Arc::new(copy),
             confirmed_ms,
             saved_ms: confirmed_ms,
-            doubted_ms: Some(host.clock.monotonic_ms()),
+            unconfirmed_since_ms: Some(host.clock.monotonic_ms()),
             is_outdated: false,
             led_since: None,
         };
-        host.replicas.neighbours().copies.set(key, held);
+        host.replicas.broker_context().copies.set(key, held);
         Some(key)
     };
     let listed = host

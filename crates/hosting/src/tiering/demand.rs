@@ -52,7 +52,7 @@ pub(crate) fn free_below(partition: &Partition, end: Offset) -> bool {
     let sealed_end = log.active_base_offset();
     upload_below(partition, sealed_end);
     if awaits_cut(partition, sealed_end.min(log.last_stable_offset())) {
-        partition.neighbours.demands.needs_cut.notify_one();
+        partition.broker_context.urgent_work.needs_cut.notify_one();
     }
     true
 }
@@ -85,5 +85,5 @@ pub(crate) fn is_blocked(partition: &Partition) -> bool {
         || partition.failure(Kind::Tiering).is_some()
         || outage::is_stuck(partition)
         || !snapshot::is_uploading(partition)
-        || partition.neighbours.pressures().store == Store::Down
+        || partition.broker_context.pressures().store == Store::Down
 }

@@ -1,6 +1,6 @@
 //! Keeps tiered partitions from filling the disks while the object store is down or too slow.
 //!
-//! `relief.rs` normally keeps the disks below the watermark. The broker takes these steps until one of
+//! `disk_pressure.rs` normally keeps the disks below the watermark. The broker takes these steps until one of
 //! them is enough:
 //!
 //! 1. It deletes local copies of tiered segments. This starts a little below the watermark.
@@ -29,7 +29,7 @@ use strandline_types::TopicId;
 use crate::host::Host;
 use crate::partition::Partition;
 use crate::tiering::disk_watermark::backlogs::Backlogs;
-use crate::tiering::{demand, local_retention, outage, relief, snapshot};
+use crate::tiering::{demand, disk_pressure, local_retention, outage, snapshot};
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// A backlog may last this long before it counts, in ms.
@@ -40,7 +40,7 @@ const URGENT_GRACE_MS: i64 = 5_000;
 struct Watermark {
     host: Host,
     tier: Arc<RemoteTier>,
-    relief: relief::Findings,
+    disk_pressure: disk_pressure::Findings,
     backlogs: Mutex<Backlogs<(TopicId, i32)>>,
     /// The same for the partitions with the policy `drop`.
     droppable: Mutex<Backlogs<(TopicId, i32)>>,
@@ -54,7 +54,7 @@ pub fn start(host: &Host, shutdown: &Shutdown) {
     let watermark = Arc::new(Watermark {
         host: host.clone(),
         tier,
-        relief: relief::Findings::default(),
+        disk_pressure: disk_pressure::Findings::default(),
         backlogs: Mutex::default(),
         droppable: Mutex::default(),
     });
@@ -63,8 +63,8 @@ pub fn start(host: &Host, shutdown: &Shutdown) {
         tokio::select! {
             () = shutdown.cancelled() => {}
             () = watermark.watch_disks() => {}
-            () = relief::watch(&watermark.host, &watermark.relief) => {}
-            () = relief::ask_for_cuts(&watermark.host) => {}
+            () = disk_pressure::watch(&watermark.host, &watermark.disk_pressure) => {}
+            () = disk_pressure::ask_for_cuts(&watermark.host) => {}
         }
     });
 }
@@ -72,7 +72,7 @@ pub fn start(host: &Host, shutdown: &Shutdown) {
 impl Watermark {
     async fn watch_disks(self: &Arc<Self>) {
         loop {
-            let woken = self.relief.needs_space.notified();
+            let woken = self.disk_pressure.needs_space.notified();
             let _ = self.host.clock.timeout(CHECK_INTERVAL, woken).await;
             let this = Arc::clone(self);
             // The pool logs a panic.
@@ -101,9 +101,9 @@ impl Watermark {
                 .is_some_and(|p| !snapshot::is_store_on_log_disk(p));
             is_separate && dir.bytes_above(percent) > 0
         });
-        let neighbours = self.host.replicas.neighbours();
-        neighbours.pressures.lock().is_above_watermark = !above.is_empty();
-        let store = neighbours.pressures().store;
+        let broker_context = self.host.replicas.broker_context();
+        broker_context.pressures.lock().is_above_watermark = !above.is_empty();
+        let store = broker_context.pressures().store;
         let earlier = std::mem::take(&mut *self.droppable.lock());
         if !earlier.is_empty() {
             // A backlog keeps its age below the watermark, or each drop would start a new grace period.
@@ -140,7 +140,7 @@ impl Watermark {
             && !self
                 .host
                 .replicas
-                .neighbours()
+                .broker_context()
                 .pressures()
                 .is_near_watermark
         {
@@ -208,7 +208,7 @@ impl Watermark {
             return;
         }
         let mut partitions = 0;
-        let within_budget = self.relief.within_budget.lock().clone();
+        let within_budget = self.disk_pressure.within_budget.lock().clone();
         for p in self.host.replicas.led_and_followed() {
             let mut only_grows = || match store {
                 Store::Down => !outage::can_drop_enough(&p),

@@ -71,12 +71,12 @@ pub(super) async fn record_dropped(
 async fn is_final(partition: &Partition, gap: Range<Offset>, epoch: LeaderEpoch) -> bool {
     let others = partition.others_in_sync();
     let (topic_id, index) = partition.identity();
-    let Some(siblings) = partition.neighbours.health.siblings.get() else {
+    let Some(peer_brokers) = partition.broker_context.health.peer_brokers.get() else {
         return others.is_empty();
     };
     let ask = async |id| {
         (
-            siblings
+            peer_brokers
                 .ask(id, Question::LocalStart(topic_id, index))
                 .await,
             id,
@@ -100,7 +100,7 @@ async fn is_final(partition: &Partition, gap: Range<Offset>, epoch: LeaderEpoch)
             leader_epoch: epoch,
             successor,
         };
-        match siblings.hand_over(request).await {
+        match peer_brokers.hand_over(request).await {
             Ok(false) => continue,
             Ok(true) => {
                 tracing::info!(partition = %partition.id, %successor, "another replica takes over, because it has records that this broker has dropped")

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use strandline_log::LogError;
-use strandline_partition::tiering::leaving::{self, Leave, Other, Starts};
+use strandline_partition::tiering::leaving::{self, Leave, LogStarts, OtherReplica};
 use strandline_types::{BrokerId, LeaderEpoch, Offset};
 
 use crate::host::Host;
@@ -22,8 +22,8 @@ pub struct Leaving {
 /// Waits until [`all`] may have a new entry.
 pub async fn may_have_begun(host: &Host) {
     host.replicas
-        .neighbours()
-        .demands
+        .broker_context()
+        .urgent_work
         .tiering_may_end
         .notified()
         .await;
@@ -78,13 +78,13 @@ impl Leaving {
         if !settings.ends_tiering || !partition.has_led_since(self.epoch) {
             return Ok(());
         }
-        let other = |(id, starts): &(BrokerId, Option<(Offset, Offset)>)| Other {
-            starts: starts.map(|(stored, local)| Starts { stored, local }),
-            is_alive: partition.neighbours.is_alive(*id),
+        let other = |(id, starts): &(BrokerId, Option<(Offset, Offset)>)| OtherReplica {
+            starts: starts.map(|(stored, local)| LogStarts { stored, local }),
+            is_alive: partition.broker_context.is_alive(*id),
             is_in_sync: members.in_sync.contains(id),
         };
         let others: Vec<_> = others.iter().map(other).collect();
-        let own = Starts {
+        let own = LogStarts {
             stored: log.stored_start_offset(),
             local: log.local_log_start_offset(),
         };

@@ -5,8 +5,8 @@ use strandline_partition::Now;
 use strandline_telemetry::data_log::{self, Event};
 use strandline_types::Offset;
 
-use crate::healing::report;
 use crate::partition::Partition;
+use crate::repair::report;
 use crate::tiering::lag::highest_tiered_offset;
 use crate::tiering::snapshot;
 
@@ -30,7 +30,7 @@ fn retain(
     wall_ms: i64,
     pass: impl FnOnce(i64) -> Result<RetentionOutcome, LogError>,
 ) -> Result<(), LogError> {
-    let second = &partition.neighbours.second_clock;
+    let second = &partition.broker_context.second_clock;
     let now = Now {
         wall_ms,
         monotonic_ms: partition.clock.monotonic_ms(),

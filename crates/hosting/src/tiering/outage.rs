@@ -139,9 +139,9 @@ fn droppable_end(partition: &Partition) -> Option<Offset> {
 
 /// Returns `true` if another in-sync replica may be able to upload the records.
 pub(super) fn has_other_uploader(partition: &Partition) -> bool {
-    let health = &partition.neighbours.health;
+    let health = &partition.broker_context.health;
     let others = partition.others_in_sync();
-    let store = partition.neighbours.pressures().store;
+    let store = partition.broker_context.pressures().store;
     others
         .into_iter()
         .any(|id| health.may_upload_instead(id, store))

@@ -48,7 +48,7 @@ pub(super) fn take(
         settings: settings(partition),
         log: log_state(log),
         chain: remote.as_ref().map(|it| chain_state(it, now.wall_ms)),
-        pressures: partition.neighbours.pressures(),
+        pressures: partition.broker_context.pressures(),
         is_store_full: is_store_full(partition),
         is_replicated: partition.is_replicated(),
         ..State::default()
@@ -83,7 +83,7 @@ pub(super) fn needs_cuts(partition: &Partition) -> bool {
 
 pub(super) fn settings(partition: &Partition) -> Settings {
     let topic = partition.config();
-    let broker = partition.neighbours.config.get();
+    let broker = partition.broker_context.config.get();
     let (topic_id, index) = partition.identity();
     let retention = partition.settings().bucket_retention();
     let has_class = topic.strandline_tier_storage_class != "none";
@@ -186,7 +186,7 @@ pub(crate) fn is_store_full(partition: &Partition) -> bool {
 
 /// Returns `true` if the bucket is a directory on the log's disk.
 pub(crate) fn is_store_on_log_disk(partition: &Partition) -> bool {
-    let store = partition.neighbours.store_folder.as_deref();
+    let store = partition.broker_context.store_folder.as_deref();
     store.is_some_and(|store| is_same_disk(store, &partition.log.log_dir()))
 }
 

@@ -16,7 +16,7 @@ use strandline_types::{LeaderEpoch, Offset};
 
 use crate::partition::Partition;
 use crate::partition::chain::Chain;
-use crate::tiering::setbacks::Setbacks;
+use crate::tiering::step_failures::StepFailures;
 use crate::tiering::upload::{Uploader, on_disk};
 use crate::tiering::{gaps, lineage, local_retention, snapshot};
 
@@ -30,7 +30,7 @@ type Done = Result<(), TieringError>;
 pub async fn take_one_turn(partition: &Arc<Partition>, io: &Pool) -> Result<bool, TieringError> {
     let mut turn = TierTurn::new(partition, partition.leader_epoch(), partition.chain(), io);
     let tiered = turn.run().await;
-    turn.log_setbacks();
+    turn.log_step_failures();
     tiered
 }
 
@@ -42,7 +42,7 @@ pub struct TierTurn<'a> {
     chain: Chain,
     io: &'a Pool,
     pub(super) turn: Turn,
-    pub(super) setbacks: Setbacks,
+    pub(super) step_failures: StepFailures,
     /// The most ranges to upload at once. After the upload, it is their actual number.
     pub(super) ranges: usize,
     /// The chain that the turn has worked on, even if it is no longer cached.
@@ -66,7 +66,7 @@ impl<'a> TierTurn<'a> {
             chain,
             io,
             turn: Turn::default(),
-            setbacks: Setbacks::default(),
+            step_failures: StepFailures::default(),
             ranges: 1,
             used: None,
             must_list: false,
@@ -83,8 +83,8 @@ impl<'a> TierTurn<'a> {
     }
 
     /// Logs the failures that did not end the turn. Returns the number of log lines.
-    pub fn log_setbacks(&self) -> usize {
-        self.setbacks.log(self.partition)
+    pub fn log_step_failures(&self) -> usize {
+        self.step_failures.log(self.partition)
     }
 
     fn next_step(&mut self) -> Result<Option<Step>, TieringError> {
@@ -211,7 +211,7 @@ impl<'a> TierTurn<'a> {
     }
 
     async fn expire(&self, remote: &RemotePartition, limits: Expiry, now_ms: i64) -> Done {
-        let second = &self.partition.neighbours.second_clock;
+        let second = &self.partition.broker_context.second_clock;
         let confirmed_ms = second.confirmed_ms(snapshot::now(&self.partition.clock));
         let request = ExpireRequest {
             log_start_offset: limits.log_start,
@@ -236,7 +236,7 @@ impl<'a> TierTurn<'a> {
     }
 
     async fn delete_expired(&self, remote: &RemotePartition, now_ms: i64) -> Done {
-        let second = &self.partition.neighbours.second_clock;
+        let second = &self.partition.broker_context.second_clock;
         let by_ms = second.likely_ms(snapshot::now(&self.partition.clock));
         remote.delete_expired(self.epoch, by_ms).await?;
         let interval_ms = snapshot::settings(self.partition).retention_check_interval_ms;
@@ -268,7 +268,8 @@ impl<'a> TierTurn<'a> {
         if result.is_ok() || plan::must_expire_first(&log, &snapshot::chain_state(remote, now_ms)) {
             return result;
         }
-        self.setbacks.tolerate("retention in the bucket", result)?;
+        self.step_failures
+            .tolerate("retention in the bucket", result)?;
         self.turn.has_expiry_failed = true;
         let interval_ms = snapshot::settings(self.partition).retention_check_interval_ms;
         self.record(|progress| progress.expiry_failed(interval_ms, now_ms));
@@ -288,7 +289,8 @@ impl<'a> TierTurn<'a> {
             span_ms: MergeLimits::span_ms(config.segment_ms, config.retention_ms),
         };
         let merged = remote.merge(limits, self.epoch, now_ms).await;
-        self.setbacks.tolerate("merging small segments", merged)
+        self.step_failures
+            .tolerate("merging small segments", merged)
     }
 
     async fn sweep(&mut self, remote: &RemotePartition, now_ms: i64) -> Done {
@@ -301,7 +303,7 @@ impl<'a> TierTurn<'a> {
         };
         let must_retry = swept.as_ref().is_err_and(TieringError::is_retriable);
         self.record(|it| it.sweeps.ended(self.partition.clock.now_ms(), must_retry));
-        self.setbacks.tolerate("the sweep", swept)
+        self.step_failures.tolerate("the sweep", swept)
     }
 
     async fn change_class(&mut self, remote: &RemotePartition, now_ms: i64) -> Done {
@@ -319,7 +321,7 @@ impl<'a> TierTurn<'a> {
             let must_retry = has_more.as_ref().is_err_and(TieringError::is_retriable);
             self.record(|progress| progress.class_changes.ended(now_ms, must_retry));
         }
-        self.setbacks
+        self.step_failures
             .tolerate("changing the storage class", has_more.map(drop))
     }
 

@@ -5,16 +5,16 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
-use strandline_env::Widths;
+use strandline_env::Parallelism;
 use strandline_partition::tiering::{self as plan, SweepStage};
 use strandline_partition::work::{Kind, Need, Outcome, Room, Uploads};
 use strandline_tiering::{RemotePartition, TieringError};
 use strandline_types::LeaderEpoch;
 
-use crate::healing::report;
 use crate::host::Host;
 use crate::led_partition::LedPartition;
 use crate::partition::Partition;
+use crate::repair::report;
 use crate::tiering::turn::TierTurn;
 use crate::tiering::upload::LARGE_BYTES;
 use crate::tiering::{demand, fencing, lag, snapshot};
@@ -42,7 +42,12 @@ impl Turns {
 impl Drop for Turns {
     fn drop(&mut self) {
         // The last cut must not wait for uploads.
-        self.host.replicas.neighbours().pressures.lock().may_upload = false;
+        self.host
+            .replicas
+            .broker_context()
+            .pressures
+            .lock()
+            .may_upload = false;
     }
 }
 
@@ -53,12 +58,15 @@ impl Work for Turns {
     fn room(&mut self) -> Room {
         let host = &self.host;
         let mut uploads = self.uploads.lock();
-        let neighbours = host.replicas.neighbours();
-        uploads.observe(neighbours.client_load.totals(), host.clock.monotonic_ms());
+        let broker_context = host.replicas.broker_context();
+        uploads.observe(
+            broker_context.client_load.totals(),
+            host.clock.monotonic_ms(),
+        );
         let written = host.replicas.tier().map_or(0, |tier| tier.written_bytes());
-        neighbours.pressures.lock().may_upload =
+        broker_context.pressures.lock().may_upload =
             uploads.is_within_rate(written, self.bytes_per_s());
-        uploads.room(host.config.copiers(), &neighbours.pressures())
+        uploads.room(host.config.copiers(), &broker_context.pressures())
     }
 
     fn interval(&self) -> Option<Duration> {
@@ -99,16 +107,16 @@ impl Work for Turns {
         let most = if is_limited {
             1
         } else {
-            Widths::get().upload_connections
+            Parallelism::get().upload_connections
         };
         let is_demanded = demand::open_end(&partition).is_some();
-        let pressures = partition.neighbours.pressures();
+        let pressures = partition.broker_context.pressures();
         let ranges = uploads
             .lock()
             .ranges((most, job.running), is_demanded, &pressures);
         Box::pin(async move {
             let (outcome, bytes) = take_turn(&host, &partition, ranges).await;
-            let load = partition.neighbours.client_load.totals();
+            let load = partition.broker_context.client_load.totals();
             let mut uploads = uploads.lock();
             uploads.observe(load, host.clock.monotonic_ms());
             uploads.ended(key, bytes);
@@ -155,12 +163,12 @@ async fn take_turn(host: &Host, partition: &Arc<Partition>, ranges: usize) -> (O
     if let Some(remote) = &turn.used {
         update_table(partition, remote, epoch);
     }
-    let errors = || turn.setbacks.errors().chain(tiered.as_ref().err());
+    let errors = || turn.step_failures.errors().chain(tiered.as_ref().err());
     errors().for_each(|it| report::suspect_object(partition, it));
     if errors().any(may_be_outdated) {
         host.controller.has_newest_metadata().await;
     }
-    turn.log_setbacks();
+    turn.log_step_failures();
     let outcome = match tiered {
         // A turn without an upload does not show that uploads work.
         Ok(has_more) if ranges == 0 => Outcome::Inconclusive { has_more },

@@ -4,7 +4,7 @@ use std::io;
 use std::ops::Range;
 use std::sync::Arc;
 
-use strandline_env::{Pool, Widths};
+use strandline_env::{Parallelism, Pool};
 use strandline_log::{Damage, Flaw, LogError, LogRange};
 use strandline_partition::tiering::Upload;
 use strandline_records::Recompression;
@@ -13,9 +13,9 @@ use strandline_tiering::{
 };
 use strandline_types::{LeaderEpoch, Offset, size_or_zero};
 
-use crate::healing::{disk, report};
 use crate::partition::Partition;
-use crate::tables::ahead;
+use crate::repair::{disk, report};
+use crate::tables::convert_ahead;
 use crate::tiering::{entry, gaps, snapshot};
 
 /// A smaller upload mostly waits for the store. It is never delayed, and needs no further connections.
@@ -160,7 +160,7 @@ impl Uploader<'_> {
         // An error shows again when its range is the first.
         while are_due
             && ranges.len() < self.max_ranges
-            && bytes < PART_BYTES * Widths::get().upload_connections
+            && bytes < PART_BYTES * Parallelism::get().upload_connections
             && from < limit
             && let Ok(Some(next)) = self.range(from, limit).await
             && next.ends_segment
@@ -178,7 +178,7 @@ impl Uploader<'_> {
         let now = snapshot::now(&self.partition.clock);
         Some(ExpireWithUpload {
             retention_ms: plan.retention_ms?,
-            confirmed_ms: partition.neighbours.second_clock.confirmed_ms(now)?,
+            confirmed_ms: partition.broker_context.second_clock.confirmed_ms(now)?,
             deleted_by_ms: partition.with_progress(self.epoch, |it| it.deleted_by_ms)?,
         })
     }
@@ -196,7 +196,7 @@ impl Uploader<'_> {
     ) -> Result<(), TieringError> {
         // The table takes no step until the upload has ended.
         let _table = match ranges {
-            [only] => ahead::convert(self.partition, self.remote, only).await,
+            [only] => convert_ahead::convert(self.partition, self.remote, only).await,
             _ => None,
         };
         let sources: Vec<_> = ranges.iter().map(|it| self.source(it.clone())).collect();

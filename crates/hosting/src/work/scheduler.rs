@@ -107,13 +107,13 @@ impl<W: Work> Scheduler<W> {
         let host = self.host.clone();
         let interval = self.work.interval();
         let clock = &host.clock;
-        let demands = &host.replicas.neighbours().demands;
+        let urgent_work = &host.replicas.broker_context().urgent_work;
         let mut next_scan = clock.after(interval.unwrap_or_default());
         loop {
             let room = self.start_jobs();
             let recoveries = self.lane.recoveries();
             tokio::select! {
-                keys = demands.next(W::KIND) => keys.into_iter().for_each(|key| self.look_at(key)),
+                keys = urgent_work.next(W::KIND) => keys.into_iter().for_each(|key| self.look_at(key)),
                 () = clock.sleep_until(next_scan), if interval.is_some() => {
                     next_scan = clock.after(self.scan().await);
                 }

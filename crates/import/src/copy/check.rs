@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strandline_client::partitions::{EARLIEST, LATEST};
-use strandline_client::slow_reads::{Alone, FIRST_WAIT_MS};
+use strandline_client::slow_reads::{FIRST_WAIT_MS, PartitionReader};
 use strandline_client::{Error, Router};
 use strandline_node::comparison::{Comparison, Side};
 use strandline_types::Offset;
@@ -61,7 +61,7 @@ async fn compare(
     source.metadata(Some(&[]), false).await?;
     let routed = (Arc::clone(copy), route);
     let reading = |error| explain(error, "READ");
-    let alone = Alone {
+    let alone = PartitionReader {
         client: &source.router,
         place: place_of(&routed),
         is_committed: true,
@@ -101,10 +101,10 @@ async fn compare(
     Ok((found.lines(), shared_end))
 }
 
-/// Like [`Alone::read`], but waits for the source's quota.
+/// Like [`PartitionReader::read`], but waits for the source's quota.
 pub(super) async fn read_source(
     node: &Node,
-    alone: &Alone<'_, Router>,
+    alone: &PartitionReader<'_, Router>,
     offsets: Range<Offset>,
     wait_ms: &mut i32,
 ) -> Result<Option<PartitionData>> {

@@ -18,8 +18,8 @@ use strandline_types::TopicId;
 
 use crate::backend::{Node, PartitionProgress, Progress};
 use crate::copy::check::{self, SAMPLES};
-use crate::copy::fetch::{Fetch, Line, MAX_FETCH_BYTES};
-use crate::copy::missed::Search;
+use crate::copy::fetch::{Fetch, FetchState, MAX_FETCH_BYTES};
+use crate::copy::missed_tombstones::Search;
 use crate::copy::pace::Pace;
 use crate::copy::partition::{PartitionCopy, Stage};
 use crate::copy::producer_ids::ProducerIds;
@@ -93,7 +93,7 @@ impl Copier {
             Source::new(import, &self.node),
             Source::new(import, &self.node)
         );
-        let upkeep = async {
+        let maintenance = async {
             loop {
                 self.follow_leadership(incomplete_since_ms.load(Ordering::Relaxed));
                 if let Err(why) = &sources {
@@ -108,13 +108,13 @@ impl Copier {
         };
         match &sources {
             Ok((source, for_slow, for_checks)) => drop(tokio::join!(
-                upkeep,
+                maintenance,
                 self.find_routes(source),
                 self.fetch([source, for_slow]),
                 self.compare(for_checks),
                 Box::pin(self.find_missed(for_checks))
             )),
-            Err(_) => upkeep.await,
+            Err(_) => maintenance.await,
         }
     }
 
@@ -133,8 +133,8 @@ impl Copier {
                 strandline_env::random::<u32>(),
             )
         });
-        let mut doubts = Vec::from_iter(copies.iter().filter_map(|it| {
-            let why = it.state.lock().doubt.obstacle()?;
+        let mut obstacles = Vec::from_iter(copies.iter().filter_map(|it| {
+            let why = it.state.lock().recheck.obstacle()?;
             Some(format!("partition {}: {why}", it.partition.id))
         }));
         // A partition may have stopped or moved here since the promotion's round.
@@ -143,7 +143,7 @@ impl Copier {
             (topics.contains(&it.identity().0) && !running.contains(&it.identity()))
                 .then(|| format!("partition {}: it is not being copied", it.id))
         });
-        doubts.extend(idle);
+        obstacles.extend(idle);
         let mut samples = 0..SAMPLES;
         copies.retain(|it| it.is_compacted(&self.node) || samples.next().is_some());
         copies.retain(|it| {
@@ -166,7 +166,7 @@ impl Copier {
             }
             Check::NotAsked | Check::Passed => None,
         });
-        each.chain(doubts).collect()
+        each.chain(obstacles).collect()
     }
 
     async fn find_missed(&self, source: &Source) {
@@ -423,7 +423,7 @@ impl Copier {
     async fn fetch(&self, sources: [&Source; 2]) {
         let mut running = FuturesUnordered::new();
         let mut busy = BTreeSet::new();
-        let mut lines = BTreeMap::<_, Line>::new();
+        let mut lines = BTreeMap::<_, FetchState>::new();
         loop {
             let mut idle = BTreeMap::<_, Vec<_>>::new();
             for copy in self.copies.lock().values() {

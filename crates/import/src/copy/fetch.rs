@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use prometheus_client::metrics::counter::Counter;
 use strandline_client::partitions::{SessionKey, fetch_changes};
 use strandline_client::session::Session;
-use strandline_client::slow_reads::{Alone, FIRST_WAIT_MS, has_records, longer_wait};
+use strandline_client::slow_reads::{FIRST_WAIT_MS, PartitionReader, has_records, longer_wait};
 use strandline_hosting::Appender;
 use strandline_types::{LeaderEpoch, Offset, TopicId, millis_or_zero};
 use strandline_wire::messages::FetchResponse;
@@ -37,7 +37,7 @@ const ALONE_TIME: Duration = Duration::from_secs(2);
 
 /// What the rounds for one broker share.
 #[derive(Default)]
-pub(super) struct Line {
+pub(super) struct FetchState {
     session: Session<SessionKey, (LeaderEpoch, Offset)>,
     /// How long a fetch waits while the broker has further records.
     wait_ms: i32,
@@ -58,7 +58,7 @@ pub(super) struct Fetch<'a> {
 type Wanted<'a> = (&'a Routed, TopicId, Offset);
 
 impl Fetch<'_> {
-    pub(super) async fn run(&self, line: &mut Line) {
+    pub(super) async fn run(&self, line: &mut FetchState) {
         let clock = &self.node.host.clock;
         if let Err(why) = self.find_broker(line).await {
             return self
@@ -107,7 +107,7 @@ impl Fetch<'_> {
     }
 
     /// The client for slow fetches has its own list of the brokers.
-    async fn find_broker(&self, line: &Line) -> Result<(), String> {
+    async fn find_broker(&self, line: &FetchState) -> Result<(), String> {
         let has_failed = |it: &Routed| it.0.state.lock().stage == Stage::Bounds;
         if self.is_slow && (line.wait_ms == 0 || self.copies.iter().any(has_failed)) {
             self.source.metadata(Some(&[]), false).await?;
@@ -154,7 +154,7 @@ impl Fetch<'_> {
     async fn send(
         &self,
         wanted: &[Wanted<'_>],
-        line: &mut Line,
+        line: &mut FetchState,
     ) -> Result<Option<FetchResponse>, String> {
         let has_backlog = wanted
             .iter()
@@ -232,9 +232,9 @@ impl Fetch<'_> {
     async fn fetch_alone(
         &self,
         (routed @ (copy, _), _, offset): &Wanted<'_>,
-        line: &mut Line,
+        line: &mut FetchState,
     ) -> Result<(), Fault> {
-        let alone = Alone {
+        let alone = PartitionReader {
             client: &self.source.router,
             place: place_of(routed),
             is_committed: false,

@@ -14,9 +14,9 @@ use strandline_types::{LeaderEpoch, Offset};
 use strandline_wire::messages::fetch_response::PartitionData;
 
 use crate::backend::Node;
-use crate::copy::doubt::Doubt;
 use crate::copy::expiry::{Expiry, Limits};
 use crate::copy::producer_ids::ProducerIds;
+use crate::copy::recheck::Recheck;
 use crate::copy::rules::{self, Check, Fault, Horizon, SENT_TO_FOLLOWER, Stall};
 use crate::copy::{batches, own_log};
 use crate::source::connections::check;
@@ -60,7 +60,7 @@ pub(super) struct State {
     pub(super) stall: Stall,
     pub(super) expiry: Expiry,
     pub(super) check: Check,
-    pub(super) doubt: Doubt,
+    pub(super) recheck: Recheck,
     /// The comparison has passed up to here.
     pub(super) compared_end: Offset,
     /// Since when the source's end is below the copy's, on the monotonic clock.
@@ -89,7 +89,7 @@ impl State {
         self.caught_up.advance(reached, self.source_end, now_ms);
         if reached >= self.source_end {
             (self.is_slow, self.lowered_tombstone_ms) = (false, None);
-            self.doubt.outage_end = None;
+            self.recheck.outage_end = None;
         }
     }
 
@@ -110,13 +110,13 @@ impl PartitionCopy {
             .iter()
             .rfind(|it| it.bytes > 0)
             .map(|it| it.largest_timestamp);
-        let mut doubt = Doubt::default();
+        let mut recheck = Recheck::default();
         // The previous leader may have ended before it noticed a missed marker.
         if is_compacted(import) && !partition.log.imported_transactions().is_empty() {
-            doubt.raise(0);
+            recheck.raise(0);
         }
         if let Some(end) = import.doubted.get(&partition.id.partition) {
-            doubt.raise(*end);
+            recheck.raise(*end);
         }
         let state = State {
             route: None,
@@ -134,7 +134,7 @@ impl PartitionCopy {
             stall: Stall::default(),
             expiry: Expiry::default(),
             check: Check::default(),
-            doubt,
+            recheck,
             short_since_ms: None,
         };
         Self {
@@ -262,9 +262,9 @@ impl PartitionCopy {
                 .start
                 .max(self.start())
                 .max(self.partition.log.log_start_offset());
-        state.doubt.outage_end = has_overlap.then_some(next);
+        state.recheck.outage_end = has_overlap.then_some(next);
         // The source may have lost the records up to the goal.
-        state.doubt.goal.take_if(|it| it.1 > source.end);
+        state.recheck.goal.take_if(|it| it.1 > source.end);
         state.stage = if has_overlap {
             Stage::LastBatch
         } else {
@@ -280,7 +280,7 @@ impl PartitionCopy {
         data: PartitionData,
         is_gap: bool,
     ) -> Result<(), Fault> {
-        self.state.lock().doubt.check()?;
+        self.state.lock().recheck.check()?;
         check(data.error_code, "READ")?;
         if data.preferred_read_replica.0 >= 0 {
             return Err(SENT_TO_FOLLOWER.to_owned().into());
@@ -385,22 +385,22 @@ impl PartitionCopy {
         import: &TopicImport,
         now_ms: i64,
     ) -> Result<(), Fault> {
-        let (compacts, doubted_end) = {
+        let (compacts, recheck_end) = {
             let state = self.state.lock();
             let limit_ms = tombstone_ms(import).min(state.lowered_tombstone_ms.unwrap_or(i64::MAX));
             state.horizon.check_gap(limit_ms, now_ms)?;
             let compacts = is_compacted(import) || state.lowered_tombstone_ms.is_some();
-            (compacts, state.doubt.outage_end)
+            (compacts, state.recheck.outage_end)
         };
         // This precedes the append, after which no later leader meets the gap.
-        if let Some(end) = doubted_end.filter(|_| compacts && node.has_import_level()) {
+        if let Some(end) = recheck_end.filter(|_| compacts && node.has_import_level()) {
             let (id, index) = self.partition.identity();
             let change = ChangeImport::Doubt(id, index, end);
             let stored = within(node, "the controller", node.metadata.change_import(change));
             stored.await?.map_err(|it| it.to_string())?;
         }
         if compacts {
-            self.state.lock().doubt.note_gap();
+            self.state.lock().recheck.note_gap();
         }
         Ok(())
     }

@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::time::{Duration, Instant};
 
 use futures::{StreamExt, stream};
-use strandline_client::slow_reads::{Alone, FIRST_WAIT_MS, has_records, longer_wait};
+use strandline_client::slow_reads::{FIRST_WAIT_MS, PartitionReader, has_records, longer_wait};
 use strandline_env::Clock;
 use strandline_metadata::TopicImport;
 use strandline_node::import_messages::{Report, TopicReport};
@@ -105,7 +105,7 @@ async fn read_topic(
         .topics
         .get(name)
         .and_then(|it| it.0.leaders.get(index as usize));
-    let alone = Alone {
+    let alone = PartitionReader {
         client: &source.router,
         place: (name, index, *route.ok_or("it has no leader at the source")?),
         is_committed: false,

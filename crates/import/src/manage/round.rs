@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use strandline_client::partitions::LATEST;
 use strandline_metadata::{Image, ImportRecord, TopicImage, TopicImport};
-use strandline_node::import_messages::{Report, State, TopicReport, Trouble};
+use strandline_node::import_messages::{BlockedPartition, Report, State, TopicReport};
 use strandline_types::{Offset, ResourceType, TIERED_COMPACTION};
 
 use crate::backend::{GroupOffsets, Node};
@@ -177,7 +177,7 @@ impl Round {
                     state.max(own),
                     remaining.zip(left).map(|(a, b)| a.saturating_add(b)),
                 );
-                troubles.extend(reason.map(|reason| Trouble {
+                troubles.extend(reason.map(|reason| BlockedPartition {
                     topic: name.clone(),
                     partition,
                     state: own,

@@ -28,8 +28,8 @@ pub(super) struct Described<'a> {
     lists_fields: bool,
     has_listed: bool,
     registered: BTreeMap<TypeKey<'a>, Form>,
-    carried: HashMap<&'a str, Rc<Carried<'a>>>,
-    last: Option<Rc<Carried<'a>>>,
+    carried: HashMap<&'a str, Rc<EmbeddedSchema<'a>>>,
+    last: Option<Rc<EmbeddedSchema<'a>>>,
     pub(super) requests: Vec<ColumnRequest>,
 }
 
@@ -47,7 +47,7 @@ type TypeKey<'a> = (Part, SchemaId, Option<&'a [u8]>);
 
 /// A schema in Connect's JSON.
 #[derive(Debug)]
-struct Carried<'a> {
+struct EmbeddedSchema<'a> {
     text: &'a str,
     schema: ConnectSchema,
     form: Form,
@@ -168,7 +168,7 @@ impl<'a> Described<'a> {
         write(out, table, (Role::Value, &carried.form), &value)
     }
 
-    fn carried(&mut self, text: &'a str) -> Option<Rc<Carried<'a>>> {
+    fn carried(&mut self, text: &'a str) -> Option<Rc<EmbeddedSchema<'a>>> {
         if self.last.as_ref().is_none_or(|it| it.text != text) {
             self.last = Some(
                 self.carried
@@ -180,7 +180,7 @@ impl<'a> Described<'a> {
         self.last.clone()
     }
 
-    fn add_carried(&mut self, text: &'a str) -> Option<Rc<Carried<'a>>> {
+    fn add_carried(&mut self, text: &'a str) -> Option<Rc<EmbeddedSchema<'a>>> {
         let schema = ConnectSchema::compile(text)?;
         let mut kind = schema.data_type();
         let mut wrapper = None;
@@ -192,7 +192,7 @@ impl<'a> Described<'a> {
             }]));
         }
         let form = self.form(Role::Value, kind, &Datum::Null);
-        let carried = Rc::new(Carried {
+        let carried = Rc::new(EmbeddedSchema {
             text,
             schema,
             form,

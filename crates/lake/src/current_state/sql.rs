@@ -4,8 +4,8 @@ use strandline_types::{DataType, Scalar};
 
 use super::fields::{Changes, Field, Newest};
 use super::key_schema::{CARRIED, KeySchema};
-use super::marks::Marks;
 use super::syntax::Dialect;
+use super::table_events::TableEvents;
 use crate::schema::{IN_OLD_ROW, Role, Schema};
 
 /// Debezium sends this for a large value of PostgreSQL that an update has not changed.
@@ -214,7 +214,7 @@ WHERE CASE{guards}
         let may_differ = is_retyped != Some(false) || self.of_role(schema, Role::Key).count() > 1;
         let is_unmatched = may_differ && parts.row_key.is_none();
         let unmatched = newest.other_key.as_deref().filter(|_| is_unmatched);
-        let marks = Marks::new(changes, &fields, names.as_deref(), unmatched, dialect);
+        let marks = TableEvents::new(changes, &fields, names.as_deref(), unmatched, dialect);
         let mut dropped = Vec::new();
         for (at, field) in fields.into_iter().enumerate() {
             let mut value = self.complete(&field, &op, &mut parts.omissions, &mut misfits);

@@ -158,7 +158,7 @@ impl Findings {
             self.suspects.remove(&file.id);
             self.faults.extend(fault.map(|it| (file.id, it)));
             bytes += file.bytes * u64::from(depth == Depth::Content);
-            if bytes >= turn.situation.settings.file_bytes {
+            if bytes >= turn.input.settings.file_bytes {
                 break;
             }
         }

@@ -61,7 +61,7 @@ impl Converter {
         local: Option<(Committed, u64)>,
         log: &impl Transactions,
     ) -> Result<Converted, LakeError> {
-        let placement = turn.situation.placement(&turn.state, turn.now_ms)?;
+        let placement = turn.input.placement(&turn.state, turn.now_ms)?;
         let task = Task {
             source_bytes,
             ..task(turn, offsets, placement)
@@ -80,7 +80,7 @@ impl Converter {
         let mut next = turn.state.successor();
         next.mark_done(covered.offsets.clone());
         next.add(
-            turn.stage_as(files, turn.situation.settings.keeps_staged)
+            turn.stage_as(files, turn.input.settings.keeps_staged)
                 .await?,
         );
         Ok(Converted {
@@ -148,21 +148,21 @@ impl Converter {
 
     /// Returns `true` if the records from `start` have used half of the log's retention, and the table would keep them longer.
     async fn may_expire(&mut self, turn: &Turn<'_>, start: Offset) -> Result<bool, LakeError> {
-        let situation = turn.situation;
-        let retention = turn.situation.settings.log_retention;
+        let input = turn.input;
+        let retention = turn.input.settings.log_retention;
         let keep_ms = if retention.ms < 0 {
             i64::MAX
         } else {
             retention.ms
         };
         let outage_ms = turn.now_ms - *self.outage_since_ms.get_or_insert(turn.now_ms);
-        if situation.settings.retention_ms.is_none() {
+        if input.settings.retention_ms.is_none() {
             return Ok(false);
         }
         let segment = turn.remote.view().segment_for_offset(start).await?;
         let newest_ms = segment.map_or(turn.now_ms, |it| it.retention_timestamp());
-        let share = (situation.stable_end - start) as f64
-            / (situation.stable_end - situation.log_start_offset).max(1) as f64;
+        let share = (input.stable_end - start) as f64
+            / (input.stable_end - input.log_start_offset).max(1) as f64;
         let is_large = retention.bytes >= 0
             && share * turn.remote.size_in_bytes() as f64 > retention.bytes as f64 / 2.0;
         let is_old = turn.now_ms.saturating_sub(newest_ms) > keep_ms / 2;
@@ -171,7 +171,7 @@ impl Converter {
 }
 
 pub(super) fn task(turn: &Turn<'_>, offsets: Range<Offset>, placement: Placement) -> Task {
-    let settings = &turn.situation.settings;
+    let settings = &turn.input.settings;
     Task {
         partition: turn.partition(),
         offsets,

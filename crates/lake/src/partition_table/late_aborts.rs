@@ -81,7 +81,7 @@ impl LateAborts {
         let Some(end) = self.limit(&turn.state) else {
             return Ok(None);
         };
-        let start = turn.situation.log_start_offset;
+        let start = turn.input.log_start_offset;
         let Some(search) = self.search.as_mut().filter(|it| it.unread.end == end) else {
             return self.begin(turn, end, log).await;
         };
@@ -101,7 +101,7 @@ impl LateAborts {
             return Ok(Some(0));
         }
         // A faulty file is found and repaired first.
-        let must_wait = turn.situation.is_store_full || findings.needs_round(turn.topic.round());
+        let must_wait = turn.input.is_store_full || findings.needs_round(turn.topic.round());
         match open.into_iter().find(|it| !findings.has(it)) {
             Some(file) if !must_wait => {
                 let replaced = search.remove_from(turn, file).await;
@@ -119,9 +119,9 @@ impl LateAborts {
         end: Offset,
         log: &impl Transactions,
     ) -> Result<Option<u64>, LakeError> {
-        let is_in_log = |it: &TableFile| it.last_offset >= turn.situation.log_start_offset;
+        let is_in_log = |it: &TableFile| it.last_offset >= turn.input.log_start_offset;
         let spanning = match turn.state.files.iter().any(is_in_log) {
-            true if turn.situation.stable_end < end => return Ok(None),
+            true if turn.input.stable_end < end => return Ok(None),
             true => list_spanning(turn, log, end).await?,
             false => Vec::new(),
         };

@@ -33,7 +33,7 @@ pub(super) async fn pass_listed_version(turn: &Turn<'_>) -> Result<bool, LakeErr
         .iter_mut()
         .for_each(|it| it.version = next.version);
     turn.remote
-        .commit_table_after(previous, &next, turn.situation.epoch, turn.now_ms)
+        .commit_table_after(previous, &next, turn.input.epoch, turn.now_ms)
         .await?;
     Ok(true)
 }
@@ -44,7 +44,7 @@ pub(super) async fn examine_one(
     turn: &Turn<'_>,
     orphans: &mut Vec<TableFile>,
 ) -> Result<Option<u64>, LakeError> {
-    let has_snapshots = turn.situation.released_version < u64::MAX;
+    let has_snapshots = turn.input.released_version < u64::MAX;
     if has_snapshots && listed_version(turn).is_none_or(|it| it > turn.state.version) {
         return Ok(None);
     }
@@ -60,7 +60,7 @@ pub(super) async fn examine_one(
     let orphan = orphans.swap_remove(at);
     let mut next = turn.state.successor();
     let key = turn.key(&orphan);
-    let restored = match turn.situation.is_store_full {
+    let restored = match turn.input.is_store_full {
         true => None,
         false => restore_parts(turn, &orphan, &mut next).await?,
     };
@@ -140,7 +140,7 @@ async fn restore_parts(
         return Ok(None);
     }
     (file.is_lost, file.is_reopened) = (false, false);
-    file.is_small &= orphan.bytes < turn.situation.settings.file_bytes / 2;
+    file.is_small &= orphan.bytes < turn.input.settings.file_bytes / 2;
     file.crc = crc32c::crc32c(&content);
     next.retire(is_part);
     next.add(turn.stage(vec![(file, content)]).await?);

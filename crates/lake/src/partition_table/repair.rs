@@ -30,7 +30,7 @@ pub(super) fn choose(turn: &Turn<'_>, findings: &Findings) -> Option<(Fault, Vec
         .state
         .files
         .iter()
-        .filter(|it| it.last_offset < turn.situation.stable_end.max(turn.repeatable_start()));
+        .filter(|it| it.last_offset < turn.input.stable_end.max(turn.repeatable_start()));
     let mut faulty =
         Vec::from_iter(ready.filter_map(|it| Some((*findings.faults.get(&it.id)?, it))));
     // The oldest records leave the log first.
@@ -40,7 +40,7 @@ pub(super) fn choose(turn: &Turn<'_>, findings: &Findings) -> Option<(Fault, Vec
     let mut files = Vec::new();
     for (_, file) in faulty.iter().filter(|it| it.0 == fault).take(MAX_FILES) {
         let is_apart = file.first_offset > first.last_offset.max(turn.repeatable_start());
-        if is_apart || bytes >= turn.situation.settings.file_bytes {
+        if is_apart || bytes >= turn.input.settings.file_bytes {
             break;
         }
         bytes += file.bytes;
@@ -95,9 +95,8 @@ impl<'a> Repair<'a> {
             }
         }
         // A partly compacted file stays lost as a whole, so that an operator can still restore it.
-        let has_compacted = |it: &&TableFile| {
-            it.first_offset.max(turn.situation.log_start_offset) < turn.cleaned_end
-        };
+        let has_compacted =
+            |it: &&TableFile| it.first_offset.max(turn.input.log_start_offset) < turn.cleaned_end;
         let wanted = Vec::from_iter(
             from_log
                 .iter()
@@ -247,7 +246,7 @@ impl<'a> Repair<'a> {
                 - 1;
         }
         let is_lost =
-            rows > 0 && fault != Fault::Abandoned && !turn.situation.is_expired(&lost, turn.now_ms);
+            rows > 0 && fault != Fault::Abandoned && !turn.input.is_expired(&lost, turn.now_ms);
         if is_lost && fault == Fault::Damaged {
             let bucket = &turn.topic.lake.bucket;
             let key = turn.key(old);
@@ -312,7 +311,7 @@ async fn changes_values(
     new: &Encoded,
     undecoded: &[(Part, Offset)],
 ) -> Result<bool, LakeError> {
-    let registered = turn.situation.settings.decoding.parts();
+    let registered = turn.input.settings.decoding.parts();
     let range = old.first_offset..=old.last_offset;
     // JSON has no schema that could change, so only its undecoded values matter.
     let of_json = undecoded

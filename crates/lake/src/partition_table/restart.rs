@@ -7,7 +7,7 @@ use crate::error::LakeError;
 
 pub(super) async fn resume(turn: &Turn<'_>) -> Result<(), LakeError> {
     let missed = turn
-        .situation
+        .input
         .missed_changes(&turn.state, turn.cleaned_end, turn.now_ms);
     let mut next = turn.state.successor();
     let offsets = missed.as_ref().map(|it| it.rows);
@@ -25,14 +25,14 @@ pub(super) async fn resume(turn: &Turn<'_>) -> Result<(), LakeError> {
 }
 
 pub(super) async fn skip(turn: &Turn<'_>) -> Result<(), LakeError> {
-    let situation = turn.situation;
+    let input = turn.input;
     let state = &turn.state;
     let mut next = state.successor();
-    add_lost(&mut next, situation.missed_changes(state, 0, turn.now_ms));
-    next.mark_done(0..situation.log_start_offset);
+    add_lost(&mut next, input.missed_changes(state, 0, turn.now_ms));
+    next.mark_done(0..input.log_start_offset);
     turn.commit(&next).await?;
     let why = "retention or DeleteRecords removed them before their conversion";
-    turn.note_skipped(situation.lost_offsets(state), why);
+    turn.note_skipped(input.lost_offsets(state), why);
     Ok(())
 }
 
@@ -68,6 +68,6 @@ fn add_lost(next: &mut TableState, missed: Option<TableFile>) {
 
 async fn commit(turn: &Turn<'_>, mut next: TableState) -> Result<(), LakeError> {
     next.history_end = turn.remote.view().end_offset().unwrap_or(0);
-    next.mark_done(0..turn.situation.log_start_offset);
+    next.mark_done(0..turn.input.log_start_offset);
     turn.commit(&next).await
 }

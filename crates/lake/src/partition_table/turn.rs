@@ -12,7 +12,7 @@ use tokio::sync::OwnedSemaphorePermit;
 use crate::columns::file::Encoded;
 use crate::columns::merge;
 use crate::error::LakeError;
-use crate::plan::Situation;
+use crate::plan::StepInput;
 use crate::topic_table::TopicTable;
 
 const PARALLEL_PUTS: usize = 4;
@@ -22,7 +22,7 @@ pub(super) const LIGHT_BYTES: u64 = 1 << 20;
 pub(super) struct Turn<'a> {
     pub(super) topic: &'a TopicTable,
     pub(super) remote: &'a RemotePartition,
-    pub(super) situation: &'a Situation,
+    pub(super) input: &'a StepInput,
     pub(super) state: TableState,
     pub(super) label: TopicLabel,
     pub(super) now_ms: i64,
@@ -35,14 +35,14 @@ impl<'a> Turn<'a> {
     pub(super) fn new(
         topic: &'a TopicTable,
         remote: &'a RemotePartition,
-        situation: &'a Situation,
+        input: &'a StepInput,
         state: TableState,
         now_ms: i64,
     ) -> Self {
         Self {
             topic,
             remote,
-            situation,
+            input,
             state,
             label: TopicLabel::of(&remote.id().topic),
             now_ms,
@@ -53,7 +53,7 @@ impl<'a> Turn<'a> {
 
     /// Returns the offset from which the log can provide the table's rows again.
     pub(super) fn repeatable_start(&self) -> Offset {
-        self.situation.log_start_offset.max(self.cleaned_end)
+        self.input.log_start_offset.max(self.cleaned_end)
     }
 
     /// Waits until the step may use a worker's memory. That lasts until it ends, or stages only a few bytes.
@@ -90,7 +90,7 @@ impl<'a> Turn<'a> {
         }
         let puts = Vec::from_iter(files.into_iter().map(|(file, content)| {
             self.remote
-                .stage_table_file(file, content, self.situation.epoch)
+                .stage_table_file(file, content, self.input.epoch)
         }));
         let staged: Vec<TableFile> = stream::iter(puts)
             .buffer_unordered(PARALLEL_PUTS)
@@ -125,7 +125,7 @@ impl<'a> Turn<'a> {
         contents: Vec<Bytes>,
     ) -> Result<Encoded, LakeError> {
         let topic = self.topic;
-        let settings = &self.situation.settings;
+        let settings = &self.input.settings;
         self.reserve().await;
         let requests = async |schema: std::sync::Arc<_>| {
             let contents = contents.clone();
@@ -168,7 +168,7 @@ impl<'a> Turn<'a> {
     }
 
     pub(super) async fn commit(&self, next: &TableState) -> Result<(), LakeError> {
-        let epoch = self.situation.epoch;
+        let epoch = self.input.epoch;
         Ok(self.remote.commit_table(next, epoch, self.now_ms).await?)
     }
 
@@ -184,7 +184,7 @@ impl<'a> Turn<'a> {
             && let Some(segment) = view.segment_for_offset(start - 1).await?
         {
             bytes += segment.log_bytes;
-            let is_too_much = bytes > self.situation.history_bytes && start < offsets.end;
+            let is_too_much = bytes > self.input.history_bytes && start < offsets.end;
             if is_too_much || segment.base_offset >= start {
                 break;
             }

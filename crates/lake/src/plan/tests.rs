@@ -2,7 +2,7 @@ use super::*;
 use crate::ValueFormat;
 
 const DAY_MS: i64 = 86_400_000;
-const SITUATION: Situation = Situation {
+const SITUATION: StepInput = StepInput {
     settings: TableSettings {
         is_converting: true,
         decoding: Decoding {
@@ -79,17 +79,17 @@ fn lone_files_of_past_days_are_closed_together_within_limits() {
 
 #[test]
 fn full_store_gets_no_files_but_loses_the_expired_ones() {
-    let mut situation = Situation {
+    let mut input = StepInput {
         stable_end: 9,
         is_store_full: true,
         ..SITUATION
     };
     let mut state = state_with(&[(600, 0); 3]);
-    assert_eq!(situation.next_step(&state, |_| true, 0), None);
-    situation.log_start_offset = 3;
-    assert_eq!(situation.next_step(&state, |_| true, 0), Some(Step::Expire));
+    assert_eq!(input.next_step(&state, |_| true, 0), None);
+    input.log_start_offset = 3;
+    assert_eq!(input.next_step(&state, |_| true, 0), Some(Step::Expire));
     state.retire(|_| true);
-    let step = situation.next_step(&state, |_| true, 0);
+    let step = input.next_step(&state, |_| true, 0);
     assert_eq!(step, Some(Step::DeleteRetired([0].into())));
 }
 
@@ -100,44 +100,44 @@ fn new_records_go_before_the_history_which_has_an_order_and_a_rate() {
         ..TableState::default()
     };
     state.mark_done(20..30);
-    let mut situation = Situation {
+    let mut input = StepInput {
         stable_end: 60,
         ..SITUATION
     };
     assert_eq!(
-        situation.next_step(&state, |_| true, 0),
+        input.next_step(&state, |_| true, 0),
         Some(Step::Convert(50..60))
     );
     state.mark_done(50..60);
     let history = |offsets| Some(Step::ConvertHistory(offsets));
-    assert_eq!(situation.next_step(&state, |_| true, 0), history(0..20));
-    situation.settings.is_newest_first = true;
-    assert_eq!(situation.next_step(&state, |_| true, 0), history(30..50));
-    situation.history_bytes = 0;
-    assert_eq!(situation.next_step(&state, |_| true, 0), None);
+    assert_eq!(input.next_step(&state, |_| true, 0), history(0..20));
+    input.settings.is_newest_first = true;
+    assert_eq!(input.next_step(&state, |_| true, 0), history(30..50));
+    input.history_bytes = 0;
+    assert_eq!(input.next_step(&state, |_| true, 0), None);
 }
 
 #[test]
 fn r23_records_that_retention_has_deleted_are_skipped() {
-    let situation = Situation {
+    let input = StepInput {
         log_start_offset: 7,
         stable_end: 9,
         ..SITUATION
     };
     let state = TableState::default();
-    assert_eq!(situation.next_step(&state, |_| true, 0), Some(Step::Skip));
-    assert_eq!(situation.lost_offsets(&state), 7);
+    assert_eq!(input.next_step(&state, |_| true, 0), Some(Step::Skip));
+    assert_eq!(input.lost_offsets(&state), 7);
 }
 
 #[test]
 fn file_expires_with_its_records_or_later() {
     let is_expired = |log_start_offset, retention_ms| {
-        let mut situation = Situation {
+        let mut input = StepInput {
             log_start_offset,
             ..SITUATION
         };
-        situation.settings.retention_ms = retention_ms;
-        situation.is_expired(&TableFile::default(), 100)
+        input.settings.retention_ms = retention_ms;
+        input.is_expired(&TableFile::default(), 100)
     };
     assert!(is_expired(1, None) && is_expired(1, Some(100)));
     assert!(!is_expired(0, None) && !is_expired(0, Some(0)));
@@ -154,11 +154,11 @@ fn table_skips_no_offset_that_could_be_used_again() {
 #[test]
 fn tiny_files_of_late_rows_are_merged_once_no_snapshot_uses_them_directly() {
     let step = |state: &TableState, released_version| {
-        let situation = Situation {
+        let input = StepInput {
             released_version,
             ..SITUATION
         };
-        situation.next_step(state, |_| true, 9 * DAY_MS)
+        input.next_step(state, |_| true, 9 * DAY_MS)
     };
     let mut files = vec![(1000, 1)];
     files.extend([(10, 1); 8]);
@@ -181,7 +181,7 @@ fn tiny_files_of_late_rows_are_merged_once_no_snapshot_uses_them_directly() {
 
 #[test]
 fn long_outage_of_the_catalogue_keeps_the_oldest_and_newest_retired_files_and_stops_nothing() {
-    let situation = Situation {
+    let input = StepInput {
         stable_end: 70_000,
         released_version: 0,
         ..SITUATION
@@ -191,14 +191,14 @@ fn long_outage_of_the_catalogue_keeps_the_oldest_and_newest_retired_files_and_st
         (file.id, file.version) = (id, id);
     }
     state.retire(|_| true);
-    assert!(situation.placement(&state, 0).is_ok());
+    assert!(input.placement(&state, 0).is_ok());
     assert_eq!(
-        situation.next_step(&state, |_| true, 0),
+        input.next_step(&state, |_| true, 0),
         Some(Step::DeleteRetired((4_000..56_000).collect()))
     );
     state.retired.drain(4_000..56_000);
     assert_eq!(
-        situation.next_step(&state, |_| true, 0),
+        input.next_step(&state, |_| true, 0),
         Some(Step::Convert(60_000..70_000))
     );
 }
@@ -221,10 +221,10 @@ fn many_tiny_files_make_old_days_share_files_instead_of_stopping_the_table() {
 
 #[test]
 fn tiny_files_wait_longer_for_their_first_merge() {
-    let mut situation = SITUATION;
-    situation.settings.file_bytes = 64 << 20;
+    let mut input = SITUATION;
+    input.settings.file_bytes = 64 << 20;
     let merges = |file, count| {
-        situation
+        input
             .next_step(&state_with(&vec![file; count]), |_| true, 0)
             .is_some()
     };

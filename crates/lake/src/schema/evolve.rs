@@ -2,7 +2,7 @@
 
 use strandline_types::{DataField, DataType, MAX_COLUMNS, Scalar};
 
-use super::{Column, Kind, REST, Role, Schema, breadth, names};
+use super::{Column, Kind, REST, Role, Schema, breadth_first, names};
 
 /// A field with a longer name gets no column.
 pub(crate) const MAX_NAME_BYTES: usize = 128;
@@ -130,14 +130,14 @@ struct Growth {
 impl Growth {
     fn fulfil_by_breadth(&mut self, columns: &mut Vec<Column>, requests: &[ColumnRequest]) {
         let mut wanted = 0;
-        for rank in 0..2 * breadth::OLD_ROW {
-            if rank == breadth::OLD_ROW {
+        for rank in 0..2 * breadth_first::OLD_ROW {
+            if rank == breadth_first::OLD_ROW {
                 self.limit -= SPARE_COLUMNS;
             }
             let mut parts = Vec::from_iter(
                 requests
                     .iter()
-                    .filter_map(|it| Some((it, breadth::up_to(&it.field, rank)?))),
+                    .filter_map(|it| Some((it, breadth_first::up_to(&it.field, rank)?))),
             );
             let count = parts.iter().map(|it| it.1.kind.columns()).sum();
             if std::mem::replace(&mut wanted, count) < count {

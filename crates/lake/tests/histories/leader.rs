@@ -12,7 +12,7 @@ use strandline_bucket::Bucket;
 use strandline_env::Background;
 use strandline_lake::{
     Aborted, IcebergSettings, IcebergTable, Lake, LakeError, LakeMetrics, PartitionTable,
-    RepairOptions, Situation, TableSettings, TopicTable, Transactions,
+    RepairOptions, StepInput, TableSettings, TopicTable, Transactions,
 };
 use strandline_tiering::{
     ExpireRequest, Leadership, MergeLimits, RemotePartition, RemotePartitionId, RemoteTier,
@@ -129,8 +129,8 @@ impl World {
         Ok(before == released && !registered.has_more_work)
     }
 
-    fn situation(&self, remote: &RemotePartition, epoch: i32, released_version: u64) -> Situation {
-        Situation {
+    fn input(&self, remote: &RemotePartition, epoch: i32, released_version: u64) -> StepInput {
+        StepInput {
             settings: self.settings.lock().clone(),
             epoch,
             log_start_offset: remote.view().log_start_offset(),
@@ -149,11 +149,11 @@ impl World {
         epoch: i32,
         exchange: &Mutex<Exchange>,
     ) -> Result<bool, LakeError> {
-        let situation = self.situation(remote, epoch, exchange.lock().released_version);
+        let input = self.input(remote, epoch, exchange.lock().released_version);
         table.topic.schedule_checks(5_000);
         let progress = table
             .partition
-            .step(&table.topic, remote, self, &situation, self.now_ms())
+            .step(&table.topic, remote, self, &input, self.now_ms())
             .await;
         if let Some(state) = remote.table()?.filter(|state| !state.is_publishing) {
             exchange.lock().published = Some(Arc::new(state));
@@ -233,13 +233,13 @@ impl Leader {
             let now_ms = self.world.now_ms();
             let mut table = self.table.try_lock();
             if let Ok(Table { topic, partition }) = table.as_deref_mut() {
-                let situation = self.world.situation(&self.remote, self.epoch, 0);
+                let input = self.world.input(&self.remote, self.epoch, 0);
                 let batches = (from..limit, segment.bytes.clone());
                 let ahead = partition.convert_ahead(
                     topic,
                     &self.remote,
                     &*self.world,
-                    &situation,
+                    &input,
                     batches,
                     now_ms,
                 );

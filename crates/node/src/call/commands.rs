@@ -19,11 +19,11 @@ crate::calls! {
     /// Lists the partitions that wait for a restore.
     pub ListWaiting -> Vec<Waiting>, Command "list_waiting";
     /// Lets those partitions continue from the bucket.
-    pub Restore(Consent) -> (), Command "restore";
+    pub Restore(RestoreConsent) -> (), Command "restore";
     /// Lists the finished rewinds whose stamp is above this one.
     pub ListRewinds(i64) -> Rewinds, Command "list_rewinds";
     /// Moves the partitions that wait for these brokers to running ones. Returns them.
-    pub Abandon(Gone) -> Vec<Waiting>, Command "abandon";
+    pub Abandon(LostBrokers) -> Vec<Waiting>, Command "abandon";
     /// Like [`Undelete`], but first deletes the topic that has the name.
     pub Replace(Undo) -> (), Command "replace";
     /// Takes a cut.
@@ -75,7 +75,7 @@ pub struct Undo {
 
 /// The content of [`Abandon`].
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct Gone {
+pub struct LostBrokers {
     /// The brokers that will never return.
     pub brokers: Vec<BrokerId>,
     /// Whether to change nothing.
@@ -84,7 +84,7 @@ pub struct Gone {
 
 /// The content of [`Restore`].
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
-pub struct Consent {
+pub struct RestoreConsent {
     /// Whether the partitions may do without damaged or missing objects.
     pub accepts_loss: bool,
 }

@@ -8,7 +8,7 @@ use strandline_types::Offset;
 
 /// The start of a replica's log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Starts {
+pub struct LogStarts {
     /// The first offset across both tiers.
     pub stored: Offset,
     /// The first offset on the disk.
@@ -17,9 +17,9 @@ pub struct Starts {
 
 /// Another replica of the partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Other {
+pub struct OtherReplica {
     /// `None` if it has not responded, or does not know of the end of tiering yet.
-    pub starts: Option<Starts>,
+    pub starts: Option<LogStarts>,
     /// Whether its broker runs.
     pub is_alive: bool,
     /// Whether it is in the ISR.
@@ -41,10 +41,10 @@ pub enum Leave {
 
 /// Returns the leader's next step. `is_confirmed` is `remote.log.delete.on.disable`. `is_short` says
 /// that an earlier leader had more on its disk than this one.
-pub fn next(own: Starts, others: &[Other], is_confirmed: bool, is_short: bool) -> Leave {
+pub fn next(own: LogStarts, others: &[OtherReplica], is_confirmed: bool, is_short: bool) -> Leave {
     let in_sync = || others.iter().filter(|other| other.is_in_sync);
     if own.local <= own.stored {
-        let is_whole = |other: &Other| other.starts.is_some_and(|it| it.local <= it.stored);
+        let is_whole = |other: &OtherReplica| other.starts.is_some_and(|it| it.local <= it.stored);
         return match in_sync().all(is_whole) {
             true => Leave::Purge,
             false => Leave::Wait,
@@ -55,12 +55,13 @@ pub fn next(own: Starts, others: &[Other], is_confirmed: bool, is_short: bool) -
     } else {
         own.stored
     };
-    let has_more = |other: &Other| other.starts.is_some_and(|it| it.local <= wanted);
+    let has_more = |other: &OtherReplica| other.starts.is_some_and(|it| it.local <= wanted);
     if in_sync().any(has_more) {
         return Leave::HandOver;
     }
-    let is_awaited =
-        |other: &Other| has_more(other) || other.starts.is_none() && (other.is_alive || is_short);
+    let is_awaited = |other: &OtherReplica| {
+        has_more(other) || other.starts.is_none() && (other.is_alive || is_short)
+    };
     match is_confirmed && !others.iter().any(is_awaited) {
         true => Leave::RaiseStart,
         false => Leave::Wait,
@@ -71,19 +72,19 @@ pub fn next(own: Starts, others: &[Other], is_confirmed: bool, is_short: bool) -
 mod tests {
     use super::*;
 
-    fn starts(stored: Offset, local: Offset) -> Starts {
-        Starts { stored, local }
+    fn starts(stored: Offset, local: Offset) -> LogStarts {
+        LogStarts { stored, local }
     }
 
-    fn in_sync(stored: Offset, local: Offset) -> Other {
-        Other {
+    fn in_sync(stored: Offset, local: Offset) -> OtherReplica {
+        OtherReplica {
             starts: Some(starts(stored, local)),
             is_alive: true,
             is_in_sync: true,
         }
     }
 
-    const ABSENT: Other = Other {
+    const ABSENT: OtherReplica = OtherReplica {
         starts: None,
         is_alive: false,
         is_in_sync: false,
@@ -104,7 +105,7 @@ mod tests {
         let step = |other, is_short| next(starts(0, 40), &[other], true, is_short);
         assert_eq!(step(in_sync(0, 39), false), Leave::HandOver);
         assert_eq!(step(in_sync(0, 40), false), Leave::RaiseStart);
-        let catching_up = Other {
+        let catching_up = OtherReplica {
             is_in_sync: false,
             ..in_sync(0, 0)
         };

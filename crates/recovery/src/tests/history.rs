@@ -6,7 +6,9 @@ use bytes::Bytes;
 use strandline_tiering::LastRun;
 
 use super::{TOPIC, advance, catalogue, content};
-use crate::{BrokerRun, Cut, ExportedLog, Heartbeat, KeptCuts, Life, Pulse, Update, Writer};
+use crate::{
+    BrokerRun, Cut, ExportedLog, Heartbeat, KeptCuts, Liveness, LivenessCheck, Update, Writer,
+};
 
 const BEAT: Heartbeat = Heartbeat {
     timeout_ms: 600_000,
@@ -100,16 +102,19 @@ async fn a_heartbeat_is_readable_with_and_without_its_writer() {
 async fn a_cluster_is_alive_if_its_heartbeat_advances_and_stopped_once_it_expires() {
     let catalogue = catalogue();
     catalogue.beat(BEAT).await.unwrap();
-    let pulse = Pulse::take(&catalogue, &[]).await.unwrap();
-    assert_eq!(pulse.check().await.unwrap(), Life::Unknown);
+    let liveness_check = LivenessCheck::take(&catalogue, &[]).await.unwrap();
+    assert_eq!(liveness_check.check().await.unwrap(), Liveness::Unknown);
     let next = Heartbeat {
         timeout_ms: 0,
         ..BEAT
     };
     catalogue.beat(next).await.unwrap();
-    assert_eq!(pulse.check().await.unwrap(), Life::Alive(Some(next)));
-    let pulse = Pulse::take(&catalogue, &[]).await.unwrap();
-    assert_eq!(pulse.decide().await.unwrap(), Life::Stopped);
+    assert_eq!(
+        liveness_check.check().await.unwrap(),
+        Liveness::Alive(Some(next))
+    );
+    let liveness_check = LivenessCheck::take(&catalogue, &[]).await.unwrap();
+    assert_eq!(liveness_check.decide().await.unwrap(), Liveness::Stopped);
 }
 
 // H-6
@@ -127,24 +132,27 @@ async fn only_a_clean_stop_after_the_last_heartbeat_ends_the_wait() {
             }),
             modified_ms,
         };
-        Pulse::take(&catalogue, &[run]).await.unwrap()
+        LivenessCheck::take(&catalogue, &[run]).await.unwrap()
     };
     let stopped = take(true, beat_ms).await;
-    assert_eq!(stopped.check().await.unwrap(), Life::Stopped);
-    for mut pulse in [take(true, beat_ms - 1).await, take(false, beat_ms).await] {
+    assert_eq!(stopped.check().await.unwrap(), Liveness::Stopped);
+    for mut liveness_check in [take(true, beat_ms - 1).await, take(false, beat_ms).await] {
         catalogue
             .bucket
             .put("last-run", Bytes::from("1 ended"))
             .await
             .unwrap();
-        assert_eq!(pulse.check().await.unwrap(), Life::Unknown);
+        assert_eq!(liveness_check.check().await.unwrap(), Liveness::Unknown);
         catalogue
             .bucket
             .put("last-run", Bytes::from("2"))
             .await
             .unwrap();
-        assert_eq!(pulse.check().await.unwrap(), Life::Alive(Some(BEAT)));
-        pulse.ignore_starts();
-        assert_eq!(pulse.check().await.unwrap(), Life::Unknown);
+        assert_eq!(
+            liveness_check.check().await.unwrap(),
+            Liveness::Alive(Some(BEAT))
+        );
+        liveness_check.ignore_starts();
+        assert_eq!(liveness_check.check().await.unwrap(), Liveness::Unknown);
     }
 }

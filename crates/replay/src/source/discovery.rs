@@ -61,14 +61,15 @@ async fn all_clusters(bucket: &Bucket) -> Result<Vec<String>, ReplayError> {
 
 /// Describes the manifest chains as a cut with the number 0, in which all partitions are stale.
 pub(super) async fn survey(catalogue: &Catalogue, tier: &RemoteTier) -> Result<Cut, ReplayError> {
-    let chains = stream::iter(catalogue.traces().await?.partitions).map(|(topic_id, partition)| {
-        let id = RemotePartitionId {
-            topic_id,
-            topic: topic_id.to_string(),
-            partition,
-        };
-        tier.open_partition(id, Leadership::default())
-    });
+    let chains =
+        stream::iter(catalogue.discover().await?.partitions).map(|(topic_id, partition)| {
+            let id = RemotePartitionId {
+                topic_id,
+                topic: topic_id.to_string(),
+                partition,
+            };
+            tier.open_partition(id, Leadership::default())
+        });
     let mut chains = chains.buffer_unordered(PARALLEL_REQUESTS);
     let mut counts = BTreeMap::<TopicId, usize>::new();
     // A deleted topic keeps its chains in the undo window, so the last writer gets the name.

@@ -22,7 +22,7 @@ impl PartitionState {
     /// the ISR. Changes nothing among equally unfit replicas, so the ISR never becomes empty.
     /// `fitness` returns `None` for a broker that may not lead. A replica for which `has_reserve`
     /// holds stays if the ISR would fall below its minimum.
-    pub fn relieved(
+    pub fn moved_from_unhealthy(
         &self,
         min_isr: usize,
         has_reserve: impl Fn(BrokerId) -> bool,
@@ -74,18 +74,18 @@ mod tests {
     use super::*;
 
     /// Returns the leader, the ISR and the eligible replicas of a partition on brokers 0 to 2.
-    fn relieve(fitness: [Option<Fitness>; 3]) -> Option<(i32, Vec<i32>, Vec<i32>)> {
+    fn move_from_unhealthy(fitness: [Option<Fitness>; 3]) -> Option<(i32, Vec<i32>, Vec<i32>)> {
         let state = PartitionState::new((0..3).map(BrokerId).collect(), |_| true);
         let fitness = |id: BrokerId| fitness[id.0 as usize];
-        let next = state.relieved(2, |_| false, fitness)?;
-        assert_eq!(next.relieved(2, |_| false, fitness), None);
+        let next = state.moved_from_unhealthy(2, |_| false, fitness)?;
+        assert_eq!(next.moved_from_unhealthy(2, |_| false, fitness), None);
         let ids = |list: &[BrokerId]| list.iter().map(|id| id.0).collect();
         Some((next.leader?.0, ids(&next.isr), ids(&next.eligible)))
     }
 
     #[test]
     fn only_an_unwritable_replica_leaves_the_isr() {
-        let of = |fitness: [Fitness; 3]| relieve(fitness.map(Some));
+        let of = |fitness: [Fitness; 3]| move_from_unhealthy(fitness.map(Some));
         assert_eq!(
             of([Unwritable, Healthy, Healthy]),
             Some((1, vec![1, 2], vec![]))
@@ -112,8 +112,8 @@ mod tests {
     #[test]
     fn nothing_moves_without_a_fitter_live_replica() {
         for fitness in [Unwritable, NoBucket, Healthy] {
-            assert_eq!(relieve([Some(fitness); 3]), None);
-            assert_eq!(relieve([Some(fitness), None, None]), None);
+            assert_eq!(move_from_unhealthy([Some(fitness); 3]), None);
+            assert_eq!(move_from_unhealthy([Some(fitness), None, None]), None);
         }
     }
 

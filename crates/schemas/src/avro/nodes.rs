@@ -9,7 +9,7 @@ use strandline_types::{DataField, DataType, Scalar};
 
 use super::normal::CONNECT_TYPE;
 use crate::datum::{FieldName, Shape, Undecodable};
-use crate::limits::{Unfolding, record_bytes};
+use crate::limits::{TreeBuilder, record_bytes};
 use crate::logical::{Logical, MICROS, MILLIS, NANOS};
 
 /// A type. It refers to others by their positions in [`Nodes`].
@@ -67,7 +67,7 @@ impl Nodes {
     }
 
     pub(super) fn data_type(&self) -> DataType {
-        self.unfold(self.root, &mut Unfolding::new())
+        self.unfold(self.root, &mut TreeBuilder::new())
     }
 
     fn add(&mut self, schema: &Schema) -> Result<usize, Undecodable> {
@@ -196,7 +196,7 @@ impl Nodes {
         Ok(Node::Union(branches))
     }
 
-    fn unfold(&self, at: usize, tree: &mut Unfolding<usize>) -> DataType {
+    fn unfold(&self, at: usize, tree: &mut TreeBuilder<usize>) -> DataType {
         let mut structure = |mut fields: Vec<(&FieldName, usize)>| {
             fields.retain(|it| !matches!(self.all[it.1], Node::Null));
             tree.nest(at, fields.len(), |tree| {

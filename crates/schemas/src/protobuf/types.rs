@@ -4,7 +4,7 @@ use prost_reflect::{FieldDescriptor, Kind, MessageDescriptor};
 use strandline_types::{DataField, DataType, Scalar};
 
 use super::options::Notes;
-use crate::limits::Unfolding;
+use crate::limits::TreeBuilder;
 use crate::logical::ANY_DECIMAL;
 
 /// A message that stands for a simpler value.
@@ -41,7 +41,7 @@ impl WellKnown {
 pub(super) fn of_message(
     message: &MessageDescriptor,
     notes: &Notes,
-    tree: &mut Unfolding<String>,
+    tree: &mut TreeBuilder<String>,
 ) -> DataType {
     match WellKnown::of(message) {
         Some(WellKnown::Timestamp) => DataType::Scalar(Scalar::Timestamp),
@@ -67,7 +67,7 @@ pub(super) fn of_message(
     }
 }
 
-fn of_field(field: &FieldDescriptor, notes: &Notes, tree: &mut Unfolding<String>) -> DataType {
+fn of_field(field: &FieldDescriptor, notes: &Notes, tree: &mut TreeBuilder<String>) -> DataType {
     let key = field.full_name().to_owned();
     let one = |kind, tree: &mut _| {
         notes
@@ -84,7 +84,7 @@ fn of_field(field: &FieldDescriptor, notes: &Notes, tree: &mut Unfolding<String>
     }
 }
 
-fn of_kind(kind: Kind, notes: &Notes, tree: &mut Unfolding<String>) -> DataType {
+fn of_kind(kind: Kind, notes: &Notes, tree: &mut TreeBuilder<String>) -> DataType {
     DataType::Scalar(match kind {
         Kind::Message(message) => return of_message(&message, notes, tree),
         Kind::Bool => Scalar::Boolean,

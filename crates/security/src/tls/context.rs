@@ -17,9 +17,9 @@ use strandline_telemetry::Throttle;
 use strandline_types::Principal;
 
 use crate::tls::configs::{self, Configs, NO_TRUST_STORE};
+use crate::tls::dry_run::{self, Requirements};
 use crate::tls::error::{HandshakeError, StoreError, TlsError};
 use crate::tls::metrics::TlsMetrics;
-use crate::tls::rehearsal::{self, Demands};
 use crate::tls::stores::Stores;
 
 /// Minimum interval between log lines about failed handshakes.
@@ -101,7 +101,7 @@ impl TlsContext {
     /// Returns this node's principal on a node with the same settings. Blocks during a reload.
     pub fn own_principal(&self) -> Option<Principal> {
         let renewal = self.renewal.lock();
-        rehearsal::own_principal(&self.configs.load().ssl, &renewal.stores)
+        dry_run::own_principal(&self.configs.load().ssl, &renewal.stores)
     }
 
     /// Returns the principal of a client, given the verified chain from its handshake.
@@ -139,11 +139,11 @@ impl TlsContext {
         self.renewal.lock().error.is_some()
     }
 
-    /// Loads the stores again if they have changed. `demands` is set if nodes connect through this
+    /// Loads the stores again if they have changed. `requirements` is set if nodes connect through this
     /// listener. Blocks on the disk.
-    pub(super) fn reload(&self, demands: Option<Demands<'_>>) {
+    pub(super) fn reload(&self, requirements: Option<Requirements<'_>>) {
         let mut renewal = self.renewal.lock();
-        let error = self.renew(&mut renewal, demands).err();
+        let error = self.renew(&mut renewal, requirements).err();
         if let Some(error) = error.as_ref().filter(|_| error != renewal.error) {
             tracing::error!(listener = self.listener, %error, "cannot load the changed TLS files: the listener keeps its previous certificates until the files are corrected");
         }
@@ -160,12 +160,12 @@ impl TlsContext {
         }
     }
 
-    /// Checks that [`Self::follow`] could use the settings. `demands` is set if nodes connect through
+    /// Checks that [`Self::follow`] could use the settings. `requirements` is set if nodes connect through
     /// this listener. Blocks on the disk.
     pub(super) fn check(
         &self,
         ssl: &SslSettings,
-        demands: Option<Demands<'_>>,
+        requirements: Option<Requirements<'_>>,
     ) -> Result<(), TlsError> {
         let renewal = self.renewal.lock();
         if *ssl == renewal.ssl {
@@ -184,12 +184,12 @@ impl TlsContext {
         let Some((stores, configs)) = changed else {
             return Ok(());
         };
-        let Some(demands) = demands else {
+        let Some(requirements) = requirements else {
             return Ok(());
         };
         configs.client.ok_or(NO_TRUST_STORE)?;
         let old = self.configs.load_full();
-        rehearsal::check((&old.ssl, &renewal.stores), (ssl, &stores), demands)
+        dry_run::check((&old.ssl, &renewal.stores), (ssl, &stores), requirements)
     }
 
     /// Returns `None` if the settings are in use and the stores are equal to `old`.
@@ -210,17 +210,21 @@ impl TlsContext {
         Ok(Some((stores, configs)))
     }
 
-    fn renew(&self, renewal: &mut Renewal, demands: Option<Demands<'_>>) -> Result<(), TlsError> {
+    fn renew(
+        &self,
+        renewal: &mut Renewal,
+        requirements: Option<Requirements<'_>>,
+    ) -> Result<(), TlsError> {
         let Some((stores, configs)) = self.read_changed(&renewal.ssl, &renewal.stores)? else {
             return Ok(());
         };
         let old = self.configs.load_full();
         // A setting that names a file which has appeared since then must still take effect.
-        if let Some(demands) = demands.filter(|_| old.ssl == renewal.ssl) {
-            rehearsal::check_files(
+        if let Some(requirements) = requirements.filter(|_| old.ssl == renewal.ssl) {
+            dry_run::check_files(
                 (&old.ssl, &renewal.stores),
                 (&renewal.ssl, &stores),
-                demands,
+                requirements,
             )?;
         }
         self.configs.store(Arc::new(configs));

@@ -12,9 +12,9 @@ use strandline_types::Principal;
 
 use crate::tls::configs::Configs;
 use crate::tls::context::TlsContext;
+use crate::tls::dry_run::Requirements;
 use crate::tls::error::TlsError;
 use crate::tls::metrics::TlsMetrics;
-use crate::tls::rehearsal::Demands;
 use crate::tls::stores::Stores;
 
 /// Decides whether a principal may act as a node.
@@ -130,7 +130,7 @@ impl TlsContexts {
         &self,
         config: &BrokerConfig,
         listener: &str,
-        run: impl FnOnce(Option<Demands<'_>>) -> T,
+        run: impl FnOnce(Option<Requirements<'_>>) -> T,
     ) -> T {
         let has_sasl = config.has_sasl(listener)
             || config.controller_sasl_listener.as_deref() == Some(listener);
@@ -142,7 +142,7 @@ impl TlsContexts {
                     .is_none_or(|admission| admission.admits(it))
         };
         let host = &own_host(config, listener);
-        run(config.connects_through(listener).then_some(Demands {
+        run(config.connects_through(listener).then_some(Requirements {
             host,
             admits: &admits,
         }))

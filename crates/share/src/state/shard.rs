@@ -261,7 +261,7 @@ impl StateShard {
 
 impl Machine for StateShard {
     type Reply = StateReply;
-    type Order = Infallible;
+    type Action = Infallible;
 
     fn is_active(&self) -> bool {
         self.is_active
@@ -313,7 +313,7 @@ impl Machine for StateShard {
         self.on_append_result(token, Err(AppendError::RequestTimedOut), now)
     }
 
-    fn take_orders(&mut self) -> Vec<Infallible> {
+    fn take_actions(&mut self) -> Vec<Infallible> {
         Vec::new()
     }
 }

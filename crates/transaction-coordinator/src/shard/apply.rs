@@ -15,7 +15,7 @@ use strandline_types::TopicPartition;
 use super::{Change, Entry, TimerKey, TransactionShard, error_reply};
 use crate::decide;
 use crate::error::TransactionError;
-use crate::marker::{Markers, Order};
+use crate::marker::{Action, Markers};
 use crate::records::{encode_key, encode_value};
 use crate::reply::{Effects, Reply};
 use crate::state::TransactionState;
@@ -123,7 +123,7 @@ impl TransactionShard {
                 let key = TimerKey::Complete(Arc::clone(id));
                 self.timers.set(key, COMPLETE_RETRY_MS);
             }
-            self.orders.push(Order::WakeWaiters(Arc::clone(id)));
+            self.actions.push(Action::WakeWaiters(Arc::clone(id)));
             return;
         }
         entry.transaction = next;
@@ -135,7 +135,7 @@ impl TransactionShard {
             self.send_markers(id, now_ms, effects);
             return;
         }
-        self.orders.push(Order::WakeWaiters(Arc::clone(id)));
+        self.actions.push(Action::WakeWaiters(Arc::clone(id)));
         if state == TransactionState::Ongoing {
             self.abort_if_rewound(id, now_ms, effects);
             self.arm_abort_scan();
@@ -154,7 +154,7 @@ impl TransactionShard {
             return;
         }
         entry.missing_markers.clone_from(&transaction.partitions);
-        self.orders.push(Order::WriteMarkers(Markers {
+        self.actions.push(Action::WriteMarkers(Markers {
             transactional_id: Arc::clone(id),
             end: TransactionEnd {
                 producer: transaction.producer,

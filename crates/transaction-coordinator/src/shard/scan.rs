@@ -8,7 +8,7 @@ use strandline_coordinator::{AppendError, CoordinatorRecord, tombstone_batches};
 
 use super::{Change, TimerKey, TransactionShard};
 use crate::decide;
-use crate::marker::Order;
+use crate::marker::Action;
 use crate::records::encode_key;
 use crate::reply::Effects;
 use crate::state::TransactionState;
@@ -100,7 +100,7 @@ impl TransactionShard {
                 entry.pending = None;
             }
             self.fenced.remove(id);
-            self.orders.push(Order::WakeWaiters(Arc::clone(id)));
+            self.actions.push(Action::WakeWaiters(Arc::clone(id)));
         }
     }
 }

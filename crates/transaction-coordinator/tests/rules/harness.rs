@@ -9,7 +9,7 @@ use strandline_coordinator::{
     Append, AppendError, CoordinatorRecord, Machine, Now, Producer, RequestId,
 };
 use strandline_transaction_coordinator::{
-    AddPartitionsRequest, Effects, EndTxnRequest, InitProducerIdRequest, Loader, Markers, Order,
+    Action, AddPartitionsRequest, Effects, EndTxnRequest, InitProducerIdRequest, Loader, Markers,
     Reply, Request, Transaction, TransactionConfig, TransactionError, TransactionShard,
     TransactionState, TransactionVersion,
 };
@@ -107,9 +107,9 @@ impl Harness {
             }
             self.appends.push_back(append);
         }
-        for order in self.shard.take_orders() {
-            writeln!(self.transcript, "{order:?}").unwrap();
-            if let Order::WriteMarkers(markers) = order {
+        for action in self.shard.take_actions() {
+            writeln!(self.transcript, "{action:?}").unwrap();
+            if let Action::WriteMarkers(markers) = action {
                 self.markers.push_back(markers);
             }
         }

@@ -65,7 +65,7 @@ pub(super) fn current_reports(
     }
     if image.features().level(METADATA_VERSION) >= REWIND_LEVEL {
         for ((id, index), reports) in &mut known {
-            reports.rank_trimmed(image.past().lowest_end_after(*id, *index, 0));
+            reports.rank_trimmed(image.rewind_history().lowest_end_after(*id, *index, 0));
         }
     }
     known

@@ -230,14 +230,14 @@ fn a_rewind_applies_to_older_progress_until_its_topic_is_purged() {
         30,
         None,
     );
-    let ends = [0, 2, 3].map(|stamp| image.past().lowest_end_after(ID, 0, stamp));
+    let ends = [0, 2, 3].map(|stamp| image.rewind_history().lowest_end_after(ID, 0, stamp));
     assert_eq!(ends, [Some(10), Some(30), None]);
     let keys = vec![UndoKey::Topic(ID)];
     let image = undo(&delete(&image), Undo::Purge(keys.clone())).unwrap();
     assert_eq!(
         undo(&image, Undo::Purged(keys))
             .unwrap()
-            .past()
+            .rewind_history()
             .last_rewind(ID, 0),
         None
     );

@@ -220,14 +220,22 @@ fn the_level_3_sample_opens() {
     assert!(image.broker_defaults()["k"].contains("v"));
     assert_eq!(image.undo().topic(id).unwrap().holders, [[BrokerId(1)]]);
     assert!(image.undo().hold(id).unwrap().record.delays_compaction);
-    let rewind = image.past().last_rewind(id, 0).unwrap();
+    let rewind = image.rewind_history().last_rewind(id, 0).unwrap();
     assert_eq!((rewind.end_offset, rewind.stamp), (10, 15));
     assert_eq!(
         rewind.report.as_ref().unwrap().lowered,
         [("g".to_owned(), 12)]
     );
-    assert!(image.past().outcome(id, 0, 7).unwrap().is_commit);
-    assert_eq!(image.past().restored(id).unwrap().former_name.as_str(), "s");
+    assert!(image.rewind_history().outcome(id, 0, 7).unwrap().is_commit);
+    assert_eq!(
+        image
+            .rewind_history()
+            .restored(id)
+            .unwrap()
+            .former_name
+            .as_str(),
+        "s"
+    );
 }
 
 #[test]

@@ -13,7 +13,7 @@ use strandline_hosting::{Leader, Side, Throttles, Watch};
 use strandline_net::Outcome;
 
 use crate::api::context::RequestContext;
-use crate::api::records::fetch::crossing::Route;
+use crate::api::records::fetch::cross_zone::Route;
 use crate::api::records::fetch::limits::Limits;
 use crate::api::records::fetch::partition_read::RequestedPartition;
 use crate::api::records::fetch::pass::{self, Pass};

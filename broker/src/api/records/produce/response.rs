@@ -18,8 +18,8 @@ use uuid::Uuid;
 
 use crate::api::context::{RequestContext, respond, some_text, text};
 use crate::api::records::leader_hints::LeaderHints;
+use crate::api::records::produce::isolated_leader;
 use crate::api::records::produce::job::PartitionResult;
-use crate::api::records::produce::stranded;
 use crate::error_codes;
 
 /// How long `acks=1` waits for a commit through the bucket, or half the request's timeout.
@@ -59,7 +59,7 @@ pub(super) fn finish(
     let now = context.broker.clock.instant();
     let deadline = now + timeout;
     let first_check = match acks {
-        RequiredAcks::All => now + timeout.min(stranded::FIRST_CHECK),
+        RequiredAcks::All => now + timeout.min(isolated_leader::FIRST_CHECK),
         _ => now + COMMIT_WAIT.min(millis_or_zero(timeout_ms) / 2),
     };
     Slot::pending(async move {
@@ -94,7 +94,10 @@ async fn acknowledge(
             outcome = Box::pin(await_round(partition, appended, left)).await;
         }
         if outcome == Err(CommitError::TimedOut) && acks == RequiredAcks::All {
-            outcome = Box::pin(stranded::wait(context, partition, appended, deadline)).await;
+            outcome = Box::pin(isolated_leader::wait(
+                context, partition, appended, deadline,
+            ))
+            .await;
         }
         if let Err(e) = outcome {
             if !partition.log.is_deleted() {

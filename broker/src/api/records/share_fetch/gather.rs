@@ -9,28 +9,28 @@ use strandline_types::{Offset, millis_or_zero};
 use strandline_wire::ErrorCode;
 
 use crate::api::records::fetch::single::SingleRead;
-use crate::api::records::share_fetch::haul::Haul;
+use crate::api::records::share_fetch::reservations::Reservations;
 use crate::api::records::share_member::ShareMember;
 use crate::error_codes::{self, Failure};
-use crate::share::keeper;
 use crate::share::queue::{Closed, Queue};
+use crate::share::task;
 
 /// Even a fetch that does not wait for records waits this long for state and memory.
 const STEP_TIMEOUT: Duration = Duration::from_secs(1);
 /// The pause after a read without a result.
 const READ_RETRY: Duration = Duration::from_millis(20);
 
-/// Fills `haul`, and returns the partitions that have failed.
+/// Fills `reservations`, and returns the partitions that have failed.
 pub(super) async fn gather(
     member: &ShareMember<'_>,
     session: &SessionView,
     max_wait: Duration,
-    haul: &mut Haul,
+    reservations: &mut Reservations,
 ) -> Vec<(PartitionId, Failure)> {
     let clock = &member.context.broker.clock;
     let mut gather = Gather {
         member,
-        haul,
+        reservations,
         failures: Vec::new(),
         is_loading: false,
         retry_at: None,
@@ -71,7 +71,7 @@ pub(super) async fn gather(
         } else {
             deadline
         };
-        if gather.haul.is_enough()
+        if gather.reservations.is_enough()
             || has_moved
             || session.partitions.is_empty()
             || clock.instant() >= end
@@ -95,7 +95,7 @@ pub(super) async fn gather(
 
 struct Gather<'a> {
     member: &'a ShareMember<'a>,
-    haul: &'a mut Haul,
+    reservations: &'a mut Reservations,
     failures: Vec<(PartitionId, Failure)>,
     load_deadline: Instant,
     /// Whether a queue of this round was not ready.
@@ -112,7 +112,7 @@ impl Gather<'_> {
         let partition = found
             .map_err(|code| self.failures.push((id, (code, String::new()))))
             .ok()?;
-        let opened = keeper::open(
+        let opened = task::open(
             &self.member.context.broker,
             &self.member.id.group_id,
             partition,
@@ -168,7 +168,7 @@ impl Gather<'_> {
             } else {
                 let mut read = SingleRead::new(context, &queue.partition, offset, isolation);
                 let is_remote = read.is_remote();
-                let must_skip = is_remote && (self.is_bucket_slow || self.haul.is_enough())
+                let must_skip = is_remote && (self.is_bucket_slow || self.reservations.is_enough())
                     || clock.instant() >= until;
                 if let Some(wait) = must_skip
                     .then_some(READ_RETRY)
@@ -193,14 +193,16 @@ impl Gather<'_> {
                 run
             };
             turn = None;
-            self.haul.take(queue, &run, &context.broker, until).await;
+            self.reservations
+                .take(queue, &run, &context.broker, until)
+                .await;
         }
         Ok(())
     }
 
     /// Returns the next offset that this fetch wants and may see.
     fn next_offset(&self, queue: &Queue) -> Option<Offset> {
-        if self.haul.demand.is_met() {
+        if self.reservations.demand.is_met() {
             return None;
         }
         let visible = Reader::of(&queue.partition).visible(self.member.settings.isolation_level);
@@ -210,12 +212,12 @@ impl Gather<'_> {
             machine.follow_start(hidden);
             machine.next_offset()
         })?;
-        next.filter(|next| (self.haul.floor(queue)..visible.upper).contains(next))
+        next.filter(|next| (self.reservations.floor(queue)..visible.upper).contains(next))
     }
 
     /// Limits a wait that holds up the other members.
     fn max_wait_ms(&self, queues: &[Arc<Queue>]) -> Option<i64> {
-        if self.haul.bytes > 0 {
+        if self.reservations.bytes > 0 {
             // The fetch waits for its minimum size, and has reserved records.
             return Some(self.member.limits.lock_ms);
         }

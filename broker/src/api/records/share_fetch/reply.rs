@@ -12,7 +12,7 @@ use strandline_wire::{ErrorCode, ResponseErrors, encode_share_fetch_response};
 
 use crate::api::context::text;
 use crate::api::records::leader_hints::LeaderHints;
-use crate::api::records::share_fetch::haul::Reserved;
+use crate::api::records::share_fetch::reservations::Reserved;
 use crate::api::records::share_member::ShareMember;
 use crate::api::records::splice::splice;
 use crate::error_codes::Failure;

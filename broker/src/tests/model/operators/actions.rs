@@ -80,7 +80,7 @@ impl Operator {
     pub(super) async fn take(&mut self, step: &Step) {
         match *step {
             Step::Write { ref keys } => self.write(keys).await,
-            Step::Upkeep => self.upkeep().await,
+            Step::Maintenance => self.maintenance().await,
             Step::Cut => self.cut().await,
             Step::AlterTopic { topic, changes } => {
                 self.alter(TOPIC, TOPICS[topic], changes).await;
@@ -127,17 +127,17 @@ impl Operator {
         self.restore().await;
         if matches!(step, Step::OldDisk) {
             // The first turn teaches an old log what the bucket has expired since.
-            self.upkeep().await;
+            self.maintenance().await;
         }
         self.check().await;
     }
 
     /// Checks that the bucket alone has all records that have reached it.
     pub(super) async fn finish(mut self) -> BTreeSet<&'static str> {
-        self.take(&Step::Upkeep).await;
+        self.take(&Step::Maintenance).await;
         self.take(&Step::EmptyDisk { returns: false }).await;
         self.take(&Step::Write { keys: vec![0] }).await;
-        self.take(&Step::Upkeep).await;
+        self.take(&Step::Maintenance).await;
         self.world.stop().await;
         self.events
     }
@@ -181,7 +181,7 @@ impl Operator {
         is_accepted
     }
 
-    async fn upkeep(&mut self) {
+    async fn maintenance(&mut self) {
         self.world.advance(10);
         self.apply_rules();
         let world = &self.world;

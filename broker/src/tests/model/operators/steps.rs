@@ -64,7 +64,7 @@ pub(super) enum Step {
         keys: Vec<u8>,
     },
     /// Rolls, tiers, applies retention and compacts.
-    Upkeep,
+    Maintenance,
     Cut,
     /// The broker may refuse this.
     AlterTopic {
@@ -111,7 +111,7 @@ fn step() -> impl Strategy<Value = Step> {
     let restart = (select(&FILES[..]), prop::bool::weighted(0.85));
     prop_oneof![
         12 => vec(0..6_u8, 1..4).prop_map(|keys| Step::Write { keys }),
-        12 => Just(Step::Upkeep),
+        12 => Just(Step::Maintenance),
         6 => Just(Step::Cut),
         8 => (topic(), select(&ON_TOPICS[..]))
             .prop_map(|(topic, changes)| Step::AlterTopic { topic, changes }),

@@ -10,7 +10,7 @@ use regex::Regex;
 use serde::Serialize;
 use strandline_client::configs::Resource;
 use strandline_client::partitions::{EARLIEST, LATEST, Lookup, Route};
-use strandline_client::slow_reads::{Alone, FIRST_WAIT_MS};
+use strandline_client::slow_reads::{FIRST_WAIT_MS, PartitionReader};
 use strandline_client::{Client, Error, Retry, Router};
 use strandline_config::HostPort;
 use strandline_node::comparison::{Comparison, Differences, Side};
@@ -227,7 +227,7 @@ async fn read(
                 .get(it.partition as usize)
                 .copied()
                 .unwrap_or(-1);
-            let alone = Alone {
+            let alone = PartitionReader {
                 client,
                 place: (&it.topic, it.partition, Route { broker, epoch: -1 }),
                 is_committed: true,

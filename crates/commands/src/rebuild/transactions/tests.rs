@@ -54,9 +54,9 @@ fn replayed_with(
 
 #[test]
 fn only_a_decided_transaction_with_all_its_records_is_committed() {
-    let fate = |all: &Transactions, name, first, end| {
+    let outcome = |all: &Transactions, name, first, end| {
         let id = &partition(name);
-        all.fate(
+        all.outcome(
             &Rebuilt {
                 id,
                 cut_end: 10,
@@ -68,24 +68,31 @@ fn only_a_decided_transaction_with_all_its_records_is_committed() {
         )
     };
     let decided = replayed(TransactionState::PrepareCommit, &[]);
-    assert_eq!(fate(&decided, "a", 5, 10), Fate::Committed); // T-32
-    assert_eq!(fate(&decided, "a", 5, 12), Fate::Committed);
-    assert_eq!(fate(&decided, "a", 11, 12), Fate::LostPart);
-    assert_eq!(fate(&decided, "a", 5, 8), Fate::LostPart);
-    assert_eq!(fate(&decided, "c", 5, 10), Fate::Aborted);
+    assert_eq!(outcome(&decided, "a", 5, 10), TransactionOutcome::Committed); // T-32
+    assert_eq!(outcome(&decided, "a", 5, 12), TransactionOutcome::Committed);
+    assert_eq!(outcome(&decided, "a", 11, 12), TransactionOutcome::LostPart);
+    assert_eq!(outcome(&decided, "a", 5, 8), TransactionOutcome::LostPart);
+    assert_eq!(outcome(&decided, "c", 5, 10), TransactionOutcome::Aborted);
     let outdated = replayed(TransactionState::PrepareCommit, &[("shard", 0)]);
-    assert_eq!(fate(&outdated, "a", 5, 10), Fate::LostPart);
+    assert_eq!(outcome(&outdated, "a", 5, 10), TransactionOutcome::LostPart);
     for state in [TransactionState::Ongoing, TransactionState::PrepareAbort] {
-        assert_eq!(fate(&replayed(state, &[]), "a", 5, 10), Fate::Aborted);
+        assert_eq!(
+            outcome(&replayed(state, &[]), "a", 5, 10),
+            TransactionOutcome::Aborted
+        );
     }
 }
 
 #[test]
 fn a_commit_after_the_recovery_point_of_one_of_its_partitions_is_listed() {
-    let listed = |ms| replayed(TransactionState::PrepareCommit, &[("b", ms)]).fates;
+    let listed = |ms| replayed(TransactionState::PrepareCommit, &[("b", ms)]).outcomes;
     assert_eq!(
         listed(4000),
-        [((Fate::LostPart, PRODUCER), [partition("b")].into())].into()
+        [(
+            (TransactionOutcome::LostPart, PRODUCER),
+            [partition("b")].into()
+        )]
+        .into()
     );
     assert!(listed(9000).is_empty());
 }
@@ -102,7 +109,7 @@ fn a_commit_survives_stale_partitions_if_it_is_surely_that_of_the_open_transacti
             is_short: stale.iter().any(|it| it.0 == "a"),
         };
         let all = replayed_with(TransactionState::PrepareCommit, stale, is_cut, version);
-        all.fate(&rebuilt, (PRODUCER, epoch), 5) == Fate::Committed
+        all.outcome(&rebuilt, (PRODUCER, epoch), 5) == TransactionOutcome::Committed
     };
     let same_cut = [("shard", 5100), ("a", 5100)];
     assert!(commits(&same_cut, true, shared_epoch, 1));

@@ -77,7 +77,7 @@ impl Round {
         }
         let facts = ChainFacts::of(remote.view().manifest());
         let now_ms = partition.clock.monotonic_ms();
-        if (partition.neighbours.copies).delays_round(
+        if (partition.broker_context.copies).delays_round(
             partition.identity(),
             facts,
             cleaned::slack_ms(&config),
@@ -97,7 +97,7 @@ impl Round {
             limit: converted_end(&config, &remote),
         };
         let confirmed_ms = partition
-            .neighbours
+            .broker_context
             .second_clock
             .confirmed_ms(snapshot::now(&partition.clock))?;
         let plan = remote.plan_compaction(policy, confirmed_ms).await.ok()?;

@@ -1,0 +1,49 @@
+//! A broker's part in the export of deleted topics whose logs it keeps.
+
+use std::collections::HashMap;
+
+use strandline_hosting::history::tails::{self, Disposition};
+use strandline_hosting::{Host, tail_end};
+use strandline_types::{Offset, TopicId};
+
+use crate::export::messages::{Reply, Response};
+
+/// Executes the step `Tails`.
+pub(super) async fn report_ends(
+    host: &Host,
+    offset: i64,
+    partitions: Vec<(TopicId, i32)>,
+) -> Response {
+    if !host.controller.has_applied(offset).await {
+        return Err("the broker has not applied the deletion yet".to_owned());
+    }
+    let mut reply = Reply::default();
+    for (id, index) in partitions {
+        match tail_end(host, (id, index)).await {
+            Ok(end) => reply.tails.push((id, index, end)),
+            Err(error) => {
+                tracing::warn!(topic_id = %id, partition = index, %error, "cannot read the log of a deleted topic")
+            }
+        }
+    }
+    Ok(reply)
+}
+
+/// Executes the step `Covered`. A late step must not remove the logs of a later deletion.
+pub(super) async fn release(host: &Host, covered: Vec<(TopicId, i64, Vec<Offset>)>) {
+    let covered: HashMap<_, _> = covered.into_iter().map(|it| ((it.0, it.1), it.2)).collect();
+    let end_in_cut = |id, index: i32| {
+        let since_ms = host.controller.image().undo().topic(id)?.window.since_ms;
+        covered
+            .get(&(id, since_ms))?
+            .get(usize::try_from(index).ok()?)
+            .copied()
+    };
+    tails::release(host, |log| {
+        match end_in_cut(log.topic_id, log.index) >= Some(log.end) {
+            true => Disposition::Delete,
+            false => Disposition::Wait,
+        }
+    })
+    .await;
+}

@@ -1,0 +1,337 @@
+//! Repairs the flaws of an open log. Rules: H-14.
+//!
+//! **Consistency**: a copy counts only if its batches have the leader epochs of this log's history,
+//! so it has the same records. Two repairs of one flaw therefore write the same bytes.
+
+use std::ops::Range;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use strandline_env::Pool;
+use strandline_log::{Fit, Flaw, Log, LogError, Patch, Refill};
+use strandline_partition::repair::{Evidence, Remedy};
+use strandline_types::Offset;
+
+use crate::health::survey::{Answer, AskError, Question};
+use crate::partition::Partition;
+use crate::repair::in_bucket::{self, Refilled};
+use crate::replication::damage;
+use crate::restore::newest_cut::NewestCut;
+use crate::tiering::{demand, local_retention};
+
+/// A repair of the epoch history changes what counts as a flaw, and a search returns a limited number.
+const MAX_PASSES: usize = 8;
+
+/// Repairs the segments with some of `offsets`. Returns the flaws that remain, each with `true` if
+/// every copy is known to be bad.
+pub(crate) async fn repair(
+    partition: &Partition,
+    io: &Pool,
+    offsets: Range<Offset>,
+) -> Result<Vec<(Flaw, bool)>, LogError> {
+    let mut search = Search {
+        partition,
+        io,
+        cut: partition.chain().tier().map(|it| NewestCut::new(it)),
+    };
+    let mut left = Vec::new();
+    for _ in 0..MAX_PASSES {
+        let within = offsets.clone();
+        let flaws = search.on_log(move |log| log.find_flaws(within)).await?;
+        let found = flaws.len();
+        left.clear();
+        let mut refills = Vec::new();
+        for flaw in flaws {
+            match search.repair(&flaw).await? {
+                Step::Repaired => {}
+                Step::HistoryChanged => break,
+                Step::Left { is_lost } => left.push((flaw, is_lost)),
+                Step::Refill(refill) => {
+                    refills.push(*refill);
+                    left.push((flaw, false));
+                }
+            }
+        }
+        if !refills.is_empty() {
+            for flaw in search
+                .on_log(move |log| strandline_log::splice(log, &refills))
+                .await?
+            {
+                search.note_repair(&flaw, "the newest cut");
+                left.retain(|it| it.0.damage != flaw.damage);
+            }
+        }
+        if left.len() == found {
+            break;
+        }
+    }
+    left.retain(|it| it.0.damage.to > partition.log.log_start_offset());
+    note_remaining(partition, &offsets, &left);
+    Ok(left)
+}
+
+/// Updates the findings, and logs each flaw once.
+fn note_remaining(partition: &Partition, searched: &Range<Offset>, left: &[(Flaw, bool)]) {
+    let known = partition
+        .broker_context
+        .suspected_damage
+        .with(partition.identity(), |it| {
+            let known = it.flaws.clone();
+            it.flaws
+                .retain(|it| it.end < searched.start || it.start >= searched.end);
+            let new: Vec<_> = left
+                .iter()
+                .map(|it| it.0.offsets())
+                .filter(|new| !it.flaws.contains(new))
+                .collect();
+            it.flaws.extend(new);
+            known
+        });
+    for (flaw, is_lost) in left.iter().filter(|it| !known.contains(&it.0.offsets())) {
+        let offsets = flaw.offsets();
+        let path = flaw.path.display();
+        let reason = &flaw.damage.reason;
+        let next = match is_lost {
+            true => "no other replica and no object has them intact",
+            false => "the repair waits for another replica or for the bucket",
+        };
+        tracing::error!(partition = %partition.id, ?offsets, %path, reason, "records are damaged on this disk, and cannot be read here: {next}");
+    }
+}
+
+/// Repairs a flaw that has no copy from what else the log knows. Blocks.
+fn last_resort(log: &Log, flaw: &Flaw) -> Option<(Patch, &'static str)> {
+    if let Some(patch) = flaw.likely_copy() {
+        return Some((patch, "its neighbours"));
+    }
+    let marker = flaw.marker_for(log.aborts_in(flaw).ok()?.first()?)?;
+    Some((marker, "the index of aborted transactions"))
+}
+
+enum Step {
+    Repaired,
+    HistoryChanged,
+    Left {
+        is_lost: bool,
+    },
+    /// The segment must be rewritten.
+    Refill(Box<Refill>),
+}
+
+struct Search<'a> {
+    partition: &'a Partition,
+    io: &'a Pool,
+    cut: Option<NewestCut>,
+}
+
+impl Search<'_> {
+    async fn on_log<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Log) -> Result<T, LogError> + Send + 'static,
+    ) -> Result<T, LogError> {
+        let log = Arc::clone(&self.partition.log);
+        self.io
+            .run(move || work(&log))
+            .await
+            .unwrap_or(Err(LogError::Closed))
+    }
+
+    async fn repair(&mut self, flaw: &Flaw) -> Result<Step, LogError> {
+        let own = flaw.clone();
+        let own = self.on_log(move |_| Ok(own.own_copy())).await?;
+        if !flaw.is_about_epoch()
+            && let Some(patch) = own
+        {
+            return self.patch(flaw, patch, "its neighbours").await;
+        }
+        if own.is_none() && flaw.damage.to <= self.partition.log.log_start_offset() {
+            return Ok(Step::Left { is_lost: true });
+        }
+        let mut evidence = Evidence::default();
+        match self.find_copy(flaw, &mut evidence).await {
+            Some((Fit::Exact(patch), source)) => return self.patch(flaw, patch, source).await,
+            copy if flaw.is_about_epoch() && self.rebuild_epochs(flaw, copy.is_some()).await? => {
+                return Ok(Step::HistoryChanged);
+            }
+            _ => {}
+        }
+        if let Some(patch) = own {
+            return self.patch(flaw, patch, "the epoch history").await;
+        }
+        match self.refill(flaw).await? {
+            Refilled::Ready(refill) => return Ok(Step::Refill(refill)),
+            Refilled::NotYet => evidence.is_incomplete = true,
+            Refilled::Impossible => {}
+        }
+        if evidence.remedy() == Remedy::Lost {
+            let damaged = flaw.clone();
+            if let Some((patch, source)) = self
+                .on_log(move |log| Ok(last_resort(log, &damaged)))
+                .await?
+            {
+                return self.patch(flaw, patch, source).await;
+            }
+        }
+        Ok(self.without_patch(flaw, evidence).await)
+    }
+
+    async fn refill(&self, flaw: &Flaw) -> Result<Refilled, LogError> {
+        let own = flaw.clone();
+        let refill = self.on_log(move |log| strandline_log::refill_for(log, &own));
+        let Some((refill, cut)) = refill.await?.zip(self.cut.as_ref()) else {
+            return Ok(Refilled::Impossible);
+        };
+        let key = self.partition.identity();
+        Ok(in_bucket::refill(cut, key, (refill, flaw.offsets()), self.io).await)
+    }
+
+    async fn patch(
+        &self,
+        flaw: &Flaw,
+        patch: Patch,
+        source: &'static str,
+    ) -> Result<Step, LogError> {
+        let own = flaw.clone();
+        self.on_log(move |log| log.patch(&own, &patch)).await?;
+        self.note_repair(flaw, source);
+        Ok(Step::Repaired)
+    }
+
+    fn note_repair(&self, flaw: &Flaw, source: &'static str) {
+        let partition = self.partition;
+        partition
+            .broker_context
+            .suspected_damage
+            .repaired_on_disk
+            .fetch_add(1, Ordering::Relaxed);
+        let offsets = flaw.offsets();
+        let path = flaw.path.display();
+        let reason = &flaw.damage.reason;
+        tracing::warn!(partition = %partition.id, ?offsets, %path, reason, source, "repaired records that were damaged on this disk");
+        partition.watchers.wake();
+    }
+
+    async fn rebuild_epochs(&self, flaw: &Flaw, is_confirmed: bool) -> Result<bool, LogError> {
+        let partition = self.partition;
+        let at = flaw.damage.from;
+        let is_changed = match self
+            .on_log(move |log| log.rebuild_epochs(at, is_confirmed))
+            .await
+        {
+            // Another flaw must go first.
+            Err(LogError::Corrupt { .. }) => false,
+            rebuilt => rebuilt?,
+        };
+        if is_changed {
+            partition
+                .broker_context
+                .suspected_damage
+                .repaired_on_disk
+                .fetch_add(1, Ordering::Relaxed);
+            tracing::warn!(partition = %partition.id, "repaired a damaged leader-epoch-checkpoint from the batches");
+        }
+        Ok(is_changed)
+    }
+
+    /// Returns the first copy that has the flaw's bytes, and where it is.
+    async fn find_copy(&self, flaw: &Flaw, evidence: &mut Evidence) -> Option<(Fit, &'static str)> {
+        let partition = self.partition;
+        let io = self.io;
+        let key = self.partition.identity();
+        let members = partition.members();
+        let peer_brokers = partition.broker_context.health.peer_brokers.get();
+        for id in members.replicas.iter().filter(|it| **it != members.me) {
+            let question = Question::Batches {
+                partition: key,
+                offsets: flaw.offsets(),
+            };
+            let answer = match peer_brokers.filter(|_| partition.broker_context.is_alive(*id)) {
+                Some(peer_brokers) => peer_brokers.ask(*id, question).await,
+                None => Err(AskError::Silent),
+            };
+            let fit = match answer {
+                Ok(Answer::Batches(copy)) => {
+                    in_bucket::fit(io, flaw, copy.and_then(in_bucket::parse)).await
+                }
+                Ok(Answer::Reached(_)) | Err(AskError::Silent) => {
+                    evidence.is_incomplete = true;
+                    None
+                }
+                // An older broker can only give its whole log.
+                Ok(_) | Err(AskError::Unsupported) => Some(Fit::Rewritten),
+            };
+            match fit {
+                Some(fit @ (Fit::Exact(_) | Fit::Same)) => return Some((fit, "another replica")),
+                Some(Fit::Rewritten) => evidence.is_on_replica |= members.in_sync.contains(id),
+                _ => {}
+            }
+        }
+        let in_cut = in_bucket::of_cut(self.cut.as_ref()?, key, flaw).await;
+        evidence.is_incomplete |= in_cut.is_err();
+        if let Some(fit @ (Fit::Exact(_) | Fit::Same)) =
+            in_bucket::fit(io, flaw, in_cut.ok().flatten()).await
+        {
+            return Some((fit, "the newest cut"));
+        }
+        let chain = partition.chain();
+        let in_chain = async {
+            let remote = chain.open().await?;
+            if partition.term_epoch().is_none() {
+                remote.refresh().await?;
+            }
+            in_bucket::of_chain(&remote, flaw).await
+        };
+        let in_chain = in_chain.await;
+        evidence.is_incomplete |= in_chain.is_err();
+        match in_bucket::fit(io, flaw, in_chain.ok().flatten()).await? {
+            fit @ (Fit::Exact(_) | Fit::Same) => return Some((fit, "the chain")),
+            Fit::Rewritten => {
+                evidence.is_in_chain = partition.replica().last_known_tiered_end() >= flaw.damage.to
+            }
+            Fit::Foreign => {}
+        }
+        None
+    }
+
+    /// Gives up the local copy in favour of one that has the records in other bytes.
+    async fn without_patch(&self, flaw: &Flaw, mut evidence: Evidence) -> Step {
+        let partition = self.partition;
+        let to = flaw.damage.to;
+        // Another replica can lead without records that are not committed.
+        evidence.is_on_replica |= flaw.damage.from >= partition.log.high_watermark()
+            && !partition.others_in_sync().is_empty();
+        let remedy = evidence.remedy();
+        match remedy {
+            Remedy::UseChain => {
+                let segments = partition.log.segment_statuses();
+                let end = segments
+                    .iter()
+                    .map(|it| it.next_offset)
+                    .find(|it| *it >= to)
+                    .unwrap_or(to);
+                demand::free_below(partition, end);
+                if partition.replica().last_known_tiered_end() >= end && self.drop_below(end).await
+                {
+                    let offsets = flaw.offsets();
+                    tracing::warn!(partition = %partition.id, ?offsets, "records were damaged on this disk: the bucket serves them from now on");
+                    return Step::Repaired;
+                }
+            }
+            Remedy::CopyReplica => damage::give_up_log(partition),
+            Remedy::Wait | Remedy::Lost => {}
+        }
+        Step::Left {
+            is_lost: remedy == Remedy::Lost,
+        }
+    }
+
+    async fn drop_below(&self, end: Offset) -> bool {
+        let end = local_retention::unpinned(self.partition, end);
+        let now_ms = self.partition.clock.now_ms();
+        let dropped = self.on_log(move |log| {
+            log.roll_below(end, now_ms)?;
+            log.delete_local_below(end, now_ms)
+        });
+        dropped.await.is_ok_and(|it| it.deleted_segments > 0)
+    }
+}

@@ -1,0 +1,100 @@
+//! Repairs the files of a log that cannot be loaded, before the broker registers. Rules: H-14.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use strandline_env::Pool;
+use strandline_log::{Fit, Flaw, LogDir, Patch};
+use strandline_tiering::{RemotePartitionId, RemoteTier};
+use strandline_types::{TopicId, TopicPartition};
+
+use crate::repair::in_bucket;
+use crate::restore::newest_cut::NewestCut;
+
+/// The bucket has this long for one flaw.
+const STORE_WAIT: Duration = Duration::from_secs(10);
+
+/// Repairs what the batches' neighbours and the bucket can. `is_dense` is `false` for a compacted
+/// topic. Returns `false` if the bucket may have a copy, but has not responded.
+pub async fn repair_unloaded(
+    dir: &Arc<LogDir>,
+    (id, topic_id): (&TopicPartition, TopicId),
+    is_dense: bool,
+    tier: Option<&RemoteTier>,
+    io: &Pool,
+) -> bool {
+    let of = Arc::clone(dir);
+    let own = id.clone();
+    // The next load reports a file that cannot be read.
+    let flaws = io.run(move || of.flaws_of_unloaded(&own, is_dense)).await;
+    let cut = tier.map(NewestCut::new);
+    let mut has_answers = true;
+    let flaws: Vec<_> = flaws.into_iter().flatten().flatten().collect();
+    let is_one_epoch = flaws.iter().filter(|it| it.is_about_epoch()).count() == 1;
+    for flaw in flaws {
+        let own = flaw.clone();
+        let own = io.run(move || {
+            (
+                own.own_copy(),
+                !own.is_about_epoch() || is_one_epoch && own.is_epoch_out_of_order(),
+            )
+        });
+        let (own, is_batch_wrong) = own.await.unwrap_or_default();
+        let mut found = None;
+        if let Some((tier, cut)) = tier
+            .zip(cut.as_ref())
+            .filter(|_| has_answers && (own.is_none() || flaw.is_about_epoch()))
+        {
+            let search = find_copy((tier, cut), (id, topic_id), &flaw, io);
+            let answer = tier
+                .bucket()
+                .clock()
+                .timeout(STORE_WAIT, search)
+                .await
+                .ok()
+                .flatten();
+            (has_answers, found) = (answer.is_some(), answer.flatten());
+        }
+        match (found, own) {
+            (Some(Fit::Exact(patch)), _) => write(id, flaw, patch, io).await,
+            // If the epoch history is wrong, the next load rebuilds it from the batches.
+            (None, Some(patch)) if is_batch_wrong => write(id, flaw, patch, io).await,
+            _ => {}
+        }
+    }
+    has_answers
+}
+
+/// Returns `None` if the store has failed.
+async fn find_copy(
+    (tier, cut): (&RemoteTier, &NewestCut),
+    (id, topic_id): (&TopicPartition, TopicId),
+    flaw: &Flaw,
+    io: &Pool,
+) -> Option<Option<Fit>> {
+    let has_bytes = |it: &Fit| matches!(it, Fit::Exact(_) | Fit::Same);
+    let in_cut = in_bucket::of_cut(cut, (topic_id, id.partition), flaw)
+        .await
+        .ok()?;
+    if let Some(fit) = in_bucket::fit(io, flaw, in_cut).await.filter(has_bytes) {
+        return Some(Some(fit));
+    }
+    let id = RemotePartitionId {
+        topic_id,
+        topic: id.topic.to_string(),
+        partition: id.partition,
+    };
+    let in_chain = in_bucket::of_chain(&tier.peek(id).await.ok()?, flaw)
+        .await
+        .ok()?;
+    Some(in_bucket::fit(io, flaw, in_chain).await.filter(has_bytes))
+}
+
+async fn write(partition: &TopicPartition, flaw: Flaw, patch: Patch, io: &Pool) {
+    let offsets = flaw.offsets();
+    let path = flaw.path.clone();
+    let reason = flaw.damage.reason.clone();
+    if let Ok(Ok(())) = io.run(move || flaw.write(&patch)).await {
+        tracing::warn!(%partition, ?offsets, path = %path.display(), reason, "repaired records that were damaged on this disk");
+    }
+}

@@ -1,0 +1,127 @@
+//! Tries new TLS settings or files of a listener between nodes in memory, before the node uses them.
+//!
+//! A node that the others reject could not receive the correction. This node's current settings
+//! stand for the other nodes, as in Kafka.
+
+use std::sync::Arc;
+
+use rustls::pki_types::ServerName;
+use rustls::{ClientConnection, Connection, ServerConnection};
+use strandline_config::SslSettings;
+use strandline_types::Principal;
+
+use crate::tls::configs::Configs;
+use crate::tls::error::TlsError;
+use crate::tls::stores::Stores;
+
+const LOCKS_OUT: TlsError = TlsError::Settings(
+    "the other nodes could not connect with these settings: first add a new authority to every \
+     trust store, then change the key stores, and keep this node's host, serverAuth and clientAuth \
+     in its certificate",
+);
+
+/// What a listener between nodes demands of a certificate.
+#[derive(Clone, Copy)]
+pub(super) struct Requirements<'a> {
+    /// The host by which the other nodes reach this one.
+    pub(super) host: &'a str,
+    /// Whether a principal may act as a node.
+    pub(super) admits: &'a dyn Fn(&Principal) -> bool,
+}
+
+/// Checks that `new` accepts itself, that `new` and `old` accept each other, and that `new` meets
+/// the demands. Skips a check that `old` fails by itself, so that an expired certificate can be
+/// replaced.
+pub(super) fn check(
+    old: (&SslSettings, &Stores),
+    new: (&SslSettings, &Stores),
+    requirements: Requirements<'_>,
+) -> Result<(), TlsError> {
+    check_with(old, old, new, requirements)
+}
+
+/// Like [`check`], but expects the other nodes to get the new trust store too, as they do if one
+/// file or secret serves all of them.
+pub(super) fn check_files(
+    old: (&SslSettings, &Stores),
+    new: (&SslSettings, &Stores),
+    requirements: Requirements<'_>,
+) -> Result<(), TlsError> {
+    let others = Stores {
+        keys: old.1.keys.clone(),
+        trusted: new.1.trusted.clone(),
+    };
+    check_with(old, (old.0, &others), new, requirements)
+}
+
+fn check_with(
+    old: (&SslSettings, &Stores),
+    others: (&SslSettings, &Stores),
+    new: (&SslSettings, &Stores),
+    requirements: Requirements<'_>,
+) -> Result<(), TlsError> {
+    for checks_host in [false, true] {
+        let build = |(ssl, stores): (&SslSettings, &Stores)| {
+            let mut ssl = ssl.clone();
+            if !checks_host {
+                ssl.endpoint_identification_algorithm.clear();
+            }
+            Configs::build(&ssl, stores)
+        };
+        let old = build(old)?;
+        let others = build(others)?;
+        let new = build(new)?;
+        let host = if checks_host {
+            requirements.host
+        } else {
+            "any"
+        };
+        let Some(before) = handshake(&old, &old, host) else {
+            continue;
+        };
+        for (client, server) in [(&new, &new), (&others, &new), (&new, &others)] {
+            let principal = handshake(client, server, host).ok_or(LOCKS_OUT)?;
+            if (requirements.admits)(&before) && !(requirements.admits)(&principal) {
+                return Err(TlsError::Denied(principal.as_str().to_owned()));
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Returns the principal that this node would give to itself as a client.
+pub(super) fn own_principal(ssl: &SslSettings, stores: &Stores) -> Option<Principal> {
+    let mut ssl = ssl.clone();
+    ssl.endpoint_identification_algorithm.clear();
+    let configs = Configs::build(&ssl, stores).ok()?;
+    handshake(&configs, &configs, "any")
+}
+
+/// Returns the client's principal if both sides accept the connection.
+fn handshake(client: &Configs, configs: &Configs, host: &str) -> Option<Principal> {
+    let name = ServerName::try_from(host.to_owned()).ok()?;
+    let mut client = Connection::from(ClientConnection::new(client.client.clone()?, name).ok()?);
+    let mut server = Connection::from(ServerConnection::new(Arc::clone(&configs.server)).ok()?);
+    while client.wants_write() || server.wants_write() {
+        send(&mut client, &mut server)?;
+        send(&mut server, &mut client)?;
+    }
+    let is_done = !client.is_handshaking() && !server.is_handshaking();
+    configs
+        .principal(server.peer_certificates())
+        .ok()
+        .filter(|_| is_done)
+}
+
+fn send(from: &mut Connection, to: &mut Connection) -> Option<()> {
+    let mut bytes = Vec::new();
+    while from.wants_write() {
+        from.write_tls(&mut bytes).ok()?;
+    }
+    let mut rest = &bytes[..];
+    while !rest.is_empty() {
+        to.read_tls(&mut rest).ok().filter(|read| *read > 0)?;
+        to.process_new_packets().ok()?;
+    }
+    Some(())
+}

@@ -1,0 +1,94 @@
+//! Moves the partitions that wait for brokers which will never return. Only an operator asks for this (H-3).
+
+use std::collections::HashMap;
+
+use serde::{Deserialize, Serialize};
+use strandline_replication::PartitionState;
+use strandline_types::{BrokerId, BrokerList};
+
+use crate::controller::{Decision, partitions};
+use crate::error::RequestError;
+use crate::image::{Image, PartitionImage, TopicImage};
+use crate::record::Record;
+
+/// The brokers that the operator names as gone. Unregistered ones are gone too.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct Abandon(pub(crate) Vec<BrokerId>);
+
+fn is_gone(image: &Image, named: &[BrokerId], id: BrokerId) -> bool {
+    named.contains(&id) || image.cluster().broker(id).is_none()
+}
+
+/// Returns the partitions that can have no leader while the unregistered and the `named` brokers are gone.
+pub fn awaiting_lost_brokers<'a>(
+    image: &'a Image,
+    named: &'a [BrokerId],
+) -> impl Iterator<Item = (&'a TopicImage, i32, &'a PartitionImage)> {
+    let is_gone = move |id: &BrokerId| is_gone(image, named, *id);
+    let awaits_lost_brokers = move |it: &PartitionImage| {
+        let mut complete = it.isr.iter().chain(it.eligible()).peekable();
+        match complete.peek() {
+            Some(_) => complete.all(is_gone),
+            // The election of the longest log waits for each registered replica.
+            None => {
+                it.replicas.iter().all(is_gone) || it.replicas.iter().any(|id| named.contains(id))
+            }
+        }
+    };
+    image.topics().iter().flat_map(move |topic| {
+        let all = (0..)
+            .zip(topic.partitions())
+            .filter(move |it| awaits_lost_brokers(it.1));
+        all.map(|(index, partition)| (&**topic, index, partition))
+    })
+}
+
+/// Replaces the gone replicas of those partitions. The longest remaining log then leads, with the bucket's records.
+pub(crate) fn abandon(image: &Image, Abandon(named): &Abandon) -> Decision<()> {
+    let cluster = image.cluster();
+    if let Some(id) = named
+        .iter()
+        .find(|id| cluster.broker(**id).is_some_and(|it| !it.fenced))
+    {
+        let why = format!("broker {id} is not gone: it is running");
+        return Err(RequestError::InvalidRequest(why));
+    }
+    let usable = cluster
+        .brokers()
+        .filter(|it| cluster.is_alive(it.id) && !image.is_cordoned(it.id));
+    let mut added: HashMap<_, _> = usable.map(|it| (it.id, 0)).collect();
+    let rack = |id: BrokerId| cluster.broker(id).and_then(|it| it.rack.as_ref());
+    let mut records = Vec::new();
+    for (topic, index, partition) in awaiting_lost_brokers(image, named) {
+        let remaining = partition
+            .replicas
+            .iter()
+            .filter(|id| !is_gone(image, named, **id));
+        let mut replicas: Vec<_> = remaining.copied().collect();
+        while replicas.len() < partition.replication_factor() {
+            let shares_rack = |id| replicas.iter().any(|it| rack(*it) == rack(id));
+            let others = added.iter_mut().filter(|it| !replicas.contains(it.0));
+            let Some((id, count)) = others.min_by_key(|it| (shares_rack(*it.0), *it.1, *it.0))
+            else {
+                break;
+            };
+            *count += 1;
+            replicas.push(*id);
+        }
+        if replicas.is_empty() {
+            let why = "no running broker can take replicas".to_owned();
+            return Err(RequestError::InvalidRequest(why));
+        }
+        let next = PartitionState {
+            replicas: replicas.into_iter().collect(),
+            isr: BrokerList::default(),
+            eligible: BrokerList::default(),
+            leader: None,
+            reassignment: None,
+        };
+        records.push(partitions::record(topic.id(), index, partition, next));
+        // If a gone broker returns after all, it may have the only copy of some records.
+        records.push(Record::AbandonReplicas(topic.id(), index));
+    }
+    Ok((records, ()))
+}
