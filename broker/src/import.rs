@@ -120,7 +120,8 @@ impl Backend for BrokerBackend {
     }
 }
 
-async fn commit(broker: &Broker, (name, offsets): &GroupOffsets) -> Result<Committed, GroupError> {
+async fn commit(broker: &Broker, group: &GroupOffsets) -> Result<Committed, GroupError> {
+    let (name, offsets) = group;
     let query = OffsetFetchQuery {
         group_id: name.clone(),
         topics: None,

@@ -114,9 +114,8 @@ async fn serve(config: BrokerConfig, start: Start) -> Result<(), ServerError> {
     let controller_socket = bind_controller(&config).await?;
     let http_state = HttpState::new(registry.clone(), &config, &clock);
     let health = http_state.health.clone();
-    let background = (&clock, &tasks, &shutdown);
-    let tls = tls::open_tls(&config, &registry, background)?;
-    let http_address = serve_http(&config, &http_state, &tls, background).await?;
+    let tls = tls::open_tls(&config, &registry, &clock, &tasks, &shutdown)?;
+    let http_address = serve_http(&config, &http_state, &tls, &clock, &tasks, &shutdown).await?;
     if !config.settings.is_broker() {
         let node = ControllerNode {
             config,
@@ -375,7 +374,9 @@ async fn serve_http(
     config: &BrokerConfig,
     state: &HttpState,
     contexts: &TlsContexts,
-    (clock, tasks, shutdown): (&Clock, &Tasks, &Shutdown),
+    clock: &Clock,
+    tasks: &Tasks,
+    shutdown: &Shutdown,
 ) -> Result<String, ServerError> {
     let Some(address) = &config.http_listener else {
         return Ok("off".to_owned());
@@ -385,13 +386,13 @@ async fn serve_http(
         .has_https()
         .then(|| tls::open_context(contexts, config, HTTP_LISTENER));
     let scheme = if tls.is_some() { "https" } else { "http" };
-    let background = (clock.clone(), shutdown.clone());
     let served = http::serve(
         listener,
         tls.transpose()?,
         config.clone(),
         state.clone(),
-        background,
+        clock.clone(),
+        shutdown.clone(),
     );
     tasks.spawn("serve HTTP", served);
     Ok(format!("{scheme}://{bound}"))

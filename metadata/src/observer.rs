@@ -64,7 +64,8 @@ impl Observer {
         voters: Vec<VoterAddress>,
         peers: Peers,
         request_timeout: Duration,
-        (tasks, shutdown): (&Tasks, &Shutdown),
+        tasks: &Tasks,
+        shutdown: &Shutdown,
     ) -> Result<Arc<Self>, OpenError> {
         let (cluster_id, status) = find_cluster(&peers, &voters).await;
         if status.contradicts(directory.has_kafka_settings()) && has_no_metadata(directory.path()) {

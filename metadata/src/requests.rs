@@ -141,7 +141,7 @@ requests! {
         |request, image, validator| cluster::register(image, request, validator);
     UpdateListeners(UpdateListeners) -> (), true,
         |request, image, _validator| {
-            cluster::update_listeners(image, (request.id, request.epoch), &request.listeners)
+            cluster::update_listeners(image, request.id, request.epoch, &request.listeners)
         };
     UnfenceBroker(UnfenceBroker) -> (), true,
         |request, image, validator| cluster::unfence(image, request.id, request.epoch, validator);
@@ -157,12 +157,12 @@ requests! {
         };
     AlterPartitions(AlterPartitions) -> Vec<bool>, true,
         |request, image, _validator| {
-            partitions::alter(image, (request.id, request.epoch), &request.partitions)
+            partitions::alter(image, request.id, request.epoch, &request.partitions)
         };
     /// Reports replicas on a failed disk.
     GiveUpReplicas(GiveUpReplicas) -> (), true,
         |request, image, _validator| {
-            partitions::give_up(image, (request.id, request.epoch), &request.partitions, &request.offline)
+            partitions::give_up(image, request.id, request.epoch, &request.partitions, &request.offline)
         };
     ElectLeaders(ElectLeaders) -> Vec<(String, i32, ElectionResult)>, true,
         |request, image, _validator| {

@@ -81,7 +81,7 @@ async fn create_plain(
         replication_factor: -1,
         ..NewTopic::default()
     };
-    create(broker, topic, ("auto.create.topics.enable", principal)).await
+    create(broker, topic, "auto.create.topics.enable", principal).await
 }
 
 /// Returns how many brokers to wait for before creating an internal topic.
@@ -113,7 +113,7 @@ pub(crate) async fn create_internal(broker: &Broker, name: &str) -> Result<(), R
     }
     let max_replicas = i16::try_from(brokers_to_wait_for(broker)).unwrap_or(i16::MAX);
     let topic = internal(name, &broker.config.get(), max_replicas);
-    let created = create(broker, topic, ("a coordinator needs it", "the broker")).await;
+    let created = create(broker, topic, "a coordinator needs it", "the broker").await;
     if let Err(error @ RequestError::InvalidReplicationFactor(_)) = &created
         && WAITING_LOG.pass(broker.clock.monotonic_ms()).is_some()
     {
@@ -184,7 +184,8 @@ fn internal(name: &str, config: &BrokerConfig, max_replicas: i16) -> NewTopic {
 pub(crate) async fn create(
     broker: &Broker,
     topic: NewTopic,
-    (reason, principal): (&str, &str),
+    reason: &str,
+    principal: &str,
 ) -> Result<(), RequestError> {
     match broker.create_topic(topic).await {
         // A concurrent request created the topic first.

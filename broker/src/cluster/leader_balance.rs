@@ -12,7 +12,9 @@ use strandline_metadata::{Election, Metadata};
 pub(crate) fn start(
     metadata: &Metadata,
     config: &BrokerConfig,
-    (clock, tasks, shutdown): (&Clock, &Tasks, &Shutdown),
+    clock: &Clock,
+    tasks: &Tasks,
+    shutdown: &Shutdown,
 ) {
     if !config.is_in_cluster() || !config.settings.auto_leader_rebalance_enable {
         return;

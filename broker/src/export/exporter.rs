@@ -207,7 +207,7 @@ impl Exporter<'_> {
         let config = self.brokers.own.host.config.get();
         let tails = newest
             .tails
-            .find(attempt, (&capture.image, &newest.cut), &config)
+            .find(attempt, &capture.image, &newest.cut, &config)
             .await;
         // Another broker may have been the exporter for a while, but then the metadata has changed.
         if state == newest.state
@@ -227,7 +227,7 @@ impl Exporter<'_> {
         let responses = attempt.on_each(write).await;
         let failure = responses.iter().find_map(|it| it.as_ref().err().cloned());
         let replies = responses.into_iter().flatten().collect();
-        let next = next_cut::combine(&capture.image, (&newest.cut, newest.confirmed_ms), replies);
+        let next = next_cut::combine(&capture.image, &newest.cut, newest.confirmed_ms, replies);
         self.brokers
             .own
             .refused
@@ -349,7 +349,7 @@ fn requests(
     let request = |(id, index), may_join: bool| {
         let log = newest.cut.log(id, index).unwrap_or(&none);
         let mut resume = log.resume(log.complete_ms.unwrap_or(newest.confirmed_ms));
-        resume.join = joins.of((id, index), log).filter(|_| may_join);
+        resume.join = joins.of(id, index, log).filter(|_| may_join);
         if log.uses(&newest.lost) {
             resume.start_over();
         }

@@ -19,7 +19,7 @@ pub(super) async fn report_ends(
     }
     let mut reply = Reply::default();
     for (id, index) in partitions {
-        match tail_end(host, (id, index)).await {
+        match tail_end(host, id, index).await {
             Ok(end) => reply.tails.push((id, index, end)),
             Err(error) => {
                 tracing::warn!(topic_id = %id, partition = index, %error, "cannot read the log of a deleted topic")

@@ -24,11 +24,7 @@ pub(super) struct NextCut {
 }
 
 /// Applies the updates. A partition without one keeps its state, which was current at `confirmed_ms`.
-pub(super) fn combine(
-    image: &Image,
-    (old, confirmed_ms): (&Cut, i64),
-    replies: Vec<Reply>,
-) -> NextCut {
+pub(super) fn combine(image: &Image, old: &Cut, confirmed_ms: i64, replies: Vec<Reply>) -> NextCut {
     let mut objects = old.objects.clone();
     let mut updates = HashMap::new();
     for reply in replies {
@@ -38,10 +34,10 @@ pub(super) fn combine(
     }
     let mut tail = |key, log: &ExportedLog| {
         let is_valid =
-            |it: &Update| invariants::check_update((log, it), &objects, old.number + 1).is_ok();
+            |it: &Update| invariants::check_update(log, it, &objects, old.number + 1).is_ok();
         updates.remove(&key).filter(is_valid)
     };
-    let mut topics = kept_topics(image, (old, confirmed_ms), &mut tail);
+    let mut topics = kept_topics(image, old, confirmed_ms, &mut tail);
     let none = ExportedLog::default();
     let mut set_back = Vec::new();
     let mut refused = Vec::new();
@@ -51,7 +47,7 @@ pub(super) fn combine(
         let next = |(index, state): (i32, &PartitionImage)| {
             let log = old.log(topic.id(), index).unwrap_or(&none);
             let update = updates.remove(&(topic.id(), index)).filter(|update| {
-                let checked = invariants::check_update((log, update), &objects, old.number + 1);
+                let checked = invariants::check_update(log, update, &objects, old.number + 1);
                 let name = || format!("{}-{index}", topic.name());
                 checked.map_err(|why| refused.push((name(), why))).is_ok()
             });
@@ -124,7 +120,8 @@ fn objects_of(log: &ExportedLog) -> impl Iterator<Item = ObjectId> {
 /// Returns the topics in their undo window: the predecessor's state, and the last records that `tail` returns.
 fn kept_topics(
     image: &Image,
-    (old, confirmed_ms): (&Cut, i64),
+    old: &Cut,
+    confirmed_ms: i64,
     tail: &mut impl FnMut((TopicId, i32), &ExportedLog) -> Option<Update>,
 ) -> BTreeMap<TopicId, ExportedTopic> {
     let kept = image.undo().topics().filter(|it| !it.window.is_purging);
@@ -147,7 +144,7 @@ fn kept_topics(
             if let Some(epoch) = epochs.next() {
                 log.complete_ms.get_or_insert(point_ms);
                 let update = tail((kept.topic_id, index), log);
-                finish((image, kept), (index, *epoch), log, update);
+                finish(image, kept, index, *epoch, log, update);
             }
         }
         Some((kept.topic_id, topic))
@@ -157,8 +154,10 @@ fn kept_topics(
 
 /// Makes a deleted partition final if no holder can add to it. Its `complete_ms` then says whether it is whole.
 fn finish(
-    (image, kept): (&Image, &KeptTopicRecord),
-    (index, epoch): (i32, LeaderEpoch),
+    image: &Image,
+    kept: &KeptTopicRecord,
+    index: i32,
+    epoch: LeaderEpoch,
     log: &mut ExportedLog,
     update: Option<Update>,
 ) {

@@ -288,7 +288,7 @@ impl Participant {
         let logs = logs
             .into_iter()
             .filter_map(|(id, index, resume)| Some((captured.get(&(id, index))?, resume)));
-        let written = write::export_all(&self.host, (logs.collect(), tails), packers).await;
+        let written = write::export_all(&self.host, logs.collect(), tails, packers).await;
         let reply = written.map_err(|error| error.to_string())?;
         self.metrics
             .bytes

@@ -273,14 +273,12 @@ impl Schedule<'_> {
 
 async fn beat(brokers: &Brokers, catalogue: &Catalogue, newest: Option<&Newest>) {
     let host = &brokers.own.host;
-    let run = (
-        host.controller.broker_epoch(),
-        brokers.metadata.image().generation(),
-    );
+    let broker_epoch = host.controller.broker_epoch();
+    let generation = brokers.metadata.image().generation();
     let heartbeat = Heartbeat {
         cut: newest.map_or(0, |it| it.cut.number),
         confirmed_ms: newest.map_or(0, |it| it.confirmed_ms),
-        ..heartbeat(&host.config.get(), run)
+        ..heartbeat(&host.config.get(), broker_epoch, generation)
     };
     if let Err(error) = catalogue.beat(heartbeat).await {
         tracing::debug!(%error, "cannot write the heartbeat of the recovery catalogue");
@@ -288,10 +286,7 @@ async fn beat(brokers: &Brokers, catalogue: &Catalogue, newest: Option<&Newest>)
 }
 
 /// Returns the heartbeat of this broker's run, which confirms no cut.
-pub(crate) fn heartbeat(
-    config: &BrokerConfig,
-    (broker_epoch, generation): (i64, u64),
-) -> Heartbeat {
+pub(crate) fn heartbeat(config: &BrokerConfig, broker_epoch: i64, generation: u64) -> Heartbeat {
     // Another broker continues once the controller has fenced this one.
     let failover_ms = match config.is_in_cluster() {
         true => config.settings.broker_session_timeout_ms.into(),

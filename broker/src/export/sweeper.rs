@@ -112,8 +112,9 @@ pub(super) async fn sweep(
     };
     let swept: Result<_, RecoveryError> = async {
         let missing = catalogue.sweep(cut, before_ms).await?;
-        let schedule = (input.since_ms..cut.taken_ms, interval_ms);
-        let damaged = catalogue.scrub(cut, &input.lost, schedule).await;
+        let damaged = catalogue
+            .scrub(cut, &input.lost, input.since_ms..cut.taken_ms, interval_ms)
+            .await;
         Ok(&missing | damaged.as_ref().unwrap_or(&input.lost))
     }
     .await;

@@ -38,7 +38,8 @@ impl Search {
     pub(super) async fn find(
         &mut self,
         attempt: &Attempt<'_>,
-        (image, cut): (&Image, &Cut),
+        image: &Image,
+        cut: &Cut,
         config: &BrokerConfig,
     ) -> Vec<(BrokerId, Key)> {
         self.0.retain(|it| image.undo().topic(it.0.0).is_some());

@@ -37,7 +37,8 @@ struct Lane {
 /// without all of them.
 pub(super) async fn export_all(
     host: &Host,
-    (logs, tails): (Vec<(&Captured, Resume)>, Tails),
+    logs: Vec<(&Captured, Resume)>,
+    tails: Tails,
     packers: Vec<Packer>,
 ) -> Result<Reply, ExportError> {
     let busy = BusyUploads::new(host);
@@ -56,7 +57,7 @@ pub(super) async fn export_all(
             && let Some((phase, it, resume)) = ordered.next()
         {
             running.push(async move {
-                let exported = lane.export(phase, (it, &resume), busy, host).await;
+                let exported = lane.export(phase, it, &resume, busy, host).await;
                 (lane, it, exported)
             });
         }
@@ -114,7 +115,8 @@ impl Lane {
     async fn export(
         &mut self,
         phase: Phase,
-        (captured, resume): (&Captured, &Resume),
+        captured: &Captured,
+        resume: &Resume,
         busy: &Mutex<BusyUploads<'_>>,
         host: &Host,
     ) -> Result<Update, ExportError> {
@@ -136,7 +138,7 @@ async fn export_tails(
     reply: &mut Reply,
 ) -> Result<(), ExportError> {
     for (topic_id, index, resume) in tails {
-        match export_tail(host, (topic_id, index), &resume, packer).await {
+        match export_tail(host, topic_id, index, &resume, packer).await {
             Ok(update) => reply.updates.push((topic_id, index, update)),
             Err(error @ ExportError::Upload(_)) => return Err(error),
             Err(error) => {

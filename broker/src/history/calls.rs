@@ -48,13 +48,10 @@ pub(crate) fn starts(broker: &Broker, keys: &[(TopicId, i32)]) -> Vec<Option<(Of
     Vec::from_iter(keys.iter().map(|key| leaving::starts(followed.get(key)?)))
 }
 
-pub(crate) fn groups_at(
-    broker: &Broker,
-    (topic, offsets): &(String, Vec<(i32, Offset)>),
-) -> Vec<String> {
+pub(crate) fn groups_at(broker: &Broker, topic: &str, offsets: &[(i32, Offset)]) -> Vec<String> {
     let offsets: HashMap<_, _> = offsets.iter().copied().collect();
     let groups = broker.groups.summaries().into_iter().filter(|group| {
-        let mut own = group.offsets.iter().filter(|it| *it.0 == **topic);
+        let mut own = group.offsets.iter().filter(|(name, ..)| **name == *topic);
         own.any(|(_, index, offset)| offsets.get(index).is_some_and(|it| offset >= it))
     });
     groups.map(|it| it.id.to_string()).collect()
@@ -69,7 +66,9 @@ pub(crate) fn only_in_bucket(broker: &Broker, id: TopicId) -> i64 {
 
 pub(crate) async fn producers(
     broker: &Broker,
-    (id, index, offset): (TopicId, i32, Offset),
+    id: TopicId,
+    index: i32,
+    offset: Offset,
 ) -> Result<Vec<u8>, Refusal> {
     let partition = broker.replicas.by_id(id, index).map_err(unavailable)?;
     let read = broker.io.run(move || {

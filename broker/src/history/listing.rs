@@ -72,7 +72,7 @@ pub(crate) async fn add_offsets(broker: &Broker, image: &Image, entries: &mut [U
                 .filter(|_| entry.starts_compaction)
                 .map_or(0, Vec::len);
             for index in (0..).take(partitions) {
-                let view = chain(broker, entry, (entry.topic_id, index)).await?;
+                let view = chain(broker, entry, entry.topic_id, index).await?;
                 if view.manifest().cleaned_end() > view.log_start_offset() {
                     entry.is_compacted = true;
                     break;
@@ -113,7 +113,7 @@ pub(crate) async fn offsets(
         .map_or(0, |it| it.partitions().len());
     let partitions = (0..).take(kept.map_or(live, |it| it.leader_epochs.len()));
     let ranges = stream::iter(partitions).map(|index| async move {
-        let view = chain(broker, entry, (id, index)).await?;
+        let view = chain(broker, entry, id, index).await?;
         let none = ExportedLog::default();
         let Some(kept) = kept else {
             let hidden = image
@@ -135,7 +135,8 @@ pub(crate) async fn offsets(
 async fn chain(
     broker: &Broker,
     entry: &Undoable,
-    (topic_id, partition): (TopicId, i32),
+    topic_id: TopicId,
+    partition: i32,
 ) -> Result<ManifestView, Refusal> {
     let tier = broker
         .replicas

@@ -50,8 +50,10 @@ pub(crate) fn records_deleted(partition: &TopicPartition, below_offset: Offset, 
 
 /// Logs the old and new values of the settings that a request has changed.
 pub(crate) fn settings_changed(
-    (resource, alteration): &(ConfigResource, ConfigAlteration),
-    (before, after): (&Image, &Image),
+    resource: &ConfigResource,
+    alteration: &ConfigAlteration,
+    before: &Image,
+    after: &Image,
     principal: &str,
 ) {
     let old = before.configs().get(resource);

@@ -263,7 +263,11 @@ pub(crate) fn local_log(broker: &Broker, topic: &TopicImage, index: i32) -> Loca
 }
 
 fn missing(broker: &Broker) -> Findings {
-    let me = (broker.node_id, broker.broker_epoch);
     let log = |topic: &TopicImage, index| local_log(broker, topic, index);
-    readiness::missing(&broker.metadata.image(), me, log)
+    readiness::missing(
+        &broker.metadata.image(),
+        broker.node_id,
+        broker.broker_epoch,
+        log,
+    )
 }

@@ -76,7 +76,8 @@ pub(crate) async fn serve(
     tls: Option<Arc<TlsContext>>,
     config: BrokerConfig,
     state: HttpState,
-    (clock, shutdown): (Clock, Shutdown),
+    clock: Clock,
+    shutdown: Shutdown,
 ) {
     let audit = Arc::clone(&state.audit);
     let access = Arc::new(Access::new(&config.strandline, &state.metrics, audit));

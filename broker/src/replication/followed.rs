@@ -116,7 +116,8 @@ impl Followed {
     /// Like [`Followed::update`] after the restart of one log, but visits no other partition if it can.
     pub(crate) fn replace(
         &self,
-        (old, new): (&Arc<Partition>, &Arc<Partition>),
+        old: &Arc<Partition>,
+        new: &Arc<Partition>,
         replicas: &ReplicaManager,
         zones: &Zones,
     ) {

@@ -197,7 +197,6 @@ impl Fetcher {
         max_wait: Option<Duration>,
     ) -> Option<Result<Option<FetchResponse>, CallError>> {
         let clock = &self.broker.clock;
-        let me = (self.broker.node_id, self.broker.broker_epoch);
         // Under a test's clock, even a brief wait may never end.
         let is_changing =
             !clock.is_manual() && self.changed_at.is_some_and(|at| clock.since(at) < CHANGING);
@@ -206,7 +205,14 @@ impl Fetcher {
             .chain(is_changing.then_some(BRIEF_WAIT))
             .min();
         let round_bytes = self.link.round_bytes();
-        let request = session::request(&mut self.session, settings, me, max_wait, round_bytes);
+        let request = session::request(
+            &mut self.session,
+            settings,
+            self.broker.node_id,
+            self.broker.broker_epoch,
+            max_wait,
+            round_bytes,
+        );
         let limit = millis_or_zero(settings.replica_socket_timeout_ms);
         let abandon = async {
             self.led.changed().await;
@@ -425,8 +431,9 @@ impl Fetcher {
                 .map_err(|e| e.to_string())?
                 .map_err(|e| e.to_string())
         });
-        let place = (key(partition), &*partition.log.log_dir());
-        match self.disk_steps.run(place, step, &self.broker.clock).await {
+        let dir = partition.log.log_dir();
+        let clock = &self.broker.clock;
+        match self.disk_steps.run(key(partition), &dir, step, clock).await {
             Some(Ok(())) => Outcome::Done,
             Some(Err(error)) => self.failed(partition, &error),
             None => Outcome::Wait(STEP_WAIT),

@@ -19,7 +19,7 @@ use crate::observability::http::HttpState;
 use crate::server::error::ServerError;
 use crate::server::formation::Gate;
 use crate::server::joining_access;
-use crate::server::metadata::open_metadata;
+use crate::server::metadata::{TaskContext, open_metadata};
 use crate::server::security::{flush_audit, open_security};
 use crate::server::stop::begin_stop;
 
@@ -46,20 +46,39 @@ impl ControllerNode {
         let address = self.config.controller_listener.clone();
         let data = self.config.metadata_log_dir.clone();
         let live = Arc::new(LiveConfig::new(self.config));
-        let background = (&self.clock, &self.tasks, &self.shutdown);
-        let security = open_security(&live.get(), self.tls, registry, background)?;
+
+        let security = open_security(
+            &live.get(),
+            self.tls,
+            registry,
+            &self.clock,
+            &self.tasks,
+            &self.shutdown,
+        )?;
         self.http.0.set_audit(&security.authorization.audit);
         let gate = Gate::new(live.get(), &self.clock);
+        let context = TaskContext {
+            clock: &self.clock,
+            tasks: &self.tasks,
+            shutdown: &self.shutdown,
+        };
+        let health = &self.http.0.health;
         let metadata = tokio::select! {
-            opened = open_metadata(&live, self.socket, &security, (&gate, &self.http.0.health), background) => opened?,
+            opened = open_metadata(&live, self.socket, &security, &gate, health, context) => opened?,
             () = &mut stop => {
                 tracing::info!("stopped during startup");
                 return Ok(());
             }
         };
         joining_access::warn_of_open_controller(&metadata.image(), &live.get());
-        leader_balance::start(&metadata, &live.get(), background);
-        follow_settings(&metadata, &live, background);
+        leader_balance::start(
+            &metadata,
+            &live.get(),
+            &self.clock,
+            &self.tasks,
+            &self.shutdown,
+        );
+        follow_settings(&metadata, &live, &self.tasks, &self.shutdown);
         let (http, http_shown) = self.http;
         let listens = address.map_or_else(String::new, |address| address.to_string());
         let cluster = metadata.cluster_id().to_owned();
@@ -109,7 +128,9 @@ impl ControllerNode {
 fn follow_settings(
     metadata: &Metadata,
     live: &Arc<LiveConfig>,
-    (_, tasks, shutdown): (&Clock, &Tasks, &Shutdown),
+
+    tasks: &Tasks,
+    shutdown: &Shutdown,
 ) {
     let live = Arc::clone(live);
     let mut images = metadata.subscribe();

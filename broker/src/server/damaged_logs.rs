@@ -28,8 +28,10 @@ pub(super) struct Unloaded {
 impl Unloaded {
     /// Repairs and loads the logs that have failed.
     pub(super) async fn after_repairs(
-        (dirs, failed): (&LogDirs, Vec<FailedLog>),
-        (image, live): (Arc<Image>, &Arc<LiveConfig>),
+        dirs: &LogDirs,
+        failed: Vec<FailedLog>,
+        image: Arc<Image>,
+        live: &Arc<LiveConfig>,
         tier: Option<&RemoteTier>,
         io: &Pool,
     ) -> Self {
@@ -52,8 +54,7 @@ impl Unloaded {
                     .cleanup_policy
                     .compact;
                 let has_answers =
-                    repair::repair_unloaded(dir, (&partition, topic.id()), is_dense, tier, io)
-                        .await;
+                    repair::repair_unloaded(dir, &partition, topic.id(), is_dense, tier, io).await;
                 let is_replicated = topic
                     .partition(partition.partition)
                     .is_some_and(|it| it.replicas.len() > 1);
@@ -63,11 +64,8 @@ impl Unloaded {
             let id = partition.clone();
             let image = Arc::clone(&image);
             let live = Arc::clone(live);
-            let load = move || {
-                of.load_again(&id, &|it, topic_id| {
-                    config_of(&image, &live, (it, topic_id))
-                })
-            };
+            let load =
+                move || of.load_again(&id, &|it, topic_id| config_of(&image, &live, it, topic_id));
             match io.run(load).await.unwrap_or(Err(LogError::Closed)) {
                 Ok(()) => {}
                 Err(error @ LogError::Corrupt { .. }) if may_give_up => {

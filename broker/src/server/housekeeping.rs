@@ -258,8 +258,13 @@ pub(crate) fn start(broker: &Arc<Broker>, shutdown: &Shutdown) {
         },
     );
     every(broker, shutdown, SPACE_CHECK_INTERVAL, free_full_disks);
-    let background = (&broker.clock, &broker.tasks, shutdown);
-    leader_balance::start(&broker.metadata, &broker.config.get(), background);
+    leader_balance::start(
+        &broker.metadata,
+        &broker.config.get(),
+        &broker.clock,
+        &broker.tasks,
+        shutdown,
+    );
     give_back_memory(broker, shutdown);
     limit_freed_memory(broker, shutdown);
 }

@@ -80,7 +80,7 @@ pub(super) async fn open_logs(
     let live = Arc::clone(live);
     let opened = io.run(move || {
         let mut dirs = LogDirs::open(&config.log_dirs, &options)?;
-        let loaded = dirs.load(&|partition, id| config_of(&image, &live, (partition, id)))?;
+        let loaded = dirs.load(&|partition, id| config_of(&image, &live, partition, id))?;
         dirs.remove_strays(&|topic_id| image.topics().was_removed(topic_id));
         Ok((dirs, loaded))
     });
@@ -103,7 +103,8 @@ pub(super) async fn open_logs(
 pub(super) fn config_of(
     image: &Image,
     live: &LiveConfig,
-    (partition, topic_id): (&TopicPartition, TopicId),
+    partition: &TopicPartition,
+    topic_id: TopicId,
 ) -> Option<LogConfig> {
     let topic = image
         .topics()
@@ -111,7 +112,7 @@ pub(super) fn config_of(
         .filter(|it| it.id() == topic_id);
     let topic = match topic.and_then(|it| it.partition(partition.partition)) {
         Some(_) => topic_config(image, &partition.topic, &live.get()),
-        None => kept_config(image, (topic_id, partition.partition), &live.get())?,
+        None => kept_config(image, topic_id, partition.partition, &live.get())?,
     };
     Some(log_config(&topic, live.producer_id_expiration_ms()))
 }

@@ -25,14 +25,28 @@ use crate::server::security::NodeSecurity;
 use crate::server::split_brain;
 use crate::server::tls::Admission;
 
+/// What the background work of the metadata runs with.
+#[derive(Clone, Copy)]
+pub(super) struct TaskContext<'a> {
+    pub(super) clock: &'a Clock,
+    pub(super) tasks: &'a Tasks,
+    pub(super) shutdown: &'a Shutdown,
+}
+
 /// Opens the metadata and applies its dynamic settings.
 pub(super) async fn open_metadata(
     live: &Arc<LiveConfig>,
     controller: Option<TcpListener>,
     security: &NodeSecurity,
-    (gate, health): (&Arc<Gate>, &Health),
-    (clock, tasks, shutdown): (&Clock, &Tasks, &Shutdown),
+    gate: &Arc<Gate>,
+    health: &Health,
+    context: TaskContext<'_>,
 ) -> Result<Metadata, ServerError> {
+    let TaskContext {
+        clock,
+        tasks,
+        shutdown,
+    } = context;
     let config = live.get();
     check_directory(&config)?;
     check_sasl(&config, &security.sasl_metrics)?;

@@ -36,9 +36,8 @@ async fn ask(config: &BrokerConfig) -> Option<bool> {
     let tasks = Tasks::new();
     let shutdown = Shutdown::new();
     let registry = MetricsRegistry::new();
-    let background = (&clock, &tasks, &shutdown);
-    let tls = open_tls(config, &registry, background).ok()?;
-    let security = open_security(config, tls, &registry, background).ok()?;
+    let tls = open_tls(config, &registry, &clock, &tasks, &shutdown).ok()?;
+    let security = open_security(config, tls, &registry, &clock, &tasks, &shutdown).ok()?;
     let listener = ControllerListener::open(config, &security, &Health::default(), &clock).ok()?;
     let cluster = cluster_options(config, None, listener.map(|it| it as _), &tasks, &shutdown);
     Some(has_legacy_quorum(BrokerId(config.settings.node_id), &cluster, &clock).await)

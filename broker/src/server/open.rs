@@ -44,7 +44,7 @@ use crate::server::first_start;
 use crate::server::formation::Gate;
 use crate::server::housekeeping;
 use crate::server::logs::open_logs;
-use crate::server::metadata::open_metadata;
+use crate::server::metadata::{TaskContext, open_metadata};
 use crate::server::registration::{Run, begin_run};
 use crate::server::security::{NodeSecurity, open_security};
 use crate::server::tier::{open_parcels, open_tier};
@@ -101,11 +101,16 @@ pub(crate) async fn open(
     let metrics = BrokerMetrics::register(registry);
     let network_metrics = NetworkMetrics::register(registry);
     let live = Arc::new(LiveConfig::new(config));
-    let background = (&clock, &tasks, shutdown);
-    let security = open_security(&live.get(), sockets.tls, registry, background)?;
+    let security = open_security(&live.get(), sockets.tls, registry, &clock, &tasks, shutdown)?;
     let expects_store = first_start::check_store(&live.get(), &clock).await?;
-    let start @ (gate, _) = (&Gate::new(live.get(), &clock), health);
-    let metadata = open_metadata(&live, sockets.controller, &security, start, background).await?;
+    let gate = &Gate::new(live.get(), &clock);
+    let context = TaskContext {
+        clock: &clock,
+        tasks: &tasks,
+        shutdown,
+    };
+    let metadata =
+        open_metadata(&live, sockets.controller, &security, gate, health, context).await?;
     let config = live.get();
     let cluster_id = metadata.cluster_id().to_owned();
     let own_tier = || open_tier(&config, &cluster_id, registry, &clock);
@@ -218,12 +223,26 @@ impl<'a> Storage<'a> {
             bucket_check::check_at_start(&config, metadata, tier.as_deref(), gate, expects_store),
             open_logs(&live, metadata, node_id, &io, &clock)
         )?;
-        let known = (metadata.image(), &live);
-        let unloaded =
-            Unloaded::after_repairs((&log_dirs, failed), known, tier.as_deref(), &io).await;
+        let unloaded = Unloaded::after_repairs(
+            &log_dirs,
+            failed,
+            metadata.image(),
+            &live,
+            tier.as_deref(),
+            &io,
+        )
+        .await;
         health.set(Phase::Starting("registering and opening the partitions"));
-        let dirs = (&*log_dirs, unloaded.has_hopeless());
-        let (run, unsettled_replicas) = begin_run(metadata, &config, clients, dirs, bucket).await?;
+
+        let (run, unsettled_replicas) = begin_run(
+            metadata,
+            &config,
+            clients,
+            &log_dirs,
+            unloaded.has_hopeless(),
+            bucket,
+        )
+        .await?;
         let broken = unloaded.set_aside();
         let settings = Arc::clone(&live);
         let dirs = Arc::clone(&log_dirs);
@@ -273,8 +292,14 @@ fn controller(
     let (applied_sender, applied) = watch::channel(-1);
     let metadata = metadata.clone();
     let clock = clock.clone();
-    let registered = (run.broker_epoch, run.token);
-    let controller = Controller::new(metadata, node_id, registered, applied, clock);
+    let controller = Controller::new(
+        metadata,
+        node_id,
+        run.broker_epoch,
+        run.token,
+        applied,
+        clock,
+    );
     (Arc::new(controller), applied_sender)
 }
 

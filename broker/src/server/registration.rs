@@ -44,13 +44,14 @@ pub(super) async fn begin_run(
     metadata: &Metadata,
     config: &BrokerConfig,
     sockets: &[BoundListener],
-    (log_dirs, has_damaged_log): (&LogDirs, bool),
+    log_dirs: &LogDirs,
+    has_damaged_log: bool,
     bucket: Option<(&RemoteTier, CheckedBucket)>,
 ) -> Result<(Run, UnsettledReplicas), ServerError> {
     let node_id = BrokerId(config.settings.node_id);
     joining_access::check_broker(&metadata.image(), config, log_dirs)?;
     let registered = metadata.image().cluster().broker(node_id).map(|b| b.epoch);
-    let previous = previous_run(metadata, (node_id, registered), log_dirs, bucket.as_ref()).await;
+    let previous = previous_run(metadata, node_id, registered, log_dirs, bucket.as_ref()).await;
     let last_epoch = previous.epoch;
     let has_ended = previous.has_ended;
     let in_bucket = bucket.as_ref().and_then(|(_, found)| found.last_run);
@@ -60,7 +61,8 @@ pub(super) async fn begin_run(
     let has_instance_disks = config.strandline.instance_disks_enable;
     let unsettled_replicas = UnsettledReplicas::assess(
         log_dirs,
-        (&metadata.image(), node_id),
+        &metadata.image(),
+        node_id,
         previous,
         has_instance_disks,
     );
@@ -120,7 +122,8 @@ pub(super) async fn begin_run(
 /// Combines the broker's last registration with the bucket's record of its last run.
 async fn previous_run(
     metadata: &Metadata,
-    (node_id, registered): (BrokerId, Option<i64>),
+    node_id: BrokerId,
+    registered: Option<i64>,
     dirs: &LogDirs,
     bucket: Option<&(&RemoteTier, CheckedBucket)>,
 ) -> PreviousRun {
@@ -156,7 +159,7 @@ async fn is_rolled_back(
         .await
         .ok()
         .flatten();
-    cut.is_some_and(|cut| completeness::is_before_cut(dirs, (&metadata.image(), node_id), &cut))
+    cut.is_some_and(|cut| completeness::is_before_cut(dirs, &metadata.image(), node_id, &cut))
 }
 
 fn directory_ids(log_dirs: &LogDirs) -> Vec<uuid::Uuid> {

@@ -27,7 +27,9 @@ pub(super) fn open_security(
     config: &BrokerConfig,
     tls: Arc<TlsContexts>,
     registry: &MetricsRegistry,
-    (clock, tasks, shutdown): (&Clock, &Tasks, &Shutdown),
+    clock: &Clock,
+    tasks: &Tasks,
+    shutdown: &Shutdown,
 ) -> Result<NodeSecurity, ServerError> {
     let path = config.strandline.audit_log_file.as_deref();
     let audit = AuditLog::open(path.map(Path::new), registry, clock.clone()).map_err(|source| {

@@ -150,13 +150,13 @@ impl SplitBrainCheck<'_> {
         if (has_waited || has_moved)
             && let Some((old, _)) = catalogue.heartbeat().await?
         {
-            let run = (broker_epoch, self.metadata.image().generation());
+            let generation = self.metadata.image().generation();
             let (cut, confirmed_ms) = old.map_or((0, 0), |it| (it.cut, it.confirmed_ms));
             catalogue
                 .beat(Heartbeat {
                     cut,
                     confirmed_ms,
-                    ..export::heartbeat(self.config, run)
+                    ..export::heartbeat(self.config, broker_epoch, generation)
                 })
                 .await?;
         }

@@ -160,7 +160,7 @@ pub(super) fn start_tiering(broker: &Broker, registry: &MetricsRegistry, shutdow
         .map(|it| Catalog::new(it, host.clock.clone()));
     let tables = Tables::new(host, metadata, lake, catalog, shutdown);
     let tables = broker.tables.get_or_init(|| tables);
-    work::start(host, metadata, (tables, &broker.cleaner), shutdown);
+    work::start(host, metadata, tables, &broker.cleaner, shutdown);
 }
 
 /// Returns `None` if the broker has no Iceberg catalogue.

@@ -19,7 +19,9 @@ use crate::server::error::ServerError;
 pub(super) fn open_tls(
     config: &BrokerConfig,
     registry: &MetricsRegistry,
-    (clock, tasks, shutdown): (&Clock, &Tasks, &Shutdown),
+    clock: &Clock,
+    tasks: &Tasks,
+    shutdown: &Shutdown,
 ) -> Result<Arc<TlsContexts>, ServerError> {
     let contexts = Arc::new(TlsContexts::new(registry, clock.clone()));
     for listener in config.tls_listeners() {

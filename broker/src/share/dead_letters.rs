@@ -106,7 +106,7 @@ async fn write(broker: &Broker, queue: &Queue, due: &[DeadLetters]) -> Result<Of
     if settings.deadletterqueue_copy_record_enable
         && let Some(authorizer) = &broker.authorization.authorizer
         && let Some(owner) =
-            owner::gaining_access(authorizer, &image, group_id, (&source.id.topic, name))
+            owner::gaining_access(authorizer, &image, group_id, &source.id.topic, name)
     {
         return Err(Error::Owner(owner.to_string()));
     }

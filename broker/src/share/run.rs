@@ -31,7 +31,8 @@ impl Run {
     pub(crate) fn new(
         offset: Offset,
         isolation: IsolationLevel,
-        (parts, is_remote): (Vec<Part>, bool),
+        parts: Vec<Part>,
+        is_remote: bool,
         aborted: &[Aborted],
     ) -> Result<Self, PartitionError> {
         let mut run = Self {
@@ -63,11 +64,12 @@ impl Run {
                         header.attributes.compression(),
                         Ok(Compression::Zstd | Compression::None)
                     );
-                run.extend(header.base_offset, None, (index, position));
+                run.extend(header.base_offset, None, index, position);
                 run.extend(
                     header.next_offset(),
                     has_records.then(|| (header.size_in_bytes(), is_joined)),
-                    (index, position),
+                    index,
+                    position,
                 );
                 position += header.size_in_bytes();
             }
@@ -165,7 +167,7 @@ impl Run {
             + size_of_val(&*self.places)
     }
 
-    fn extend(&mut self, end: Offset, batch: Option<(usize, bool)>, place: (usize, usize)) {
+    fn extend(&mut self, end: Offset, batch: Option<(usize, bool)>, part: usize, position: usize) {
         let bytes = batch.map(|it| it.0);
         let is_joined = batch.is_some_and(|it| it.1);
         if end <= self.offsets.end {
@@ -180,7 +182,7 @@ impl Run {
                     bytes,
                     is_joined,
                 });
-                self.places.push(place);
+                self.places.push((part, position));
             }
         }
     }

@@ -87,15 +87,22 @@ impl ShareStates {
         sender: Option<&Sender>,
         requests: Vec<Routed>,
     ) -> Vec<StateReply> {
-        join_all(requests.into_iter().map(|it| self.execute(sender, it))).await
+        let execute = |(index, key, request)| self.execute(sender, index, key, request);
+        join_all(requests.into_iter().map(execute)).await
     }
 
     /// Executes a request of another broker, or of this one.
     ///
     /// A late deletion or reset would destroy newer state. So the sender must still coordinate the
     /// group, and none of its later requests may have run (SG-24).
-    async fn execute(&self, sender: Option<&Sender>, (index, key, request): Routed) -> StateReply {
-        let is_order = matches!(
+    async fn execute(
+        &self,
+        sender: Option<&Sender>,
+        index: i32,
+        key: ShareKey,
+        request: StateRequest,
+    ) -> StateReply {
+        let is_action = matches!(
             request,
             StateRequest::Ensure { .. } | StateRequest::Reset { .. } | StateRequest::Delete
         );
@@ -108,7 +115,7 @@ impl ShareStates {
                 )
             };
             sender.is_none_or(|it| self.order.run(it, || ()).is_some())
-                && (!is_order
+                && (!is_action
                     || coordinator() == Some(sender.map_or(self.node_id, |it| it.broker_id)))
         };
         self.local.submit(index, key, request, is_current).await
@@ -117,7 +124,7 @@ impl ShareStates {
     async fn attempt(&self, key: ShareKey, request: StateRequest) -> StateReply {
         match self.route(&key) {
             Some((index, Some(leader))) if leader == self.node_id => {
-                self.execute(None, (index, key, request)).await
+                self.execute(None, index, key, request).await
             }
             Some((index, Some(leader))) => {
                 let send = |requests| self.send(leader, requests);

@@ -113,7 +113,7 @@ fn gain(model: &Model<'_>, scale: &Scale, at: usize, pair: Pair) -> Result<f64, 
         return Err(Obstacle::NoGain);
     }
     let spares_traffic = match pair.goal {
-        Goal::Bytes => scale.traffic.allows(model, at, (pair.from, pair.to)),
+        Goal::Bytes => scale.traffic.allows(model, at, pair.from, pair.to),
         _ => scale.traffic.ignores(model, at, Shift::Replica, pair.from),
     };
     if !spares_traffic {

@@ -101,7 +101,7 @@ fn catch_up(cluster: &mut Cluster, count: usize) {
 }
 
 /// Plans and moves until nothing can be started. Each round finishes only some of the running moves.
-fn settle(cluster: &mut Cluster, options: Options, (limit, finished): (usize, usize)) -> Plan {
+fn settle(cluster: &mut Cluster, options: Options, limit: usize, finished: usize) -> Plan {
     for _ in 0..2000 {
         let plan = plan(cluster, options);
         check(cluster, &plan);
@@ -285,7 +285,7 @@ fn large_and_small_partitions_are_exchanged() {
     for partition in &mut cluster.partitions[..8] {
         partition.size = Some(untiered(10 * GIB));
     }
-    let plan = settle(&mut cluster, BALANCE, (1, 1));
+    let plan = settle(&mut cluster, BALANCE, 1, 1);
     assert!(spread(&plan, |it| it.replicas) == 0 && spread(&plan, |it| it.local_bytes) == 0);
 }
 
@@ -307,7 +307,7 @@ fn a_new_broker_gets_its_share_of_each_topic_and_of_the_leaders() {
     for partition in &mut cluster.partitions[12..] {
         partition.topic = TopicName::new("u").unwrap();
     }
-    let plan = settle(&mut cluster, BALANCE, (4, 3));
+    let plan = settle(&mut cluster, BALANCE, 4, 3);
     assert!(spread(&plan, |it| it.replicas) == 0 && spread(&plan, |it| it.leaders) == 0);
     let has_new = |it: &&Partition| it.state.replicas.contains(&BrokerId(3));
     assert_eq!(cluster.partitions[..12].iter().filter(has_new).count(), 9);
@@ -347,7 +347,7 @@ proptest! {
         rooms in prop::collection::vec(select(vec![0, 15 * GIB, 1 << 50, 1 << 50]), 6),
         down in 0_usize..12,
         must_balance: bool,
-        pace in any_pace(),
+        (limit, finished) in any_pace(),
     ) {
         for (broker, (placement, room)) in cluster.brokers.iter_mut().zip(placements.into_iter().zip(rooms)) {
             (broker.placement, broker.room_bytes) = (placement, Some(room));
@@ -357,7 +357,7 @@ proptest! {
         }
         let options = Options { must_balance, ..BALANCE };
         prop_assert_eq!(plan(&cluster, options), plan(&cluster.clone(), options));
-        let plan = settle(&mut cluster, options, pace);
+        let plan = settle(&mut cluster, options, limit, finished);
         for broker in plan.brokers.iter().filter(|it| it.placement == Placement::Draining) {
             let skipped = plan.skipped.iter().filter(|it| it.broker == broker.id && it.goal == Goal::Drain);
             prop_assert_eq!(skipped.map(|it| it.partitions).sum::<u64>(), broker.before.replicas);
@@ -365,17 +365,17 @@ proptest! {
     }
 
     #[test]
-    fn a_drain_empties_a_broker_and_moves_nothing_else(cluster in any_cluster("[abc]{4,6}", GIB), pace in any_pace()) {
+    fn a_drain_empties_a_broker_and_moves_nothing_else(cluster in any_cluster("[abc]{4,6}", GIB), (limit, finished) in any_pace()) {
         let mut after = draining(cluster.clone(), 0);
-        prop_assert_eq!(settle(&mut after, DRAIN, pace).brokers[0].before.replicas, 0);
+        prop_assert_eq!(settle(&mut after, DRAIN, limit, finished).brokers[0].before.replicas, 0);
         for (old, new) in cluster.partitions.iter().zip(&after.partitions) {
             prop_assert!(old.state.replicas.iter().all(|id| id.0 == 0 || new.state.replicas.contains(id)));
         }
     }
 
     #[test]
-    fn balancing_uses_all_racks_and_elects_the_preferred_leaders(mut cluster in any_cluster("[abc]{2,6}", 20 * GIB), pace in any_pace()) {
-        prop_assert!(settle(&mut cluster, BALANCE, pace).is_settled());
+    fn balancing_uses_all_racks_and_elects_the_preferred_leaders(mut cluster in any_cluster("[abc]{2,6}", 20 * GIB), (limit, finished) in any_pace()) {
+        prop_assert!(settle(&mut cluster, BALANCE, limit, finished).is_settled());
         let racks: BTreeSet<_> = cluster.brokers.iter().map(|it| &it.rack).collect();
         for Partition { state, .. } in &cluster.partitions {
             let used: BTreeSet<_> = state.replicas.iter().map(|id| &cluster.brokers[id.0 as usize].rack).collect();
@@ -385,8 +385,8 @@ proptest! {
     }
 
     #[test]
-    fn small_partitions_in_one_rack_are_spread_evenly(mut cluster in any_cluster("a{2,6}", 1 << 20), pace in any_pace()) {
-        let plan = settle(&mut cluster, Options { tolerance_percent: 0, ..BALANCE }, pace);
+    fn small_partitions_in_one_rack_are_spread_evenly(mut cluster in any_cluster("a{2,6}", 1 << 20), (limit, finished) in any_pace()) {
+        let plan = settle(&mut cluster, Options { tolerance_percent: 0, ..BALANCE }, limit, finished);
         prop_assert!(spread(&plan, |it| it.replicas) <= 1);
     }
 }

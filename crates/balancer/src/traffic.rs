@@ -53,18 +53,19 @@ pub(crate) fn plan(model: &mut Model<'_>) {
                 exhausted.insert(pair);
                 continue;
             };
-            push(model, at, shift, pair);
+            let (from, to) = pair;
+            push(model, at, shift, from, to);
             if let Some(at) = back {
-                push(model, at, shift, (pair.1, pair.0));
+                push(model, at, shift, to, from);
             }
-            let is_changed = |id| id == pair.0 || id == pair.1;
+            let is_changed = |id| id == from || id == to;
             exhausted.retain(|it| !is_changed(it.0) && !is_changed(it.1));
             band = means.tolerance;
         }
     }
 }
 
-fn push(model: &mut Model<'_>, at: usize, shift: Shift, (from, to): Pair) {
+fn push(model: &mut Model<'_>, at: usize, shift: Shift, from: BrokerId, to: BrokerId) {
     let replicas = model.partition(at).target();
     match shift {
         Shift::Leader => model.push(at, &with_leader(replicas, to), Goal::Leaders),
@@ -119,7 +120,13 @@ impl Means {
     }
 
     /// Returns `true` if the move of a replica does not harm the traffic, so that nothing undoes it.
-    pub(crate) fn allows(&self, model: &Model<'_>, at: usize, (from, to): Pair) -> bool {
+    pub(crate) fn allows(
+        &self,
+        model: &Model<'_>,
+        at: usize,
+        from: BrokerId,
+        to: BrokerId,
+    ) -> bool {
         let moved = self.moved(model, at, Shift::Replica, from);
         let from = self.excess(model, from);
         let to = self.excess(model, to);
@@ -189,7 +196,8 @@ impl Means {
         shift: Shift,
         pair: Pair,
     ) -> Option<(usize, Option<usize>)> {
-        let gap = minus(self.excess(model, pair.0), self.excess(model, pair.1));
+        let (from, to) = pair;
+        let gap = minus(self.excess(model, from), self.excess(model, to));
         let best = |all: &mut dyn Iterator<Item = (Loads, (usize, Option<usize>))>| {
             let gains = all
                 .filter(|it| !is_quiet(it.0))
@@ -199,7 +207,7 @@ impl Means {
                 .max_by(|a, b| a.0.total_cmp(&b.0))
                 .map(|it| it.1)
         };
-        let there = self.candidates(model, shift, pair);
+        let there = self.candidates(model, shift, from, to);
         best(&mut there.iter().map(|(at, moved)| (*moved, (*at, None)))).or_else(|| {
             let sample = |all: Vec<_>| {
                 Vec::from_iter(
@@ -209,7 +217,7 @@ impl Means {
                 )
             };
             let there = sample(there);
-            let back = sample(self.candidates(model, shift, (pair.1, pair.0)));
+            let back = sample(self.candidates(model, shift, to, from));
             let both = there.iter().flat_map(|a| {
                 back.iter()
                     .map(move |b| (minus(a.1, b.1), (a.0, Some(b.0))))
@@ -219,7 +227,13 @@ impl Means {
         })
     }
 
-    fn candidates(&self, model: &Model<'_>, shift: Shift, (from, to): Pair) -> Vec<(usize, Loads)> {
+    fn candidates(
+        &self,
+        model: &Model<'_>,
+        shift: Shift,
+        from: BrokerId,
+        to: BrokerId,
+    ) -> Vec<(usize, Loads)> {
         let all = model
             .node(from)
             .partitions

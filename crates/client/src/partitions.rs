@@ -204,13 +204,23 @@ pub async fn list_offsets(
 /// The id may be zero, and the epoch -1.
 pub type Wanted<'a> = (&'a str, TopicId, i32, LeaderEpoch, Offset);
 
-/// Fetches once from one leader, with limits on the wait in ms, and on the bytes of each
-/// partition and of all. The response has either the topics' names or their ids.
+/// How long a fetch may wait, and how much it may return.
+#[derive(Debug, Clone, Copy)]
+pub struct FetchLimits {
+    /// The longest wait for records.
+    pub wait_ms: i32,
+    /// The limit for each partition.
+    pub partition_bytes: i32,
+    /// The limit for the whole response.
+    pub max_bytes: i32,
+}
+
+/// Fetches once from one leader. The response has either the topics' names or their ids.
 pub async fn fetch(
     client: &impl Client,
     leader: i32,
     wanted: Vec<Wanted<'_>>,
-    limits: (i32, i32, i32),
+    limits: FetchLimits,
     is_committed: bool,
 ) -> Result<FetchResponse> {
     let has_ids = wanted.iter().all(|it| !it.1.is_zero());
@@ -235,7 +245,7 @@ pub async fn fetch_changes<S: BuildHasher>(
     leader: i32,
     session: &mut Session<SessionKey, (LeaderEpoch, Offset)>,
     positions: HashMap<SessionKey, (LeaderEpoch, Offset), S>,
-    limits: (i32, i32, i32),
+    limits: FetchLimits,
 ) -> Result<Option<FetchResponse>> {
     let is_full = session.begin_request();
     let has_ids = positions.keys().all(|it| !it.1.is_zero());
@@ -284,7 +294,7 @@ pub async fn fetch_changes<S: BuildHasher>(
 fn fetch_request(
     base: FetchRequest,
     mut wanted: Vec<Wanted<'_>>,
-    (wait_ms, partition_bytes, max_bytes): (i32, i32, i32),
+    limits: FetchLimits,
 ) -> FetchRequest {
     // The first partitions can fill the response, so they take turns.
     let first = strandline_env::random::<u32>() as usize % wanted.len().max(1);
@@ -295,15 +305,15 @@ fn fetch_request(
                 .with_partition(index)
                 .with_current_leader_epoch(epoch)
                 .with_fetch_offset(offset)
-                .with_partition_max_bytes(partition_bytes)
+                .with_partition_max_bytes(limits.partition_bytes)
         });
         FetchTopic::default()
             .with_topic(string(same[0].0).into())
             .with_topic_id(same[0].1.0)
             .with_partitions(partitions.collect())
     });
-    base.with_max_wait_ms(wait_ms)
+    base.with_max_wait_ms(limits.wait_ms)
         .with_min_bytes(1)
-        .with_max_bytes(max_bytes)
+        .with_max_bytes(limits.max_bytes)
         .with_topics(topics.collect())
 }

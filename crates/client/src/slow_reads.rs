@@ -11,7 +11,7 @@ use strandline_wire::messages::fetch_response::PartitionData;
 
 use crate::client::Client;
 use crate::error::{Error, Result, check, incomplete};
-use crate::partitions::{EARLIEST_LOCAL, Place, fetch, list_offsets};
+use crate::partitions::{EARLIEST_LOCAL, FetchLimits, Place, fetch, list_offsets};
 
 /// How long a fetch waits at first.
 pub const FIRST_WAIT_MS: i32 = 250;
@@ -51,7 +51,11 @@ impl<C: Client> PartitionReader<'_, C> {
     ) -> Result<PartitionData> {
         let (topic, index, route) = self.place;
         let wanted = vec![(topic, TopicId::ZERO, index, route.epoch, offset)];
-        let limits = (wait_ms, max_bytes, max_bytes);
+        let limits = FetchLimits {
+            wait_ms,
+            partition_bytes: max_bytes,
+            max_bytes,
+        };
         let response = fetch(self.client, route.broker, wanted, limits, self.is_committed).await?;
         let data = response
             .responses
@@ -69,16 +73,16 @@ impl<C: Client> PartitionReader<'_, C> {
 
     /// Returns the offset for a timestamp, or `None` if there is none or the broker cannot tell.
     pub async fn offset_for(&self, timestamp: i64) -> Result<Option<Offset>> {
-        let mut found = Err(incomplete());
+        let mut found = None;
         list_offsets(
             self.client,
             &[self.place],
             timestamp,
             self.is_committed,
-            |_, it| found = it,
+            |_, offset| found = Some(offset),
         )
         .await;
-        match found {
+        match found.ok_or_else(incomplete)? {
             Err(error)
                 if matches!(
                     error.code(),

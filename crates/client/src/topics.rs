@@ -18,7 +18,8 @@ const TIMEOUT_MS: i32 = 10_000;
 pub async fn create(
     client: &impl Client,
     name: &str,
-    (partitions, replicas): (Option<i32>, Option<i16>),
+    partitions: Option<i32>,
+    replicas: Option<i16>,
     settings: &[(String, String)],
     is_dry_run: bool,
 ) -> Result<()> {

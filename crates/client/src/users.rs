@@ -52,7 +52,8 @@ pub fn to_set(existing: &[Hashing], named: Option<ScramMechanism>) -> Vec<Hashin
 pub fn upsertion(
     user: &str,
     password: &str,
-    (mechanism, iterations): Hashing,
+    mechanism: ScramMechanism,
+    iterations: i32,
 ) -> AlterUserScramCredentialsRequest {
     let salt: [u8; 32] = strandline_env::random();
     let credential = ScramCredentialUpsertion::default()

@@ -35,7 +35,7 @@ pub trait Cluster: fmt::Debug + Send + Sync {
         Vec::new()
     }
     /// Returns the lowest end from which a partition has continued after the rewind with this stamp.
-    fn lowest_end_after(&self, _: (TopicId, i32), _stamp: i64) -> Option<Offset> {
+    fn lowest_end_after(&self, _id: TopicId, _index: i32, _stamp: i64) -> Option<Offset> {
         None
     }
     /// Returns when the import of a topic ended, or `i64::MAX` while it lasts (I-5).

@@ -20,14 +20,14 @@ pub(crate) fn move_offsets(
     group: &mut Group,
     context: &mut Context<'_>,
 ) -> HashSet<(Arc<str>, i32)> {
-    let (moves, must_repeat) = OffsetResolver(&group.offsets, context.cluster).moves();
+    let (moves, must_repeat) = OffsetResolver::new(&group.offsets, context.cluster).moves();
     group.has_waiting_moves = must_repeat;
     carry_out(group, context, moves)
 }
 
 /// Keeps the offsets that a transaction commits for deleted topics. Call this before they stop being pending.
 pub(crate) fn copy_pending(group: &mut Group, context: &mut Context<'_>, producer_id: ProducerId) {
-    let moves = OffsetResolver(&group.offsets, context.cluster).moves_of(producer_id);
+    let moves = OffsetResolver::new(&group.offsets, context.cluster).moves_of(producer_id);
     carry_out(group, context, moves);
 }
 

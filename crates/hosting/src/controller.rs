@@ -40,7 +40,8 @@ impl Controller {
     pub fn new(
         metadata: Metadata,
         node_id: BrokerId,
-        (broker_epoch, token): (i64, Uuid),
+        broker_epoch: i64,
+        token: Uuid,
         applied: watch::Receiver<i64>,
         clock: Clock,
     ) -> Self {
@@ -220,7 +221,8 @@ impl Controller {
     /// Deletes topics; see [`Metadata::delete_topics`].
     pub async fn delete_topics(
         &self,
-        (topics, principal): (Vec<TopicRef>, String),
+        topics: Vec<TopicRef>,
+        principal: String,
         timeout: Duration,
     ) -> Result<PerTopic<DeletedTopic>, RequestError> {
         self.await_for_client(timeout, self.metadata.delete_topics_as(topics, principal))

@@ -83,9 +83,13 @@ impl Partition {
         image: &PartitionImage,
         settings: Arc<TopicSettings>,
         chain: Chain,
-        (broker_context, clock): (&Arc<BrokerContext>, &Clock),
+        broker_context: &Arc<BrokerContext>,
+        clock: &Clock,
     ) -> Arc<Self> {
-        let fenced = &mut FencedLog(&log, broker_context);
+        let fenced = &mut FencedLog {
+            log: &log,
+            broker_context,
+        };
         let now_ms = clock.monotonic_ms();
         let replica = Replica::new(
             broker_context.node_id,
@@ -129,7 +133,10 @@ impl Partition {
             .store(is_unclean, Ordering::Relaxed);
         let ended = {
             let _changing = self.keep_role();
-            let log = &mut FencedLog(&self.log, &self.broker_context);
+            let log = &mut FencedLog {
+                log: &self.log,
+                broker_context: &self.broker_context,
+            };
             self.replica()
                 .assign(assignment(image), log, self.clock.monotonic_ms())
         };
@@ -165,7 +172,10 @@ impl Partition {
         }
         let ended = replica.stop(
             StopReason::Left,
-            &mut FencedLog(&self.log, &self.broker_context),
+            &mut FencedLog {
+                log: &self.log,
+                broker_context: &self.broker_context,
+            },
         );
         drop((replica, changing));
         self.release(ended, CommitError::NotLeader);
@@ -208,7 +218,10 @@ impl Partition {
     fn stop_for(&self, reason: StopReason, error: CommitError) {
         let ended = {
             let _changing = self.keep_role();
-            let log = &mut FencedLog(&self.log, &self.broker_context);
+            let log = &mut FencedLog {
+                log: &self.log,
+                broker_context: &self.broker_context,
+            };
             self.replica().stop(reason, log)
         };
         self.release(ended, error);

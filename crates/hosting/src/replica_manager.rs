@@ -247,7 +247,7 @@ impl ReplicaManager {
                 {
                     Arc::clone(t)
                 }
-                before => self.host(topic, (overrides, hold), before, &mut applied),
+                before => self.host(topic, overrides, hold, before, &mut applied),
             };
             next.names.insert(topic.id(), topic.name().clone());
             next.by_name.insert(topic.name().clone(), hosted);
@@ -315,7 +315,8 @@ impl ReplicaManager {
     fn host(
         &self,
         topic: &Arc<TopicImage>,
-        (overrides, hold): (Arc<BTreeMap<String, String>>, Option<Arc<RetentionHold>>),
+        overrides: Arc<BTreeMap<String, String>>,
+        hold: Option<Arc<RetentionHold>>,
         before: Option<&Arc<HostedTopic>>,
         applied: &mut Applied,
     ) -> Arc<HostedTopic> {
@@ -399,7 +400,7 @@ impl ReplicaManager {
     ) -> Result<Arc<Partition>, PartitionError> {
         let id = TopicPartition::new(topic.name().clone(), index);
         let local = self.local_log(&id, topic.id())?;
-        if self.needs_restore((&id, topic.id()), local.as_deref(), image, config) {
+        if self.needs_restore(&id, topic.id(), local.as_deref(), image, config) {
             applied.to_compare.push(id);
             // Clients retry until the comparison with the bucket is done (F-21).
             return Err(PartitionError::NotLeader);
@@ -453,14 +454,14 @@ impl ReplicaManager {
                 })?,
         };
         let remote = self.chain(topic, index);
-        let shared = (&self.broker_context, &self.clock);
         Ok(Partition::new(
             log,
             id,
             image,
             Arc::clone(config),
             remote,
-            shared,
+            &self.broker_context,
+            &self.clock,
         ))
     }
 

@@ -21,7 +21,8 @@ pub use strandline_partition::work::{Kind, Need, Outcome, Room};
 pub fn start(
     host: &Host,
     metadata: &Metadata,
-    (tables, cleaner): (&Tables, &CleanerThreads),
+    tables: &Tables,
+    cleaner: &CleanerThreads,
     shutdown: &Shutdown,
 ) {
     schedule(host, Turns::new(host), shutdown);

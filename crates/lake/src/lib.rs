@@ -39,6 +39,6 @@ pub use iceberg::{
 };
 pub use lake::Lake;
 pub use metrics::LakeMetrics;
-pub use partition_table::{PartitionTable, Progress, RepairOptions};
+pub use partition_table::{PartitionTable, PendingUpload, Progress, RepairOptions};
 pub use plan::{StepInput, TableSettings, lasting_log_start};
 pub use topic_table::TopicTable;

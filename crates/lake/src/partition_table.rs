@@ -42,6 +42,15 @@ pub struct Progress {
     pub repaired_files: u64,
 }
 
+/// The records of an upload that is about to start.
+#[derive(Debug)]
+pub struct PendingUpload {
+    /// The range of the upload.
+    pub offsets: Range<Offset>,
+    /// Its batches, as they are in the log.
+    pub batches: Bytes,
+}
+
 /// A leader's handle to the table of its partition. A partition must have only one per leader epoch.
 #[derive(Debug, Default)]
 pub struct PartitionTable {
@@ -91,7 +100,7 @@ impl PartitionTable {
         self.has_no_history = is_converting;
     }
 
-    /// Converts the `batches` of an upload that is about to start, so that one commit serves both.
+    /// Converts the batches of an upload that is about to start, so that one commit serves both.
     /// If this fails or is cancelled, a later step converts them from the bucket.
     pub async fn convert_ahead(
         &mut self,
@@ -99,9 +108,10 @@ impl PartitionTable {
         remote: &RemotePartition,
         transactions: &impl Transactions,
         input: &StepInput,
-        (offsets, batches): (Range<Offset>, Bytes),
+        upload: PendingUpload,
         now_ms: i64,
     ) -> Result<(), LakeError> {
+        let PendingUpload { offsets, batches } = upload;
         let is_ready = self.is_swept && self.ahead.is_none();
         let Some(state) = remote
             .table()?

@@ -217,17 +217,20 @@ impl BrokerClient {
         let connection = match &self.tls {
             None => {
                 let until = self.log_in(&mut socket).await?;
-                (Connection::start(socket.into_split(), peer), until)
+                let (from, to) = socket.into_split();
+                (Connection::start(from, to, peer), until)
             }
             Some(Tls::Command(tls)) => {
                 let mut stream = Box::pin(tls::connect_as_client(tls, &self.host, socket)).await?;
                 let until = self.log_in(&mut stream).await?;
-                (Connection::start(tokio::io::split(stream), peer), until)
+                let (from, to) = tokio::io::split(stream);
+                (Connection::start(from, to, peer), until)
             }
             Some(Tls::Node(context)) => {
                 let mut stream = Box::pin(tls::connect(context, &self.host, socket)).await?;
                 let until = self.log_in(&mut stream).await?;
-                (Connection::start(tokio::io::split(stream), peer), until)
+                let (from, to) = tokio::io::split(stream);
+                (Connection::start(from, to, peer), until)
             }
         };
         Box::pin(self.check_node(&connection.0, peer)).await?;
@@ -240,7 +243,7 @@ impl BrokerClient {
             return Ok(());
         };
         let id = self.last_id.fetch_add(1, Ordering::Relaxed);
-        let frame = encode_node_check(id, &self.client_id, (cluster_id, *node_id));
+        let frame = encode_node_check(id, &self.client_id, cluster_id, *node_id);
         let sent = connection
             .send(id, frame.map_err(std::io::Error::other)?)
             .await;

@@ -54,7 +54,8 @@ pub(crate) async fn accept<S: Service>(
                     continue;
                 };
                 start(
-                    (socket, admitted),
+                    socket,
+                    admitted,
                     client,
                     Arc::clone(&phases),
                     &network,
@@ -71,7 +72,8 @@ pub(crate) async fn accept<S: Service>(
 }
 
 fn start<S: Service>(
-    (socket, admitted): (TcpStream, Admitted),
+    socket: TcpStream,
+    admitted: Admitted,
     client: ClientConnection,
     phases: Arc<Phases>,
     network: &Arc<Network>,

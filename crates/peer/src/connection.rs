@@ -41,8 +41,8 @@ pub(crate) async fn run<S: AsyncRead + AsyncWrite>(
     let (reader, writer) = tokio::io::split(socket);
     let assembly = Assembly::new(max_message_bytes);
     let Err(end) = tokio::select! {
-        result = read(reader, assembly, (&options.clock, options.silence_timeout), receive) => result,
-        result = write(writer, outbox, (&options.clock, options.ping_interval)) => result,
+        result = read(reader, assembly, &options.clock, options.silence_timeout, receive) => result,
+        result = write(writer, outbox, &options.clock, options.ping_interval) => result,
     };
     end
 }
@@ -50,7 +50,8 @@ pub(crate) async fn run<S: AsyncRead + AsyncWrite>(
 async fn read(
     mut socket: impl AsyncRead + Unpin,
     mut assembly: Assembly,
-    (clock, silence_timeout): (&Clock, Duration),
+    clock: &Clock,
+    silence_timeout: Duration,
     mut receive: impl FnMut(Message) -> Result<(), ProtocolError>,
 ) -> Result<Infallible, End> {
     let mut buffer = BytesMut::new();
@@ -84,7 +85,8 @@ async fn read(
 async fn write(
     mut socket: impl AsyncWrite + Unpin,
     outbox: &Outbox,
-    (clock, ping_interval): (&Clock, Duration),
+    clock: &Clock,
+    ping_interval: Duration,
 ) -> Result<Infallible, End> {
     loop {
         let next = clock.timeout(ping_interval, outbox.next()).await;

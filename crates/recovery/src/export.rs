@@ -125,7 +125,9 @@ impl Export {
 
     /// Begins to export the committed `offsets`. `resume` describes what the catalogue has.
     pub fn new(
-        (content, offsets, tiered_end): (Content, Range<Offset>, Offset),
+        content: Content,
+        offsets: Range<Offset>,
+        tiered_end: Offset,
         resume: &Resume,
         facts: &Facts,
     ) -> Result<Self, Refusal> {

@@ -72,7 +72,8 @@ pub(crate) fn check_export(
 
 /// Checks an update on the exporter, which may have got it from any release. `number` is that of the new cut.
 pub fn check_update(
-    (old, update): (&ExportedLog, &Update),
+    old: &ExportedLog,
+    update: &Update,
     objects: &BTreeMap<ObjectId, StoredObject>,
     number: u64,
 ) -> Result<(), Violation> {

@@ -43,7 +43,7 @@ impl Joins {
     }
 
     /// Returns the join of a partition, if it is its turn.
-    pub fn of(self, (topic_id, index): (TopicId, i32), log: &ExportedLog) -> Option<Join> {
+    pub fn of(self, topic_id: TopicId, index: i32, log: &ExportedLog) -> Option<Join> {
         let turn =
             self.number + u64::from(topic_id.0.as_fields().0) + u64::from(index.cast_unsigned());
         let generation = (turn.trailing_zeros() / FAN_IN.ilog2()).min(GENERATIONS);

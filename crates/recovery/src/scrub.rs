@@ -20,7 +20,8 @@ impl Catalogue {
         &self,
         cut: &Cut,
         suspected: &HashSet<ObjectId>,
-        (period_ms, interval_ms): (Range<i64>, i64),
+        period_ms: Range<i64>,
+        interval_ms: i64,
     ) -> Result<HashSet<ObjectId>, RecoveryError> {
         let mut damaged = HashSet::new();
         for object in cut.all_objects() {

@@ -184,7 +184,7 @@ impl SharePartition {
                 .within(offsets.start..end)
                 .chain([(unseen, &new)]);
             let available = all.filter(|(range, it)| it.is_available() && !range.is_empty());
-            if choice.offer(available, (*bytes, *is_joined), &self.limits) {
+            if choice.offer(available, *bytes, *is_joined, &self.limits) {
                 used.push(index);
             }
         }

@@ -98,7 +98,8 @@ impl Checker {
     }
 
     /// Checks that a record is committed at the offset that its producer receives.
-    pub(crate) fn check_acknowledged(&mut self, (at, entry): Produced) {
+    pub(crate) fn check_acknowledged(&mut self, produced: Produced) {
+        let (at, entry) = produced;
         self.acknowledged += 1;
         assert!(
             entry.epoch < self.first_epoch || self.committed.get(at) == Some(&entry),

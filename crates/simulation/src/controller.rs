@@ -126,7 +126,8 @@ impl Controller {
     /// election, which may lose records.
     pub(crate) fn report(
         &mut self,
-        (id, epoch): (BrokerId, i64),
+        id: BrokerId,
+        epoch: i64,
         partition_epoch: i32,
         end: LogEnd,
     ) -> bool {

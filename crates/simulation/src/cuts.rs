@@ -45,7 +45,7 @@ enum Stage {
 
 impl Catalogue {
     /// Captures the partition on a leader that knows its high watermark, unless a cut is in progress.
-    pub(crate) fn capture(&mut self, (at, broker): (usize, &Broker), random: &mut Random) {
+    pub(crate) fn capture(&mut self, at: usize, broker: &Broker, random: &mut Random) {
         let Some(term) = broker.term() else {
             return;
         };
@@ -127,7 +127,9 @@ impl Catalogue {
             }
             let facts = facts(broker, attempt.epoch, resume);
             let mut export = Export::new(
-                (content, offsets, known.unwrap_or(facts.tiered_end)),
+                content,
+                offsets,
+                known.unwrap_or(facts.tiered_end),
                 resume,
                 &facts,
             )?;
@@ -179,7 +181,7 @@ impl Catalogue {
 
     fn commit(&mut self, update: Update) {
         self.number += 1;
-        invariants::check_update((&self.newest, &update), &self.objects, self.number).unwrap();
+        invariants::check_update(&self.newest, &update, &self.objects, self.number).unwrap();
         self.newest = self.newest.updated(update);
     }
 

@@ -63,9 +63,9 @@ impl Worker {
         if self.is_due(broker, storage, random) {
             self.offer(broker, now);
         }
-        if let Some(next) = self.lane.pop(Room::of(2))
+        if let Some((key, is_heavy)) = self.lane.pop(Room::of(2))
             && let Some(jobs) = broker.jobs(self.kind)
-            && self.lane.begin(next, jobs, now.monotonic_ms)
+            && self.lane.begin(key, is_heavy, jobs, now.monotonic_ms)
         {
             assert!(
                 self.running.is_none(),
@@ -80,7 +80,7 @@ impl Worker {
             );
             self.running = Some((self.begin(broker, random), broker.roles));
         } else if let Some(outcome) = self.advance(broker, storage, random, faults) {
-            self.end(broker, &outcome, (now, random));
+            self.end(broker, &outcome, now, random);
         }
     }
 
@@ -149,7 +149,7 @@ impl Worker {
         Some(Outcome::DONE)
     }
 
-    fn end(&mut self, broker: &mut Broker, outcome: &Outcome, (now, random): (Now, &mut Random)) {
+    fn end(&mut self, broker: &mut Broker, outcome: &Outcome, now: Now, random: &mut Random) {
         let (_, role) = self.running.take().unwrap();
         match outcome {
             Outcome::Done { .. } => self.barred = None,
@@ -157,8 +157,13 @@ impl Worker {
             Outcome::Failed { .. } => self.barred = Some((role, now.monotonic_ms + MIN_BACKOFF_MS)),
             Outcome::Violated(_) => self.barred = Some((role, i64::MAX)),
         }
-        let time = (now.monotonic_ms, random.below(1000) as u32);
-        if self.lane.end(KEY, broker.jobs(self.kind), outcome, time) {
+        if self.lane.end(
+            KEY,
+            broker.jobs(self.kind),
+            outcome,
+            now.monotonic_ms,
+            random.below(1000) as u32,
+        ) {
             self.offer(broker, now);
         }
     }

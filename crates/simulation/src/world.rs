@@ -241,7 +241,7 @@ impl World {
             .term()
             .is_some_and(|it| it.epoch() == self.controller.image.leader_epoch)
         {
-            self.catalogue.capture((at, broker), &mut self.random);
+            self.catalogue.capture(at, broker, &mut self.random);
         }
         let fails = self.random.chance(self.faults);
         let Some(epoch) = self
@@ -265,10 +265,11 @@ impl World {
     fn report(&mut self, at: usize) {
         let broker = &self.brokers[at];
         let Some(image) = &broker.image else { return };
-        let from = (broker.id, broker.epoch);
         let end = broker.disk.log_end();
         if image.partition.awaits_log_ends()
-            && self.controller.report(from, image.partition_epoch, end)
+            && self
+                .controller
+                .report(broker.id, broker.epoch, image.partition_epoch, end)
         {
             let image = &self.controller.image;
             let leader = index(image.partition.leader.unwrap());

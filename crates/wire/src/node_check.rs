@@ -12,7 +12,8 @@ use crate::{ErrorCode, WireError, encode_request};
 pub fn encode_node_check(
     correlation_id: i32,
     client_id: &str,
-    (cluster_id, node_id): (&str, i32),
+    cluster_id: &str,
+    node_id: i32,
 ) -> Result<Bytes, WireError> {
     let request = ApiVersionsRequest::default()
         .with_client_software_name("strandline".into())

@@ -41,7 +41,8 @@ impl Inbox {
     pub async fn open(
         &mut self,
         envelope: Bytes,
-        (leader, parcels): (BrokerId, Option<&Parcels>),
+        leader: BrokerId,
+        parcels: Option<&Parcels>,
         cpu: &Pool,
     ) -> Result<Bytes, TransferError> {
         let stream = std::mem::take(&mut self.stream);

@@ -23,7 +23,7 @@ impl Samples {
         (sample.len(), packed.min(sample.len()))
     }
 
-    pub(crate) fn add(&mut self, (plain, packed): (usize, usize)) {
+    pub(crate) fn add(&mut self, plain: usize, packed: usize) {
         self.plain_bytes += plain as u64;
         self.packed_bytes += packed as u64;
     }

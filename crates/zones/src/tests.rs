@@ -66,8 +66,9 @@ impl Pair {
 
     async fn open(&mut self, envelope: Envelope) -> Result<Bytes, TransferError> {
         let bytes = envelope.encode().concat();
-        let from = (LEADER, Some(&*self.follower));
-        self.inbox.open(bytes.into(), from, &self.cpu).await
+        self.inbox
+            .open(bytes.into(), LEADER, Some(&*self.follower), &self.cpu)
+            .await
     }
 
     fn offers_parcels(&mut self) -> bool {

@@ -124,8 +124,8 @@ impl Zones {
     /// `sample` for some of them, to learn what compression would save.
     pub fn note_uncompressed(&self, bytes: usize, sample: impl FnOnce() -> Vec<u8>) {
         if self.samples.lock().is_due(bytes) {
-            let sizes = Samples::measure(&sample());
-            self.samples.lock().add(sizes);
+            let (plain, packed) = Samples::measure(&sample());
+            self.samples.lock().add(plain, packed);
         }
     }
 

@@ -27,7 +27,8 @@ impl TopicDecisions {
     pub fn get_or_decide(
         &mut self,
         acls: &AclsImage,
-        topic @ (id, name): (TopicId, &str),
+        id: TopicId,
+        name: &str,
         decide: impl FnOnce() -> Option<Operations>,
     ) -> Option<Operations> {
         if !acls.has_generation(&self.generation) {
@@ -36,7 +37,8 @@ impl TopicDecisions {
                 ..Self::default()
             };
         }
-        let order = |it: &Decision| (it.0, &*it.1).cmp(&topic);
+        let order =
+            |(known_id, known_name, _): &Decision| (*known_id, &**known_name).cmp(&(id, name));
         let at = match self.decisions.binary_search_by(order) {
             Ok(at) => return Some(self.decisions[at].2),
             Err(at) => at,

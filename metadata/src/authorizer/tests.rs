@@ -119,7 +119,7 @@ fn decisions_are_kept_until_the_acls_change_and_use_limited_memory() {
     let mut decisions = TopicDecisions::default();
     let mut is_cached = |acls: &AclsImage, topic: &str| {
         let mut is_cached = true;
-        decisions.get_or_decide(acls, (TopicId::ZERO, topic), || {
+        decisions.get_or_decide(acls, TopicId::ZERO, topic, || {
             is_cached = false;
             Some(Operations::ALL)
         });

@@ -220,7 +220,8 @@ fn check_registration(image: &Image, request: &BrokerRegistration) -> Result<(),
 /// Updates the registration after a running broker opened or closed a listener.
 pub(crate) fn update_listeners(
     image: &Image,
-    (broker_id, broker_epoch): (BrokerId, i64),
+    broker_id: BrokerId,
+    broker_epoch: i64,
     listeners: &[Listener],
 ) -> Decision<()> {
     let broker = check_epoch(image, broker_id, broker_epoch)?;

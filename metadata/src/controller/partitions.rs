@@ -177,7 +177,8 @@ pub struct AlterPartition {
 /// Handles a leader's ISR proposals. The reply holds `false` for each rejected proposal.
 pub(crate) fn alter(
     image: &Image,
-    (leader, epoch): (BrokerId, i64),
+    leader: BrokerId,
+    epoch: i64,
     proposals: &[AlterPartition],
 ) -> Decision<Vec<bool>> {
     check_epoch(image, leader, epoch)?;
@@ -223,7 +224,8 @@ pub(crate) fn alter(
 /// repair it. An `offline` leader then resigns, which allows an unclean election.
 pub(crate) fn give_up(
     image: &Image,
-    (broker, epoch): (BrokerId, i64),
+    broker: BrokerId,
+    epoch: i64,
     partitions: &[(TopicId, i32)],
     offline: &[(TopicId, i32)],
 ) -> Decision<()> {

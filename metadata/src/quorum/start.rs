@@ -86,10 +86,16 @@ pub(crate) async fn open_cluster(
             Ok(Member::Voter(quorum))
         }
         None => {
-            let background = (&cluster.tasks, &cluster.shutdown);
             let voters = cluster.voters;
             let timeout = options.request_timeout;
-            let observer = Observer::open(&options.directory, voters, peers, timeout, background);
+            let observer = Observer::open(
+                &options.directory,
+                voters,
+                peers,
+                timeout,
+                &cluster.tasks,
+                &cluster.shutdown,
+            );
             Ok(Member::Observer(observer.await?))
         }
     }

@@ -318,9 +318,9 @@ async fn alter(
     };
     let after = context.broker.metadata.image();
     let principal = context.client.principal.to_string();
-    for (change, result) in resources.iter().zip(altered.iter().flatten()) {
+    for ((resource, alteration), result) in resources.iter().zip(altered.iter().flatten()) {
         if result.is_ok() && !validate_only {
-            log_lines::settings_changed(change, (&before, &after), &principal);
+            log_lines::settings_changed(resource, alteration, &before, &after, &principal);
         }
     }
     let mut decided = altered.map(Vec::into_iter);

@@ -55,10 +55,11 @@ pub(crate) async fn handle(
         .collect();
     let timeout = millis_or_zero(request.timeout_ms);
     let submit = |targets| {
-        context
-            .broker
-            .controller
-            .delete_topics((targets, context.client.principal.to_string()), timeout)
+        context.broker.controller.delete_topics(
+            targets,
+            context.client.principal.to_string(),
+            timeout,
+        )
     };
     let mut results = within_quota(context, targets, submit).await.into_iter();
     let responses = requested.into_iter().map(|a| {

@@ -44,7 +44,9 @@ pub(crate) async fn handle(
                 .as_ref()
                 .is_none_or(|requested| requested.contains(&(topic.id(), index)))
         };
-        let partitions = (0..).zip(topic.partitions()).filter_map(ongoing);
+        let partitions = (0..)
+            .zip(topic.partitions())
+            .filter_map(|(index, partition)| ongoing(index, partition));
         let partitions: Vec<_> = partitions
             .filter(|p| is_requested(p.partition_index))
             .collect();
@@ -59,7 +61,7 @@ pub(crate) async fn handle(
         .with_topics(topics.collect())
 }
 
-fn ongoing((index, partition): (i32, &PartitionImage)) -> Option<OngoingPartitionReassignment> {
+fn ongoing(index: i32, partition: &PartitionImage) -> Option<OngoingPartitionReassignment> {
     let moving = partition.reassignment()?;
     let on_wire = |id: BrokerId| m::BrokerId(id.0);
     let replicas = partition.replicas.iter().copied();

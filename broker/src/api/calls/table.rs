@@ -104,8 +104,14 @@ table! {
     history::OnlyInBucket as Local: "only_in_bucket", Broker, Ok(history::only_in_bucket(broker, call.0));
     history::HasTableFiles as Local: "has_table_files", Broker, Ok(erasure::has_table_files(broker, call.0));
     history::KeptLogs as Local: "kept_logs", Broker, Ok(broker.replicas.tails.partitions_of(call.0));
-    history::GroupsAt as Local: "groups_at", Broker, Ok(history::groups_at(broker, &call.0));
-    history::Producers as Local: "producer_snapshot", Broker, history::producers(broker, call.0).await;
+    history::GroupsAt as Local: "groups_at", Broker, {
+        let (topic, offsets) = &call.0;
+        Ok(history::groups_at(broker, topic, offsets))
+    };
+    history::Producers as Local: "producer_snapshot", Broker, {
+        let (id, index, offset) = call.0;
+        history::producers(broker, id, index, offset).await
+    };
     Settle as Local: "settle_rewinds", Broker, rewinds::answer(broker, call.0).await;
     ExecuteImport as Local: "exporter_import", Broker, import::importer(broker)?.execute(*call.0).await;
     ImportProgress as Local: "import_progress", Broker, import::importer(broker)?.progress(call.0).await;

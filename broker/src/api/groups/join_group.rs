@@ -1,9 +1,9 @@
 //! JoinGroup (11). Rules: G-1 … G-12, G-20.
 
 use strandline_group_coordinator::{GroupError, JoinReply, JoinRequest, Reply, Request};
-use strandline_wire::ErrorCode;
 use strandline_wire::messages::JoinGroupRequest;
 use strandline_wire::messages::join_group_response::{JoinGroupResponse, JoinGroupResponseMember};
+use strandline_wire::{ErrorCode, StrBytes};
 
 use crate::api::context::{RequestContext, text};
 use crate::error_codes;
@@ -50,8 +50,16 @@ pub(crate) async fn handle(
 }
 
 pub(crate) fn failed(version: i16, code: ErrorCode) -> JoinGroupResponse {
-    let reply = JoinReply::failed(String::new(), GroupError::UnknownServerError);
-    response(version, reply).with_error_code(code.code())
+    JoinGroupResponse::default()
+        .with_error_code(code.code())
+        .with_generation_id(-1)
+        .with_protocol_type(None)
+        .with_protocol_name(missing_protocol_name(version))
+}
+
+/// G-9: a missing name is "" before version 7 and null since then.
+fn missing_protocol_name(version: i16) -> Option<StrBytes> {
+    (version < 7).then(|| text(""))
 }
 
 fn response(version: i16, reply: JoinReply) -> JoinGroupResponse {
@@ -76,11 +84,9 @@ fn response(version: i16, reply: JoinReply) -> JoinGroupResponse {
         .with_leader(text(reply.leader))
         .with_member_id(text(reply.member_id))
         .with_members(members.collect());
-    // G-9: a missing name is "" before version 7 and null since then.
     out.protocol_name = match reply.protocol_name {
         Some(name) => Some(text(name)),
-        None if version < 7 => Some(text("")),
-        None => None,
+        None => missing_protocol_name(version),
     };
     if version >= 7 {
         out.protocol_type = reply.protocol_type.map(text);

@@ -74,7 +74,7 @@ pub(crate) async fn handle(
     let mut limits = Limits::new(context, &request, matches!(follower, Ok(Some(_))));
     if let Ok(Some(follower)) = follower {
         let route = Route::new(context, &request, follower.broker_id, body_bytes);
-        return follower::serve(context, fetch, limits, (follower, route)).await;
+        return follower::serve(context, fetch, limits, follower, route).await;
     }
     let mut wanted = resolve(context, &fetch, &limits, follower.err());
     if limits.has_rack && limits.selects_replicas {

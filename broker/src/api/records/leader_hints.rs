@@ -35,7 +35,9 @@ impl LeaderHints {
         &mut self,
         context: &RequestContext,
         code: ErrorCode,
-        (topic, topic_id, index): (&str, Uuid, i32),
+        topic: &str,
+        topic_id: Uuid,
+        index: i32,
     ) -> Option<LeaderIdAndEpoch> {
         let is_elsewhere = matches!(
             code,

@@ -139,41 +139,54 @@ async fn validate_all(context: &RequestContext, request: ProduceRequest) -> Vec<
     let mut jobs = Vec::new();
     // Create futures only for batches that need the CPU pool, because a request may have very many
     // partitions.
-    let mut decompressed = Vec::new();
+    let mut on_pool = Vec::new();
     for (topic, data) in request.topic_data.into_iter().enumerate() {
         let access = context.require_for_records(Write, &data.name, data.topic_id); // P-3
         for p in data.partition_data {
             let records = p.records.unwrap_or_default();
             let sequences = Sequences::of(&records);
-            let found =
-                access.and_then(|()| find(context, &data.name, data.topic_id, p.index, &records));
-            let state = match found {
-                Ok(partition) if must_be_decompressed(&records) => {
-                    decompressed.push(validate_on_pool(context, jobs.len(), partition, records));
-                    Err(PartitionResult::error(ErrorCode::NotLeaderOrFollower))
-                }
-                Ok(partition) => {
-                    let checked = validate(context, &partition, records);
-                    Ok((partition, checked))
-                }
-                Err(code) => Err(PartitionResult::error(code)),
-            };
-            jobs.push(Job {
+            let index = p.index;
+            let job = move |state| Job {
                 topic,
-                index: p.index,
+                index,
                 sequences,
                 state,
                 guard: None,
-            });
+            };
+            let found =
+                access.and_then(|()| find(context, &data.name, data.topic_id, index, &records));
+            match found {
+                Ok(partition) if must_be_decompressed(&records) => {
+                    let position = jobs.len() + on_pool.len();
+                    on_pool.push(async move {
+                        let state = validate_on_pool(context, partition, records).await;
+                        (position, job(state))
+                    });
+                }
+                Ok(partition) => {
+                    let checked = validate(context, &partition, records);
+                    jobs.push(job(Ok((partition, checked))));
+                }
+                Err(code) => jobs.push(job(Err(PartitionResult::error(code)))),
+            }
         }
     }
-    for (at, found) in futures::future::join_all(decompressed).await {
-        // `None` means that the pool is closed, as during shutdown.
-        if let Some(found) = found {
-            jobs[at].state = Ok(found);
-        }
+    if on_pool.is_empty() {
+        return jobs;
     }
-    jobs
+    in_request_order(jobs, futures::future::join_all(on_pool).await)
+}
+
+/// Puts each of the `late` items at its position among the `others`. The positions must ascend.
+fn in_request_order<T>(others: Vec<T>, late: Vec<(usize, T)>) -> Vec<T> {
+    let mut all = Vec::with_capacity(others.len() + late.len());
+    let mut others = others.into_iter();
+    for (position, item) in late {
+        all.extend(others.by_ref().take(position - all.len()));
+        all.push(item);
+    }
+    all.extend(others);
+    all
 }
 
 /// Copies the batches out of the request frame if they make up less than half of it.
@@ -236,13 +249,13 @@ fn validate(
     validate_produce(records, &options, broker.clock.now_ms())
 }
 
-/// Like `validate`, but runs on the CPU pool. `at` is the index of the job.
+/// Like `validate`, but runs on the CPU pool.
 async fn validate_on_pool(
     context: &RequestContext,
-    at: usize,
+
     partition: Arc<Partition>,
     records: Bytes,
-) -> (usize, Option<ValidatedBatch>) {
+) -> Result<ValidatedBatch, PartitionResult> {
     let broker = &context.broker;
     let options = Appender::of(&partition).validate_options(broker.config.full_produce_check());
     let now_ms = broker.clock.now_ms();
@@ -252,8 +265,11 @@ async fn validate_on_pool(
         Some(meter) => meter.timed_call(check),
         None => check(),
     };
-    let checked = broker.cpu.run(job).await;
-    (at, checked.ok().map(|checked| (partition, checked)))
+    match broker.cpu.run(job).await {
+        Ok(checked) => Ok((partition, checked)),
+        // The pool is closed, as during shutdown.
+        Err(_) => Err(PartitionResult::error(ErrorCode::NotLeaderOrFollower)),
+    }
 }
 
 async fn append(
@@ -309,11 +325,8 @@ async fn append(
         Ok(appended) => {
             topics.produced(&partition.id.topic, size, records);
             context.broker.zones.count_produced(size);
-            let appended = Some((partition, appended));
-            PartitionResult {
-                appended,
-                ..PartitionResult::error(ErrorCode::None)
-            }
+
+            PartitionResult::appended(partition, appended)
         }
         // Every client retries after this code and keeps its sequence numbers.
         Err(e) if attempt == Attempt::First && Appender::of(&partition).may_have_overtaken(&e) => {
@@ -341,5 +354,20 @@ fn may_overtake_first_batch(partition: &Partition, batch: &Batch, version: i16) 
         let is_checked = header.attributes.is_transactional()
             && version >= transaction::MIN_SECOND_GENERATION_VERSION;
         header.has_producer_id() && header.base_sequence > 0 && !is_checked
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn batches_from_the_pool_keep_their_positions() {
+        // P-41
+        let late = vec![(0, 'a'), (2, 'c'), (3, 'd')];
+        assert_eq!(
+            in_request_order(vec!['b', 'e'], late),
+            ['a', 'b', 'c', 'd', 'e']
+        );
     }
 }

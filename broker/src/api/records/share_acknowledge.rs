@@ -52,7 +52,7 @@ async fn serve(
             if let Err((code, why)) = member.confirm(applied, deadline).await {
                 (data.error_code, data.error_message) =
                     (code.code(), (!why.is_empty()).then(|| text(why)));
-                let leader = hints.leader(context, code, ("", topic.topic_id, index));
+                let leader = hints.leader(context, code, "", topic.topic_id, index);
                 (
                     data.current_leader.leader_id,
                     data.current_leader.leader_epoch,

@@ -56,7 +56,9 @@ async fn serve(context: &RequestContext, request: &ShareFetchRequest) -> Result<
     validate(request).map_err(|why| (ErrorCode::InvalidRequest, why.to_owned()))?;
     let session = session(&member, request)?;
     let mut applied = Vec::new();
-    for (id, partition) in partitions(request).filter(has_acknowledgements) {
+    for (id, partition) in
+        partitions(request).filter(|(_, partition)| has_acknowledgements(partition))
+    {
         let batches = partition.acknowledgement_batches.iter();
         let batches = batches.map(|it| (it.first_offset, it.last_offset, &*it.acknowledge_types));
         applied.push((
@@ -121,7 +123,7 @@ fn validate(request: &ShareFetchRequest) -> Result<(), &'static str> {
     } else if !matches!(request.share_acquire_mode, BATCH_OPTIMIZED | RECORD_LIMIT) {
         Err("the acquire mode is unknown")
     } else if request.share_session_epoch == OPEN_EPOCH
-        && partitions(request).any(|it| has_acknowledgements(&it))
+        && partitions(request).any(|(_, partition)| has_acknowledgements(partition))
     {
         Err("the first fetch of a share session cannot have acknowledgements")
     } else {
@@ -181,6 +183,6 @@ fn partitions(request: &ShareFetchRequest) -> impl Iterator<Item = (PartitionId,
     })
 }
 
-fn has_acknowledgements((_, partition): &(PartitionId, &FetchPartition)) -> bool {
+fn has_acknowledgements(partition: &FetchPartition) -> bool {
     !partition.acknowledgement_batches.is_empty()
 }

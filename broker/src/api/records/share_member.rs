@@ -65,10 +65,8 @@ impl<'a> ShareMember<'a> {
     }
 
     /// Returns a partition that this broker leads and the client may read.
-    pub(super) fn partition(
-        &self,
-        (topic_id, index): PartitionId,
-    ) -> Result<Arc<Partition>, ErrorCode> {
+    pub(super) fn partition(&self, id: PartitionId) -> Result<Arc<Partition>, ErrorCode> {
+        let (topic_id, index) = id;
         self.context.require_for_records(Read, "", topic_id.0)?;
         self.context
             .broker

@@ -86,7 +86,7 @@ impl RequestContext {
             .shared
             .decisions
             .lock()
-            .get_or_decide(acls, (id, name), decide);
+            .get_or_decide(acls, id, name, decide);
         if allowed.is_some_and(|allowed| allowed.contains(operation)) {
             return Ok(());
         }

@@ -30,7 +30,8 @@ pub(crate) async fn handle(
             let image = context.broker.metadata.image();
             let found = image.quotas().iter();
             let found = found.filter(|(entity, _)| matches(&filter, request.strict, entity));
-            response.with_entries(Some(found.map(entry).collect()))
+            let entries = found.map(|(entity, values)| entry(entity, values));
+            response.with_entries(Some(entries.collect()))
         }
         Err((code, why)) => response
             .with_error_code(code.code())
@@ -76,7 +77,7 @@ fn matches(filter: &Filter, is_strict: bool, entity: &QuotaEntity) -> bool {
     accepted.count() == filter.len() && (!is_strict || entity.len() == filter.len())
 }
 
-fn entry((entity, values): (&QuotaEntity, &QuotaValues)) -> EntryData {
+fn entry(entity: &QuotaEntity, values: &QuotaValues) -> EntryData {
     let entity = entity.iter().map(|(kind, name)| {
         EntityData::default()
             .with_entity_type(text(kind.name()))

@@ -191,7 +191,7 @@ pub(crate) async fn check_settings(
         if let Some(user) = other.user
             && let Some(mechanism) = other.mechanism
             && other.address.is_some()
-            && !NodeLogin::stays_valid((&old, &new), listener, &mechanism, &user)
+            && !NodeLogin::stays_valid(&old, &new, listener, &mechanism, &user)
         {
             return Err(refusal(format!(
                 "this broker would reject broker {id}, which logs in as {user} with {mechanism}: first give that broker another login"

@@ -90,7 +90,7 @@ impl Cluster for ClusterView {
         self.image.rewind_history().topics_after(stamp).collect()
     }
 
-    fn lowest_end_after(&self, (id, index): (TopicId, i32), stamp: i64) -> Option<Offset> {
+    fn lowest_end_after(&self, id: TopicId, index: i32, stamp: i64) -> Option<Offset> {
         self.image
             .rewind_history()
             .lowest_end_after(id, index, stamp)

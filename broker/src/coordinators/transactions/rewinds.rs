@@ -71,7 +71,8 @@ impl KnownRewinds {
 }
 
 /// Returns a partition's name, and the one that it had before an undelete, if that differs.
-fn names(image: &Image, (id, index): (TopicId, i32)) -> Vec<TopicPartition> {
+fn names(image: &Image, key: (TopicId, i32)) -> Vec<TopicPartition> {
+    let (id, index) = key;
     let Some(name) = image.topics().by_id(id).map(|it| it.name()) else {
         return Vec::new();
     };

@@ -21,7 +21,8 @@ pub(crate) enum LocalLog {
 /// Returns what the broker with this id and broker epoch lacks.
 pub(super) fn missing(
     image: &Image,
-    (me, epoch): (BrokerId, i64),
+    me: BrokerId,
+    epoch: i64,
     local_log: impl Fn(&TopicImage, i32) -> LocalLog,
 ) -> Findings {
     let mut missing = Findings::default();

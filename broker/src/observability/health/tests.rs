@@ -49,7 +49,7 @@ fn image(fenced: &[i32], partition: PartitionRecord) -> Image {
 }
 
 fn missing(fenced: &[i32], partition: PartitionRecord, log: LocalLog) -> String {
-    readiness::missing(&image(fenced, partition), (ME, EPOCH), |_, _| log).lines(true)
+    readiness::missing(&image(fenced, partition), ME, EPOCH, |_, _| log).lines(true)
 }
 
 fn reasons(fenced: &[i32], partition: PartitionRecord, min_in_sync: usize) -> String {

@@ -27,7 +27,8 @@ impl DiskSteps {
     /// or was not started because its directory is busy.
     pub(super) async fn run(
         &mut self,
-        (key, dir): (Key, &Path),
+        key: Key,
+        dir: &Path,
         mut step: Step,
         clock: &Clock,
     ) -> Option<Result<(), String>> {
@@ -79,11 +80,11 @@ mod tests {
         for index in 0..=MAX_STEPS_PER_DIR {
             let (end, ended) = oneshot::channel();
             let step = ended.map(Result::unwrap).boxed();
-            assert_eq!(steps.run((key(index), bad), step, &clock).await, None);
+            assert_eq!(steps.run(key(index), bad, step, &clock).await, None);
             assert_eq!(steps.has(&key(index)), index < MAX_STEPS_PER_DIR);
             ends.push(end);
         }
-        let quick = steps.run((key(9), good), ready(Ok(())).boxed(), &clock);
+        let quick = steps.run(key(9), good, ready(Ok(())).boxed(), &clock);
         assert_eq!(quick.await, Some(Ok(())));
 
         ends.remove(0).send(Err("EIO".to_owned())).unwrap();

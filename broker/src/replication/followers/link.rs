@@ -29,7 +29,8 @@ pub(super) struct Link {
 }
 
 impl Link {
-    pub(super) fn new(broker: &Arc<Broker>, (leader, path): Lane) -> Self {
+    pub(super) fn new(broker: &Arc<Broker>, lane: Lane) -> Self {
+        let (leader, path) = lane;
         Self {
             broker: Arc::clone(broker),
             leader,
@@ -68,9 +69,7 @@ impl Link {
         let Some(envelope) = response.unknown_tagged_fields.remove(&ENVELOPE_TAG) else {
             return Ok(Some(response));
         };
-        let opened = self
-            .inbox
-            .open(envelope, (self.leader, parcels), &broker.cpu);
+        let opened = self.inbox.open(envelope, self.leader, parcels, &broker.cpu);
         let mut frame = match Box::pin(opened).await {
             Ok(frame) => frame,
             Err(_) if self.inbox.has_lost_parcel() => return Ok(None),

@@ -139,8 +139,7 @@ async fn restart_with(
         };
         let taken =
             Follower::of(&new).append_fetched(&position, first.records, &first.offsets, now_ms);
-        own.followed
-            .replace((&old, &new), &own.replicas, &own.zones);
+        own.followed.replace(&old, &new, &own.replicas, &own.zones);
         taken.map(drop)
     };
     let begun: Result<Result<(), AppendError>, _> = broker.io.run(begin).await;
@@ -173,7 +172,7 @@ async fn restart(
     let local = on_leader.next_offset;
     let chain = broker.replicas.fresh_chain(partition);
     let chain =
-        chain.filter(|it| it.exists() && Follower::of(partition).needs_chain((stored, local)));
+        chain.filter(|it| it.exists() && Follower::of(partition).needs_chain(stored, local));
     // K-4: the leader may lack the tombstones of the chain too. Otherwise the new log skips to its end later.
     let chain = chain.filter(|_| !position.is_outdated || stored < local);
     let in_bucket = match &chain {
@@ -217,12 +216,7 @@ async fn restart(
     let old = Arc::clone(partition);
     let restarted = broker.io.run(move || {
         let new = own.replicas.restart_follower(&old, &position, &start);
-        new.map(|new| {
-            new.map(|new| {
-                own.followed
-                    .replace((&old, &new), &own.replicas, &own.zones)
-            })
-        })
+        new.map(|new| new.map(|new| own.followed.replace(&old, &new, &own.replicas, &own.zones)))
     });
     let restarted = restarted.await.map_err(|error| error.to_string())?;
     restarted.map(drop).map_err(|error| error.to_string())

@@ -22,7 +22,8 @@ pub(super) type FetchSession = Session<Key, FollowerPosition>;
 pub(super) fn request(
     session: &mut FetchSession,
     settings: &BrokerSettings,
-    (broker_id, broker_epoch): (BrokerId, i64),
+    broker_id: BrokerId,
+    broker_epoch: i64,
     max_wait: Option<Duration>,
     round_bytes: Option<i32>,
 ) -> FetchRequest {

@@ -279,7 +279,7 @@ impl Accounts {
         let reader = self.reader(groups);
         let now_ms = self.quotas.clock.monotonic_ms();
         let mut used = self.quotas.remote.lock();
-        used.charge(&self.rules.remote, reader, (unit, amount), now_ms)
+        used.charge(&self.rules.remote, reader, unit, amount, now_ms)
     }
 
     fn reader<'a>(&'a self, groups: &'a [String]) -> Reader<'a> {

@@ -149,7 +149,8 @@ impl RemoteUse {
         &mut self,
         limits: &RemoteLimits,
         reader: Reader<'_>,
-        (unit, amount): (Unit, f64),
+        unit: Unit,
+        amount: f64,
         now_ms: i64,
     ) -> i64 {
         let mut wait_ms = 0;
@@ -193,7 +194,7 @@ mod tests {
                 client_id: user,
                 groups,
             };
-            let wait_ms = used.charge(&limits, reader, (unit, amount), 0);
+            let wait_ms = used.charge(&limits, reader, unit, amount, 0);
             (wait_ms, limits.burst_bytes(reader))
         };
         assert_eq!(read("b", &group[..], Unit::Bytes, 100.0), (0, 100));

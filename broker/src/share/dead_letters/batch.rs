@@ -86,12 +86,12 @@ impl Envelope {
                 None if originals.is_some() => Content::Omitted(IS_GONE, None),
                 None => Content::Nothing,
             };
-            if !self.append(&mut batch, (offset, cause), content, self.room.sure_bytes())? {
+            if !self.append(&mut batch, offset, cause, content, self.room.sure_bytes())? {
                 if !batch.is_empty() {
                     end = offset;
                     break;
                 }
-                if let Some(batch) = self.alone((offset, cause), content)? {
+                if let Some(batch) = self.alone(offset, cause, content)? {
                     return Ok(DeadLetterBatch {
                         batch,
                         end: offset + 1,
@@ -105,7 +105,7 @@ impl Envelope {
                         .filter(|it| it.len() < self.room.sure_bytes() / 4);
                     content = Content::Omitted(IS_TOO_LARGE, key);
                 }
-                self.append(&mut batch, (offset, cause), content, usize::MAX)?;
+                self.append(&mut batch, offset, cause, content, usize::MAX)?;
             }
             if let Content::Omitted(why, _) = content {
                 omitted.push((offset, why));
@@ -121,7 +121,8 @@ impl Envelope {
     /// Returns a batch with only this letter, if it fits with or without compression.
     fn alone(
         &self,
-        about: (Offset, &DeadLetters),
+        offset: Offset,
+        cause: &DeadLetters,
         content: Content<'_>,
     ) -> Result<Option<Batch>, BatchError> {
         let Content::Copy(_) = content else {
@@ -129,7 +130,13 @@ impl Envelope {
         };
         for codec in self.room.codecs {
             let mut batch = builder(*codec);
-            if self.append(&mut batch, about, content, self.room.max_decompressed_bytes)? {
+            if self.append(
+                &mut batch,
+                offset,
+                cause,
+                content,
+                self.room.max_decompressed_bytes,
+            )? {
                 let batch = batch.build()?;
                 if batch.size_in_bytes() <= self.room.max_bytes {
                     return Ok(Some(batch));
@@ -143,7 +150,8 @@ impl Envelope {
     fn append(
         &self,
         batch: &mut BatchBuilder,
-        (offset, cause): (Offset, &DeadLetters),
+        offset: Offset,
+        cause: &DeadLetters,
         content: Content<'_>,
         max_bytes: usize,
     ) -> Result<bool, BatchError> {

@@ -21,7 +21,8 @@ pub(super) fn gaining_access(
     authorizer: &Authorizer,
     image: &Image,
     group_id: &str,
-    (source, letters): (&str, &str),
+    source: &str,
+    letters: &str,
 ) -> Option<Principal> {
     let stored = image.configs().get(&ConfigResource::group(group_id))?;
     let (principal, address) = decode(stored.get(DEAD_LETTER_OWNER)?)?;

@@ -196,10 +196,8 @@ async fn create(broker: &Broker, name: &TopicName) -> Result<(), RequestError> {
     auto_create::create(
         broker,
         topic,
-        (
-            "errors.deadletterqueue.auto.create.topics.enable",
-            "the broker",
-        ),
+        "errors.deadletterqueue.auto.create.topics.enable",
+        "the broker",
     )
     .await
 }

@@ -63,7 +63,7 @@ fn text(value: &str) -> StrBytes {
 }
 
 /// Sets a setting, or deletes it if there is no value.
-pub(super) fn alterable((name, value): (&str, Option<&str>)) -> AlterableConfig {
+pub(super) fn alterable(name: &str, value: Option<&str>) -> AlterableConfig {
     AlterableConfig::default()
         .with_name(text(name))
         .with_config_operation(i8::from(value.is_none()))
@@ -201,7 +201,7 @@ impl World {
         name: &str,
         value: impl ToString,
     ) {
-        let changes = [(name, Some(&*value.to_string()))].map(alterable);
+        let changes = [alterable(name, Some(&value.to_string()))];
         let response = self.alter(kind, resource, changes.into()).await;
         assert_eq!(response.error_code, 0, "{response:?}");
     }
@@ -385,7 +385,7 @@ impl World {
         max_bytes: i32,
     ) -> Fetched {
         let topics = [(topic, offset)];
-        let fetched = self.fetch_of(&topics, committed, (max_bytes, 10 << 20));
+        let fetched = self.fetch_of(&topics, committed, max_bytes, 10 << 20);
         fetched.await.remove(0)
     }
 
@@ -394,7 +394,8 @@ impl World {
         &self,
         topics: &[(usize, Offset)],
         committed: bool,
-        (partition_max_bytes, max_bytes): (i32, i32),
+        partition_max_bytes: i32,
+        max_bytes: i32,
     ) -> Vec<Fetched> {
         let topic = |(topic, offset): &(usize, Offset)| {
             let partition = m::fetch_request::FetchPartition::default()

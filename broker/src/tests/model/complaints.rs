@@ -236,10 +236,11 @@ async fn k16_k17_r11_fetch_reads_as_many_cold_partitions_as_its_budget_allows() 
     let topics = [(TIERED, 0), (APPEND_TIME, 0)];
     for (budget, batches, reads) in [(4, [2, 2], 2), (3, [2, 1], 2), (2, [2, 0], 1)] {
         let before = metrics.cold_reads.get();
-        let limits = (2 * size, budget * size);
-        let read = world.fetch_of(&topics, false, limits).await;
+        let read = world
+            .fetch_of(&topics, false, 2 * size, budget * size)
+            .await;
         assert_eq!([read[0].batches.len(), read[1].batches.len()], batches);
-        assert_eq!(metrics.cold_reads.get() - before, reads, "{limits:?}");
+        assert_eq!(metrics.cold_reads.get() - before, reads, "budget {budget}");
     }
 }
 
@@ -259,7 +260,7 @@ async fn k17_first_cold_batch_counts_fully_although_it_exceeds_its_limit() {
     let size = plain_record().len() as i32;
     for (max_bytes, batches) in [(2 * size, [1, 0]), (3 * size, [1, 1])] {
         let topics = [(TIERED, 0), (APPEND_TIME, 0)];
-        let read = world.fetch_of(&topics, false, (size, max_bytes)).await;
+        let read = world.fetch_of(&topics, false, size, max_bytes).await;
         assert_eq!([read[0].batches.len(), read[1].batches.len()], batches);
     }
 }

@@ -56,7 +56,11 @@ async fn monthly_cost(
         ("strandline.tier.max.delay.ms", None),
     ];
     let altered = world
-        .alter(2, TOPICS[TIERED], changes.map(alterable).into())
+        .alter(
+            2,
+            TOPICS[TIERED],
+            changes.map(|(name, value)| alterable(name, value)).into(),
+        )
         .await;
     assert_eq!(altered.error_code, 0);
     let partition = world.partition(TIERED);

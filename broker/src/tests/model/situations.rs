@@ -318,7 +318,10 @@ async fn failing_cold_partition_does_not_block_later_partitions() {
     // In the first two cases, the unreadable partition reserves the whole byte budget. In the
     // third, the second partition's first batch exceeds the per-partition limit.
     for limits in [(1 << 20, 1 << 20), (100, 100), (1, 1 << 20)] {
-        let read = world.fetch_of(&topics, false, limits).await;
+        let (partition_max_bytes, max_bytes) = limits;
+        let read = world
+            .fetch_of(&topics, false, partition_max_bytes, max_bytes)
+            .await;
         // The objects did not expire, so their absence is a storage error.
         assert_eq!(
             read[0].code,
@@ -327,7 +330,7 @@ async fn failing_cold_partition_does_not_block_later_partitions() {
         );
         assert!(read[0].batches.is_empty());
         assert_eq!(read[1].code, 0, "{limits:?}");
-        let whole = limits.0 == 1 << 20;
+        let whole = partition_max_bytes == 1 << 20;
         assert_eq!(
             read[1].batches.len(),
             if whole { 2 } else { 1 },

@@ -50,13 +50,13 @@ fn leaders_move_if_that_is_enough() {
     let first = plan(&cluster, BALANCE);
     assert!(first.moves.iter().all(|it| !it.changes_replicas()));
     assert_eq!(first.next_moves(32).len(), 4);
-    assert_eq!(deviation(&settle(&mut cluster, BALANCE, (32, 32))), 0);
+    assert_eq!(deviation(&settle(&mut cluster, BALANCE, 32, 32)), 0);
 }
 
 #[test]
 fn a_partition_that_is_too_large_keeps_no_others_beside_it() {
     let rates = [&[(10_000, 0)], &[(100, 0); 11][..]].concat();
-    let settled = settle(&mut loaded(&rates, 1, 1), BALANCE, (32, 32));
+    let settled = settle(&mut loaded(&rates, 1, 1), BALANCE, 32, 32);
     let most = settled
         .brokers
         .iter()
@@ -80,7 +80,7 @@ proptest! {
         let busy = busy.iter().flat_map(|(rate, readers)| [(*rate, rate * readers), (5, 0), (20, 0)]);
         let rates: Vec<_> = busy.chain(vec![(0, 0); quiet]).collect();
         let mut cluster = loaded(&rates, replicas, 1);
-        let settled = settle(&mut cluster, BALANCE, (limit, limit));
+        let settled = settle(&mut cluster, BALANCE, limit, limit);
         prop_assert!(deviation(&settled) <= 20, "{:?}", settled.brokers);
         for (size, percent) in cluster.partitions.iter_mut().filter_map(|it| it.size.as_mut()).zip(noise) {
             size.traffic = Traffic { written: size.traffic.written * percent / 100, read: size.traffic.read * percent / 100 };

@@ -71,7 +71,7 @@ impl Bearer {
                 client_secret,
                 scope,
             } => {
-                let granted = ask(url, (client_id, client_secret), scope.as_deref()).await?;
+                let granted = ask(url, client_id, client_secret, scope.as_deref()).await?;
                 let lifetime = granted
                     .expires_in
                     .to_string()
@@ -115,7 +115,8 @@ impl TokenLogin for Bearer {
 
 async fn ask(
     url: &Secret,
-    (id, secret): (&str, &Secret),
+    id: &str,
+    secret: &Secret,
     scope: Option<&str>,
 ) -> Result<Granted, String> {
     let failed = |error: reqwest::Error| {

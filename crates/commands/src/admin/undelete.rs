@@ -130,7 +130,7 @@ async fn change(
         requests::change(router, Undelete(undo)).await?;
     }
     let mut text = match stamp {
-        Some(stamp) => restored_topic(router, &mut changed, (name, stamp)).await,
+        Some(stamp) => restored_topic(router, &mut changed, name, stamp).await,
         None => format!(
             "topic {name} is restored with {}.\nBelow feature level 3, records after the last cut do not return, nor do the offsets of consumer groups: set those before the consumers start.",
             offsets(&changed.entry)
@@ -170,11 +170,7 @@ fn restored_settings(entry: &Undoable) -> String {
 }
 
 /// Waits a while for the partitions, and says what they lack.
-async fn restored_topic(
-    router: &Router,
-    changed: &mut Changed,
-    (name, stamp): (&str, i64),
-) -> String {
+async fn restored_topic(router: &Router, changed: &mut Changed, name: &str, stamp: i64) -> String {
     let clock = router.clock();
     let entry = &mut changed.entry;
     let began = clock.instant();

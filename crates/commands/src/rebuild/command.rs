@@ -208,7 +208,7 @@ impl Rebuild<'_> {
         tier.replace_identity(bucket_id).await?;
         let copy = self.options.as_copy.then_some(&tier);
         steps::take_chains(&mut plan, copy, &lost, self.clock.now_ms(), &self.progress).await?;
-        self.finish(&source, &plan, &discovered, (&new_id, bucket_id), target)
+        self.finish(&source, &plan, &discovered, &new_id, bucket_id, target)
             .await
     }
 
@@ -218,7 +218,8 @@ impl Rebuild<'_> {
         source: &Source,
         plan: &Plan,
         discovered: &Discovered,
-        (cluster_id, bucket_id): (&str, Uuid),
+        cluster_id: &str,
+        bucket_id: Uuid,
         target: &Target,
     ) -> Result<String, RebuildError> {
         let tier = self.tier(cluster_id)?;

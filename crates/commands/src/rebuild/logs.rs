@@ -186,7 +186,7 @@ impl LogWriter {
                 let outcome = self
                     .transactions
                     .read()
-                    .outcome(&rebuilt, (id, entry.epoch), first);
+                    .outcome(&rebuilt, id, entry.epoch, first);
                 let marker = EndTransactionMarker {
                     committed: outcome == TransactionOutcome::Committed,
                     coordinator_epoch: entry.coordinator_epoch.max(0),

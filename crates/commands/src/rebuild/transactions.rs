@@ -107,7 +107,8 @@ impl Transactions {
     pub(super) fn outcome(
         &self,
         partition: &Rebuilt<'_>,
-        (id, epoch): (ProducerId, ProducerEpoch),
+        id: ProducerId,
+        epoch: ProducerEpoch,
         first: Offset,
     ) -> TransactionOutcome {
         // A transaction that begins after the cut is a later one than the decided one.

@@ -69,10 +69,15 @@ pub(super) async fn list_groups(call: Call) -> Result<Response> {
         .filter_map(|it| all.by_name.get(*it))
         .map(|it| {
             let topics = it.topics.iter().filter(is_shown).map(|it| &*it.topic);
+            let (lag, lag_ms) = total(it);
             row(
-                (&it.name, it.is_share, &it.state, it.members),
+                &it.name,
+                it.is_share,
+                &it.state,
+                it.members,
                 topics.collect(),
-                total(it),
+                lag,
+                lag_ms,
             )
         });
     Ok(json(&GroupList {
@@ -99,11 +104,15 @@ pub(super) async fn get_group(call: Call) -> Result<Response> {
     positions.retain(|it| call.may_see(&it.topic));
     add_lag(&call, &mut positions, is_share).await;
     let committed = positions.iter().filter(|it| it.is_started);
-    let total = TopicLag::total(committed.clone().map(|it| (it.lag, it.lag_ms)));
+    let (lag, lag_ms) = TopicLag::total(committed.clone().map(|it| (it.lag, it.lag_ms)));
     let group = row(
-        (name, is_share, &state.state, state.members.len()),
+        name,
+        is_share,
+        &state.state,
+        state.members.len(),
         committed.map(|it| &*it.topic).collect(),
-        total,
+        lag,
+        lag_ms,
     );
     // The history is a sum over all of the group's topics.
     let sees_all = overview
@@ -172,9 +181,13 @@ fn positions(group: &GroupState) -> Vec<Position> {
 }
 
 fn row(
-    (name, is_share, state, members): (&str, bool, &str, usize),
+    name: &str,
+    is_share: bool,
+    state: &str,
+    members: usize,
     mut topics: Vec<&str>,
-    (lag, lag_ms): (Option<i64>, Option<i64>),
+    lag: Option<i64>,
+    lag_ms: Option<i64>,
 ) -> Group {
     topics.dedup();
     Group {

@@ -95,8 +95,15 @@ pub(super) async fn create_topic(call: Call) -> Result<Response> {
     for (name, value) in new.settings.iter().flatten() {
         values.push((name.clone(), settings::without_unit(name, value)?));
     }
-    let size = (new.partitions, new.replication_factor);
-    topics::create(&call.client, &new.name, size, &values, false).await?;
+    topics::create(
+        &call.client,
+        &new.name,
+        new.partitions,
+        new.replication_factor,
+        &values,
+        false,
+    )
+    .await?;
     Ok(done())
 }
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use strandline_client::partitions::{EARLIEST, EARLIEST_LOCAL, LATEST, Lookup, fetch};
+use strandline_client::partitions::{EARLIEST, EARLIEST_LOCAL, FetchLimits, LATEST, Lookup, fetch};
 use strandline_metadata::TopicImage;
 use strandline_node::text::position::Position;
 use strandline_types::{BrokerId, Offset};
@@ -122,7 +122,11 @@ impl Partitions {
         let name = self.topic.name().as_str();
         let id = self.current()?.id();
         let wanted = from.iter().map(|it| (name, id, it.0, -1, it.1)).collect();
-        let limits = (wait_ms, max_bytes, max_bytes);
+        let limits = FetchLimits {
+            wait_ms,
+            partition_bytes: max_bytes,
+            max_bytes,
+        };
         let response = fetch(&self.client, leader.0, wanted, limits, self.is_committed).await?;
         if response.throttle_time_ms > 0 {
             return Err(throttled(Duration::from_millis(

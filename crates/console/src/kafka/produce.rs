@@ -21,9 +21,9 @@ const TIMEOUT_MS: i32 = 10_000;
 /// Returns the record's offset once all in-sync replicas have it.
 pub(crate) async fn write(to: &Partitions, index: i32, record: Record) -> Result<Offset> {
     let leader = To::Broker(to.leader(index)?.0);
-    let mut result = attempt(to, (leader, index), record.clone(), Compression::None).await;
+    let mut result = attempt(to, leader, index, record.clone(), Compression::None).await;
     if matches!(result, Err(Error::Code(ErrorCode::MessageTooLarge, _))) {
-        result = attempt(to, (leader, index), record, Compression::Zstd).await;
+        result = attempt(to, leader, index, record, Compression::Zstd).await;
     }
     let (event, outcome, result) = match result {
         Ok(offset) => (AuditEvent::Change, json!("success"), Ok(offset)),
@@ -54,7 +54,8 @@ fn may_be_written(error: &Error) -> bool {
 
 async fn attempt(
     to: &Partitions,
-    (leader, index): (To<'_>, i32),
+    leader: To<'_>,
+    index: i32,
     record: Record,
     codec: Compression,
 ) -> strandline_client::Result<Offset> {

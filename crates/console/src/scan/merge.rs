@@ -169,7 +169,9 @@ mod tests {
 
     fn all_pages(
         logs: &[Log],
-        (limit, count, is_backward): (usize, usize, bool),
+        limit: usize,
+        count: usize,
+        is_backward: bool,
         max_rounds: usize,
     ) -> Vec<Message> {
         let mut parts = Vec::from_iter((0..).zip(logs).map(|(index, it)| Part {
@@ -199,17 +201,17 @@ mod tests {
         #[test]
         fn pages_have_each_match_once_and_follow_the_time(
             mut logs in vec(vec((-1..20_i64, any::<bool>()), 0..20), 1..6),
-            options in (1..8_usize, 1..8_usize, any::<bool>()),
+            (limit, count, is_backward) in (1..8_usize, 1..8_usize, any::<bool>()),
             max_rounds in 1..20_usize,
         ) {
-            let seen = all_pages(&logs, options, max_rounds);
+            let seen = all_pages(&logs, limit, count, is_backward, max_rounds);
             for (index, log) in (0..).zip(&logs) {
                 let own = seen.iter().filter(|it| it.partition == index);
                 let expected = (0..).zip(log).filter(|it| it.1.1).map(|it| it.0);
                 prop_assert!(own.map(|it| it.offset).eq(expected));
             }
             logs.iter_mut().for_each(|it| it.sort_unstable());
-            prop_assert!(all_pages(&logs, options, 100).is_sorted_by_key(|it| it.timestamp));
+            prop_assert!(all_pages(&logs, limit, count, is_backward, 100).is_sorted_by_key(|it| it.timestamp));
         }
     }
 }

@@ -137,7 +137,8 @@ pub(crate) fn plan(
     group_id: &str,
     topics: Vec<OffsetCommitTopic>,
     retention_time_ms: Option<i64>,
-    (config, cluster): (&GroupConfig, &dyn Cluster),
+    config: &GroupConfig,
+    cluster: &dyn Cluster,
     now_ms: i64,
 ) -> CommitPlan {
     let expire_timestamp_ms = retention_time_ms.map(|ms| now_ms.saturating_add(ms));

@@ -29,13 +29,20 @@ pub(crate) struct Move {
 
 /// A group's offsets as its clients see them.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct OffsetResolver<'a>(pub(crate) &'a GroupOffsets, pub(crate) &'a dyn Cluster);
+pub(crate) struct OffsetResolver<'a> {
+    offsets: &'a GroupOffsets,
+    cluster: &'a dyn Cluster,
+}
 
 fn parked(id: TopicId) -> String {
     format!("{PARKED}{id}")
 }
 
 impl<'a> OffsetResolver<'a> {
+    pub(crate) fn new(offsets: &'a GroupOffsets, cluster: &'a dyn Cluster) -> Self {
+        Self { offsets, cluster }
+    }
+
     pub(crate) fn is_parked(key: &str) -> bool {
         key.starts_with(PARKED)
     }
@@ -43,8 +50,8 @@ impl<'a> OffsetResolver<'a> {
     /// Returns the key for an offset of a topic that exists or is kept.
     fn key_of(self, offset: &CommittedOffset) -> Option<Cow<'a, str>> {
         let id = offset.topic_id?;
-        let kept = || self.1.is_kept(id).then(|| parked(id).into());
-        self.1.topic_name(id).map(Cow::from).or_else(kept)
+        let kept = || self.cluster.is_kept(id).then(|| parked(id).into());
+        self.cluster.topic_name(id).map(Cow::from).or_else(kept)
     }
 
     fn is_misplaced(self, key: &str, offset: &CommittedOffset) -> bool {
@@ -54,21 +61,29 @@ impl<'a> OffsetResolver<'a> {
 
     /// Returns the offset after the rewinds that came after its commit.
     fn lowered(self, topic: &str, partition: i32, offset: &CommittedOffset) -> Offset {
-        let id = offset.topic_id.or_else(|| Some(self.1.topic(topic)?.0));
-        let end = id.and_then(|id| self.1.lowest_end_after((id, partition), offset.seen_rewind));
+        let id = offset
+            .topic_id
+            .or_else(|| Some(self.cluster.topic(topic)?.0));
+        let end = id.and_then(|id| {
+            self.cluster
+                .lowest_end_after(id, partition, offset.seen_rewind)
+        });
         end.map_or(offset.offset, |end| end.min(offset.offset))
     }
 
     /// Returns the OffsetFetch result for one partition (G-55, G-56). An in-flight commit counts as
     /// unstable, because it may become durable even if its client received an error.
     pub(crate) fn fetch(self, topic: &str, partition: i32, require_stable: bool) -> FetchedOffset {
-        if require_stable && self.0.has_pending_commit(topic, partition) {
+        if require_stable && self.offsets.has_pending_commit(topic, partition) {
             return FetchedOffset::unstable(partition);
         }
-        let own = self.0.get(topic, partition);
+        let own = self.offsets.get(topic, partition);
         let own = own.filter(|it| !Self::is_parked(topic) && !self.is_misplaced(topic, it));
         // The move may wait for a commit.
-        let committed = own.or_else(|| self.0.get(&parked(self.1.topic(topic)?.0), partition));
+        let committed = own.or_else(|| {
+            self.offsets
+                .get(&parked(self.cluster.topic(topic)?.0), partition)
+        });
         let mut fetched = FetchedOffset::new(partition, committed);
         let lowered = committed.map(|it| self.lowered(topic, partition, it));
         if let Some(lowered) = lowered.filter(|it| *it < fetched.offset) {
@@ -81,7 +96,7 @@ impl<'a> OffsetResolver<'a> {
     pub(crate) fn visible(
         self,
     ) -> impl Iterator<Item = (&'a Arc<str>, i32, &'a CommittedOffset, Offset)> {
-        let all = self.0.committed();
+        let all = self.offsets.committed();
         let all =
             all.filter(move |(key, _, it)| !Self::is_parked(key) && !self.is_misplaced(key, it));
         all.map(move |(key, partition, it)| (key, partition, it, self.lowered(key, partition, it)))
@@ -89,7 +104,7 @@ impl<'a> OffsetResolver<'a> {
 
     /// Returns true if the key has an offset that a topic needs now, or after its undelete.
     pub(crate) fn is_needed(self, key: &str, partition: i32) -> bool {
-        self.0.slot(key, partition).is_some_and(|slot| {
+        self.offsets.slot(key, partition).is_some_and(|slot| {
             let is_placed = |it: &CommittedOffset| self.key_of(it).is_some_and(|to| to == key);
             slot.committed.as_ref().is_some_and(|it| is_placed(&it.1))
                 || slot.pending.values().any(|it| self.key_of(it).is_some())
@@ -100,7 +115,7 @@ impl<'a> OffsetResolver<'a> {
     pub(crate) fn moves(self) -> (Vec<Move>, bool) {
         let mut moves = Vec::new();
         let mut must_repeat = false;
-        for (from, slots) in &self.0.topics {
+        for (from, slots) in &self.offsets.topics {
             for (&partition, slot) in slots {
                 must_repeat |= slot.pending.values().any(|it| self.is_misplaced(from, it));
                 let committed = slot.committed.as_ref().map(|it| &it.1);
@@ -110,7 +125,7 @@ impl<'a> OffsetResolver<'a> {
                 // A copy would outrank a pending offset.
                 let is_blocked = self
                     .key_of(offset)
-                    .is_some_and(|to| self.0.has_pending_commit(&to, partition));
+                    .is_some_and(|to| self.offsets.has_pending_commit(&to, partition));
                 must_repeat |= is_blocked || !slot.pending.is_empty();
                 let from = slot.pending.is_empty().then(|| Arc::clone(from));
                 let to = self.copy(partition, offset);
@@ -130,7 +145,7 @@ impl<'a> OffsetResolver<'a> {
     /// key, the offset of another topic may outrank them.
     pub(crate) fn moves_of(self, producer_id: ProducerId) -> Vec<Move> {
         let slots = self
-            .0
+            .offsets
             .topics
             .iter()
             .flat_map(|(key, slots)| slots.iter().map(move |it| (key, it)));
@@ -161,7 +176,7 @@ impl<'a> OffsetResolver<'a> {
         };
         let to = self
             .key_of(offset)
-            .filter(|to| !self.0.get(to, partition).is_some_and(is_known))?;
+            .filter(|to| !self.offsets.get(to, partition).is_some_and(is_known))?;
         Some((to.into_owned(), copy))
     }
 }

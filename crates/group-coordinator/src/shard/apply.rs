@@ -57,7 +57,7 @@ impl GroupShard {
                 producer_id,
                 commit,
             } => {
-                self.finish_pending_commit(&group, (producer_id, token), *commit, result, effects);
+                self.finish_pending_commit(&group, producer_id, token, *commit, result, effects);
             }
             Change::EndTransaction { end, request } => {
                 if result.is_ok() {

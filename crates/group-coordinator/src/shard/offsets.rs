@@ -47,7 +47,8 @@ impl GroupShard {
             &group_id,
             topics,
             retention_ms,
-            (&self.config, &*self.cluster),
+            &self.config,
+            &*self.cluster,
             now_ms,
         );
         let group = if records.is_empty() {
@@ -187,7 +188,7 @@ impl GroupShard {
             let keys = names.iter().flat_map(|name| group.offsets.keys_of(name));
             let mut keys: Vec<_> = keys.collect();
             let moved = history::move_offsets(group, &mut context);
-            let resolver = OffsetResolver(&group.offsets, context.cluster);
+            let resolver = OffsetResolver::new(&group.offsets, context.cluster);
             keys.retain(|key| !moved.contains(key) && !resolver.is_needed(&key.0, key.1));
             for keys in batches(group, &keys) {
                 remove_offsets(group, &mut context, keys, Removal::TopicDeleted);

@@ -37,7 +37,8 @@ impl GroupShard {
             let member = group.member(id, None).map_err(|it| it.error)?;
             member.check_offsets_epoch(*epoch, None::<std::iter::Empty<PartitionId>>)?;
         }
-        let offsets = OffsetResolver(group.map_or(&none, |group| &group.offsets), &*self.cluster);
+        let offsets =
+            OffsetResolver::new(group.map_or(&none, |group| &group.offsets), &*self.cluster);
         let Some(topics) = &query.topics else {
             return Ok(fetch_all(offsets, query.require_stable));
         };
@@ -143,7 +144,7 @@ impl GroupShard {
             return Vec::new();
         }
         let groups = self.groups.iter().map(|(id, group)| {
-            let offsets = OffsetResolver(&group.offsets, &*self.cluster).visible();
+            let offsets = OffsetResolver::new(&group.offsets, &*self.cluster).visible();
             let offsets = offsets.filter(|it| it.3 >= 0);
             let offsets = offsets.map(|(topic, index, _, at)| (Arc::clone(topic), index, at));
             GroupSummary {
@@ -161,7 +162,7 @@ impl GroupShard {
     /// Returns the offsets that a rewind has lowered: the group, the partition and the stored offset.
     pub fn lowered_offsets(&self) -> Vec<(Arc<str>, PartitionId, Offset)> {
         let groups = self.groups.iter().flat_map(|(id, group)| {
-            let offsets = OffsetResolver(&group.offsets, &*self.cluster).visible();
+            let offsets = OffsetResolver::new(&group.offsets, &*self.cluster).visible();
             offsets.filter_map(|(topic, index, stored, served)| {
                 let topic_id = self
                     .cluster

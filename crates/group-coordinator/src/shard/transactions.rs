@@ -43,7 +43,8 @@ impl GroupShard {
             &group_id,
             request.topics,
             None,
-            (&self.config, &*self.cluster),
+            &self.config,
+            &*self.cluster,
             now_ms,
         );
         if records.is_empty() {
@@ -80,7 +81,8 @@ impl GroupShard {
     pub(super) fn finish_pending_commit(
         &mut self,
         group_id: &str,
-        (producer_id, token): (ProducerId, AppendToken),
+        producer_id: ProducerId,
+        token: AppendToken,
         commit: StagedCommit,
         result: Result<(), AppendError>,
         effects: &mut Effects,

@@ -65,7 +65,7 @@ impl Cluster for TestCluster {
         Vec::from_iter((self.last_rewind(T) > stamp).then_some(T))
     }
 
-    fn lowest_end_after(&self, (id, _): (TopicId, i32), stamp: i64) -> Option<i64> {
+    fn lowest_end_after(&self, id: TopicId, _: i32, stamp: i64) -> Option<i64> {
         self.rewind
             .filter(|it| id == T && it.0 > stamp)
             .map(|it| it.1)

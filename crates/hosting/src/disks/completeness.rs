@@ -41,7 +41,7 @@ pub fn complete_replicas(
 
 /// Returns `true` if an in-sync replica ends before the records that `cut` shows as committed. A
 /// killed process loses none of those, so its directory was rolled back to a snapshot.
-pub fn is_before_cut(dirs: &LogDirs, (image, node_id): (&Image, BrokerId), cut: &Cut) -> bool {
+pub fn is_before_cut(dirs: &LogDirs, image: &Image, node_id: BrokerId, cut: &Cut) -> bool {
     let mut logs = dirs.all().iter().flat_map(|dir| dir.logs());
     logs.any(|log| {
         let topic_id = log.topic_id();

@@ -33,7 +33,8 @@ pub fn is_exported(topic: &TopicConfig, broker: &BrokerConfig) -> bool {
 /// Returns the settings of a deleted partition if the broker must keep its log.
 pub fn kept_config(
     image: &Image,
-    (id, index): (TopicId, i32),
+    id: TopicId,
+    index: i32,
     broker: &BrokerConfig,
 ) -> Option<TopicConfig> {
     let kept = image.undo().topic(id)?;
@@ -69,11 +70,12 @@ impl Tails {
     /// Keeps the log of a deleted topic if the image asks for that, or else deletes it. Blocks.
     pub(crate) fn keep_or_delete(
         &self,
-        (log, is_intact): (&Log, bool),
+        log: &Log,
+        is_intact: bool,
         image: &Image,
         config: &BrokerConfig,
     ) -> Result<(), LogError> {
-        match kept_config(image, (log.topic_id(), log.partition().partition), config) {
+        match kept_config(image, log.topic_id(), log.partition().partition, config) {
             Some(_) => log.keep(is_intact).map(|it| self.add(it)),
             None => log.delete(),
         }

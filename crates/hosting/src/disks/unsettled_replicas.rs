@@ -76,7 +76,8 @@ impl UnsettledReplicas {
     /// `has_instance_disks`, a directory that is gone never returns. Blocks.
     pub fn assess(
         dirs: &LogDirs,
-        (image, node_id): (&Image, BrokerId),
+        image: &Image,
+        node_id: BrokerId,
         previous: PreviousRun,
         has_instance_disks: bool,
     ) -> Self {

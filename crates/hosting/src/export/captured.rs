@@ -130,11 +130,7 @@ impl Captured {
             Some(known) => known,
             None => chain.open().await.map(|_| partition.tiered_end())?,
         };
-        let mut export = Export::new(
-            (content, self.offsets.clone(), tiered_end),
-            resume,
-            &facts(),
-        )?;
+        let mut export = Export::new(content, self.offsets.clone(), tiered_end, resume, &facts())?;
         loop {
             let read = match export.next(&facts())? {
                 Step::Done(update) => return Ok(update),

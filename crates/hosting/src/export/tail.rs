@@ -40,7 +40,8 @@ fn end_of(OpenKeptLog { log, is_intact }: &OpenKeptLog, damaged_at: Option<Offse
 /// Opens the longest kept log of a partition.
 async fn open(
     host: &Host,
-    (id, index): (TopicId, i32),
+    id: TopicId,
+    index: i32,
 ) -> Result<Option<(OpenKeptLog, Arc<KeptTopicRecord>, TopicConfig)>, ExportError> {
     let logs = host.replicas.tails.of((id, index));
     let dirs = Arc::clone(&host.log_dirs);
@@ -70,20 +71,21 @@ async fn open(
 /// Returns the end of a deleted partition's log, or `None` if this broker has none.
 pub async fn tail_end(
     host: &Host,
-    partition: (TopicId, i32),
+    id: TopicId,
+    index: i32,
 ) -> Result<Option<TailEnd>, ExportError> {
     let _in_use = host.replicas.tails.in_use.lock().await;
-    Ok(open(host, partition)
+    Ok(open(host, id, index)
         .await?
-        .map(|it| end_of(&it.0, damaged_at(host, partition))))
+        .map(|(log, ..)| end_of(&log, damaged_at(host, id, index))))
 }
 
-fn damaged_at(host: &Host, partition: (TopicId, i32)) -> Option<Offset> {
+fn damaged_at(host: &Host, id: TopicId, index: i32) -> Option<Offset> {
     host.replicas
         .tails
         .damaged_at
         .lock()
-        .get(&partition)
+        .get(&(id, index))
         .copied()
 }
 
@@ -106,13 +108,14 @@ async fn tiered_offsets(
 /// Adds to `packer` all records of a deleted partition that the bucket lacks. The update is final if the log is intact.
 pub async fn export_tail(
     host: &Host,
-    (topic_id, partition): (TopicId, i32),
+    topic_id: TopicId,
+    partition: i32,
     resume: &Resume,
     packer: &mut Packer,
 ) -> Result<Update, ExportError> {
     let _in_use = host.replicas.tails.in_use.lock().await;
     let gone = Refusal::Skipped("its log is gone");
-    let ((open, kept, topic), tier) = open(host, (topic_id, partition))
+    let ((open, kept, topic), tier) = open(host, topic_id, partition)
         .await?
         .zip(host.replicas.tier())
         .ok_or(gone)?;
@@ -141,9 +144,9 @@ pub async fn export_tail(
         ..Facts::default()
     };
     // No later leader can truncate this log, so its records above the high watermark count too.
-    let end = end_of(&open, damaged_at(host, (topic_id, partition)));
+    let end = end_of(&open, damaged_at(host, topic_id, partition));
     let offsets = log_start..end.offset.max(log_start);
-    let mut export = Export::new((content, offsets, tiered_end), resume, &facts)?;
+    let mut export = Export::new(content, offsets, tiered_end, resume, &facts)?;
     loop {
         let range = match export.next(&facts)? {
             Step::Done(mut update) => {

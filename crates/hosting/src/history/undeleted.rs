@@ -19,11 +19,14 @@ static FAILURES: Throttle = Throttle::new(60_000);
 
 /// The topics that were found, each with the time of its deletion.
 #[derive(Debug, Default)]
-pub(super) struct Undeleted(HashSet<(TopicId, i64)>);
+pub(super) struct Undeleted {
+    /// Each topic, and the start of its undo window.
+    windows: HashSet<(TopicId, i64)>,
+}
 
 impl Undeleted {
     pub(super) fn contains(&self, image: &Image, key: UndoKey) -> bool {
-        kept(image, key).is_some_and(|it| self.0.contains(&(it.topic_id, it.window.since_ms)))
+        kept(image, key).is_some_and(|it| self.windows.contains(&(it.topic_id, it.window.since_ms)))
     }
 
     /// Returns those of the `due` windows that may end. A topic waits if the store fails.
@@ -43,7 +46,7 @@ impl Undeleted {
             match was_undeleted(tier, &newest, kept).await {
                 Ok(false) => ended.push(key),
                 Ok(true) => {
-                    self.0.insert((kept.topic_id, kept.window.since_ms));
+                    self.windows.insert((kept.topic_id, kept.window.since_ms));
                     tracing::error!(
                         topic = %kept.name, topic_id = %kept.topic_id,
                         "a deleted topic was in use after its deletion, so the metadata is older than the bucket: its records stay until \

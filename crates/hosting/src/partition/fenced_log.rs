@@ -8,15 +8,21 @@ use strandline_types::{LeaderEpoch, Offset};
 
 use crate::partition::broker_context::BrokerContext;
 
-pub(super) struct FencedLog<'a>(pub(super) &'a Log, pub(super) &'a BrokerContext);
+pub(super) struct FencedLog<'a> {
+    pub(super) log: &'a Log,
+    pub(super) broker_context: &'a BrokerContext,
+}
 
 impl ReplicaLog for FencedLog<'_> {
     fn end_offset(&self) -> Offset {
-        self.0.log_end_offset()
+        self.log.log_end_offset()
     }
 
     fn accept_appends(&mut self, epoch: LeaderEpoch) {
-        let Self(log, broker_context) = self;
+        let Self {
+            log,
+            broker_context,
+        } = self;
         if let Some(seen) = log.latest_epoch().filter(|seen| *seen > epoch) {
             let missing = &broker_context.isr.missing_epochs;
             missing.fetch_max(seen.abs_diff(epoch) + 1, Ordering::Relaxed);
@@ -28,11 +34,11 @@ impl ReplicaLog for FencedLog<'_> {
     }
 
     fn reject_appends(&mut self, epoch: LeaderEpoch) {
-        self.0.end_leadership(epoch);
-        self.0.tombstones().keep_from(Offset::MAX);
+        self.log.end_leadership(epoch);
+        self.log.tombstones().keep_from(Offset::MAX);
     }
 
     fn forget_empty_epochs(&mut self) {
-        self.0.forget_empty_epochs();
+        self.log.forget_empty_epochs();
     }
 }

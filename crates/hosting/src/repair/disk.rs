@@ -182,7 +182,7 @@ impl Search<'_> {
             return Ok(Refilled::Impossible);
         };
         let key = self.partition.identity();
-        Ok(in_bucket::refill(cut, key, (refill, flaw.offsets()), self.io).await)
+        Ok(in_bucket::refill(cut, key, refill, flaw.offsets(), self.io).await)
     }
 
     async fn patch(

@@ -19,9 +19,10 @@ pub(super) const SPARE_BYTES: u64 = 8 << 20;
 /// Returns the cut's batches from the flaw on, or `None` if it lacks them or is damaged too.
 pub(super) async fn of_cut(
     cut: &NewestCut,
-    (id, index): Key,
+    key: Key,
     flaw: &Flaw,
 ) -> Result<Option<Vec<Batch>>, RecoveryError> {
+    let (id, index) = key;
     let offsets = flaw.offsets();
     let mut batches = Vec::new();
     let mut bytes = 0;
@@ -60,10 +61,12 @@ pub(super) enum Refilled {
 /// Compacts the cut's records of a flaw again. Reads the cut up to the end of the log's compaction.
 pub(super) async fn refill(
     cut: &NewestCut,
-    (id, index): Key,
-    (mut refill, offsets): (Refill, Range<Offset>),
+    key: Key,
+    mut refill: Refill,
+    offsets: Range<Offset>,
     io: &Pool,
 ) -> Refilled {
+    let (id, index) = key;
     let Ok(newest) = cut.get().await else {
         return Refilled::NotYet;
     };

@@ -18,7 +18,8 @@ const STORE_WAIT: Duration = Duration::from_secs(10);
 /// topic. Returns `false` if the bucket may have a copy, but has not responded.
 pub async fn repair_unloaded(
     dir: &Arc<LogDir>,
-    (id, topic_id): (&TopicPartition, TopicId),
+    id: &TopicPartition,
+    topic_id: TopicId,
     is_dense: bool,
     tier: Option<&RemoteTier>,
     io: &Pool,
@@ -45,7 +46,7 @@ pub async fn repair_unloaded(
             .zip(cut.as_ref())
             .filter(|_| has_answers && (own.is_none() || flaw.is_about_epoch()))
         {
-            let search = find_copy((tier, cut), (id, topic_id), &flaw, io);
+            let search = find_copy(tier, cut, id, topic_id, &flaw, io);
             let answer = tier
                 .bucket()
                 .clock()
@@ -67,8 +68,10 @@ pub async fn repair_unloaded(
 
 /// Returns `None` if the store has failed.
 async fn find_copy(
-    (tier, cut): (&RemoteTier, &NewestCut),
-    (id, topic_id): (&TopicPartition, TopicId),
+    tier: &RemoteTier,
+    cut: &NewestCut,
+    id: &TopicPartition,
+    topic_id: TopicId,
     flaw: &Flaw,
     io: &Pool,
 ) -> Option<Option<Fit>> {

@@ -10,14 +10,16 @@ use crate::partition::Partition;
 
 impl ReplicaManager {
     /// Finds a partition that this broker leads or follows.
-    pub(crate) fn hosted_by_id(&self, (id, index): Key) -> Option<Arc<Partition>> {
+    pub(crate) fn hosted_by_id(&self, key: Key) -> Option<Arc<Partition>> {
+        let (id, index) = key;
         self.by_id(id, index)
             .ok()
             .or_else(|| self.follower("", id, index))
     }
 
     /// Returns `true` if this broker has a replica of the partition, even if that does not serve.
-    pub(crate) fn is_assigned(&self, (id, index): Key) -> bool {
+    pub(crate) fn is_assigned(&self, key: Key) -> bool {
+        let (id, index) = key;
         let topics = self.index.load();
         let topic = topics.names.get(&id).and_then(|it| topics.by_name.get(it));
         let image = topic.and_then(|it| it.image.partition(index));

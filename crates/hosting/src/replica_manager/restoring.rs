@@ -157,12 +157,19 @@ impl ReplicaManager {
                 tracing::debug!(partition = %id, %error, "cannot checkpoint the log start offset yet");
             }
             let remote = self.chain(&topic.image, number);
-            let shared = (&self.broker_context, &self.clock);
-            Partition::new(log, id.clone(), image, settings, remote, shared)
+            Partition::new(
+                log,
+                id.clone(),
+                image,
+                settings,
+                remote,
+                &self.broker_context,
+                &self.clock,
+            )
         });
         let mut next = HostedTopic::clone(topic);
         if let Ok(new) = &new {
-            divergence::note_match(new, (position.leader, position.leader_epoch));
+            divergence::note_match(new, position.leader, position.leader_epoch);
             next.followed.insert(number, Arc::clone(new));
         } else {
             // The disk may be full. A later `apply` creates an empty log.
@@ -192,8 +199,15 @@ impl ReplicaManager {
         } = queued;
         let (topic, image) = self.still_queued(&id, topic_id, queued.image.leader_epoch)?;
         let settings = self.settings_of(&topic);
-        let shared = (&self.broker_context, &self.clock);
-        let partition = Partition::new(log, id.clone(), &image, settings, chain, shared);
+        let partition = Partition::new(
+            log,
+            id.clone(),
+            &image,
+            settings,
+            chain,
+            &self.broker_context,
+            &self.clock,
+        );
         self.broker_context
             .unsettled_replicas
             .remove(partition.identity());
@@ -217,7 +231,8 @@ impl ReplicaManager {
     /// Returns `true` if the bucket may have records that the log of a starting leader lacks (H-3).
     pub(super) fn needs_restore(
         &self,
-        (id, topic_id): (&TopicPartition, TopicId),
+        id: &TopicPartition,
+        topic_id: TopicId,
         local: Option<&Log>,
         image: &PartitionImage,
         settings: &TopicSettings,
@@ -259,10 +274,11 @@ impl ReplicaManager {
     /// Returns `true` if no leader has served since the unclean election or the undelete (H-9).
     pub(crate) fn is_unproven(
         &self,
-        (id, index): (TopicId, i32),
+        key: (TopicId, i32),
         local: Option<&Log>,
         image: &PartitionImage,
     ) -> bool {
+        let (id, index) = key;
         let unclean = image.unclean_epoch();
         let has_rewound = || {
             let rewind_history = self.broker_context.rewind_history.lock();
@@ -316,7 +332,8 @@ impl ReplicaManager {
     }
 
     /// Returns `true` if this broker has no replica of the partition, or one that serves.
-    pub(crate) fn is_settled(&self, (topic_id, index): (TopicId, i32)) -> bool {
+    pub(crate) fn is_settled(&self, key: (TopicId, i32)) -> bool {
+        let (topic_id, index) = key;
         let topics = self.index.load();
         let topic = topics
             .names

@@ -130,7 +130,7 @@ impl ReplicaManager {
                     || self.restoring.lock().is_first_time
                         && unsettled_replicas.was_incomplete(log);
                 self.tails
-                    .keep_or_delete((log, !is_unsettled), image, &self.config.get())
+                    .keep_or_delete(log, !is_unsettled, image, &self.config.get())
             }
             None => log.delete(),
         }

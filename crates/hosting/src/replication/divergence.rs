@@ -30,14 +30,14 @@ pub(super) fn may_lack_marker(partition: &Partition, leader_start: Offset) -> bo
 }
 
 /// Stops the fetches until the replica has a new log.
-pub(super) fn copy_again(partition: &Partition, (leader, epoch): (BrokerId, LeaderEpoch)) {
+pub(super) fn copy_again(partition: &Partition, leader: BrokerId, epoch: LeaderEpoch) {
     tracing::info!(partition = %partition.id, %leader, "a truncation cannot make the log match the leader's: copying it again");
     damage::note(partition, epoch, true);
 }
 
 /// Records that the log was created for this leader, so that it is not replaced once more.
-pub(crate) fn note_match(partition: &Partition, leader: (BrokerId, LeaderEpoch)) {
-    if let Some(following) = partition.replica().following_of(leader) {
+pub(crate) fn note_match(partition: &Partition, leader: BrokerId, epoch: LeaderEpoch) {
+    if let Some(following) = partition.replica().following_of((leader, epoch)) {
         following.has_matched = true;
     }
 }

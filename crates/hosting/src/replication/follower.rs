@@ -143,7 +143,7 @@ impl<'p> Follower<'p> {
 
     /// Returns `true` if the follower's next log must continue the chain. `on_leader` is the leader's
     /// start across both tiers and on its disk.
-    pub fn needs_chain(self, (stored, local): (Offset, Offset)) -> bool {
+    pub fn needs_chain(self, stored: Offset, local: Offset) -> bool {
         stored < local || self.partition.settings().topic.remote_storage_enable
     }
 
@@ -237,7 +237,7 @@ impl<'p> Follower<'p> {
             || position.may_diverge
                 && divergence::may_lack_marker(self.partition, offsets.log_start)
         {
-            divergence::copy_again(self.partition, (position.leader, position.leader_epoch));
+            divergence::copy_again(self.partition, position.leader, position.leader_epoch);
             return Ok(Followed::Stale);
         }
         let is_empty = self.partition.log.local_log_start_offset() == position.offset;
@@ -448,7 +448,7 @@ impl<'p> Follower<'p> {
         let needs_copy = divergence::outlasts_truncation(self.partition, to, leader_start);
         set_aside::before_truncation(self.partition, to, position.leader)?;
         if needs_copy {
-            divergence::copy_again(self.partition, (position.leader, position.leader_epoch));
+            divergence::copy_again(self.partition, position.leader, position.leader_epoch);
             return Ok(());
         }
         let start = self.partition.log.local_log_start_offset();

@@ -168,7 +168,8 @@ pub(crate) fn open_log(
     id: &TopicPartition,
     topic_id: TopicId,
     config: LogConfig,
-    (start, accepts_loss): (Option<RemoteStart>, bool),
+    start: Option<RemoteStart>,
+    accepts_loss: bool,
 ) -> Result<Arc<Log>, RestoreError> {
     let dir = dirs.dir_for(id, topic_id)?;
     match (dirs.log(id, topic_id), start) {
@@ -275,7 +276,7 @@ mod tests {
 
         fn restore(&self, dirs: &LogDirs, start: RemoteStart) -> Arc<Log> {
             let config = self.config.clone();
-            open_log(dirs, &self.id, self.topic_id, config, (Some(start), false)).unwrap()
+            open_log(dirs, &self.id, self.topic_id, config, Some(start), false).unwrap()
         }
     }
 

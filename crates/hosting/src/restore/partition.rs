@@ -264,7 +264,7 @@ async fn open(
         }
         let config = it.settings.log(topic, &it.id);
         let accepts_loss = host.replicas.broker_context().unsettled_replicas.accepts_loss();
-        chain_log::open_log(dirs, &it.id, it.topic_id, config, (start, accepts_loss))
+        chain_log::open_log(dirs, &it.id, it.topic_id, config, start, accepts_loss)
     })
     .await
 }

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use strandline_lake::{
-    IcebergSettings, LakeError, PartitionTable, Progress, StepInput, TopicTable, lasting_log_start,
+    IcebergSettings, LakeError, PartitionTable, PendingUpload, Progress, StepInput, TopicTable,
+    lasting_log_start,
 };
 use strandline_partition::Periodic;
 use strandline_tiering::{RemotePartition, TableState};
@@ -138,7 +139,7 @@ impl Worker {
                 remote,
                 &log,
                 &step_input,
-                (offsets, batches),
+                PendingUpload { offsets, batches },
                 host.clock.now_ms(),
             )
             .await

@@ -31,8 +31,14 @@ const PARALLEL: usize = 8;
 /// [`ChainFacts`] as they travel between brokers.
 pub(crate) type Facts = (u32, Offset, Offset, u64);
 
-/// The copy that a job must make: its version, when that was the newest, and whether it gets the objects.
-type Wanted = (ChainFacts, i64, bool);
+/// The copy that a job must make.
+#[derive(Clone, Copy)]
+struct Wanted {
+    facts: ChainFacts,
+    /// When this version was the newest.
+    at_ms: i64,
+    with_objects: bool,
+}
 
 pub(crate) struct Copying {
     host: Host,
@@ -183,7 +189,12 @@ impl Work for Copying {
                         && (it.is_outdated || it.copy.has_objects() != fits)
             });
             if is_due && !partition.log.is_disk_full() {
-                partition.remember(Kind::Copy, Some(Arc::<Wanted>::new((facts, now_ms, fits))));
+                let wanted = Wanted {
+                    facts,
+                    at_ms: now_ms,
+                    with_objects: fits,
+                };
+                partition.remember(Kind::Copy, Some(Arc::new(wanted)));
                 scan.due.push((partition, Need::default()));
             }
         }
@@ -267,11 +278,12 @@ fn observe(partition: &Partition, newest: Option<ChainFacts>, now_ms: i64) -> Op
     })
 }
 
-async fn renew(
-    host: &Host,
-    partition: &Partition,
-    (facts, at_ms, with_objects): Wanted,
-) -> Result<(), TieringError> {
+async fn renew(host: &Host, partition: &Partition, wanted: Wanted) -> Result<(), TieringError> {
+    let Wanted {
+        facts,
+        at_ms,
+        with_objects,
+    } = wanted;
     let copies = &partition.broker_context.copies;
     let key = partition.identity();
     let folder = folder_of(partition);

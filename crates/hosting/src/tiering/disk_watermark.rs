@@ -173,8 +173,9 @@ impl Watermark {
         let mut backlogs = self.droppable.lock();
         let now_ms = self.host.clock.monotonic_ms();
         let slow = partitions.iter().filter(|p| {
-            let backlog = (p.identity(), outage::backlog_bytes(p));
-            outage::has_drop_policy(p) && backlogs.is_lasting(earlier, backlog, now_ms, grace_ms)
+            let bytes = outage::backlog_bytes(p);
+            outage::has_drop_policy(p)
+                && backlogs.is_lasting(earlier, p.identity(), bytes, now_ms, grace_ms)
         });
         slow.cloned().collect()
     }
@@ -218,10 +219,11 @@ impl Watermark {
                     // The policy `drop` promises that producers continue.
                     let counts =
                         p.term_epoch().is_some() && !outage::has_drop_policy(&p) && !is_throttled;
-                    let backlog = (p.identity(), outage::backlog_bytes(&p));
+                    let bytes = outage::backlog_bytes(&p);
                     outage::is_stuck(&p)
                         || outage::is_held(&p)
-                        || counts && backlogs.is_lasting(&earlier, backlog, now_ms, GRACE_MS)
+                        || counts
+                            && backlogs.is_lasting(&earlier, p.identity(), bytes, now_ms, GRACE_MS)
                 }
             };
             let refuses =

@@ -9,7 +9,9 @@ use crate::partition::Partition;
 
 /// The failed steps of one turn, by name.
 #[derive(Debug, Default)]
-pub(super) struct StepFailures(Vec<(&'static str, TieringError)>);
+pub(super) struct StepFailures {
+    failures: Vec<(&'static str, TieringError)>,
+}
 
 impl StepFailures {
     /// Records a failure of `work`. Returns the error if it ends this broker's work on the partition.
@@ -26,14 +28,14 @@ impl StepFailures {
                 | TieringError::Deleted,
             ) => result,
             Err(error) => {
-                self.0.push((work, error));
+                self.failures.push((work, error));
                 Ok(())
             }
         }
     }
 
     pub(super) fn errors(&self) -> impl Iterator<Item = &TieringError> {
-        self.0.iter().map(|(_, error)| error)
+        self.failures.iter().map(|(_, error)| error)
     }
 
     /// Logs the failures if this broker still tiers the partition. Returns the number of log lines.
@@ -41,9 +43,9 @@ impl StepFailures {
         if partition.term_epoch().is_none() {
             return 0;
         }
-        for (work, error) in &self.0 {
+        for (work, error) in &self.failures {
             tracing::warn!(partition = %partition.id, %error, "{work} failed, will try again");
         }
-        self.0.len()
+        self.failures.len()
     }
 }

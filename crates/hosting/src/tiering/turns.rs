@@ -113,7 +113,7 @@ impl Work for Turns {
         let pressures = partition.broker_context.pressures();
         let ranges = uploads
             .lock()
-            .ranges((most, job.running), is_demanded, &pressures);
+            .ranges(most, job.running, is_demanded, &pressures);
         Box::pin(async move {
             let (outcome, bytes) = take_turn(&host, &partition, ranges).await;
             let load = partition.broker_context.client_load.totals();

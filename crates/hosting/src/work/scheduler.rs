@@ -166,13 +166,15 @@ impl<W: Work> Scheduler<W> {
         loop {
             let room = self.work.room();
             let now_ms = self.host.clock.monotonic_ms();
-            let Some(next @ (key, is_heavy)) = self.lane.pop(room) else {
+            let Some((key, is_heavy)) = self.lane.pop(room) else {
                 return room;
             };
             let Some(partition) = self.host.replicas.hosted_by_id(key) else {
                 continue;
             };
-            if partition.with_jobs(W::KIND, |it| self.lane.begin(next, it, now_ms)) != Some(true) {
+            if partition.with_jobs(W::KIND, |jobs| self.lane.begin(key, is_heavy, jobs, now_ms))
+                != Some(true)
+            {
                 continue;
             }
             let job = self.work.start(Job {
@@ -200,7 +202,7 @@ impl<W: Work> Scheduler<W> {
         let mut replica = partition.replica();
         let has_more = self
             .lane
-            .end(key, replica.jobs(kind), outcome, (now_ms, random));
+            .end(key, replica.jobs(kind), outcome, now_ms, random);
         let failure = replica.jobs(kind).and_then(|it| it.failure(kind));
         drop(replica);
         let partition = &partition.id;

@@ -21,7 +21,8 @@ const STEADY_ENDS: i16 = 5;
 
 pub(super) type Routed = (Arc<PartitionCopy>, Route);
 
-pub(super) fn place_of((copy, route): &Routed) -> Place<'_> {
+pub(super) fn place_of(routed: &Routed) -> Place<'_> {
+    let (copy, route) = routed;
     (
         copy.partition.id.topic.as_str(),
         copy.partition.id.partition,

@@ -10,7 +10,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use parking_lot::Mutex;
 use prometheus_client::metrics::counter::Counter;
-use strandline_client::partitions::{SessionKey, fetch_changes};
+use strandline_client::partitions::{FetchLimits, SessionKey, fetch_changes};
 use strandline_client::session::Session;
 use strandline_client::slow_reads::{FIRST_WAIT_MS, PartitionReader, has_records, longer_wait};
 use strandline_hosting::Appender;
@@ -101,7 +101,9 @@ impl Fetch<'_> {
                 && clock.instant() < until
                 && self.pace.lock().pause(clock.monotonic()).is_zero()
             {
-                it.0.0.note(Box::pin(self.fetch_alone(it, line)).await);
+                let (routed, _, offset) = *it;
+                let (copy, _) = routed;
+                copy.note(Box::pin(self.fetch_alone(routed, offset, line)).await);
             }
         }
     }
@@ -171,7 +173,11 @@ impl Fetch<'_> {
                 (route.epoch, *offset),
             )
         });
-        let limits = (wait_ms, MAX_FETCH_BYTES as i32, self.fetch_bytes());
+        let limits = FetchLimits {
+            wait_ms,
+            partition_bytes: MAX_FETCH_BYTES as i32,
+            max_bytes: self.fetch_bytes(),
+        };
         let response = fetch_changes(
             &self.source.router,
             self.broker,
@@ -231,9 +237,11 @@ impl Fetch<'_> {
 
     async fn fetch_alone(
         &self,
-        (routed @ (copy, _), _, offset): &Wanted<'_>,
+        routed: &Routed,
+        offset: Offset,
         line: &mut FetchState,
     ) -> Result<(), Fault> {
+        let (copy, _) = routed;
         let alone = PartitionReader {
             client: &self.source.router,
             place: place_of(routed),
@@ -241,11 +249,11 @@ impl Fetch<'_> {
         };
         let reading = |error| explain(error, "READ");
         let data = alone
-            .fetch(*offset, line.wait_ms, self.fetch_bytes())
+            .fetch(offset, line.wait_ms, self.fetch_bytes())
             .await
             .map_err(reading)?;
         self.charge(data.records.as_ref().map_or(0, |it| it.len() as u64));
-        let offsets = *offset..data.high_watermark;
+        let offsets = offset..data.high_watermark;
         let newest_ms = copy.state.lock().expiry.newest_ms;
         if has_records(&data) || offsets.is_empty() {
             return copy.take(self.node, data, false).await;

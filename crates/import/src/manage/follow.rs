@@ -40,7 +40,7 @@ pub(super) async fn run(
     // The ACLs come first, because a topic without any may be open to all.
     let names = survey.new_names(node);
     match acls::follow(node, source, &names).await {
-        Ok(()) => create(node, source, import, (survey, &names), &mut problems).await,
+        Ok(()) => create(node, source, import, survey, &names, &mut problems).await,
         Err(why) if names.is_empty() => problems.push(why),
         Err(why) => problems.push(format!("cannot create the new topics: {why}")),
     }
@@ -117,7 +117,8 @@ async fn create(
     node: &Node,
     source: &Source,
     import: &ImportRecord,
-    (survey, names): (&Survey, &[String]),
+    survey: &Survey,
+    names: &[String],
     problems: &mut Vec<String>,
 ) {
     let mut requests = Vec::<Vec<_>>::new();

@@ -40,7 +40,7 @@ pub(super) async fn add(
     let reads = Vec::from_iter(
         names
             .iter()
-            .map(|name| read_topic(source, survey, name, bounds, (clock, until))),
+            .map(|name| read_topic(source, survey, name, bounds, clock, until)),
     );
     let samples: Vec<_> = stream::iter(reads).buffered(PARALLEL).collect().await;
     let seconds = clock.since(began).as_secs_f64();
@@ -86,7 +86,8 @@ async fn read_topic(
     survey: &Survey,
     name: &str,
     bounds: [&Offsets; 2],
-    (clock, until): (&Clock, Instant),
+    clock: &Clock,
+    until: Instant,
 ) -> Result<Result<Sample>> {
     let [starts, ends] = bounds.map(|it| it.get(name).into_iter().flatten());
     let ranges = starts

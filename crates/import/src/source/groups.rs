@@ -77,7 +77,7 @@ async fn of_broker(
     for some in listed.groups.chunks(PIPELINED_REQUESTS) {
         let each = some
             .iter()
-            .map(|it| of_group(router, to, it, topics, (is_final, must_be_stable)));
+            .map(|it| of_group(router, to, it, topics, is_final, must_be_stable));
         for (group, result) in some.iter().zip(join_all(each).await) {
             copied.push(match result {
                 Err(error @ Error::Code(..)) => Err(format!(
@@ -98,7 +98,8 @@ async fn of_group(
     to: To<'_>,
     group: &ListedGroup,
     topics: &BTreeSet<String>,
-    (is_final, must_be_stable): (bool, bool),
+    is_final: bool,
+    must_be_stable: bool,
 ) -> Result<SourceGroup, Error> {
     let name = group.group_id.as_str();
     let is_wanted = |it: &str| topics.contains(it);

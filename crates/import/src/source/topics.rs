@@ -63,13 +63,16 @@ pub(crate) async fn offsets(
     places: &[Place<'_>],
     timestamp: i64,
 ) -> Vec<Result<Offset>> {
-    let mut found = vec![Err(INCOMPLETE.to_owned()); places.len()];
+    let mut found = vec![None; places.len()];
     let accept = |at: usize, offset: Result<Offset, _>| match offset {
         Ok(..0) if timestamp < 0 => {}
-        _ => found[at] = offset.map_err(describing),
+        _ => found[at] = Some(offset.map_err(describing)),
     };
     list_offsets(&source.router, places, timestamp, false, accept).await;
     found
+        .into_iter()
+        .map(|offset| offset.unwrap_or_else(|| Err(INCOMPLETE.to_owned())))
+        .collect()
 }
 
 /// Returns the effective values of these settings, by topic.

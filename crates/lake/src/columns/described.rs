@@ -110,7 +110,7 @@ impl<'a> Described<'a> {
                 &*self.registered.entry(key).or_insert(form)
             }
         };
-        write(out, table, (role, form), &decoded.datum)?;
+        write(out, table, role, form, &decoded.datum)?;
         if decoded.has_unknown_fields {
             out.note(format_args!(
                 "it has extensions, or fields that schema {} lacks",
@@ -165,7 +165,7 @@ impl<'a> Described<'a> {
                 "its payload repeats a field, or has one that its schema lacks"
             ));
         }
-        write(out, table, (Role::Value, &carried.form), &value)
+        write(out, table, Role::Value, &carried.form, &value)
     }
 
     fn carried(&mut self, text: &'a str) -> Option<Rc<EmbeddedSchema<'a>>> {
@@ -248,7 +248,8 @@ impl<'a> Described<'a> {
 fn write(
     out: &mut Shredder<'_>,
     table: &Parts<'_>,
-    (role, form): (Role, &Form),
+    role: Role,
+    form: &Form,
     value: &Datum<'_>,
 ) -> Result<(), Undecodable> {
     match value {

@@ -388,15 +388,24 @@ impl Leaf {
 
     /// Returns the memory of the values that were read.
     fn read(&mut self, reader: ColumnReader, rows: usize) -> Result<usize, ParquetError> {
-        let levels = (&mut self.definitions, &mut self.repetitions);
         match (reader, &mut self.values) {
-            (ColumnReader::BoolColumnReader(r), Values::Boolean(v)) => read(r, rows, levels, v),
-            (ColumnReader::Int32ColumnReader(r), Values::Int(v)) => read(r, rows, levels, v),
-            (ColumnReader::Int64ColumnReader(r), Values::Long(v)) => read(r, rows, levels, v),
-            (ColumnReader::DoubleColumnReader(r), Values::Double(v)) => read(r, rows, levels, v),
-            (ColumnReader::ByteArrayColumnReader(r), Values::Bytes(v)) => read(r, rows, levels, v),
+            (ColumnReader::BoolColumnReader(r), Values::Boolean(v)) => {
+                read(r, rows, &mut self.definitions, &mut self.repetitions, v)
+            }
+            (ColumnReader::Int32ColumnReader(r), Values::Int(v)) => {
+                read(r, rows, &mut self.definitions, &mut self.repetitions, v)
+            }
+            (ColumnReader::Int64ColumnReader(r), Values::Long(v)) => {
+                read(r, rows, &mut self.definitions, &mut self.repetitions, v)
+            }
+            (ColumnReader::DoubleColumnReader(r), Values::Double(v)) => {
+                read(r, rows, &mut self.definitions, &mut self.repetitions, v)
+            }
+            (ColumnReader::ByteArrayColumnReader(r), Values::Bytes(v)) => {
+                read(r, rows, &mut self.definitions, &mut self.repetitions, v)
+            }
             (ColumnReader::FixedLenByteArrayColumnReader(r), Values::Fixed(v, _)) => {
-                read(r, rows, levels, v)
+                read(r, rows, &mut self.definitions, &mut self.repetitions, v)
             }
             _ => Err(type_mismatch()),
         }
@@ -430,7 +439,8 @@ fn retain<T>(all: &mut Vec<T>, kept: &[bool]) {
 fn read<T: DataType>(
     mut reader: ColumnReaderImpl<T>,
     rows: usize,
-    (definitions, repetitions): (&mut Vec<i16>, &mut Vec<i16>),
+    definitions: &mut Vec<i16>,
+    repetitions: &mut Vec<i16>,
     values: &mut Vec<T::T>,
 ) -> Result<usize, ParquetError> {
     let (found, count, _) =

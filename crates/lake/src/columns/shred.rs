@@ -215,7 +215,10 @@ impl<'a> Shredder<'a> {
             {
                 self.scalar(node, Scalar::Json, value, inside)
             }
-            (_, Datum::Logical(pair)) => return self.logical(node, pair, at),
+            (_, Datum::Logical(pair)) => {
+                let (stored, meaning) = &**pair;
+                return self.logical(node, stored, meaning, at);
+            }
             (Kind::Scalar(Scalar::Decimal(_, scale)), Datum::Json(text))
                 if node.is_in_change
                     && node.may_grow_in.is_none()
@@ -246,7 +249,7 @@ impl<'a> Shredder<'a> {
 
     /// A column of the stored type keeps getting the stored values.
     #[inline(never)]
-    fn logical(&mut self, node: &Node<'_>, (stored, meaning): &(Datum<'_>, Datum<'_>), at: Level) {
+    fn logical(&mut self, node: &Node<'_>, stored: &Datum<'_>, meaning: &Datum<'_>, at: Level) {
         use Scalar::{Date, Decimal, Json, Timestamp, TimestampNtz};
         let value = match node.column.kind {
             Kind::Scalar(Decimal(..) | Date | Timestamp | TimestampNtz) => meaning,

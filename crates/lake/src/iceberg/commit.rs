@@ -94,14 +94,13 @@ impl Commit<'_> {
         for (at, change) in changes.iter().enumerate() {
             for (&partition, &version) in &change.group.versions {
                 if let Some(state) = states.get(&partition).filter(|it| it.version >= version) {
-                    let listed = (partition, change.entries.get(&partition).unwrap_or(&none));
                     let is_checking = change.is_damaged || unchecked.contains(&partition);
+                    let entries = change.entries.get(&partition).unwrap_or(&none);
                     work.push(async move {
-                        (
-                            at,
-                            partition,
-                            Box::pin(self.share(columns, listed, state, is_checking)).await,
-                        )
+                        let share =
+                            Box::pin(self.share(columns, partition, entries, state, is_checking))
+                                .await;
+                        (at, partition, share)
                     });
                 }
             }
@@ -167,7 +166,8 @@ impl Commit<'_> {
     async fn share<'s>(
         &self,
         columns: usize,
-        listed: (i32, &Entries),
+        partition: i32,
+        entries: &Entries,
         state: &'s TableState,
         is_checking: bool,
     ) -> Result<Share<'s>, LakeError> {
@@ -178,11 +178,11 @@ impl Commit<'_> {
             has_delta_encoding: false,
         };
         self.objects
-            .copy_small_files(listed, state, is_checking, self.must_verify)
+            .copy_small_files(partition, entries, state, is_checking, self.must_verify)
             .await?;
         if self.settings.has_format_2 {
             self.objects
-                .read_footers(columns, listed, &mut share)
+                .read_footers(columns, partition, entries, &mut share)
                 .await?;
         }
         Ok(share)
@@ -222,7 +222,11 @@ impl Commit<'_> {
         let versions = snapshot.groups.versions();
         let is_repair = snapshot.is_repair;
         let is_new = !objects.is_empty();
-        let puts = Vec::from_iter(objects.into_iter().map(|it| self.objects.put(it)));
+        let puts = Vec::from_iter(
+            objects
+                .into_iter()
+                .map(|(key, content)| self.objects.put(key, content)),
+        );
         stream::iter(puts)
             .buffer_unordered(PARALLEL_MANIFESTS)
             .try_collect::<()>()

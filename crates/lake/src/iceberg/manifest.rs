@@ -176,11 +176,16 @@ pub(super) fn encode_manifest(
     )
 }
 
+/// A manifest entry's Avro fields: status, snapshot id, data and file sequence numbers, and file.
+type StoredEntry = (i32, Option<i64>, Option<i64>, Option<i64>, StoredFile);
+
 /// Returns the files that are not deleted, with their inherited row ids.
 pub(crate) fn decode_manifest(file: &[u8], listed: &Listed) -> Option<Vec<Entry>> {
-    let mut entries = read_file(file)?
+    let mut entries = read_file::<StoredEntry>(file)?
         .into_iter()
-        .map(decode_entry)
+        .map(|(status, snapshot_id, _, sequence, file)| {
+            decode_entry(status, snapshot_id, sequence, file)
+        })
         .collect::<Option<Vec<_>>>()?;
     entries.retain(|entry| entry.status != Status::Deleted);
     let mut next_row_id = listed.first_row_id;
@@ -192,13 +197,10 @@ pub(crate) fn decode_manifest(file: &[u8], listed: &Listed) -> Option<Vec<Entry>
 }
 
 fn decode_entry(
-    (status, snapshot_id, _, sequence, file): (
-        i32,
-        Option<i64>,
-        Option<i64>,
-        Option<i64>,
-        StoredFile,
-    ),
+    status: i32,
+    snapshot_id: Option<i64>,
+    sequence: Option<i64>,
+    file: StoredFile,
 ) -> Option<Entry> {
     let [sizes, values, nulls] = [file.column_sizes, file.value_counts, file.null_value_counts]
         .map(Option::unwrap_or_default);

@@ -15,7 +15,7 @@ use super::groups::{Group, Groups};
 use super::locations::{Locations, sequence_of};
 use super::manifest::decode_manifest;
 use super::metadata::{Snapshot, TableMetadata};
-use super::snapshot::{Change, Entries, Object, Share};
+use super::snapshot::{Change, Entries, Share};
 use super::statistics::{self, Statistics};
 use crate::error::LakeError;
 use crate::footer;
@@ -89,7 +89,8 @@ impl Objects {
     pub(super) async fn read_footers(
         &self,
         columns: usize,
-        (partition, entries): (i32, &Entries),
+        partition: i32,
+        entries: &Entries,
         share: &mut Share<'_>,
     ) -> Result<(), LakeError> {
         let limit = MAX_STATISTICS / columns.clamp(1, statistics::MAX_COLUMNS);
@@ -148,7 +149,8 @@ impl Objects {
     /// lost copies, and with `must_verify` damaged ones.
     pub(super) async fn copy_small_files(
         &self,
-        (index, entries): (i32, &Entries),
+        index: i32,
+        entries: &Entries,
         state: &TableState,
         is_checking: bool,
         must_verify: bool,
@@ -226,7 +228,7 @@ impl Objects {
         Ok(Some(released.unwrap_or_default()))
     }
 
-    pub(super) async fn put(&self, (key, content): Object) -> Result<(), LakeError> {
+    pub(super) async fn put(&self, key: String, content: Vec<u8>) -> Result<(), LakeError> {
         Ok(self.bucket.put(&key, bytes::Bytes::from(content)).await?)
     }
 

@@ -26,21 +26,22 @@ type Built = Result<TypePtr, ParquetError>;
 pub(crate) fn descriptor(schema: &Schema) -> Result<SchemaDescriptor, ParquetError> {
     // The headers are a list of pairs, because a map could not keep duplicate keys.
     let pair = vec![
-        leaf((9, "key"), REQUIRED, Scalar::String)?,
-        leaf((10, "value"), OPTIONAL, Scalar::Binary)?,
+        leaf(9, "key", REQUIRED, Scalar::String)?,
+        leaf(10, "value", OPTIONAL, Scalar::Binary)?,
     ];
     let mut fields = vec![
-        leaf((1, "partition"), REQUIRED, Scalar::Int)?,
-        leaf((2, "offset"), REQUIRED, Scalar::Long)?,
-        leaf((3, "timestamp"), REQUIRED, Scalar::Timestamp)?,
-        leaf((4, "leader_epoch"), REQUIRED, Scalar::Int)?,
-        leaf((5, "key"), OPTIONAL, Scalar::Binary)?,
-        leaf((6, "value"), OPTIONAL, Scalar::Binary)?,
+        leaf(1, "partition", REQUIRED, Scalar::Int)?,
+        leaf(2, "offset", REQUIRED, Scalar::Long)?,
+        leaf(3, "timestamp", REQUIRED, Scalar::Timestamp)?,
+        leaf(4, "leader_epoch", REQUIRED, Scalar::Int)?,
+        leaf(5, "key", OPTIONAL, Scalar::Binary)?,
+        leaf(6, "value", OPTIONAL, Scalar::Binary)?,
         group(
-            (7, "headers"),
+            7,
+            "headers",
             REQUIRED,
             Kind::List,
-            vec![group((8, "element"), REQUIRED, Kind::Struct, pair)?],
+            vec![group(8, "element", REQUIRED, Kind::Struct, pair)?],
         )?,
     ];
     for each in &schema.columns {
@@ -102,9 +103,8 @@ fn guess(file: &SchemaDescriptor) -> Schema {
 }
 
 fn column(column: &Column, repetition: Repetition) -> Built {
-    let name = (column.id, &*column.name);
     if let Kind::Scalar(scalar) = column.kind {
-        return leaf(name, repetition, scalar);
+        return leaf(column.id, &column.name, repetition, scalar);
     }
     let part = |(at, part)| {
         self::column(
@@ -117,7 +117,8 @@ fn column(column: &Column, repetition: Repetition) -> Built {
         )
     };
     group(
-        name,
+        column.id,
+        &column.name,
         repetition,
         column.kind,
         column
@@ -130,7 +131,8 @@ fn column(column: &Column, repetition: Repetition) -> Built {
 }
 
 fn group(
-    (id, name): (i32, &str),
+    id: i32,
+    name: &str,
     repetition: Repetition,
     kind: Kind,
     mut parts: Vec<TypePtr>,
@@ -158,7 +160,7 @@ fn group(
         .map(Arc::new)
 }
 
-fn leaf((id, name): (i32, &str), repetition: Repetition, scalar: Scalar) -> Built {
+fn leaf(id: i32, name: &str, repetition: Repetition, scalar: Scalar) -> Built {
     let of =
         |physical, logical| Type::primitive_type_builder(name, physical).with_logical_type(logical);
     let field = match scalar {

@@ -12,7 +12,7 @@ use strandline_bucket::Bucket;
 use strandline_env::Background;
 use strandline_lake::{
     Aborted, IcebergSettings, IcebergTable, Lake, LakeError, LakeMetrics, PartitionTable,
-    RepairOptions, StepInput, TableSettings, TopicTable, Transactions,
+    PendingUpload, RepairOptions, StepInput, TableSettings, TopicTable, Transactions,
 };
 use strandline_tiering::{
     ExpireRequest, Leadership, MergeLimits, RemotePartition, RemotePartitionId, RemoteTier,
@@ -234,13 +234,15 @@ impl Leader {
             let mut table = self.table.try_lock();
             if let Ok(Table { topic, partition }) = table.as_deref_mut() {
                 let input = self.world.input(&self.remote, self.epoch, 0);
-                let batches = (from..limit, segment.bytes.clone());
                 let ahead = partition.convert_ahead(
                     topic,
                     &self.remote,
                     &*self.world,
                     &input,
-                    batches,
+                    PendingUpload {
+                        offsets: from..limit,
+                        batches: segment.bytes.clone(),
+                    },
                     now_ms,
                 );
                 let _ = tokio::time::timeout(Duration::from_secs(1), ahead).await;

@@ -43,7 +43,7 @@ pub(super) struct Connection {
 type Written = Mutex<VecDeque<(i32, oneshot::Sender<CallResult>)>>;
 
 impl Connection {
-    pub(super) fn start<R, W>(socket: (R, W), peer: SocketAddr) -> Arc<Self>
+    pub(super) fn start<R, W>(from: R, to: W, peer: SocketAddr) -> Arc<Self>
     where
         R: AsyncRead + Send + Unpin + 'static,
         W: AsyncWrite + Send + Unpin + 'static,
@@ -54,7 +54,7 @@ impl Connection {
             queue,
             closing: closing.clone(),
         });
-        let serving = async move { serve(socket, peer, outgoing, &closing).await };
+        let serving = async move { serve(from, to, peer, outgoing, &closing).await };
         // Detach the task. It exits when the connection ends.
         drop(strandline_env::spawn("call a broker", serving));
         connection
@@ -99,7 +99,8 @@ fn maybe_done(why: &str) -> CallError {
 
 /// Runs a connection until it fails or is no longer needed, then fails the remaining calls.
 async fn serve(
-    (mut from, mut to): (impl AsyncRead + Unpin, impl AsyncWrite + Unpin),
+    mut from: impl AsyncRead + Unpin,
+    mut to: impl AsyncWrite + Unpin,
     peer: SocketAddr,
     mut outgoing: mpsc::Receiver<Outgoing>,
     closing: &Shutdown,

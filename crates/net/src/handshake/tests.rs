@@ -30,7 +30,7 @@ impl Service for Echo {
     async fn start(
         self: &Arc<Self>,
         client: &ClientConnection,
-        (): &mut (),
+        _session: &mut (),
         _: RequestHeader,
         body: Bytes,
     ) -> Result<Slot, WireError> {

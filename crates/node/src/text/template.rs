@@ -58,7 +58,8 @@ impl Template {
     pub fn write(
         &self,
         out: &mut impl Write,
-        (topic, partition): (&str, i32),
+        topic: &str,
+        partition: i32,
         record: &Record,
         is_terminal: bool,
     ) -> io::Result<()> {
@@ -194,7 +195,7 @@ mod tests {
             .parse()
             .unwrap();
         let mut out = Vec::new();
-        template.write(&mut out, ("t", 2), &record, true).unwrap();
+        template.write(&mut out, "t", 2, &record, true).unwrap();
         assert_eq!(
             String::from_utf8(out).unwrap(),
             "ét/2/7 5 1970-01-01T00:00:00.005Z -1 \\n 1 0a Cg== a=NULL,b=\\t %A\n"

@@ -160,7 +160,7 @@ impl Lane {
     }
 
     /// Starts the job that [`Lane::pop`] has returned. Returns `false` if the current role cannot.
-    pub fn begin(&mut self, (key, is_heavy): (Key, bool), jobs: &mut Jobs, now_ms: i64) -> bool {
+    pub fn begin(&mut self, key: Key, is_heavy: bool, jobs: &mut Jobs, now_ms: i64) -> bool {
         let may_start = self.may_start(jobs, now_ms);
         if may_start {
             jobs.change(self.kind, |it| it.is_running = true);
@@ -183,7 +183,8 @@ impl Lane {
         key: Key,
         jobs: Option<&mut Jobs>,
         outcome: &Outcome,
-        (now_ms, random): (i64, u32),
+        now_ms: i64,
+        random: u32,
     ) -> bool {
         let must_repeat = self.running.remove(&key).is_some_and(|it| it.must_repeat);
         let kind = self.kind;

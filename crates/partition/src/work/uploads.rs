@@ -140,7 +140,8 @@ impl Uploads {
     /// `most` together. `turns` counts the running turns, including this one.
     pub fn ranges(
         &self,
-        (most, turns): (usize, usize),
+        most: usize,
+        turns: usize,
         is_demanded: bool,
         pressures: &Pressures,
     ) -> usize {
@@ -323,16 +324,16 @@ mod tests {
     fn few_partitions_share_the_connections_that_the_backlog_needs() {
         let mut uploads = Uploads::default();
         let mut pressures = Pressures::default();
-        assert_eq!(uploads.ranges((8, 1), true, &pressures), 0);
+        assert_eq!(uploads.ranges(8, 1, true, &pressures), 0);
         pressures.may_upload = true;
         assert_eq!(
-            [1, 3, 9].map(|turns| uploads.ranges((8, turns), false, &pressures)),
+            [1, 3, 9].map(|turns| uploads.ranges(8, turns, false, &pressures)),
             [8, 3, 1]
         );
         (uploads.append_rate, uploads.upload_rate) = (60, Some(30));
         uploads.observe_backlog([(1, 1000); 2].into_iter());
         assert_eq!(
-            [false, true].map(|is_demanded| uploads.ranges((8, 1), is_demanded, &pressures)),
+            [false, true].map(|is_demanded| uploads.ranges(8, 1, is_demanded, &pressures)),
             [2, 4]
         );
     }

@@ -49,7 +49,7 @@ fn run(
     bad: Offset,
     change: fn(&mut Facts),
 ) -> Result<Update, Refusal> {
-    let mut export = Export::new((resume.content, 10..50, 0), resume, &facts)?;
+    let mut export = Export::new(resume.content, 10..50, 0, resume, &facts)?;
     loop {
         match export.next(&facts)? {
             Step::Done(update) => return Ok(update),
@@ -247,7 +247,7 @@ fn a_wrong_update_breaks_an_invariant() {
     let check = |change: fn(&mut Update)| {
         let mut update = right.clone();
         change(&mut update);
-        let on_exporter = check_update((&old, &update), &BTreeMap::from([(OBJECT, object)]), 8);
+        let on_exporter = check_update(&old, &update, &BTreeMap::from([(OBJECT, object)]), 8);
         (
             check_export(&old.resume(0), &update, 10).err(),
             on_exporter.err(),

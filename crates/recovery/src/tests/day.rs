@@ -59,7 +59,7 @@ fn advance(cut: &mut Cut, records: i64, cuts_per_upload: u64) -> usize {
     let mut packs = Packs(cut.number, Vec::new());
     let is_tiered = cut.number.is_multiple_of(cuts_per_upload);
     let planned = (0..).zip(cut.logs_mut()).map(|(index, log)| {
-        let join = joins.of((TOPIC, index), log);
+        let join = joins.of(TOPIC, index, log);
         (
             (index % 3, join.map(|it| it.generation)),
             join.map(|it| it.from),
@@ -119,7 +119,7 @@ fn advance(cut: &mut Cut, records: i64, cuts_per_upload: u64) -> usize {
 }
 
 /// Returns the size of the largest cut, and the mean number of new objects.
-fn simulate((partitions, records): (i64, i64), cuts_per_upload: u64, cuts: usize) -> (usize, f64) {
+fn simulate(partitions: i64, records: i64, cuts_per_upload: u64, cuts: usize) -> (usize, f64) {
     let topic = ExportedTopic {
         name: TopicName::new("t").unwrap(),
         partitions: vec![ExportedLog::default(); partitions as usize],
@@ -147,7 +147,7 @@ fn simulate((partitions, records): (i64, i64), cuts_per_upload: u64, cuts: usize
 // S-43: without joins, it would take over 1,000 bytes per partition.
 #[test]
 fn a_cut_stays_small() {
-    let (bytes, _) = simulate((2000, 100), u64::MAX, 100);
+    let (bytes, _) = simulate(2000, 100, u64::MAX, 100);
     assert!(bytes < 2000 * 200, "{bytes}");
     if std::env::var_os("STRANDLINE_FULL_DAY").is_some() {
         a_day_of_cuts();
@@ -159,7 +159,8 @@ fn a_day_of_cuts() {
     // All partitions reach 32 MiB-hours together, which makes the largest cuts.
     for (partitions, cuts_per_upload, most_objects) in [(100, 116, 3.1), (10_000, 1159, 12.0)] {
         let (bytes, objects) = simulate(
-            (partitions, RECORDS_PER_CUT / partitions),
+            partitions,
+            RECORDS_PER_CUT / partitions,
             cuts_per_upload,
             2880,
         );

@@ -24,7 +24,7 @@ fn piece(base_offset: Offset, next_offset: Offset) -> Piece {
     }
 }
 
-fn batch((producer, marker): Event, offset: Offset, value: &[u8]) -> Batch {
+fn batch(producer: ProducerId, marker: Option<bool>, offset: Offset, value: &[u8]) -> Batch {
     let mut batch = if let Some(committed) = marker {
         EndTransactionMarker {
             committed,
@@ -61,7 +61,7 @@ proptest! {
         (tiered, per_piece) in (0..=30usize, 1..12usize),
         (from, length) in (0..30usize, 1..9i64),
     ) {
-        let batches: Vec<_> = events.iter().zip(0..).map(|(it, at)| batch(*it, at, b"v")).collect();
+        let batches: Vec<_> = events.iter().zip(0..).map(|(&(producer, marker), at)| batch(producer, marker, at, b"v")).collect();
         let outline = |it: &[Batch]| Outline::of(&piece(it[0].header().base_offset, 0), it).unwrap();
         let outlines: Vec<_> = batches.chunks(per_piece).skip(tiered / per_piece).map(outline).collect();
         let open: Vec<_> = open_after(&events[..tiered]).into_iter().collect();
@@ -79,7 +79,7 @@ proptest! {
 
 #[test]
 fn slices_cover_the_gaps_of_a_compacted_piece() {
-    let batches = [12, 15, 19].map(|offset| batch((1, None), offset, &vec![0; 600_000]));
+    let batches = [12, 15, 19].map(|offset| batch(1, None, offset, &vec![0; 600_000]));
     let size = batches[0].size_in_bytes() as u64;
     let slices = Outline::of(&piece(10, 20), &batches).unwrap().slices;
     let found: Vec<_> = slices

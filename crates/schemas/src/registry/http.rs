@@ -86,7 +86,7 @@ impl Http {
         path: &[&str],
         query: &[(&str, &str)],
     ) -> Result<Vec<u8>, Failure> {
-        let mut failure = outage("the request timed out");
+        let mut failure = None;
         for (base, paused_until_ms) in &self.servers {
             if self.clock.monotonic_ms() < *paused_until_ms.lock() {
                 continue;
@@ -96,12 +96,14 @@ impl Http {
                 .timeout(TIMEOUT, send(self.request(&api.url(base)?, path, query)?))
                 .await
             {
-                Ok(Err(error @ (Failure::Outage(_) | Failure::Refused(_)))) => failure = error,
+                Ok(Err(error @ (Failure::Outage(_) | Failure::Refused(_)))) => {
+                    failure = Some(error)
+                }
                 Ok(response) => return response,
                 Err(_) => *paused_until_ms.lock() = self.clock.monotonic_ms() + PAUSE_MS,
             }
         }
-        Err(failure)
+        Err(failure.unwrap_or_else(|| outage("the request timed out")))
     }
 
     fn request(

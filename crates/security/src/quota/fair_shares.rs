@@ -31,7 +31,8 @@ struct Client {
 
 impl FairShares {
     /// Adds `units` to a reader's use. Returns the time until it may read again, in ms.
-    pub fn charge(&mut self, (user, id): Reader, units: f64, rate: Rate, now_ms: i64) -> i64 {
+    pub fn charge(&mut self, reader: Reader, units: f64, rate: Rate, now_ms: i64) -> i64 {
+        let (user, id) = reader;
         self.sweep(now_ms);
         let ((of_user, clients), user_rate) = share(&mut self.users, user, rate);
         let (client, client_rate) = share(clients, id, user_rate);

@@ -54,10 +54,11 @@ impl NodeLogin {
             ));
         }
         let jaas = Jaas::load(config, listener, mechanism)?;
-        Ok(Self::new(mechanism, jaas.own()?))
+        let (user, password) = jaas.own()?;
+        Ok(Self::new(mechanism, user, password))
     }
 
-    pub(super) fn new(mechanism: Mechanism, (user, password): (&str, &str)) -> Self {
+    pub(super) fn new(mechanism: Mechanism, user: &str, password: &str) -> Self {
         Self {
             mechanism,
             user: user.to_owned(),
@@ -88,7 +89,8 @@ impl NodeLogin {
 
     /// Returns `true` if a login that the listener accepts with the `old` settings also works with the `new` ones.
     pub fn stays_valid(
-        (old, new): (&BrokerConfig, &BrokerConfig),
+        old: &BrokerConfig,
+        new: &BrokerConfig,
         listener: &str,
         mechanism: &str,
         user: &str,

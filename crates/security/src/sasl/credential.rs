@@ -99,10 +99,7 @@ impl Credential {
                 let own = get("username").zip(get("password"));
                 let (user, password) =
                     own.ok_or_else(|| format!("{place} needs the options username and password"))?;
-                Ok(Self::Password(NodeLogin::new(
-                    mechanism,
-                    (&user, &password),
-                )))
+                Ok(Self::Password(NodeLogin::new(mechanism, &user, &password)))
             }
             // Ignoring these would log in as another identity.
             None if mechanism == AWS_MSK_IAM => match ["awsRoleArn", "awsProfileName"]

@@ -17,7 +17,7 @@ use strandline_telemetry::Throttle;
 use strandline_types::Principal;
 
 use crate::tls::configs::{self, Configs, NO_TRUST_STORE};
-use crate::tls::dry_run::{self, Requirements};
+use crate::tls::dry_run::{self, Requirements, TlsSetup};
 use crate::tls::error::{HandshakeError, StoreError, TlsError};
 use crate::tls::metrics::TlsMetrics;
 use crate::tls::stores::Stores;
@@ -189,7 +189,17 @@ impl TlsContext {
         };
         configs.client.ok_or(NO_TRUST_STORE)?;
         let old = self.configs.load_full();
-        dry_run::check((&old.ssl, &renewal.stores), (ssl, &stores), requirements)
+        dry_run::check(
+            TlsSetup {
+                ssl: &old.ssl,
+                stores: &renewal.stores,
+            },
+            TlsSetup {
+                ssl,
+                stores: &stores,
+            },
+            requirements,
+        )
     }
 
     /// Returns `None` if the settings are in use and the stores are equal to `old`.
@@ -222,8 +232,14 @@ impl TlsContext {
         // A setting that names a file which has appeared since then must still take effect.
         if let Some(requirements) = requirements.filter(|_| old.ssl == renewal.ssl) {
             dry_run::check_files(
-                (&old.ssl, &renewal.stores),
-                (&renewal.ssl, &stores),
+                TlsSetup {
+                    ssl: &old.ssl,
+                    stores: &renewal.stores,
+                },
+                TlsSetup {
+                    ssl: &renewal.ssl,
+                    stores: &stores,
+                },
                 requirements,
             )?;
         }

@@ -20,7 +20,7 @@ const LOCKS_OUT: TlsError = TlsError::Settings(
      in its certificate",
 );
 
-/// What a listener between nodes demands of a certificate.
+/// What a listener between nodes requires of a certificate.
 #[derive(Clone, Copy)]
 pub(super) struct Requirements<'a> {
     /// The host by which the other nodes reach this one.
@@ -29,12 +29,19 @@ pub(super) struct Requirements<'a> {
     pub(super) admits: &'a dyn Fn(&Principal) -> bool,
 }
 
+/// A listener's settings, and the stores that go with them.
+#[derive(Clone, Copy)]
+pub(super) struct TlsSetup<'a> {
+    pub(super) ssl: &'a SslSettings,
+    pub(super) stores: &'a Stores,
+}
+
 /// Checks that `new` accepts itself, that `new` and `old` accept each other, and that `new` meets
-/// the demands. Skips a check that `old` fails by itself, so that an expired certificate can be
+/// the requirements. Skips a check that `old` fails by itself, so that an expired certificate can be
 /// replaced.
 pub(super) fn check(
-    old: (&SslSettings, &Stores),
-    new: (&SslSettings, &Stores),
+    old: TlsSetup<'_>,
+    new: TlsSetup<'_>,
     requirements: Requirements<'_>,
 ) -> Result<(), TlsError> {
     check_with(old, old, new, requirements)
@@ -43,30 +50,34 @@ pub(super) fn check(
 /// Like [`check`], but expects the other nodes to get the new trust store too, as they do if one
 /// file or secret serves all of them.
 pub(super) fn check_files(
-    old: (&SslSettings, &Stores),
-    new: (&SslSettings, &Stores),
+    old: TlsSetup<'_>,
+    new: TlsSetup<'_>,
     requirements: Requirements<'_>,
 ) -> Result<(), TlsError> {
-    let others = Stores {
-        keys: old.1.keys.clone(),
-        trusted: new.1.trusted.clone(),
+    let stores = Stores {
+        keys: old.stores.keys.clone(),
+        trusted: new.stores.trusted.clone(),
     };
-    check_with(old, (old.0, &others), new, requirements)
+    let others = TlsSetup {
+        ssl: old.ssl,
+        stores: &stores,
+    };
+    check_with(old, others, new, requirements)
 }
 
 fn check_with(
-    old: (&SslSettings, &Stores),
-    others: (&SslSettings, &Stores),
-    new: (&SslSettings, &Stores),
+    old: TlsSetup<'_>,
+    others: TlsSetup<'_>,
+    new: TlsSetup<'_>,
     requirements: Requirements<'_>,
 ) -> Result<(), TlsError> {
     for checks_host in [false, true] {
-        let build = |(ssl, stores): (&SslSettings, &Stores)| {
-            let mut ssl = ssl.clone();
+        let build = |setup: TlsSetup<'_>| {
+            let mut ssl = setup.ssl.clone();
             if !checks_host {
                 ssl.endpoint_identification_algorithm.clear();
             }
-            Configs::build(&ssl, stores)
+            Configs::build(&ssl, setup.stores)
         };
         let old = build(old)?;
         let others = build(others)?;

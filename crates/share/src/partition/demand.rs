@@ -70,7 +70,8 @@ impl<'a> Choice<'a> {
     pub(super) fn offer<'r>(
         &mut self,
         available: impl Iterator<Item = (Range<Offset>, &'r InFlight)>,
-        (bytes, is_exact): (usize, bool),
+        bytes: usize,
+        is_exact: bool,
         limits: &Limits,
     ) -> bool {
         let mut is_used = false;

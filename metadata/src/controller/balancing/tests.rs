@@ -44,7 +44,7 @@ fn a_move_is_throttled_until_it_ends() {
             .collect(),
         commits: true,
     };
-    let altered = alter(&moving, (BrokerId(0), 10), &[proposal]);
+    let altered = alter(&moving, BrokerId(0), 10, &[proposal]);
     let after = apply(&moving, &throttles::lift(&moving, altered).unwrap().0);
     assert_eq!(*partition(&after).replicas, request.moves[0].target);
     assert_eq!(after.configs().topic("a"), None);

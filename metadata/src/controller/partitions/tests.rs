@@ -77,14 +77,27 @@ fn replica_on_a_failed_disk_loses_leadership() {
     let before = image();
     let leader = partition(&before).leader.unwrap();
     let topic_id = before.topics().by_name("a").unwrap().id();
-    let failed = (leader, epoch(&before, leader));
-    let (records, ()) = give_up(&before, failed, &[(topic_id, 0)], &[]).unwrap();
+    let (records, ()) = give_up(
+        &before,
+        leader,
+        epoch(&before, leader),
+        &[(topic_id, 0)],
+        &[],
+    )
+    .unwrap();
     let after = apply(&before, &records);
     let next = partition(&after);
     assert!(next.leader.is_some_and(|next| next != leader) && !next.isr.contains(&leader));
     // Reporting the failure again bumps the leader epoch. This invalidates any pending proposal to
     // add the failed replica back to the ISR.
-    let (records, ()) = give_up(&after, failed, &[(topic_id, 0)], &[]).unwrap();
+    let (records, ()) = give_up(
+        &after,
+        leader,
+        epoch(&before, leader),
+        &[(topic_id, 0)],
+        &[],
+    )
+    .unwrap();
     let again = apply(&after, &records);
     assert_eq!(partition(&again).state(), next.state());
     assert_eq!(partition(&again).leader_epoch, next.leader_epoch + 1);
@@ -161,7 +174,8 @@ fn isr_change_requires_the_leader_and_current_epochs() {
     let propose = |image: &Image, from: BrokerId, proposal: &AlterPartition| {
         alter(
             image,
-            (from, epoch(image, from)),
+            from,
+            epoch(image, from),
             std::slice::from_ref(proposal),
         )
         .unwrap()

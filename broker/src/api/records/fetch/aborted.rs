@@ -1,7 +1,6 @@
 //! Lists the aborted transactions for a `read_committed` fetch. Rules: F-8, F-31, F-60.
 
 use strandline_hosting::reads;
-use strandline_wire::ErrorCode;
 
 use crate::api::context::RequestContext;
 use crate::api::records::fetch::entry::Entry;
@@ -56,7 +55,7 @@ async fn list_aborted_of(
         // error, as for a slow remote read (F-60).
         None => PartitionRead {
             visible: read.visible,
-            ..PartitionRead::error(ErrorCode::None)
+            ..PartitionRead::nothing()
         },
     };
     let bytes = read.bytes;

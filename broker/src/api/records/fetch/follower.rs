@@ -29,7 +29,8 @@ pub(super) async fn serve(
     context: &RequestContext,
     mut fetch: FetchContext,
     mut limits: Limits,
-    (follower, route): (Sender, Route<'_>),
+    follower: Sender,
+    route: Route<'_>,
 ) -> Outcome {
     let clock = &context.broker.clock;
     let throttles = context.broker.replicas.throttles();

@@ -48,10 +48,11 @@ pub(super) struct PartitionRead {
 }
 
 impl PartitionRead {
-    pub(super) fn error(code: ErrorCode) -> Self {
+    /// Returns a result with no records and no error.
+    pub(super) fn nothing() -> Self {
         Self {
             visible: None,
-            code,
+            code: ErrorCode::None,
             diverging: None,
             read_replica: None,
             parts: Vec::new(),
@@ -66,6 +67,13 @@ impl PartitionRead {
         }
     }
 
+    pub(super) fn error(code: ErrorCode) -> Self {
+        Self {
+            code,
+            ..Self::nothing()
+        }
+    }
+
     pub(super) fn from_error(error: PartitionError) -> Self {
         Self::error(error_codes::for_partition(error))
     }
@@ -73,7 +81,7 @@ impl PartitionRead {
     pub(super) fn empty(visible: Visible) -> Self {
         Self {
             visible: Some(visible),
-            ..Self::error(ErrorCode::None)
+            ..Self::nothing()
         }
     }
 

@@ -154,7 +154,7 @@ async fn plan<'a>(
     let planned = view.map(|view| view.and_then(|view| Ok((view.plan_read(&request)?, view))));
     let (mut result, view) = match planned {
         // F-60: the view keeps loading for a later fetch.
-        Err(_) => (PartitionRead::error(ErrorCode::None), None),
+        Err(_) => (PartitionRead::nothing(), None),
         Ok(Err(error)) => (PartitionRead::from_error(error), None),
         Ok(Ok(((visible, ReadPlan::Diverging(at)), _))) => {
             (Reason::Diverging(visible, at).into_result(), None)

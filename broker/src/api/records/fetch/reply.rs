@@ -75,8 +75,8 @@ pub(super) fn build(
         });
         let mut partition = partition_head(context.version(), requested, isolation, &read);
         if context.version() >= 16 && !is_follower {
-            let place = (key.1, key.0, requested.key.partition);
-            partition.current_leader = hints.leader(context, read.code, place);
+            partition.current_leader =
+                hints.leader(context, read.code, key.1, key.0, requested.key.partition);
         }
         context.count_error(partition.error_code);
         head.topics[at].partitions.push(partition);

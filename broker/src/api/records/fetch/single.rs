@@ -89,7 +89,7 @@ impl SingleRead {
         let has_files = read.parts.iter().any(|part| matches!(part, Part::File(_)));
         let offset = self.wanted[0].fetch.fetch_offset;
         let isolation = self.limits.isolation;
-        let divide = move || Run::new(offset, isolation, (read.parts, is_remote), &read.aborted);
+        let divide = move || Run::new(offset, isolation, read.parts, is_remote, &read.aborted);
         let run = match has_files {
             true => context
                 .broker

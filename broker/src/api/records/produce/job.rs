@@ -20,6 +20,15 @@ pub(super) struct PartitionResult {
 }
 
 impl PartitionResult {
+    pub(super) fn appended(partition: Arc<Partition>, appended: Appended) -> Self {
+        Self {
+            code: ErrorCode::None,
+            message: None,
+            record_errors: Vec::new(),
+            appended: Some((partition, appended)),
+        }
+    }
+
     pub(super) fn error(code: ErrorCode) -> Self {
         Self {
             code,

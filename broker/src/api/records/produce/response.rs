@@ -63,7 +63,7 @@ pub(super) fn finish(
         _ => now + COMMIT_WAIT.min(millis_or_zero(timeout_ms) / 2),
     };
     Slot::pending(async move {
-        let results = acknowledge(results, acks, (first_check, deadline), &context).await;
+        let results = acknowledge(results, acks, first_check, deadline, &context).await;
         respond(&context, response(&context, topics, results))
     })
 }
@@ -72,7 +72,8 @@ pub(super) fn finish(
 async fn acknowledge(
     mut results: Results,
     acks: RequiredAcks,
-    (first_check, deadline): (Instant, Instant),
+    first_check: Instant,
+    deadline: Instant,
     context: &RequestContext,
 ) -> Results {
     let broker = &context.broker;
@@ -135,7 +136,7 @@ fn response(context: &RequestContext, topics: Topics, results: Results) -> Produ
         let mut partition = partition_response(version, index, result);
         if version >= 10
             && let Some((name, id)) = topics.get(at)
-            && let Some(leader) = hints.leader(context, code, (name, *id, index))
+            && let Some(leader) = hints.leader(context, code, name, *id, index)
         {
             partition.current_leader = WireLeader::default()
                 .with_leader_id(leader.leader_id.into())

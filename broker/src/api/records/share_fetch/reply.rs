@@ -35,7 +35,8 @@ impl Reply {
         Self(added.iter().map(|id| (*id, Entry::default())).collect())
     }
 
-    pub(super) fn fail(&mut self, id: PartitionId, (code, why): Failure) {
+    pub(super) fn fail(&mut self, id: PartitionId, failure: Failure) {
+        let (code, why) = failure;
         let entry = self.0.entry(id).or_default();
         (entry.code, entry.data.error_code) = (Some(code), code.code());
         entry.data.error_message = (!why.is_empty()).then(|| text(why));
@@ -72,7 +73,7 @@ impl Reply {
         for ((topic_id, index), entry) in self.0 {
             let mut data = entry.data.with_partition_index(index);
             if let Some(code) = entry.code {
-                let leader = hints.leader(context, code, ("", topic_id.0, index));
+                let leader = hints.leader(context, code, "", topic_id.0, index);
                 (
                     data.current_leader.leader_id,
                     data.current_leader.leader_epoch,

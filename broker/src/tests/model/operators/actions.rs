@@ -173,7 +173,10 @@ impl Operator {
 
     /// Returns `true` if the broker has accepted the changes.
     async fn alter(&mut self, kind: i8, name: &str, changes: Changes) -> bool {
-        let changes = changes.iter().copied().map(alterable).collect();
+        let changes = changes
+            .iter()
+            .map(|&(name, value)| alterable(name, value))
+            .collect();
         let is_accepted = self.world.alter(kind, name, changes).await.error_code == 0;
         if !is_accepted {
             self.events.insert("a change was refused");

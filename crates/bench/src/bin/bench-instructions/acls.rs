@@ -41,7 +41,7 @@ pub(crate) fn produce() -> Outcome<()> {
         |_| Ok(Resource::topic("orders.5555.eu-central")),
         |topic| {
             let decide = || Some(authorizer.operations(acls, requester, topic));
-            decisions.get_or_decide(acls, (TopicId::ZERO, topic.name), decide)
+            decisions.get_or_decide(acls, TopicId::ZERO, topic.name, decide)
         },
         |allowed| allowed.is_some_and(|it| it.contains(AclOperation::Write)),
     )

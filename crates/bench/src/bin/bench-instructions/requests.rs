@@ -16,8 +16,21 @@ use crate::Outcome;
 use crate::batches::batch;
 use crate::counted::calls;
 
-const PRODUCE: (i16, i16) = (0, 11);
-const FETCH: (i16, i16) = (1, 12);
+/// An API in one version.
+#[derive(Clone, Copy)]
+struct Api {
+    key: i16,
+    version: i16,
+}
+
+const PRODUCE: Api = Api {
+    key: 0,
+    version: 11,
+};
+const FETCH: Api = Api {
+    key: 1,
+    version: 12,
+};
 const LIMIT: FrameLimit = FrameLimit(100 << 20);
 
 fn topic() -> TopicName {
@@ -25,15 +38,15 @@ fn topic() -> TopicName {
 }
 
 /// Encodes a request as a length-prefixed frame.
-fn frame(api: (i16, i16), request: &impl Encodable) -> Outcome<Bytes> {
+fn frame(api: Api, request: &impl Encodable) -> Outcome<Bytes> {
     let header = WireHeader::default()
-        .with_request_api_key(api.0)
-        .with_request_api_version(api.1)
+        .with_request_api_key(api.key)
+        .with_request_api_version(api.version)
         .with_correlation_id(7)
         .with_client_id(Some(StrBytes::from_static_str("billing-service-1")));
     let mut rest = BytesMut::new();
     header.encode(&mut rest, 2)?;
-    request.encode(&mut rest, api.1)?;
+    request.encode(&mut rest, api.version)?;
     let length = i32::try_from(rest.len())?.to_be_bytes();
     Ok([&length[..], &rest[..]].concat().into())
 }
@@ -67,15 +80,15 @@ pub(crate) fn header() -> Outcome<()> {
 }
 
 fn decode<T: Encodable>(
-    (key, version): (i16, i16),
+    api: Api,
     request: &T,
     decoder: impl Fn(&RequestHeader, Bytes) -> Result<T, WireError>,
     is_correct: impl Fn(&T) -> bool,
 ) -> Outcome<()> {
     let mut body = BytesMut::new();
-    request.encode(&mut body, version)?;
+    request.encode(&mut body, api.version)?;
     let body = body.freeze();
-    let header = head(key, version)?;
+    let header = head(api.key, api.version)?;
     calls(
         |_| Ok(body.clone()),
         |body| decoder(&header, body),
@@ -134,7 +147,7 @@ pub(crate) fn fetch_response() -> Outcome<()> {
         }],
         ..FetchResponseHead::default()
     };
-    let header = head(FETCH.0, FETCH.1)?;
+    let header = head(FETCH.key, FETCH.version)?;
     calls(
         |_| Ok(()),
         |()| encode_fetch_response(&header, &response),

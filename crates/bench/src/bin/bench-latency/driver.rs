@@ -41,8 +41,13 @@ struct Worker {
 
 /// Runs the whole schedule. Fails on an error response, a lost connection or a timeout.
 pub(crate) fn run(options: &Options) -> Outcome<Measurements> {
-    let times = (options.warm_seconds, options.seconds);
-    let schedule = Schedule::new(options.rate, options.size, options.connections, times);
+    let schedule = Schedule::new(
+        options.rate,
+        options.size,
+        options.connections,
+        options.warm_seconds,
+        options.seconds,
+    );
     let mut workers = (0..options.connections)
         .map(|number| worker(options, schedule, number))
         .collect::<Outcome<Vec<_>>>()?;

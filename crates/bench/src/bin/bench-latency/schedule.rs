@@ -24,7 +24,8 @@ impl Schedule {
         rate: u64,
         size: u32,
         connections: u32,
-        (warm_seconds, seconds): (u64, u64),
+        warm_seconds: u64,
+        seconds: u64,
     ) -> Self {
         Self {
             rate,
@@ -73,7 +74,7 @@ mod tests {
 
     #[test]
     fn record_becomes_due_exactly_at_its_due_time() {
-        let schedule = Schedule::new(10_000_000, 1000, 7, (1, 2));
+        let schedule = Schedule::new(10_000_000, 1000, 7, 1, 2);
         for connection in [0, 3, 6] {
             for nth in [0, 1, 2, 99, 2000] {
                 let at = schedule.due_at(connection, nth);
@@ -87,7 +88,7 @@ mod tests {
 
     #[test]
     fn connections_add_up_to_the_rate() {
-        let schedule = Schedule::new(10_000_000, 1024, 8, (0, 3));
+        let schedule = Schedule::new(10_000_000, 1024, 8, 0, 3);
         let sent: u64 = (0..8).map(|c| schedule.total(c)).sum();
         assert_eq!(sent, 30_000_000 / 1024 + 1);
         assert_eq!(schedule.due(3, Nanos::MAX), schedule.total(3));
@@ -95,7 +96,7 @@ mod tests {
 
     #[test]
     fn warm_up_is_not_measured() {
-        let schedule = Schedule::new(1_000_000, 1000, 1, (2, 2));
+        let schedule = Schedule::new(1_000_000, 1000, 1, 2, 2);
         assert!(!schedule.is_measured(schedule.due_at(0, 1999)));
         assert!(schedule.is_measured(schedule.due_at(0, 2000)));
     }

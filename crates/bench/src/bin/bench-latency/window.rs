@@ -104,7 +104,7 @@ mod tests {
     /// Creates a window that sends one record per millisecond: one second of warm-up, then one
     /// measured second.
     fn window(max_in_flight: usize) -> SendWindow {
-        let schedule = Schedule::new(1_000_000, 1000, 1, (1, 1));
+        let schedule = Schedule::new(1_000_000, 1000, 1, 1, 1);
         SendWindow::new(0, schedule, max_in_flight, 1_000_000)
     }
 

@@ -105,8 +105,15 @@ async fn send(
         Request::CreateTopic(name, it) => {
             let settings =
                 Vec::from_iter(it.settings.iter().map(|it| (it.0.clone(), it.1.0.clone())));
-            let size = (it.partitions.map(|it| it.0), it.replicas.map(|it| it.0));
-            topics::create(router, name, size, &settings, is_dry_run).await
+            topics::create(
+                router,
+                name,
+                it.partitions.map(|it| it.0),
+                it.replicas.map(|it| it.0),
+                &settings,
+                is_dry_run,
+            )
+            .await
         }
         Request::Grow(name, total) => topics::grow(router, name, total, is_dry_run).await,
         Request::Configure(it) => it.alter(router, &Vec::from_iter(values), is_dry_run).await,

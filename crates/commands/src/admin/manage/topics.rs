@@ -236,9 +236,15 @@ async fn create(router: &Router, options: &Create) -> Result<Listing, AdminError
     let name = &options.topic;
     let title = format!("topic {}", options.topic);
     note_units(&options.set);
-    let size = (options.partitions, options.replication_factor);
-    let step = async || match topics::create(router, name, size, &options.set, options.dry_run)
-        .await
+    let step = async || match topics::create(
+        router,
+        name,
+        options.partitions,
+        options.replication_factor,
+        &options.set,
+        options.dry_run,
+    )
+    .await
     {
         Err(it) if options.if_not_exists && it.code() == Some(ErrorCode::TopicAlreadyExists) => {
             Ok(false)

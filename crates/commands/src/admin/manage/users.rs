@@ -105,11 +105,7 @@ async fn set(router: &Router, options: &Set) -> Result<Listing, AdminError> {
     all.sort_by_key(|it| is_own_login(router, user, it.0));
     let mechanism = options.mechanism.unwrap_or(DEFAULT_MECHANISM);
     for &(each, rounds) in &all {
-        let request = users::upsertion(
-            user,
-            &password,
-            (each, options.iterations.unwrap_or(rounds)),
-        );
+        let request = users::upsertion(user, &password, each, options.iterations.unwrap_or(rounds));
         router
             .change(async || users::alter(router, &request).await)
             .await?;

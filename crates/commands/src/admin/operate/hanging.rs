@@ -96,7 +96,8 @@ pub(super) fn is_open(it: &TransactionState) -> bool {
 }
 
 /// Once the outcome is decided, the coordinator may omit partitions whose markers are in flight.
-fn will_end(it: &TransactionState, (topic, index): &Place, producer: &ProducerState) -> bool {
+fn will_end(it: &TransactionState, place: &Place, producer: &ProducerState) -> bool {
+    let (topic, index) = place;
     let is_listed = || {
         it.topics
             .iter()

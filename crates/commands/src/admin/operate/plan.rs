@@ -28,7 +28,8 @@ struct File {
 }
 
 impl Target {
-    pub(super) fn new((topic, partition): Place, replicas: Vec<i32>) -> Self {
+    pub(super) fn new(place: Place, replicas: Vec<i32>) -> Self {
+        let (topic, partition) = place;
         Self {
             topic,
             partition,

@@ -51,7 +51,8 @@ impl Selection {
         Ok(all)
     }
 
-    pub(super) fn has(&self, (topic, index): &Place) -> bool {
+    pub(super) fn has(&self, place: &Place) -> bool {
+        let (topic, index) = place;
         self.topic.as_ref().is_none_or(|it| it == topic)
             && (self.partition.is_empty() || self.partition.contains(index))
     }
@@ -71,6 +72,7 @@ pub(super) fn ids(brokers: &[BrokerId]) -> Vec<i32> {
     brokers.iter().map(|it| it.0).collect()
 }
 
-pub(super) fn title((topic, index): &Place) -> String {
+pub(super) fn title(place: &Place) -> String {
+    let (topic, index) = place;
     format!("partition {topic}-{index}")
 }

@@ -16,7 +16,8 @@ use strandline_wire::messages::produce_response::PartitionProduceResponse;
 const BATCH_BYTES: usize = 512 << 10;
 
 pub(super) struct Accumulator {
-    producer: (ProducerId, ProducerEpoch),
+    producer_id: ProducerId,
+    producer_epoch: ProducerEpoch,
     compression: Compression,
     batch_bytes: usize,
     /// By partition. Never empty.
@@ -42,14 +43,19 @@ struct InFlight {
 }
 
 impl Accumulator {
-    pub(super) fn new(producer: (ProducerId, ProducerEpoch), compression: Compression) -> Self {
+    pub(super) fn new(
+        producer_id: ProducerId,
+        producer_epoch: ProducerEpoch,
+        compression: Compression,
+    ) -> Self {
         Self {
-            producer,
+            producer_id,
+            producer_epoch,
             compression,
             batch_bytes: BATCH_BYTES,
             queues: vec![Queue::default()],
             // Short runs then do not all write to the first partition.
-            sticky: producer.0 as usize,
+            sticky: producer_id as usize,
         }
     }
 
@@ -108,7 +114,7 @@ impl Accumulator {
             return Ok(batch.bytes.clone());
         }
         let mut builder = BatchBuilder::new(self.compression, TimestampType::CreateTime, 0)
-            .with_producer(self.producer.0, self.producer.1, queue.sequence);
+            .with_producer(self.producer_id, self.producer_epoch, queue.sequence);
         for (line, it) in queue
             .records
             .iter()
@@ -220,7 +226,7 @@ mod tests {
 
     #[test]
     fn a_retry_repeats_the_batch_and_sequences_wrap() {
-        let mut it = Accumulator::new((7, 0), Compression::None);
+        let mut it = Accumulator::new(7, 0, Compression::None);
         it.queues[0].sequence = i32::MAX;
         (1..=2).for_each(|line| add(&mut it, line));
         assert_eq!(
@@ -239,7 +245,7 @@ mod tests {
 
     #[test]
     fn only_later_records_use_added_partitions() {
-        let mut it = Accumulator::new((7, 0), Compression::None);
+        let mut it = Accumulator::new(7, 0, Compression::None);
         let record = Record {
             offset: 0,
             timestamp: 1,

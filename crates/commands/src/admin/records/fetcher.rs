@@ -7,7 +7,7 @@ use std::ops::ControlFlow;
 use std::time::{Duration, Instant};
 
 use futures::future::join_all;
-use strandline_client::partitions::{EARLIEST, Lookup, fetch};
+use strandline_client::partitions::{EARLIEST, FetchLimits, Lookup, fetch};
 use strandline_client::slow_reads::{FIRST_WAIT_MS, has_records, longer_wait};
 use strandline_client::{Client, Error, Router, check, worst};
 use strandline_node::cursor::Cursor;
@@ -116,7 +116,11 @@ impl<'a> Fetcher<'a> {
             } else {
                 idle_ms
             };
-            let limits = (wait_ms, PARTITION_BYTES, RESPONSE_BYTES);
+            let limits = FetchLimits {
+                wait_ms,
+                partition_bytes: PARTITION_BYTES,
+                max_bytes: RESPONSE_BYTES,
+            };
             fetch(self.router, leader, wanted, limits, self.is_committed)
         });
         let responses = join_all(calls).await;

@@ -90,6 +90,6 @@ impl Printer {
         };
         let [key, value] = texts.map(|it| Some(it?.ok()?.into()));
         (record.key, record.value) = (key.or(record.key), value.or(record.value));
-        template.write(&mut self.out, (topic, partition), &record, self.is_terminal)
+        template.write(&mut self.out, topic, partition, &record, self.is_terminal)
     }
 }

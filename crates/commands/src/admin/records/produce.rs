@@ -149,8 +149,8 @@ async fn register(router: &Router, options: &ProduceOptions) -> Result<Accumulat
         )?;
         Ok((it.producer_id.0, it.producer_epoch))
     };
-    let producer = router.retry(step).await?;
-    Ok(Accumulator::new(producer, options.compression))
+    let (id, epoch) = router.retry(step).await?;
+    Ok(Accumulator::new(id, epoch, options.compression))
 }
 
 /// Returns the oldest timestamp that the topic keeps, if it has a limit that the user may see.

@@ -63,7 +63,8 @@ fn only_a_decided_transaction_with_all_its_records_is_committed() {
                 end,
                 is_short: end < 10,
             },
-            (PRODUCER, 1),
+            PRODUCER,
+            1,
             first,
         )
     };
@@ -109,7 +110,7 @@ fn a_commit_survives_stale_partitions_if_it_is_surely_that_of_the_open_transacti
             is_short: stale.iter().any(|it| it.0 == "a"),
         };
         let all = replayed_with(TransactionState::PrepareCommit, stale, is_cut, version);
-        all.outcome(&rebuilt, (PRODUCER, epoch), 5) == TransactionOutcome::Committed
+        all.outcome(&rebuilt, PRODUCER, epoch, 5) == TransactionOutcome::Committed
     };
     let same_cut = [("shard", 5100), ("a", 5100)];
     assert!(commits(&same_cut, true, shared_epoch, 1));

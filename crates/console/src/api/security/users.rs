@@ -67,13 +67,14 @@ pub(crate) async fn set_password(call: Call) -> Result<Response> {
     } else {
         users::to_set(&old, chosen)
     };
-    for (at, &hashing) in new.iter().enumerate() {
+    for (at, &(mechanism, iterations)) in new.iter().enumerate() {
         let name = name.clone();
         let password = password.clone();
-        let request =
-            tokio::task::spawn_blocking(move || users::upsertion(&name, &password, hashing));
+        let request = tokio::task::spawn_blocking(move || {
+            users::upsertion(&name, &password, mechanism, iterations)
+        });
         let result = users::alter(&call.client, &request.await.map_err(unavailable)?).await;
-        result.map_err(|it| unfinished(it.into(), at, hashing.0))?;
+        result.map_err(|it| unfinished(it.into(), at, mechanism))?;
     }
     old.retain(|it| !new.contains(it));
     Ok(json(&PasswordChange {

@@ -22,11 +22,13 @@ pub(super) type Blocked = HashMap<BrokerId, HashSet<Key>>;
 
 /// What this broker needs from each leader.
 #[derive(Debug, Default)]
-pub(super) struct Requests(HashMap<BrokerId, SpaceRequest>);
+pub(super) struct Requests {
+    by_leader: HashMap<BrokerId, SpaceRequest>,
+}
 
 impl Requests {
     pub(super) fn upload(&mut self, leader: BrokerId, partition: Key, end: Offset) {
-        self.0
+        self.by_leader
             .entry(leader)
             .or_default()
             .uploads
@@ -34,13 +36,13 @@ impl Requests {
     }
 
     pub(super) fn hold(&mut self, leader: BrokerId, partition: Key, must_stop: bool) {
-        let request = self.0.entry(leader).or_default();
+        let request = self.by_leader.entry(leader).or_default();
         request.holds.push(partition);
         request.stops.extend(must_stop.then_some(partition));
     }
 
     pub(super) fn limit(&mut self, leader: BrokerId, bytes_per_s: u64) {
-        let limit = &mut self.0.entry(leader).or_default().bytes_per_s;
+        let limit = &mut self.by_leader.entry(leader).or_default().bytes_per_s;
         *limit = Some(bytes_per_s.min(limit.unwrap_or(u64::MAX)));
     }
 }
@@ -71,7 +73,8 @@ impl<'h> Leaders<'h> {
     }
 
     /// Sends the requests, except to the leaders that have not answered the last one.
-    pub(super) fn send(&mut self, Requests(mut requests): Requests) {
+    pub(super) fn send(&mut self, requests: Requests) {
+        let mut requests = requests.by_leader;
         for id in &self.limited {
             requests.entry(*id).or_default();
         }

@@ -23,7 +23,8 @@ impl<K: Eq + Hash> Backlogs<K> {
     pub(super) fn is_lasting(
         &mut self,
         earlier: &Self,
-        (key, bytes): (K, u64),
+        key: K,
+        bytes: u64,
         now_ms: i64,
         grace_ms: i64,
     ) -> bool {
@@ -54,7 +55,7 @@ mod tests {
         ] {
             let earlier = std::mem::take(&mut backlogs);
             let is_lasting =
-                backlogs.is_lasting(&earlier, ("partition", bytes), now_s * 1000, 30_000);
+                backlogs.is_lasting(&earlier, "partition", bytes, now_s * 1000, 30_000);
             assert_eq!(is_lasting, expected, "at {now_s} s");
         }
     }

@@ -32,7 +32,7 @@ fn raw(text: &'static str) -> Raw {
 }
 
 #[track_caller]
-fn check_request<C: Call>(call: &C, (key, version): (i16, i16), expected: &[u8]) {
+fn check_request<C: Call>(call: &C, key: i16, version: i16, expected: &[u8]) {
     assert_eq!((RequestOf::<C>::KEY, C::VERSION), (key, version));
     let expected = expected.escape_ascii().to_string();
     assert_eq!(encoded(&call.request(), version), expected);
@@ -62,30 +62,29 @@ fn received<C: Call>(response: &[u8]) -> Result<C::Reply, Refusal> {
 #[test]
 fn commands_keep_their_bytes() {
     let cut = b"\x01\0\0\xea\x60\0\x01\xfa\xa6\x01\x0a\"take_cut\"";
-    check_request(&TakeCut, (19, 7), cut);
+    check_request(&TakeCut, 19, 7, cut);
     let list = b"\x01\0\0\xea\x60\0\x01\xfa\xa6\x01\x12{\"list_undo\":null}";
-    check_request(&ListUndo(None), (19, 7), list);
+    check_request(&ListUndo(None), 19, 7, list);
     let drain = b"\0\0\x27\x10\x01\x01\xd7\xa6\x01\x0b{\"drain\":3}";
-    check_request(&Drain(BrokerId(3)), (45, 0), drain);
+    check_request(&Drain(BrokerId(3)), 45, 0, drain);
     let plan = b"\0\0\x27\x10\x01\x01\xd7\xa6\x01\x07\"drain\"";
-    check_request(&PlanDrain, (46, 0), plan);
+    check_request(&PlanDrain, 46, 0, plan);
 }
 
 #[test]
 fn calls_between_brokers_keep_their_bytes() {
-    let api = (35, 4);
     let nested = b"\x01\x01\xf1\xa6\x01\x15{\"outer\":{\"inner\":7}}";
-    check_request(&AskPeer(7), api, nested);
-    check_request(&AskUsage(()), api, b"\x01\x01\xd7\xa6\x01\x04null");
-    check_request(&AskStep(7), api, b"\x01\x01\xf0\xa6\x01\x017");
-    check_request(&AskHealth(7), api, b"\x01\x01\xf2\xa6\x01\x017");
-    check_request(&AskState(7), api, b"\x01\x01\x8e\xa7\x01\x017");
-    check_request(&AskLetters(raw("x")), api, b"\x01\x01\x8f\xa7\x01\x01x");
-    check_request(&AskConsole(raw("x")), api, b"\x01\x01\x84\xa7\x01\x01x");
+    check_request(&AskPeer(7), 35, 4, nested);
+    check_request(&AskUsage(()), 35, 4, b"\x01\x01\xd7\xa6\x01\x04null");
+    check_request(&AskStep(7), 35, 4, b"\x01\x01\xf0\xa6\x01\x017");
+    check_request(&AskHealth(7), 35, 4, b"\x01\x01\xf2\xa6\x01\x017");
+    check_request(&AskState(7), 35, 4, b"\x01\x01\x8e\xa7\x01\x017");
+    check_request(&AskLetters(raw("x")), 35, 4, b"\x01\x01\x8f\xa7\x01\x01x");
+    check_request(&AskConsole(raw("x")), 35, 4, b"\x01\x01\x84\xa7\x01\x01x");
     let address = "10.0.0.1:5".parse().unwrap();
     let user = AskAsUser(UserRequest(Principal::user("a b"), address, "x".into()));
     let fields = b"\x01\x02\x84\xa7\x01\x01x\x85\xa7\x01\x0e10.0.0.1:5 a b";
-    check_request(&user, api, fields);
+    check_request(&user, 35, 4, fields);
     assert!(AskConsole::read(&user.write()).is_none());
     const { assert!(Peer::HAS_SENDER && Console::HAS_SENDER && !BalancerUsage::HAS_SENDER) };
 }

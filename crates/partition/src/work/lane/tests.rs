@@ -38,9 +38,12 @@ impl Rig {
 
     fn start(&mut self, room: Room) -> Vec<usize> {
         let mut started = Vec::new();
-        while let Some(next) = self.lane.pop(room) {
-            let index = next.0.1 as usize;
-            if self.lane.begin(next, &mut self.roles[index], self.now_ms) {
+        while let Some((key, is_heavy)) = self.lane.pop(room) {
+            let index = key.1 as usize;
+            if self
+                .lane
+                .begin(key, is_heavy, &mut self.roles[index], self.now_ms)
+            {
                 started.push(index);
             }
         }
@@ -54,7 +57,7 @@ impl Rig {
 
     fn end(&mut self, index: usize, outcome: &Outcome) -> bool {
         let role = Some(&mut self.roles[index]);
-        self.lane.end(key(index), role, outcome, (self.now_ms, 200))
+        self.lane.end(key(index), role, outcome, self.now_ms, 200)
     }
 }
 
