@@ -31,7 +31,7 @@ use crate::error::{BucketError, BucketErrorKind, Outcome};
 use crate::in_flight::InFlight;
 use crate::metrics::{BucketMetrics, Op};
 use crate::options::StoreKind;
-use crate::protection::Protection;
+use crate::protection::settings::Protection;
 use crate::put_body::PutBody;
 use crate::rest::Rest;
 use crate::retry::{RetryPolicies, RetryPolicy};

@@ -5,7 +5,7 @@
 //! **Crash safety**: a broker's probe deletes the objects of a killed examination after an hour.
 
 mod clean_up;
-mod exam;
+mod context;
 mod finding;
 mod objects;
 mod settings;
@@ -20,7 +20,7 @@ use prometheus_client::registry::Registry;
 use crate::bucket::Bucket;
 use crate::in_flight::InFlight;
 use crate::options::BucketOptions;
-use exam::{CONNECTIONS, Exam};
+use context::{CONNECTIONS, CheckContext};
 pub use finding::{Finding, Status};
 
 /// How long the current check may continue after a signal.
@@ -37,7 +37,7 @@ pub async fn examine(
     options.retry = options
         .retry
         .change_each(|policy| policy.attempts = policy.attempts.min(2));
-    options.retry.list.request_timeout = exam::REQUEST_TIMEOUT;
+    options.retry.list.request_timeout = context::REQUEST_TIMEOUT;
     let mut bucket = match Bucket::open(url, options, &mut Registry::default()) {
         Ok(bucket) => bucket,
         Err(error) => {
@@ -52,14 +52,14 @@ pub async fn examine(
     if let Some(bucket) = Arc::get_mut(&mut bucket) {
         bucket.probes = InFlight::new(CONNECTIONS, bucket.clock.clone());
     }
-    let exam = Exam::new(&bucket, report);
-    let mut checks = Box::pin(run_checks(&exam));
+    let context = CheckContext::new(&bucket, report);
+    let mut checks = Box::pin(run_checks(&context));
     let has_finished = tokio::select! {
         finished = &mut checks => finished.is_some(),
         () = stop => {
             report(Finding::problem("interrupted", "a signal has stopped the checks", "Run the command again"));
             // A cancelled write could arrive after the clean-up, so the current check ends first.
-            exam.stop();
+            context.stop();
             matches!(bucket.clock.timeout(STOP_TIMEOUT, checks).await, Ok(Some(())))
         }
     };
@@ -70,28 +70,28 @@ pub async fn examine(
             "they can run once the problems above are fixed",
         ));
     }
-    clean_up::run(&exam).await;
+    clean_up::run(&context).await;
 }
 
 /// Returns `None` if some checks could not run.
-async fn run_checks(exam: &Exam<'_>) -> Option<()> {
-    settings::connection(exam).await?;
-    settings::protection(exam).await?;
-    if objects::may_delete(exam).await.is_none() {
-        objects::may_list(exam.running()?).await;
+async fn run_checks(context: &CheckContext<'_>) -> Option<()> {
+    settings::connection(context).await?;
+    settings::protection(context).await?;
+    if objects::may_delete(context).await.is_none() {
+        objects::may_list(context.running()?).await;
         return None;
     }
-    let key = objects::write(exam.running()?).await?;
-    settings::object_protection(exam, &key).await?;
-    let is_readable = objects::read(exam, &key).await;
-    objects::list(exam.running()?, &key).await;
-    uploads::checksums(exam.running()?).await;
-    uploads::unfinished(exam.running()?).await;
+    let key = objects::write(context.running()?).await?;
+    settings::object_protection(context, &key).await?;
+    let is_readable = objects::read(context, &key).await;
+    objects::list(context.running()?, &key).await;
+    uploads::checksums(context.running()?).await;
+    uploads::unfinished(context.running()?).await;
     is_readable?;
-    objects::copy(exam.running()?, &key).await;
-    objects::race(exam.running()?).await;
-    speed::latency(exam.running()?, &key).await;
-    uploads::multipart(exam.running()?).await;
-    speed::throughput(exam.running()?).await;
+    objects::copy(context.running()?, &key).await;
+    objects::race(context.running()?).await;
+    speed::latency(context.running()?, &key).await;
+    uploads::multipart(context.running()?).await;
+    speed::throughput(context.running()?).await;
     Some(())
 }

@@ -14,7 +14,7 @@ use crate::bucket::{Bucket, ObjectInfo};
 use crate::error::{BucketError, BucketErrorKind, classify};
 use crate::metrics::Op;
 use crate::options::StoreKind;
-use crate::protection::may_be_ours;
+use crate::protection::settings::may_be_ours;
 
 /// The size of a full page on S3.
 const PAGE_OBJECTS: usize = 1000;

@@ -9,15 +9,15 @@ mod azure;
 mod gcs;
 mod request;
 mod s3;
-mod settings;
+pub(crate) mod settings;
 
 use crate::bucket::Bucket;
 use crate::error::{BucketError, BucketErrorKind};
 use crate::metrics::Op;
 use crate::options::StoreKind;
 use crate::protection::request::SETTINGS_KEY;
+use crate::protection::settings::{OldVersions, Protection};
 use crate::rest::Signer;
-pub(crate) use settings::{OldVersions, Protection, may_be_ours};
 
 impl Bucket {
     /// Fails if the bucket locks new objects. Warns of harmful lifecycle rules at each call, and logs

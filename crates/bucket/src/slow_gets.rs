@@ -39,7 +39,7 @@ pub(crate) type SendGet =
 
 /// The usual behaviour of a store.
 #[derive(Debug, Default)]
-struct Usual {
+struct Baseline {
     latency: Option<Duration>,
     /// Bytes per second of one body.
     speed: Option<f64>,
@@ -47,7 +47,7 @@ struct Usual {
     debt: u32,
 }
 
-impl Usual {
+impl Baseline {
     fn wait(&self) -> Duration {
         MIN_WAIT.max(self.latency.unwrap_or_default() * LATENCY_FACTOR)
     }
@@ -70,7 +70,7 @@ impl Usual {
 /// Measures all GETs of a bucket.
 #[derive(Debug)]
 pub(crate) struct SlowGets {
-    usual: Mutex<Usual>,
+    usual: Mutex<Baseline>,
     /// A second read of a local file would be no faster.
     may_repeat: bool,
     clock: Clock,

@@ -7,7 +7,7 @@ use futures::{TryStreamExt, stream};
 use http::Request;
 use serde::Deserialize;
 
-use super::exam::{CONNECTIONS, Exam};
+use super::context::{CONNECTIONS, CheckContext};
 use super::finding::Finding;
 use crate::error::BucketError;
 use crate::metrics::Op;
@@ -31,26 +31,30 @@ struct Version {
     version_id: String,
 }
 
-pub(super) async fn run(exam: &Exam<'_>) {
-    if exam.keys.lock().is_empty() && !exam.is_versioned.load(Ordering::Relaxed) {
+pub(super) async fn run(context: &CheckContext<'_>) {
+    if context.keys.lock().is_empty() && !context.is_versioned.load(Ordering::Relaxed) {
         return;
     }
-    let place = format!("{}/{}/", exam.bucket.url.trim_end_matches('/'), exam.folder);
+    let place = format!(
+        "{}/{}/",
+        context.bucket.url.trim_end_matches('/'),
+        context.folder
+    );
     let fix = format!("Delete {place} yourself, and check why the store does not");
-    let Ok(deleted) = exam
+    let Ok(deleted) = context
         .bucket
         .clock
-        .timeout(TIMEOUT, delete_objects(exam))
+        .timeout(TIMEOUT, delete_objects(context))
         .await
     else {
-        exam.add(Finding::problem(
+        context.add(Finding::problem(
             CHECK,
             format!("test objects may remain after {TIMEOUT:?}"),
             fix,
         ));
         return;
     };
-    exam.add(match deleted {
+    context.add(match deleted {
         Err(error) => Finding::problem(
             CHECK,
             format!("test objects remain ({})", error.summary()),
@@ -62,8 +66,8 @@ pub(super) async fn run(exam: &Exam<'_>) {
             fix,
         ),
         Ok(0)
-            if exam.is_versioned.load(Ordering::Relaxed)
-                && delete_versions(exam).await.is_none() =>
+            if context.is_versioned.load(Ordering::Relaxed)
+                && delete_versions(context).await.is_none() =>
         {
             let fix =
                 format!("Delete the versions below {place}, unless a lifecycle rule expires them");
@@ -78,16 +82,16 @@ pub(super) async fn run(exam: &Exam<'_>) {
 }
 
 /// Returns the number of objects that remain. Other checks report a failing listing.
-async fn delete_objects(exam: &Exam<'_>) -> Result<usize, BucketError> {
-    let bucket = exam.bucket;
-    let mut keys = exam.keys.lock().clone();
-    let list = async || bucket.list(&exam.folder, None).await.unwrap_or_default();
+async fn delete_objects(context: &CheckContext<'_>) -> Result<usize, BucketError> {
+    let bucket = context.bucket;
+    let mut keys = context.keys.lock().clone();
+    let list = async || bucket.list(&context.folder, None).await.unwrap_or_default();
     keys.extend(list().await.into_iter().map(|object| object.key));
     keys.sort();
     keys.dedup();
     bucket.delete_many(&keys).await?;
     for upload in bucket
-        .list_unfinished(&exam.folder)
+        .list_unfinished(&context.folder)
         .await
         .unwrap_or_default()
     {
@@ -97,9 +101,9 @@ async fn delete_objects(exam: &Exam<'_>) -> Result<usize, BucketError> {
 }
 
 /// Returns `None` if versions may remain. Brokers do not need the permissions for this.
-async fn delete_versions(exam: &Exam<'_>) -> Option<()> {
-    let bucket = exam.bucket;
-    let folder = &exam.folder;
+async fn delete_versions(context: &CheckContext<'_>) -> Option<()> {
+    let bucket = context.bucket;
+    let folder = &context.folder;
     let rest = bucket
         .rest
         .as_ref()

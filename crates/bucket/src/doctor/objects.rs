@@ -3,7 +3,9 @@
 use bytes::Bytes;
 use futures::future::join_all;
 
-use super::exam::{CONNECTIONS, DELETE, Exam, LIST, OTHER_STORE, READ, WRITE, random_bytes};
+use super::context::{
+    CONNECTIONS, CheckContext, DELETE, LIST, OTHER_STORE, READ, WRITE, random_bytes,
+};
 use super::finding::Finding;
 use crate::put_new::PutNew;
 
@@ -13,107 +15,115 @@ const RACES: usize = 10;
 const RACE_BYTES: usize = 64 << 10;
 
 /// Deletes a key that does not exist, so a refusal leaves nothing in the bucket.
-pub(super) async fn may_delete(exam: &Exam<'_>) -> Option<()> {
-    exam.check("delete", DELETE, async {
-        exam.bucket
-            .delete_many(&[format!("{}/absent", exam.folder)])
-            .await?;
-        Ok(Finding::ok("delete", "objects may be deleted"))
-    })
-    .await
+pub(super) async fn may_delete(context: &CheckContext<'_>) -> Option<()> {
+    context
+        .check("delete", DELETE, async {
+            context
+                .bucket
+                .delete_many(&[format!("{}/absent", context.folder)])
+                .await?;
+            Ok(Finding::ok("delete", "objects may be deleted"))
+        })
+        .await
 }
 
 /// Takes the place of [`list`] if nothing may be written.
-pub(super) async fn may_list(exam: &Exam<'_>) {
-    exam.check("list", LIST, async {
-        exam.bucket.list(&exam.folder, None).await?;
-        Ok(Finding::ok("list", "objects may be listed"))
-    })
-    .await;
+pub(super) async fn may_list(context: &CheckContext<'_>) {
+    context
+        .check("list", LIST, async {
+            context.bucket.list(&context.folder, None).await?;
+            Ok(Finding::ok("list", "objects may be listed"))
+        })
+        .await;
 }
 
 /// Returns the key of the new object.
-pub(super) async fn write(exam: &Exam<'_>) -> Option<String> {
-    let key = exam.new_key();
-    exam.check("write", WRITE, async {
-        exam.bucket.put(&key, CONTENT).await?;
-        Ok(Finding::ok("write", "objects may be written"))
-    })
-    .await?;
+pub(super) async fn write(context: &CheckContext<'_>) -> Option<String> {
+    let key = context.new_key();
+    context
+        .check("write", WRITE, async {
+            context.bucket.put(&key, CONTENT).await?;
+            Ok(Finding::ok("write", "objects may be written"))
+        })
+        .await?;
     Some(key)
 }
 
-pub(super) async fn read(exam: &Exam<'_>, key: &str) -> Option<()> {
-    exam.check("read", READ, async {
-        let is_right = exam.bucket.get(key).await? == CONTENT
-            && exam.bucket.head(key).await?.size == CONTENT.len() as u64
-            && exam.bucket.get_range(key, 3..9).await?.bytes == CONTENT[3..9];
-        Ok(match is_right {
-            true => Finding::ok("read", "objects and ranges can be read"),
-            false => Finding::problem(
-                "read",
-                "the store returns other bytes than were written",
-                OTHER_STORE,
-            ),
-        })
-    })
-    .await
-}
-
-pub(super) async fn list(exam: &Exam<'_>, key: &str) {
-    exam.check("list", LIST, async {
-        // Without the permission, S3 denies the read of a missing object too.
-        if let Err(error) = exam.bucket.get(&format!("{key}-absent")).await
-            && !error.is_not_found()
-            && exam.bucket.head(key).await.is_ok()
-        {
-            return Err(error);
-        }
-        Ok(
-            match exam
-                .bucket
-                .list(&exam.folder, Some(&format!("{}/-", exam.folder)))
-                .await?
-                .iter()
-                .any(|it| it.key == key)
-            {
-                true => Finding::ok("list", "a listing shows a new object at once"),
+pub(super) async fn read(context: &CheckContext<'_>, key: &str) -> Option<()> {
+    context
+        .check("read", READ, async {
+            let is_right = context.bucket.get(key).await? == CONTENT
+                && context.bucket.head(key).await?.size == CONTENT.len() as u64
+                && context.bucket.get_range(key, 3..9).await?.bytes == CONTENT[3..9];
+            Ok(match is_right {
+                true => Finding::ok("read", "objects and ranges can be read"),
                 false => Finding::problem(
-                    "list",
-                    "a new object is missing from the listing",
+                    "read",
+                    "the store returns other bytes than were written",
                     OTHER_STORE,
                 ),
-            },
-        )
-    })
-    .await;
+            })
+        })
+        .await
 }
 
-pub(super) async fn copy(exam: &Exam<'_>, key: &str) {
-    exam.check("copy", WRITE, async {
-        let target = exam.new_key();
-        exam.bucket
-            .copy_within(key, &target, CONTENT.len() as u64)
-            .await?;
-        Ok(match exam.bucket.get(&target).await? == CONTENT {
-            true => Finding::ok("copy", "the store copies objects"),
-            false => Finding::problem("copy", "a copy differs from its source", OTHER_STORE),
+pub(super) async fn list(context: &CheckContext<'_>, key: &str) {
+    context
+        .check("list", LIST, async {
+            // Without the permission, S3 denies the read of a missing object too.
+            if let Err(error) = context.bucket.get(&format!("{key}-absent")).await
+                && !error.is_not_found()
+                && context.bucket.head(key).await.is_ok()
+            {
+                return Err(error);
+            }
+            Ok(
+                match context
+                    .bucket
+                    .list(&context.folder, Some(&format!("{}/-", context.folder)))
+                    .await?
+                    .iter()
+                    .any(|it| it.key == key)
+                {
+                    true => Finding::ok("list", "a listing shows a new object at once"),
+                    false => Finding::problem(
+                        "list",
+                        "a new object is missing from the listing",
+                        OTHER_STORE,
+                    ),
+                },
+            )
         })
-    })
-    .await;
+        .await;
+}
+
+pub(super) async fn copy(context: &CheckContext<'_>, key: &str) {
+    context
+        .check("copy", WRITE, async {
+            let target = context.new_key();
+            context
+                .bucket
+                .copy_within(key, &target, CONTENT.len() as u64)
+                .await?;
+            Ok(match context.bucket.get(&target).await? == CONTENT {
+                true => Finding::ok("copy", "the store copies objects"),
+                false => Finding::problem("copy", "a copy differs from its source", OTHER_STORE),
+            })
+        })
+        .await;
 }
 
 /// Lets several writers create the same key. Exactly one must win, and all must agree on it.
-pub(super) async fn race(exam: &Exam<'_>) {
+pub(super) async fn race(context: &CheckContext<'_>) {
     let check = "conditional writes";
-    let bucket = exam.bucket;
+    let bucket = context.bucket;
     let bodies = [RACE_BYTES; CONNECTIONS].map(random_bytes);
-    exam.check(check, WRITE, async {
-        let key = exam.new_key();
+    context.check(check, WRITE, async {
+        let key = context.new_key();
         bucket.put_new(&key, CONTENT).await?;
         bucket.probe_condition(&key, &bodies[0]).await?;
         for _ in 0..RACES {
-            let key = exam.new_key();
+            let key = context.new_key();
             let puts = join_all(bodies.iter().map(|body| bucket.put_new(&key, body.clone()))).await;
             let stored = bucket.get(&key).await?;
             for (put, own) in puts.into_iter().zip(&bodies) {

@@ -5,28 +5,28 @@ use std::sync::atomic::Ordering;
 use chrono::DateTime;
 use http::{HeaderMap, Request, header};
 
-use super::exam::{Exam, LIST, READ, REQUEST_TIMEOUT, SET_CLOCK, is_unknown_identity};
+use super::context::{CheckContext, LIST, READ, REQUEST_TIMEOUT, SET_CLOCK, is_unknown_identity};
 use super::finding::{Finding, Status};
 use crate::bucket::PARCELS_PREFIX;
 use crate::error::BucketErrorKind;
 use crate::options::StoreKind;
-use crate::protection::{OldVersions, Protection};
+use crate::protection::settings::{OldVersions, Protection};
 use crate::rest::Rest;
 
 const NOTABLE_SKEW_SECONDS: f64 = 5.0;
 /// Stores reject requests at three times this skew, and tokens expire before they are renewed.
 const HARMFUL_SKEW_SECONDS: f64 = 300.0;
 
-pub(super) async fn connection(exam: &Exam<'_>) -> Option<()> {
-    let bucket = exam.bucket;
+pub(super) async fn connection(context: &CheckContext<'_>) -> Option<()> {
+    let bucket = context.bucket;
     if let Some(why) = bucket.objection() {
-        return exam.add(Finding::problem(
+        return context.add(Finding::problem(
             "connection",
             why,
             "Correct this first: a new broker refuses to start with it",
         ));
     }
-    let listed = bucket.listing(&exam.folder).next_page().await;
+    let listed = bucket.listing(&context.folder).next_page().await;
     // A later check reports the missing permission.
     let error = listed
         .err()
@@ -35,9 +35,9 @@ pub(super) async fn connection(exam: &Exam<'_>) -> Option<()> {
         .rest
         .as_ref()
         .map_or(&bucket.url, |rest| &rest.bucket_url);
-    let is_connected = exam.add(match &error {
+    let is_connected = context.add(match &error {
         Some(error) => {
-            let finding = exam.failure("connection", LIST, error);
+            let finding = context.failure("connection", LIST, error);
             Finding {
                 detail: format!("{address}: {}", finding.detail),
                 ..finding
@@ -57,19 +57,19 @@ pub(super) async fn connection(exam: &Exam<'_>) -> Option<()> {
             let fix = format!(
                 "Set strandline.store.s3.region={region}, and run the brokers there: traffic between regions is billed"
             );
-            exam.add(Finding::warning(
+            context.add(Finding::warning(
                 "region",
                 format!("the bucket is in {region}, not in the configured region"),
                 fix,
             ));
         }
-        clock(exam, rest).await;
+        clock(context, rest).await;
     }
     is_connected
 }
 
 /// Returns the headers of any response, even of a rejection.
-async fn headers(exam: &Exam<'_>, rest: &Rest, url: String) -> Option<HeaderMap> {
+async fn headers(context: &CheckContext<'_>, rest: &Rest, url: String) -> Option<HeaderMap> {
     let send = async {
         let mut request = Request::get(url).body(String::new().into()).ok()?;
         rest.signer.sign(&mut request).await.ok()?;
@@ -83,23 +83,24 @@ async fn headers(exam: &Exam<'_>, rest: &Rest, url: String) -> Option<HeaderMap>
                 .headers,
         )
     };
-    exam.bucket
+    context
+        .bucket
         .clock
         .timeout(REQUEST_TIMEOUT, send)
         .await
         .ok()?
 }
 
-async fn clock(exam: &Exam<'_>, rest: &Rest) -> Option<()> {
-    let clock = &exam.bucket.clock;
-    let url = rest.url(exam.bucket.path(&exam.folder).as_ref(), &[]);
+async fn clock(context: &CheckContext<'_>, rest: &Rest) -> Option<()> {
+    let clock = &context.bucket.clock;
+    let url = rest.url(context.bucket.path(&context.folder).as_ref(), &[]);
     let before_ms = clock.now_ms();
-    let found = headers(exam, rest, url).await;
+    let found = headers(context, rest, url).await;
     let after_ms = clock.now_ms();
     let date = found
         .and_then(|it| DateTime::parse_from_rfc2822(it.get(header::DATE)?.to_str().ok()?).ok());
     let Some(theirs_ms) = date.map(|it| it.timestamp_millis()) else {
-        return exam.add(Finding::new(
+        return context.add(Finding::new(
             "clock",
             Status::Skipped,
             "the store has not sent its time",
@@ -120,18 +121,18 @@ async fn clock(exam: &Exam<'_>, rest: &Rest) -> Option<()> {
             format!("this machine and the store agree within {NOTABLE_SKEW_SECONDS} s"),
         ),
     };
-    exam.add(finding.with("skew_seconds", skew))
+    context.add(finding.with("skew_seconds", skew))
 }
 
 /// Returns `None` if the bucket may lock new objects.
-pub(super) async fn protection(exam: &Exam<'_>) -> Option<()> {
-    let kind = exam.bucket.kind;
-    let Some(rest) = &exam.bucket.rest else {
+pub(super) async fn protection(context: &CheckContext<'_>) -> Option<()> {
+    let kind = context.bucket.kind;
+    let Some(rest) = &context.bucket.rest else {
         return Some(());
     };
-    let found = match exam.bucket.protection().await {
+    let found = match context.bucket.protection().await {
         Ok(found) => found,
-        Err(error) => return exam.add(exam.failure("bucket settings", READ, &error)),
+        Err(error) => return context.add(context.failure("bucket settings", READ, &error)),
     };
     if !found.unreadable.is_empty() {
         let default = if kind == StoreKind::Gcs {
@@ -143,7 +144,7 @@ pub(super) async fn protection(exam: &Exam<'_>) -> Option<()> {
             "Grant {}. If the store lacks these requests, check its settings yourself",
             found.unreadable.join(", ")
         );
-        exam.add(Finding::warning(
+        context.add(Finding::warning(
             "bucket settings",
             format!("some cannot be read, so a harmful one would go unnoticed{default}"),
             fix,
@@ -151,32 +152,32 @@ pub(super) async fn protection(exam: &Exam<'_>) -> Option<()> {
     }
     for rule in &found.harmful_rules {
         let fix = "Remove the rule, or limit it to another prefix. Use retention.ms and strandline.tier.storage.class instead";
-        exam.add(Finding::problem(
+        context.add(Finding::problem(
             "lifecycle",
             format!("{rule}, which makes their records unreadable"),
             fix,
         ));
     }
     if kind == StoreKind::Azure {
-        azure_account(exam, rest).await;
+        azure_account(context, rest).await;
     } else if found.harmful_rules.is_empty() && found.unreadable.is_empty() {
-        exam.add(Finding::ok(
+        context.add(Finding::ok(
             "lifecycle",
             "no rule deletes or archives current objects",
         ));
     }
-    report_kept_objects(exam, &found).await
+    report_kept_objects(context, &found).await
 }
 
-async fn azure_account(exam: &Exam<'_>, rest: &Rest) {
+async fn azure_account(context: &CheckContext<'_>, rest: &Rest) {
     let fix = "Run 'az storage account management-policy show', and check that no rule deletes or archives current blobs under the prefix";
-    exam.add(Finding::warning(
+    context.add(Finding::warning(
         "lifecycle",
         "Azure's Blob API does not show lifecycle rules",
         fix,
     ));
     let found = headers(
-        exam,
+        context,
         rest,
         rest.url("", &[("restype", "account"), ("comp", "properties")]),
     )
@@ -187,7 +188,7 @@ async fn azure_account(exam: &Exam<'_>, rest: &Rest) {
         .is_some_and(|it| it == "true")
     {
         let detail = "the account has a hierarchical namespace: deletions leave empty directories, and may take one request per object";
-        exam.add(Finding::warning(
+        context.add(Finding::warning(
             "namespace",
             detail,
             "Use an account without one, unless the readers of your tables need it",
@@ -196,18 +197,18 @@ async fn azure_account(exam: &Exam<'_>, rest: &Rest) {
 }
 
 /// Like [`protection`], for the settings that only an object reveals.
-pub(super) async fn object_protection(exam: &Exam<'_>, key: &str) -> Option<()> {
-    match exam.bucket.object_protection(key).await {
-        Ok(found) => report_kept_objects(exam, &found).await,
-        Err(error) => exam.add(exam.failure("bucket settings", READ, &error)),
+pub(super) async fn object_protection(context: &CheckContext<'_>, key: &str) -> Option<()> {
+    match context.bucket.object_protection(key).await {
+        Ok(found) => report_kept_objects(context, &found).await,
+        Err(error) => context.add(context.failure("bucket settings", READ, &error)),
     }
 }
 
 /// Warns if a cluster replicates through this bucket, which keeps deleted objects.
-async fn report_kept_parcels(exam: &Exam<'_>) {
-    let parcels = exam.bucket.listing(PARCELS_PREFIX).next_page().await;
+async fn report_kept_parcels(context: &CheckContext<'_>) {
+    let parcels = context.bucket.listing(PARCELS_PREFIX).next_page().await;
     if parcels.is_ok_and(|page| page.is_some_and(|it| !it.is_empty())) {
-        exam.add(Finding::warning(
+        context.add(Finding::warning(
             "parcels",
             "topics replicate through this bucket, and their deleted parcels stay on the bill: a week of them adds about $26 a month per MB/s",
             "Turn versioning and soft delete off, or expire the noncurrent versions under parcels/ after one day",
@@ -215,15 +216,15 @@ async fn report_kept_parcels(exam: &Exam<'_>) {
     }
 }
 
-async fn report_kept_objects(exam: &Exam<'_>, found: &Protection) -> Option<()> {
+async fn report_kept_objects(context: &CheckContext<'_>, found: &Protection) -> Option<()> {
     if found.old_versions.is_some() || found.soft_delete_days > 0 {
-        report_kept_parcels(exam).await;
+        report_kept_parcels(context).await;
     }
     if let Some(old_versions) = found.old_versions {
-        exam.is_versioned.store(true, Ordering::Relaxed);
+        context.is_versioned.store(true, Ordering::Relaxed);
         let fix =
             "Disable versioning, or have a lifecycle rule that expires all noncurrent versions";
-        exam.add(match old_versions {
+        context.add(match old_versions {
             OldVersions::Expire => Finding::ok("versioning", "a rule expires noncurrent versions"),
             OldVersions::Remain => Finding::warning(
                 "versioning",
@@ -238,13 +239,13 @@ async fn report_kept_objects(exam: &Exam<'_>, found: &Protection) -> Option<()> 
         });
     }
     if let days @ 1.. = found.soft_delete_days {
-        let command = match exam.bucket.kind {
+        let command = match context.bucket.kind {
             StoreKind::Gcs => "gcloud storage buckets update gs://BUCKET --clear-soft-delete",
             _ => {
                 "az storage account blob-service-properties update --account-name ACCOUNT --enable-delete-retention false"
             }
         };
-        exam.add(Finding::warning(
+        context.add(Finding::warning(
             "soft delete",
             format!("every deleted object is billed for {days} more days"),
             format!("Unless you need it, run '{command}'"),
@@ -254,7 +255,7 @@ async fn report_kept_objects(exam: &Exam<'_>, found: &Protection) -> Option<()> 
         return Some(());
     };
     let detail = format!("the bucket has {lock}, so expired records could not be removed");
-    exam.add(Finding::problem(
+    context.add(Finding::problem(
         "object lock",
         detail,
         "Remove this setting, or use another bucket",

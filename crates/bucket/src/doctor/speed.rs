@@ -5,7 +5,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::future::join_all;
 
-use super::exam::{CONNECTIONS, Exam, WRITE, random_bytes};
+use super::context::{CONNECTIONS, CheckContext, WRITE, random_bytes};
 use super::finding::Finding;
 use crate::error::BucketError;
 
@@ -18,36 +18,41 @@ const SLOW_SPEED: f64 = 20.0;
 const ROUND_MIB: [usize; 3] = [1, 4, 16];
 const LONG_ROUND: Duration = Duration::from_secs(2);
 
-pub(super) async fn latency(exam: &Exam<'_>, key: &str) {
-    exam.check("latency", WRITE, async {
-        let get_ms = median_ms(exam, async || exam.bucket.get(key).await.map(drop)).await?;
-        let put_ms = median_ms(exam, async || {
-            exam.bucket.put(&exam.new_key(), Bytes::from("x")).await
+pub(super) async fn latency(context: &CheckContext<'_>, key: &str) {
+    context
+        .check("latency", WRITE, async {
+            let get_ms =
+                median_ms(context, async || context.bucket.get(key).await.map(drop)).await?;
+            let put_ms = median_ms(context, async || {
+                context
+                    .bucket
+                    .put(&context.new_key(), Bytes::from("x"))
+                    .await
+            })
+            .await?;
+            let detail = format!(
+                "a small GET takes {get_ms:.0} ms, and a PUT {put_ms:.0} ms (medians of {SAMPLES})"
+            );
+            let finding = match get_ms > SLOW_GET_MS || put_ms > SLOW_PUT_MS {
+                true => Finding::warning(
+                    "latency",
+                    detail,
+                    "Run the brokers in the bucket's region, and reach it without a proxy",
+                ),
+                false => Finding::ok("latency", detail),
+            };
+            Ok(finding.with("get_ms", get_ms).with("put_ms", put_ms))
         })
-        .await?;
-        let detail = format!(
-            "a small GET takes {get_ms:.0} ms, and a PUT {put_ms:.0} ms (medians of {SAMPLES})"
-        );
-        let finding = match get_ms > SLOW_GET_MS || put_ms > SLOW_PUT_MS {
-            true => Finding::warning(
-                "latency",
-                detail,
-                "Run the brokers in the bucket's region, and reach it without a proxy",
-            ),
-            false => Finding::ok("latency", detail),
-        };
-        Ok(finding.with("get_ms", get_ms).with("put_ms", put_ms))
-    })
-    .await;
+        .await;
 }
 
 async fn median_ms(
-    exam: &Exam<'_>,
+    context: &CheckContext<'_>,
     request: impl AsyncFn() -> Result<(), BucketError>,
 ) -> Result<f64, BucketError> {
     let mut times = [Duration::ZERO; SAMPLES];
     for time in &mut times {
-        *time = timed(exam, [request()]).await?;
+        *time = timed(context, [request()]).await?;
     }
     times.sort();
     Ok(times[SAMPLES / 2].as_secs_f64() * 1000.0)
@@ -55,30 +60,30 @@ async fn median_ms(
 
 /// Waits for all requests even if one fails, so that no write outlasts the clean-up.
 async fn timed<T>(
-    exam: &Exam<'_>,
+    context: &CheckContext<'_>,
     requests: impl IntoIterator<Item = impl Future<Output = Result<T, BucketError>>>,
 ) -> Result<Duration, BucketError> {
-    let began = exam.bucket.clock.instant();
+    let began = context.bucket.clock.instant();
     join_all(requests)
         .await
         .into_iter()
         .try_for_each(|it| it.map(drop))?;
-    Ok(exam.bucket.clock.since(began))
+    Ok(context.bucket.clock.since(began))
 }
 
-pub(super) async fn throughput(exam: &Exam<'_>) {
-    let bucket = exam.bucket;
+pub(super) async fn throughput(context: &CheckContext<'_>) {
+    let bucket = context.bucket;
     let mebibyte = random_bytes(1 << 20);
-    exam.check("throughput", WRITE, async {
+    context.check("throughput", WRITE, async {
         let mut up = 0.0;
         let mut down = 0.0;
         for mib in ROUND_MIB {
-            let keys = [exam; CONNECTIONS].map(Exam::new_key);
+            let keys = [context; CONNECTIONS].map(CheckContext::new_key);
             let bytes = (mib as u64) << 20;
-            let sent = timed(exam, keys.iter().map(|key| bucket.put(key, vec![mebibyte.clone(); mib]))).await?;
-            let received = timed(exam, keys.iter().map(|key| bucket.stream_pieces(key, 0..bytes, 1 << 20, 1 << 20, &drop))).await?;
+            let sent = timed(context, keys.iter().map(|key| bucket.put(key, vec![mebibyte.clone(); mib]))).await?;
+            let received = timed(context, keys.iter().map(|key| bucket.stream_pieces(key, 0..bytes, 1 << 20, 1 << 20, &drop))).await?;
             [up, down] = [sent, received].map(|it| bytes as f64 * CONNECTIONS as f64 / 1e6 / it.as_secs_f64());
-            if sent.max(received) >= LONG_ROUND || exam.running().is_none() {
+            if sent.max(received) >= LONG_ROUND || context.running().is_none() {
                 break;
             }
         }

@@ -69,7 +69,7 @@ fn is_header(text: &str) -> bool {
 
 /// Wraps a provider of `object_store`.
 pub(super) fn guarded<T: Credential>(inner: Provider<T>, clock: &Clock) -> Provider<T> {
-    Arc::new(Guarded {
+    Arc::new(CachingProvider {
         inner,
         clock: clock.clone(),
         last: Mutex::default(),
@@ -90,7 +90,7 @@ impl CredentialProvider for NoRole {
     }
 }
 
-struct Guarded<T> {
+struct CachingProvider<T> {
     inner: Provider<T>,
     clock: Clock,
     /// The newest credentials, and when `inner` last returned them.
@@ -98,13 +98,13 @@ struct Guarded<T> {
     failed: Mutex<Option<Instant>>,
 }
 
-impl<T> Debug for Guarded<T> {
+impl<T> Debug for CachingProvider<T> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Guarded").finish_non_exhaustive()
+        f.debug_struct("CachingProvider").finish_non_exhaustive()
     }
 }
 
-impl<T: Credential> Guarded<T> {
+impl<T: Credential> CachingProvider<T> {
     async fn fetch(&self) -> Result<Arc<T>> {
         let found = self.inner.get_credential().await.map_err(|error| {
             let message = full_message(&error);
@@ -123,7 +123,7 @@ impl<T: Credential> Guarded<T> {
 }
 
 #[async_trait]
-impl<T: Credential> CredentialProvider for Guarded<T> {
+impl<T: Credential> CredentialProvider for CachingProvider<T> {
     type Credential = T;
 
     async fn get_credential(&self) -> Result<Arc<T>> {

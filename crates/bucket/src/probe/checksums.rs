@@ -25,7 +25,7 @@ pub(crate) async fn select(bucket: &Bucket, key: &str) -> Result<Option<Algorith
             algorithm: Some(*algorithm),
             ..current
         };
-        let trial = Trial::new(bucket, format!("{key}-{}", algorithm.name()), checksum);
+        let trial = ChecksumProbe::new(bucket, format!("{key}-{}", algorithm.name()), checksum);
         found = trial
             .run(&mut written)
             .await
@@ -41,7 +41,7 @@ pub(crate) async fn select(bucket: &Bucket, key: &str) -> Result<Option<Algorith
     found
 }
 
-struct Trial<'b> {
+struct ChecksumProbe<'b> {
     bucket: &'b Bucket,
     key: String,
     checksum: Checksum,
@@ -49,7 +49,7 @@ struct Trial<'b> {
     wrong: Digest,
 }
 
-impl<'b> Trial<'b> {
+impl<'b> ChecksumProbe<'b> {
     fn new(bucket: &'b Bucket, key: String, checksum: Checksum) -> Self {
         let right = checksum.of(&BODY.into());
         let mut wrong = checksum.of(&Bytes::from("other").into());

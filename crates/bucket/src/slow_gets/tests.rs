@@ -8,8 +8,18 @@ use tokio::time::{Instant, sleep};
 use super::*;
 
 const STEP_BYTES: usize = 8 << 10;
-/// The milliseconds until the head, and until each step of the body.
-const FAST: (u64, u64) = (30, 0);
+const FAST: Delays = delays(30, 0);
+
+/// The delays of a response: before its head, and before each step of its body.
+#[derive(Debug, Clone, Copy)]
+struct Delays {
+    head_ms: u64,
+    step_ms: u64,
+}
+
+const fn delays(head_ms: u64, step_ms: u64) -> Delays {
+    Delays { head_ms, step_ms }
+}
 
 struct Rig {
     gets: Arc<SlowGets>,
@@ -39,7 +49,7 @@ impl Rig {
     }
 
     /// Returns the whole seconds that the read took, and the number of repeats so far.
-    async fn read(&self, first: (u64, u64), later: (u64, u64)) -> Result<(u64, u64)> {
+    async fn read(&self, first: Delays, later: Delays) -> Result<(u64, u64)> {
         let store = Arc::clone(&self.store);
         let next = Mutex::new(first);
         let began = Instant::now();
@@ -66,8 +76,9 @@ impl Rig {
 async fn respond(
     store: Arc<InMemory>,
     range: Option<GetRange>,
-    (head_ms, step_ms): (u64, u64),
+    delays: Delays,
 ) -> Result<GetResult> {
+    let Delays { head_ms, step_ms } = delays;
     sleep(Duration::from_millis(head_ms)).await;
     let path = Path::from("k");
     let options = GetOptions {
@@ -84,7 +95,7 @@ async fn respond(
 
 #[tokio::test(start_paused = true)]
 async fn late_head_stalled_body_and_crawling_body_each_cost_one_second() {
-    for slow in [(60_000, 0), (30, 60_000), (30, 300)] {
+    for slow in [delays(60_000, 0), delays(30, 60_000), delays(30, 300)] {
         assert_eq!(
             Rig::new().await.read(slow, FAST).await.unwrap(),
             (1, 1),
@@ -95,7 +106,7 @@ async fn late_head_stalled_body_and_crawling_body_each_cost_one_second() {
 
 #[tokio::test(start_paused = true)]
 async fn store_that_stays_slow_soon_gets_no_repeats() {
-    for slow in [(3000, 0), (30, 300)] {
+    for slow in [delays(3000, 0), delays(30, 300)] {
         let rig = Rig::new().await;
         let mut repeats = Vec::new();
         for _ in 0..50 {
@@ -111,7 +122,7 @@ async fn store_that_stays_slow_soon_gets_no_repeats() {
 #[tokio::test(start_paused = true)]
 async fn budget_limits_the_repeats_in_an_overload() {
     let rig = Rig::new().await;
-    let reads = (0..100).map(|_| rig.read((9000, 0), (9000, 0)));
+    let reads = (0..100).map(|_| rig.read(delays(9000, 0), delays(9000, 0)));
     let reads = futures::future::try_join_all(reads).await.unwrap();
     assert_eq!(reads[99], (9, SAVED_REPEATS.into()));
 }
@@ -120,6 +131,6 @@ async fn budget_limits_the_repeats_in_an_overload() {
 async fn two_versions_of_an_object_are_never_joined() {
     let rig = Rig::new().await;
     let replace = sleep(MIN_WAIT / 2).then(|()| rig.write());
-    let (read, ()) = tokio::join!(rig.read((30, 300), FAST), replace);
+    let (read, ()) = tokio::join!(rig.read(delays(30, 300), FAST), replace);
     assert!(read.unwrap_err().to_string().contains("has changed"));
 }

@@ -4,7 +4,7 @@ use serde_json::json;
 
 use super::server::{error, object, reply, store, with_headers};
 use crate::BucketErrorKind;
-use crate::protection::OldVersions::{Expire, Remain, Unknown};
+use crate::protection::settings::OldVersions::{Expire, Remain, Unknown};
 
 #[tokio::test]
 async fn default_retention_is_rejected_before_any_write() {

@@ -12,7 +12,8 @@ use crate::{Bucket, BucketErrorKind, Outcome, RetryPolicies};
 fn open_with_clock(
     server: &Server,
     url: &str,
-    variable: (&str, &str),
+    variable: &str,
+    value: &str,
 ) -> (Arc<Bucket>, ManualClock) {
     let (clock, time) = Clock::manual(0);
     let bucket = server.open(url, |options| {
@@ -20,7 +21,7 @@ fn open_with_clock(
             ("AWS_METADATA_ENDPOINT", &*server.endpoint),
             ("AWS_ENDPOINT_URL", &server.endpoint),
             ("AZURE_STORAGE_ACCOUNT", "a"),
-            variable,
+            (variable, value),
         ];
         (options.clock, options.retry) = (clock, RetryPolicies::once());
         options.environment = own.into_iter().collect();
@@ -68,7 +69,8 @@ async fn previous_token_bridges_a_short_failure() {
     let (bucket, time) = open_with_clock(
         &server,
         "az://b",
-        ("IDENTITY_ENDPOINT", &format!("{}/token", server.endpoint)),
+        "IDENTITY_ENDPOINT",
+        &format!("{}/token", server.endpoint),
     );
     for _ in 0..4 {
         assert_reads_as(&server, &bucket, "Bearer OLD").await;
@@ -125,8 +127,7 @@ async fn replaced_file_is_used_and_an_incomplete_one_is_not() {
     ] {
         let server = Server::start().await;
         let file = file_with(&old);
-        let (bucket, time) =
-            open_with_clock(&server, url, (variable, file.path().to_str().unwrap()));
+        let (bucket, time) = open_with_clock(&server, url, variable, file.path().to_str().unwrap());
         for content in [&old, "", &new[..32], &new] {
             std::fs::write(file.path(), content).unwrap();
             time.advance(Duration::from_secs(600));
@@ -165,7 +166,7 @@ async fn error_shows_no_token_that_the_store_repeats() {
 async fn silent_metadata_server_means_no_credentials() {
     let server = Server::start().await;
     server.on("", [Reply::Hang]);
-    let (bucket, _time) = open_with_clock(&server, "s3://b", ("AWS_REGION", "r"));
+    let (bucket, _time) = open_with_clock(&server, "s3://b", "AWS_REGION", "r");
     let cause = bucket.get("k").await.unwrap_err().misconfiguration();
     assert_eq!(cause, Some(crate::Misconfiguration::NoCredentials));
 }

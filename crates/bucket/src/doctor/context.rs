@@ -31,19 +31,30 @@ const UNKNOWN_IDENTITY: [&str; 8] = [
 
 /// The names of a permission on S3 and on GCS.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Permission(pub(super) &'static str, pub(super) &'static str);
+pub(super) struct Permission {
+    pub(super) s3: &'static str,
+    pub(super) gcs: &'static str,
+}
 
-pub(super) const READ: Permission =
-    Permission("s3:GetObject on the objects", "storage.objects.get");
-pub(super) const WRITE: Permission =
-    Permission("s3:PutObject on the objects", "storage.objects.create");
-pub(super) const DELETE: Permission =
-    Permission("s3:DeleteObject on the objects", "storage.objects.delete");
-pub(super) const LIST: Permission =
-    Permission("s3:ListBucket on the bucket", "storage.objects.list");
+pub(super) const READ: Permission = Permission {
+    s3: "s3:GetObject on the objects",
+    gcs: "storage.objects.get",
+};
+pub(super) const WRITE: Permission = Permission {
+    s3: "s3:PutObject on the objects",
+    gcs: "storage.objects.create",
+};
+pub(super) const DELETE: Permission = Permission {
+    s3: "s3:DeleteObject on the objects",
+    gcs: "storage.objects.delete",
+};
+pub(super) const LIST: Permission = Permission {
+    s3: "s3:ListBucket on the bucket",
+    gcs: "storage.objects.list",
+};
 
-/// One examination of a bucket.
-pub(super) struct Exam<'a> {
+/// The state of one run of the checks.
+pub(super) struct CheckContext<'a> {
     pub(super) bucket: &'a Bucket,
     pub(super) folder: String,
     /// Every key that may have been written. The clean-up needs no listing.
@@ -53,7 +64,7 @@ pub(super) struct Exam<'a> {
     report: &'a (dyn Fn(Finding) + Sync),
 }
 
-impl<'a> Exam<'a> {
+impl<'a> CheckContext<'a> {
     pub(super) fn new(bucket: &'a Bucket, report: &'a (dyn Fn(Finding) + Sync)) -> Self {
         let folder = format!("probe/doctor-{}", strandline_env::random_uuid());
         Self {
@@ -168,7 +179,8 @@ impl<'a> Exam<'a> {
         Finding::problem(check, detail, fix)
     }
 
-    fn grant(&self, Permission(s3, gcs): Permission) -> String {
+    fn grant(&self, permission: Permission) -> String {
+        let Permission { s3, gcs } = permission;
         match self.bucket.kind {
             StoreKind::S3 => format!("Allow {s3}, and check that no policy denies it"),
             StoreKind::Gcs => format!("Grant {gcs}, which roles/storage.objectUser includes"),
